@@ -95,3 +95,22 @@ test("a deployment that served new calls was removed without force by servers of
   w.must({ kind: "remove-deployment", id: "only", force: false });
   assert.equal(w.tables.service("mail"), undefined);
 });
+
+test("a key of the fourth edition knows the bytes of its input, also later, and one of the fifth the JSON", () => {
+  const w = new World({ settings: { edition: 4 }, services: [service("mail", ["send"])] });
+  const [input, respelt] = ['{"to": "ada", "copies": 2}', '{"copies":2,"to":"ada"}'];
+  const isAccepted = (idempotencyKey, text) => w.tryInvoke("mail/send", { idempotencyKey, input: text }).ok;
+  const caller = w.invoke("mail/send");
+  w.attempt(caller).sendTo("mail/send", { idempotencyKey: "old", input });
+  assert.equal(isAccepted("old", respelt), false);
+
+  w.must({ kind: "engine-started", epoch: 2, settings: { ...w.tables.settings, edition: 5 } });
+  assert.equal(isAccepted("old", input), true);
+  const next = w.attempt(w.invoke("mail/send"));
+  const callee = next.sendTo("mail/send", { idempotencyKey: "new", input });
+  assert.equal(isAccepted("new", respelt), true);
+  assert.equal(isAccepted("new", '{"copies":3,"to":"ada"}'), false);
+  next.call("mail/send", { idempotencyKey: "new", input: respelt });
+  w.attempt(callee).return("sent");
+  assert.match(w.journal(next.id).at(-1), /CallCompletion .*"sent"/);
+});

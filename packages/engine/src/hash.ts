@@ -3,19 +3,22 @@
  * the input can create collisions.
  */
 
-import { asFirstStored } from "@holdfast/protocol";
+export const SEED_LOW = 0x9e3779b1;
+export const SEED_HIGH = 0x85ebca6b;
 
-const SEED_LOW = 0x9e3779b1;
-const SEED_HIGH = 0x85ebca6b;
-
-function mix(hash: number): number {
+export function mix(hash: number): number {
   let h = hash;
   h = Math.imul(h ^ (h >>> 16), 0x85ebca6b);
   h = Math.imul(h ^ (h >>> 13), 0xc2b2ae35);
   return (h ^ (h >>> 16)) >>> 0;
 }
 
-/** 53-bit hash of bytes as a non-negative integer. Two independent 32-bit lanes, finalised as in MurmurHash3. */
+/** Makes a non-negative 53-bit integer of two 32-bit lanes, finalised as in MurmurHash3. */
+export function finishHash(low: number, high: number): number {
+  return (mix(high) & 0x1fffff) * 0x1_0000_0000 + mix(low);
+}
+
+/** 53-bit hash of bytes. */
 export function hashBytes(bytes: Uint8Array): number {
   let low = SEED_LOW ^ bytes.length;
   let high = SEED_HIGH ^ bytes.length;
@@ -25,12 +28,7 @@ export function hashBytes(bytes: Uint8Array): number {
     high = Math.imul(high ^ byte, 0x5bd1e995);
     high ^= low >>> 15;
   }
-  return (mix(high) & 0x1fffff) * 0x1_0000_0000 + mix(low);
-}
-
-/** True if the hash belongs to the value, in its present stored form or in that of the first release. */
-export function isHashOf(hash: number, value: Uint8Array): boolean {
-  return hash === hashBytes(value) || hash === hashBytes(asFirstStored(value));
+  return finishHash(low, high);
 }
 
 /** Like `hashBytes`, for the UTF-16 code units of a string. */
@@ -43,7 +41,7 @@ export function hashText(text: string): number {
     high = Math.imul(high ^ unit, 0x5bd1e995);
     high ^= low >>> 15;
   }
-  return (mix(high) & 0x1fffff) * 0x1_0000_0000 + mix(low);
+  return finishHash(low, high);
 }
 
 /** A 64-bit seed for a handler's random numbers, always the same for one invocation id. */

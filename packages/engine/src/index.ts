@@ -21,7 +21,8 @@ export type {
   SetTimerEffect,
   StartAttemptEffect,
 } from "./effect.ts";
-export { hashBytes, hashText, isHashOf, randomSeedOf } from "./hash.ts";
+export { hashBytes, hashText, randomSeedOf } from "./hash.ts";
+export { hashJson, isHashOf } from "./json-hash.ts";
 export { defaultFoldSettings, LIMIT_RULES_MAX, type FoldSettings } from "./limits.ts";
 export { Partition, type Applied } from "./apply.ts";
 export { ENGINE_CRASHED, ENGINE_RESTARTED } from "./rules/attempt-end.ts";

@@ -56,6 +56,12 @@ const THIRD_EDITION = 3;
  */
 const FOURTH_EDITION = 4;
 
+/**
+ * Changes of the fifth edition:
+ * - a handler's call with an idempotency key stores the hash of its input as JSON, not as bytes.
+ */
+const FIFTH_EDITION = 5;
+
 export function isSecondEdition({ edition = 1 }: Partial<FoldSettings>): boolean {
   return edition >= SECOND_EDITION;
 }
@@ -66,6 +72,10 @@ export function isThirdEdition({ edition = 1 }: Partial<FoldSettings>): boolean 
 
 export function isFourthEdition({ edition = 1 }: Partial<FoldSettings>): boolean {
   return edition >= FOURTH_EDITION;
+}
+
+export function isFifthEdition({ edition = 1 }: Partial<FoldSettings>): boolean {
+  return edition >= FIFTH_EDITION;
 }
 
 /** Highest Restate protocol version of servers that predate the `restateVersionMax` setting. */
@@ -90,7 +100,7 @@ export const defaultFoldSettings: FoldSettings = {
   stateBytesMax: 256 * 1024 * 1024,
   inboxMax: 1_000_000,
   restateVersionMax: 7,
-  edition: FOURTH_EDITION,
+  edition: FIFTH_EDITION,
 };
 
 /** Number of events that are kept with an invocation, for operators. Older ones are dropped. */

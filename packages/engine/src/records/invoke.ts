@@ -2,7 +2,7 @@
 import { decodeMessage, MessageType, type InputCommand } from "@holdfast/protocol";
 
 import type { Outcome } from "../effect.ts";
-import { isHashOf } from "../hash.ts";
+import { isHashOf } from "../json-hash.ts";
 import type { InvokeRecord } from "../record.ts";
 import type { Target } from "../rows.ts";
 import type { Fold } from "../rules/fold.ts";

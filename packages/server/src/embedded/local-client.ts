@@ -1,6 +1,6 @@
 /** Calls handlers of an engine in the same process. Does the same as the HTTP client, without HTTP. */
 
-import { hashBytes, objectKeyOf, type ObjectName, type RecordBody } from "@holdfast/engine";
+import { hashJson, objectKeyOf, type ObjectName, type RecordBody } from "@holdfast/engine";
 import {
   decodeValue,
   encodeMessage,
@@ -320,7 +320,7 @@ export class LocalClient {
       id,
       target,
       input: encodeMessage({ type: MessageType.Input, headers, value }),
-      inputHash: idempotencyKey === undefined ? 0 : hashBytes(value),
+      inputHash: idempotencyKey === undefined ? 0 : hashJson(value),
       idempotencyKey,
       startAt: startTime(this.#engine.now(), options.delay),
       source: { kind: "ingress", id: "" },

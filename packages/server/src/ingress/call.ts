@@ -3,7 +3,7 @@
  * invocation has completed.
  */
 
-import { hashBytes, type Outcome, type OutcomeDetail, type RecordBody } from "@holdfast/engine";
+import { hashBytes, hashJson, type Outcome, type OutcomeDetail, type RecordBody } from "@holdfast/engine";
 import {
   encodeMessage,
   HoldfastError,
@@ -133,7 +133,8 @@ export function invokeRecord(
     target,
     input: encodeMessage({ type: MessageType.Input, headers, value: body }),
     // A request that another server has passed on may come again, with the same id.
-    inputHash: idempotencyKey === undefined && req.forwarded === undefined ? 0 : hashBytes(body),
+    inputHash:
+      idempotencyKey !== undefined ? hashJson(body) : req.forwarded === undefined ? 0 : hashBytes(body),
     idempotencyKey,
     startAt,
     source: { kind: "ingress", id: principal ?? "" },

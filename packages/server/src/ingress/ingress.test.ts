@@ -211,6 +211,15 @@ describe("idempotency keys", () => {
     );
   });
 
+  it("take the same JSON in another spelling for the same body, but not another large number", async () => {
+    const headers = { "idempotency-key": "spelt", "content-type": "application/json" };
+    const send = (body) => rig.request("/Greeter/hang/send", { body, headers });
+    await send('{"name":"é","order":9007199254740993}');
+    const again = await send('{ "order": 9007199254740993, "name": "\\u00e9" }\n');
+    assert.equal(again.json.status, "PreviouslyAccepted");
+    assertProblem(await send('{"name":"é","order":9007199254740992}'), 409, "idempotency-conflict");
+  });
+
   it("let a second send know that it is the second, and a call join the first", async () => {
     const init = { headers: { "idempotency-key": "k4" } };
     const first = await rig.request("/Greeter/hang/send", init);

@@ -7,7 +7,7 @@
  *   itself has created ends with that failure. An invocation that existed before continues.
  */
 
-import { hashBytes } from "@holdfast/engine";
+import { hashBytes, hashJson, isHashOf } from "@holdfast/engine";
 import {
   MessageType,
   type AttachInvocationCommand,
@@ -42,7 +42,7 @@ export function call(
   const known = existing(state, id, target);
   if (known === undefined) requirePlace(state, target, (holder) => closesCircle(state, caller, holder));
   record();
-  const inputHash = hashBytes(parameter);
+  const inputHash = idempotencyKey === undefined ? hashBytes(parameter) : hashJson(parameter);
   const source = { kind: "invocation", id: caller.id } as const;
   const journal = [entryOf({ type: MessageType.Input, headers, value: parameter }, 0)];
   const callee = known ?? submit(state, { id, target, idempotencyKey, inputHash, startAt, source, journal });
@@ -56,7 +56,7 @@ export function call(
   } else if (target.kind === "run" && !repeats(state, caller, known)) {
     const text = `The workflow ${service}/${key} was already started`;
     answer(state, caller, completionId, failure(409, text));
-  } else if (target.kind !== "run" && known.inputHash !== inputHash && isStrict(state, target)) {
+  } else if (target.kind !== "run" && !isHashOf(known.inputHash, parameter) && isStrict(state, target)) {
     const text = `The idempotency key was used for ${known.id} with a different input`;
     answer(state, caller, completionId, failure(409, text));
   } else {

@@ -10,8 +10,9 @@ import {
 } from "@holdfast/protocol";
 
 import { must } from "../../assert.ts";
-import { hashBytes, isHashOf } from "../../hash.ts";
-import { isFourthEdition } from "../../limits.ts";
+import { hashBytes } from "../../hash.ts";
+import { hashJson, isHashOf } from "../../json-hash.ts";
+import { isFifthEdition, isFourthEdition } from "../../limits.ts";
 import type { Invocation } from "../../rows.ts";
 import { completeInvocation } from "../../rules/completion.ts";
 import { findDeadlock } from "../../rules/deadlock.ts";
@@ -52,11 +53,12 @@ function submitCallee(context: CommandContext, callee: Callee, startAt: number):
   if (callee.idempotencyKey === "")
     return { code: "idempotency-key-invalid", message: "The idempotency key is empty" };
   const input = encodeMessage({ type: MessageType.Input, headers: callee.headers, value: callee.parameter });
+  const isCompared = callee.idempotencyKey !== undefined && isFifthEdition(fold.tables.settings);
   const submitted = submit(fold, {
     id,
     target,
     input,
-    inputHash: hashBytes(callee.parameter),
+    inputHash: isCompared ? hashJson(callee.parameter) : hashBytes(callee.parameter),
     idempotencyKey: callee.idempotencyKey,
     startAt,
     source: { kind: "invocation", id: row.id },
