@@ -189,6 +189,27 @@ test("what Kubernetes sets for a service called holdfast is no mistake of the op
   });
 });
 
+test("a variable of another program is ignored with a warning, but a misspelt one is an error", () => {
+  for (const word of ["URL", "PORT", "VERSION", "IDENTITY_KEY", "ADMIN", "ENV_HOME"]) {
+    const { warnings } = loadConfig({ environment: { [`HOLDFAST_${word}`]: "a secret" } });
+    assert.equal(warnings.length, 1, word);
+    assert.match(warnings[0], new RegExp(`HOLDFAST_${word} is no setting, and is ignored`));
+    assert.doesNotMatch(warnings[0], /a secret/);
+  }
+  const { warnings } = loadConfig({ environment: { HOLDFAST_DATA_DIR: "/data", HOLDFAST_TOKEN: "t" } });
+  assert.match(warnings.join(), /^[^,]+DATA_DIR[^,]+, and is ignored\. Did you mean HOLDFAST_DATA\?$/);
+  for (const [word, meant] of [
+    ["DAAT", "DATA"],
+    ["LOG_URI", "LOG_URL"],
+    ["INGRES_AUHT", "INGRESS_AUTH"],
+  ]) {
+    assert.equal(
+      refusal({ environment: { [`HOLDFAST_${word}`]: "x" } }).hint,
+      `Did you mean HOLDFAST_${meant}?`,
+    );
+  }
+});
+
 test("every environment name belongs to one setting", () => {
   const names = Object.keys(settings).map(environmentName);
   assert.equal(new Set(names).size, names.length);

@@ -1,6 +1,7 @@
 /**
  * Reads the configuration from defaults, a JSON file, the environment and arguments. Later sources win. An unknown setting is an
- * error that names the closest one, because a misspelt limit must not be ignored silently.
+ * error that names the closest one, because a misspelt limit must not be ignored silently. The environment is shared with other
+ * programs, so a variable that resembles no setting only gives a warning.
  */
 
 import { readFileSync } from "node:fs";
@@ -48,9 +49,11 @@ const OTHER_VARIABLES = new Set([
 ]);
 const FILE_DEPTH_MAX = 64;
 const PREFIX = "HOLDFAST_";
+/** From this length on, without the prefix, a name with two wrong letters still counts as misspelt. */
+const LONG_NAME_LENGTH = 10;
 /** Variables that Kubernetes sets in every container if a service in the namespace is called "holdfast" or "holdfast-…". */
-const KUBERNETES_NAME = /^HOLDFAST(_\w+)?_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT_\d+_(TCP|UDP)(_\w+)?)$/;
-const KUBERNETES_VALUE = /^(tcp|udp):\/\//;
+const KUBERNETES_NAME = /^HOLDFAST(_\w+)?_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT_\d+_(TCP|UDP|SCTP)(_\w+)?)$/;
+const KUBERNETES_VALUE = /^(tcp|udp|sctp):\/\//;
 
 /** Throws `config-invalid`, which names the key, the value, the expected value and the source. */
 export function loadConfig(input: ConfigInput = {}): LoadedConfig {
@@ -73,7 +76,7 @@ export function loadConfig(input: ConfigInput = {}): LoadedConfig {
   if (input.file !== undefined) {
     for (const [key, raw] of readFile(input.file)) take("file", input.file, key, raw);
   }
-  for (const [key, raw] of environmentValues(input.environment ?? {})) {
+  for (const [key, raw] of environmentValues(input.environment ?? {}, warnings)) {
     take("environment", `the environment variable ${environmentName(key)}`, key, raw);
   }
   for (const [key, raw] of Object.entries(input.arguments ?? {})) {
@@ -147,25 +150,32 @@ function flatten(value: object, prefix: string): Array<[string, unknown]> {
 
 function environmentValues(
   environment: Readonly<Record<string, string | undefined>>,
+  warnings: string[],
 ): Array<[SettingKey, string]> {
   const keys = new Map(settingEntries().map(([key]) => [environmentName(key), key]));
   const found: Array<[SettingKey, string]> = [];
   for (const [name, value] of Object.entries(environment)) {
     if (!name.startsWith(PREFIX) || OTHER_VARIABLES.has(name) || value === undefined) continue;
-    const key = keys.get(name);
     if (KUBERNETES_NAME.test(name) || KUBERNETES_VALUE.test(value)) continue;
-    if (key === undefined) {
-      const suggestion = closestName(name, [...keys.keys()]);
-      throw invalid(
-        `the environment variable ${name} is no setting`,
-        suggestion === undefined
-          ? "See docs/configuration.md for all settings."
-          : `Did you mean ${suggestion}?`,
-      );
-    }
-    found.push([key, value]);
+    const key = keys.get(name);
+    if (key === undefined) warnings.push(warningOfUnknown(name, [...keys.keys()]));
+    else found.push([key, value]);
   }
   return found;
+}
+
+/**
+ * Scripts and programs beside the server have variables of their own, such as HOLDFAST_URL. But this throws for a slip of the finger:
+ * without the token or the directory that was meant, the server would be open to all, or start empty.
+ */
+function warningOfUnknown(name: string, known: readonly string[]): string {
+  const word = name.slice(PREFIX.length);
+  const words = known.map((each) => each.slice(PREFIX.length));
+  const text = `the environment variable ${name} is no setting`;
+  const misspelt = closestName(word, words, word.length < LONG_NAME_LENGTH ? 1 : 2);
+  if (misspelt !== undefined) throw invalid(text, `Did you mean ${PREFIX}${misspelt}?`);
+  const similar = words.find((each) => word.startsWith(`${each}_`)) ?? closestName(word, words);
+  return `${text}, and is ignored${similar === undefined ? "" : `. Did you mean ${PREFIX}${similar}?`}`;
 }
 
 function readValue(setting: Setting, key: string, raw: unknown, where: string): unknown {

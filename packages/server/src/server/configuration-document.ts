@@ -17,6 +17,9 @@ Write durations with their unit, "10m" or "3d": a number alone is milliseconds, 
 lists with commas or as JSON. An unknown key is an error with a suggestion. A setting with an error is a
 limit, and the error names it. \`holdfast config\` shows the values in force and where they were set.
 
+An unknown variable \`HOLDFAST_…\` is ignored with a warning, unless it is a letter or two from a setting: that is an error. The variables of
+the command line, and those that Kubernetes sets for services, are ignored silently.
+
 **File descriptors.** Each connection takes one. On Linux the server keeps 64 for its log, its checkpoint and connections to handlers. If
 \`ulimit -n\` is too low for \`ingress.connectionsMax\` and \`admin.connectionsMax\`, it lowers them, three parts for the ingress to one for the
 admin API, and prints a warning at the start.
