@@ -70,6 +70,12 @@ describe("event reporter", () => {
     );
   });
 
+  it("reports a skipped suite with its reason, because none of its tests is", async () => {
+    const data = { name: "behind nginx", skip: "needs nginx", details: { type: "suite" } };
+    const [line] = await report({ type: "test:pass", data });
+    assert.deepEqual([line.kind, line.name, line.suiteSkipped], ["skip", "behind nginx", "needs nginx"]);
+  });
+
   it("passes on what node:test says beside its counters", async () => {
     const lines = await report(
       { type: "test:diagnostic", data: { message: "tests 10" } },

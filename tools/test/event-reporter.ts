@@ -10,6 +10,8 @@ export interface FinishedTest {
   readonly ms: number;
   /** Why it failed, with the stack. */
   readonly error: string | undefined;
+  /** Why a whole suite was skipped. Its tests are never declared, so they are not counted. */
+  readonly suiteSkipped?: string;
 }
 
 /** Something node:test had to say that belongs to no test, such as an error thrown after its test had ended. */
@@ -59,7 +61,8 @@ function toLine({ type, data }: TestEvent, ancestors: readonly string[]): TestLi
   const failure = type === "test:fail" ? asFailure(data.details?.error) : undefined;
   // A parent that failed only because of a child would count the same failure twice.
   if (failure?.type === "subtestsFailed") return undefined;
-  if (failure === undefined && data.details?.type === "suite") return undefined;
+  const isSuite = data.details?.type === "suite";
+  if (failure === undefined && isSuite && !isMarked(data.skip)) return undefined;
 
   const skipped = isMarked(data.skip) || isMarked(data.todo);
   return {
@@ -68,6 +71,7 @@ function toLine({ type, data }: TestEvent, ancestors: readonly string[]): TestLi
     file: data.file ?? "",
     ms: Math.round(data.details?.duration_ms ?? 0),
     error: skipped ? undefined : failure?.text,
+    ...(isSuite && skipped ? { suiteSkipped: typeof data.skip === "string" ? data.skip : "skipped" } : {}),
   };
 }
 

@@ -113,176 +113,173 @@ function replaced(text: string, from: string, to: string): string {
   return text.replace(from, to);
 }
 
-for (const proxy of [nginx, caddy]) {
-  if (!proxy.isThere)
-    console.log(
-      `NOT TRIED: a server behind ${proxy.name}. Needs ${proxy.name} and faketime (apt-get install)`,
-    );
-}
-
 type Options = Omit<RequestOptions, "headers"> & { readonly headers?: Readonly<Record<string, string>> };
 type Answer = { readonly status: number | undefined; readonly text: string };
 
 for (const proxy of [nginx, caddy])
-  describe(`behind ${proxy.name}`, { skip: !proxy.isThere }, () => {
-    const folder = new TemporaryDirectory();
-    const authority = makeCertificate({ names: ["authority"] });
-    const trust = { NODE_EXTRA_CA_CERTS: folder.file("authority.crt") };
-    let engine: EngineProcess;
-    let handlers: ServedEndpoint;
-    let running: Child;
-    let urls: { readonly callers: string; readonly operators: string; readonly handlers: string };
+  describe(
+    `behind ${proxy.name}`,
+    { skip: !proxy.isThere && `needs ${proxy.name} and faketime (apt-get install)` },
+    () => {
+      const folder = new TemporaryDirectory();
+      const authority = makeCertificate({ names: ["authority"] });
+      const trust = { NODE_EXTRA_CA_CERTS: folder.file("authority.crt") };
+      let engine: EngineProcess;
+      let handlers: ServedEndpoint;
+      let running: Child;
+      let urls: { readonly callers: string; readonly operators: string; readonly handlers: string };
 
-    const run = (...words: string[]) =>
-      holdfast(words, {
-        environment: {
-          ...trust,
-          HOLDFAST_INGRESS_URL: urls.callers,
-          HOLDFAST_CALLER_TOKEN: TOKEN,
-          HOLDFAST_ADMIN_URL: urls.operators,
-        },
-      });
-    const ask = async (path: string, body: string, options: Options = {}): Promise<Answer> => {
-      const headers = {
-        authorization: `Bearer ${TOKEN}`,
-        host: "api.example.com",
-        "content-type": "application/json",
-        ...options.headers,
+      const run = (...words: string[]) =>
+        holdfast(words, {
+          environment: {
+            ...trust,
+            HOLDFAST_INGRESS_URL: urls.callers,
+            HOLDFAST_CALLER_TOKEN: TOKEN,
+            HOLDFAST_ADMIN_URL: urls.operators,
+          },
+        });
+      const ask = async (path: string, body: string, options: Options = {}): Promise<Answer> => {
+        const headers = {
+          authorization: `Bearer ${TOKEN}`,
+          host: "api.example.com",
+          "content-type": "application/json",
+          ...options.headers,
+        };
+        const sent = request(urls.callers + path, {
+          method: "POST",
+          ca: authority.cert,
+          servername: "localhost",
+          agent: false,
+          ...options,
+          headers,
+        });
+        // A body that is refused is not read to its end.
+        sent.on("error", () => {});
+        sent.end(body);
+        const [response] = (await once(sent, "response")) as [IncomingMessage];
+        return { status: response.statusCode, text: await text(response) };
       };
-      const sent = request(urls.callers + path, {
-        method: "POST",
-        ca: authority.cert,
-        servername: "localhost",
-        agent: false,
-        ...options,
-        headers,
+
+      before(async () => {
+        writeFileSync(folder.file("authority.crt"), authority.cert);
+        const settings = {
+          "ingress.hosts": "api.example.com",
+          "ingress.auth": "token",
+          "ingress.tokens": `test=${createHash("sha256").update(TOKEN).digest("hex")}`,
+          "ingress.authFailuresMax": 2,
+          "ingress.trustedProxies": "loopback",
+          "admin.hosts": "admin.example.com",
+        };
+        engine = await EngineProcess.start({ data: folder.file("data"), settings, environment: trust });
+        const version = (await (await fetch(`${engine.adminUrl}/version`)).json()) as { identityKey: string };
+        handlers = await serve({ services: [patient, named], port: 0, identityKeys: [version.identityKey] });
+        const ports = [await freePort(), await freePort(), await freePort()] as const;
+        const [callers, operators, forHandlers] = ports.map((port) => `https://localhost:${port}`) as [
+          string,
+          string,
+          string,
+        ];
+        urls = { callers, operators, handlers: forHandlers };
+        const { cert, key } = makeCertificate({ names: ["localhost"], issuer: authority });
+        writeFileSync(folder.file("tls.crt"), cert);
+        writeFileSync(folder.file("tls.key"), key);
+        let config = readFileSync(DEPLOY + proxy.file, "utf8");
+        for (const [upstream, url] of [
+          ["127.0.0.1:8080", engine.ingressUrl],
+          ["127.0.0.1:9070", engine.adminUrl],
+          ["127.0.0.1:9080", handlers.url],
+        ] as const)
+          config = replaced(config, upstream, new URL(url).host);
+        writeFileSync(folder.file("proxy.conf"), proxy.adapt(config, ports, folder));
+        running = proxy.start(folder.file("proxy.conf"), folder);
+        await until(async () => {
+          assert.equal(running.exit, undefined, running.output);
+          return ask("/restate/health", "", { method: "GET" }).then(
+            () => true,
+            () => false,
+          );
+        });
+        const { code, stderr } = await run("deployments", "register", urls.handlers);
+        assert.equal(code, 0, stderr);
       });
-      // A body that is refused is not read to its end.
-      sent.on("error", () => {});
-      sent.end(body);
-      const [response] = (await once(sent, "response")) as [IncomingMessage];
-      return { status: response.statusCode, text: await text(response) };
-    };
-
-    before(async () => {
-      writeFileSync(folder.file("authority.crt"), authority.cert);
-      const settings = {
-        "ingress.hosts": "api.example.com",
-        "ingress.auth": "token",
-        "ingress.tokens": `test=${createHash("sha256").update(TOKEN).digest("hex")}`,
-        "ingress.authFailuresMax": 2,
-        "ingress.trustedProxies": "loopback",
-        "admin.hosts": "admin.example.com",
-      };
-      engine = await EngineProcess.start({ data: folder.file("data"), settings, environment: trust });
-      const version = (await (await fetch(`${engine.adminUrl}/version`)).json()) as { identityKey: string };
-      handlers = await serve({ services: [patient, named], port: 0, identityKeys: [version.identityKey] });
-      const ports = [await freePort(), await freePort(), await freePort()] as const;
-      const [callers, operators, forHandlers] = ports.map((port) => `https://localhost:${port}`) as [
-        string,
-        string,
-        string,
-      ];
-      urls = { callers, operators, handlers: forHandlers };
-      const { cert, key } = makeCertificate({ names: ["localhost"], issuer: authority });
-      writeFileSync(folder.file("tls.crt"), cert);
-      writeFileSync(folder.file("tls.key"), key);
-      let config = readFileSync(DEPLOY + proxy.file, "utf8");
-      for (const [upstream, url] of [
-        ["127.0.0.1:8080", engine.ingressUrl],
-        ["127.0.0.1:9070", engine.adminUrl],
-        ["127.0.0.1:9080", handlers.url],
-      ] as const)
-        config = replaced(config, upstream, new URL(url).host);
-      writeFileSync(folder.file("proxy.conf"), proxy.adapt(config, ports, folder));
-      running = proxy.start(folder.file("proxy.conf"), folder);
-      await until(async () => {
-        assert.equal(running.exit, undefined, running.output);
-        return ask("/restate/health", "", { method: "GET" }).then(
-          () => true,
-          () => false,
-        );
+      after(async () => {
+        await running.kill();
+        await engine.kill();
+        await handlers.close();
+        folder[Symbol.dispose]();
       });
-      const { code, stderr } = await run("deployments", "register", urls.handlers);
-      assert.equal(code, 0, stderr);
-    });
-    after(async () => {
-      await running.kill();
-      await engine.kill();
-      await handlers.close();
-      folder[Symbol.dispose]();
-    });
 
-    it("a call may take more than an hour, and so may the wait for one that was sent", async () => {
-      const forMs = (1.1 * HOUR_MS) / FASTER;
-      const sent = JSON.parse((await ask("/patient/wait/send", String(forMs))).text) as {
-        invocationId: string;
-      };
-      const answers = await Promise.all([
-        ask("/patient/wait", String(forMs)),
-        ask(`/restate/invocation/${sent.invocationId}/attach`, "", { method: "GET" }),
-      ]);
-      assert.deepEqual(answers, [
-        { status: 200, text: '"done"' },
-        { status: 200, text: '"done"' },
-      ]);
-    });
-
-    it("bodies pass up to the limit of the ingress", async () => {
-      const largest = JSON.stringify("x".repeat(BODY_BYTES_MAX - 2));
-      assert.deepEqual(await ask("/patient/measure", largest), {
-        status: 200,
-        text: String(BODY_BYTES_MAX - 2),
+      it("a call may take more than an hour, and so may the wait for one that was sent", async () => {
+        const forMs = (1.1 * HOUR_MS) / FASTER;
+        const sent = JSON.parse((await ask("/patient/wait/send", String(forMs))).text) as {
+          invocationId: string;
+        };
+        const answers = await Promise.all([
+          ask("/patient/wait", String(forMs)),
+          ask(`/restate/invocation/${sent.invocationId}/attach`, "", { method: "GET" }),
+        ]);
+        assert.deepEqual(answers, [
+          { status: 200, text: '"done"' },
+          { status: 200, text: '"done"' },
+        ]);
       });
-      assert.equal((await ask("/patient/measure", `${largest} `)).status, 413);
-    });
 
-    it("a key keeps its slashes", async () => {
-      assert.deepEqual(await ask("/named/a%2Fb%20c/key", ""), { status: 200, text: '"a/b c"' });
-    });
-
-    it("only the names in ingress.hosts are served", async () => {
-      const { status, text: body } = await ask("/patient/measure", '"a"', {
-        headers: { host: "other.example.com" },
+      it("bodies pass up to the limit of the ingress", async () => {
+        const largest = JSON.stringify("x".repeat(BODY_BYTES_MAX - 2));
+        assert.deepEqual(await ask("/patient/measure", largest), {
+          status: 200,
+          text: String(BODY_BYTES_MAX - 2),
+        });
+        assert.equal((await ask("/patient/measure", `${largest} `)).status, 413);
       });
-      assert.equal(status, 421);
-      assert.match(body, /ingress\.hosts/);
-    });
 
-    it("wrong tokens count for the client that sends them", async () => {
-      const statusOf = async (localAddress: string, token: string) =>
-        (
-          await ask("/patient/measure", '"a"', {
-            localAddress,
-            headers: { authorization: `Bearer ${token}` },
-          })
-        ).status;
-      assert.equal(await statusOf("127.0.0.2", "a"), 401);
-      assert.equal(await statusOf("127.0.0.2", "b"), 401);
-      assert.equal(await statusOf("127.0.0.2", "c"), 429);
-      assert.equal(await statusOf("127.0.0.3", "d"), 401);
-    });
-
-    it("a page hears of each change when it happens", async () => {
-      const sent = request(`${urls.operators}/changes`, {
-        ca: authority.cert,
-        servername: "localhost",
-        agent: false,
-        headers: { host: "admin.example.com" },
+      it("a key keeps its slashes", async () => {
+        assert.deepEqual(await ask("/named/a%2Fb%20c/key", ""), { status: 200, text: '"a/b c"' });
       });
-      sent.end();
-      const [response] = (await once(sent, "response")) as [IncomingMessage];
-      const next = async (): Promise<string> => String((await once(response, "data"))[0]);
-      assert.equal(await next(), '{"changes":0}\n');
-      // It may come before the answer to the call.
-      const changed = next();
-      assert.equal((await ask("/patient/measure", '"a"')).status, 200);
-      assert.match(await changed, /^\{"changes":1\}/);
-      response.destroy();
-    });
 
-    it("operators reach the admin API", async () => {
-      const { code, stdout } = await run("health");
-      assert.equal(code, 0, stdout);
-    });
-  });
+      it("only the names in ingress.hosts are served", async () => {
+        const { status, text: body } = await ask("/patient/measure", '"a"', {
+          headers: { host: "other.example.com" },
+        });
+        assert.equal(status, 421);
+        assert.match(body, /ingress\.hosts/);
+      });
+
+      it("wrong tokens count for the client that sends them", async () => {
+        const statusOf = async (localAddress: string, token: string) =>
+          (
+            await ask("/patient/measure", '"a"', {
+              localAddress,
+              headers: { authorization: `Bearer ${token}` },
+            })
+          ).status;
+        assert.equal(await statusOf("127.0.0.2", "a"), 401);
+        assert.equal(await statusOf("127.0.0.2", "b"), 401);
+        assert.equal(await statusOf("127.0.0.2", "c"), 429);
+        assert.equal(await statusOf("127.0.0.3", "d"), 401);
+      });
+
+      it("a page hears of each change when it happens", async () => {
+        const sent = request(`${urls.operators}/changes`, {
+          ca: authority.cert,
+          servername: "localhost",
+          agent: false,
+          headers: { host: "admin.example.com" },
+        });
+        sent.end();
+        const [response] = (await once(sent, "response")) as [IncomingMessage];
+        const next = async (): Promise<string> => String((await once(response, "data"))[0]);
+        assert.equal(await next(), '{"changes":0}\n');
+        // It may come before the answer to the call.
+        const changed = next();
+        assert.equal((await ask("/patient/measure", '"a"')).status, 200);
+        assert.match(await changed, /^\{"changes":1\}/);
+        response.destroy();
+      });
+
+      it("operators reach the admin API", async () => {
+        const { code, stdout } = await run("health");
+        assert.equal(code, 0, stdout);
+      });
+    },
+  );
