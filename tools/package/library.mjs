@@ -27,11 +27,26 @@ const PAGES = new Map([
   ["dashboard", DASHBOARD],
 ]);
 
+/**
+ * A checkout can be installed while its sources are being worked at, or without what only development needs: they run without dist. A
+ * package cannot. npm sets the last variable while it installs a clone to make the package of a git URL.
+ */
+const isInstallingCheckout =
+  process.env["npm_lifecycle_event"] === "postprepare" &&
+  !["pack", "publish"].includes(process.env["npm_command"] ?? "") &&
+  process.env["_PACOTE_NO_PREPARE_"] === undefined;
+
 const esbuild = await import("esbuild").catch(() => undefined);
-// Installed without what only development needs: the sources run all the same.
-if (esbuild !== undefined) {
+if (esbuild === undefined) notBuilt("esbuild is not installed. Run `npm ci` in the clone first");
+else {
   const page = PAGES.get(process.argv[2] ?? "");
   await (page === undefined ? make(esbuild.build) : makePage(esbuild.build, page));
+}
+
+/** @param {string} reason */
+function notBuilt(reason) {
+  console.error(`dist: not built: ${reason}`);
+  if (!isInstallingCheckout) process.exitCode = 1;
 }
 
 /** @param {typeof import("esbuild").build} build */
@@ -41,10 +56,7 @@ async function make(build) {
     mkdirSync(making, { recursive: true });
     console.log(`dist: ${await makeWithin(making, build)}`);
   } catch (error) {
-    console.error(`dist: not built: ${error instanceof Error ? error.message : String(error)}`);
-    // A checkout can be installed while its sources are being worked at: they run without dist. A package cannot.
-    const isInstalling = ["install", "ci"].includes(process.env["npm_command"] ?? "");
-    if (!isInstalling) process.exitCode = 1;
+    notBuilt(error instanceof Error ? error.message : String(error));
   } finally {
     rmSync(making, { recursive: true, force: true });
   }
