@@ -7,13 +7,14 @@ import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import type { IncomingMessage } from "node:http";
+import { createServer, type IncomingMessage } from "node:http";
 import { request, type RequestOptions } from "node:https";
 import { text } from "node:stream/consumers";
 import { after, before, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 
 import { object, serve, service, type ServedEndpoint } from "@holdfast/sdk";
+import { loadConfig } from "@holdfast/server";
 import {
   Child,
   EngineProcess,
@@ -64,6 +65,8 @@ type Proxy = {
   /** That configuration, with these ports instead of its own, and certificate and key in `folder`. */
   readonly adapt: (config: string, ports: readonly number[], folder: TemporaryDirectory) => string;
   readonly start: (file: string, folder: TemporaryDirectory) => Child;
+  /** How long it keeps an idle connection to this address. */
+  readonly idleMs: (file: string, upstream: string) => number;
 };
 
 const nginx: Proxy = {
@@ -85,6 +88,11 @@ const nginx: Proxy = {
       args: ["-p", folder.path, "-c", file, "-e", "stderr"],
       environment: { PATH, LD_PRELOAD: FAKETIME, FAKETIME: `+0 x${FASTER}` },
     }),
+  idleMs: (file, upstream) => {
+    const block = new RegExp(`server ${upstream};[^}]*`).exec(readFileSync(file, "utf8"))?.[0] ?? "";
+    if (!/keepalive \d/.test(block)) return 0;
+    return 1_000 * Number(/keepalive_timeout (\d+)s;/.exec(block)?.[1]);
+  },
 };
 
 const caddy: Proxy = {
@@ -106,6 +114,11 @@ const caddy: Proxy = {
       args: ["run", "--adapter", "caddyfile", "--config", file],
       environment: { PATH, HOME: folder.path, XDG_DATA_HOME: folder.path, XDG_CONFIG_HOME: folder.path },
     }),
+  idleMs: (file, upstream) => {
+    const { stdout } = spawnSync("caddy", ["adapt", "--config", file], { env: { PATH }, encoding: "utf8" });
+    const pattern = `"idle_timeout":(\\d+)[^[]*\\[{"dial":"${upstream}"`;
+    return Number(new RegExp(pattern).exec(stdout)?.[1]) / 1e6;
+  },
 };
 
 function replaced(text: string, from: string, to: string): string {
@@ -231,6 +244,12 @@ for (const proxy of [nginx, caddy])
           text: String(BODY_BYTES_MAX - 2),
         });
         assert.equal((await ask("/patient/measure", `${largest} `)).status, 413);
+      });
+
+      it("closes idle connections before the server and the handlers do", () => {
+        const idleMs = (port: number) => proxy.idleMs(DEPLOY + proxy.file, `127.0.0.1:${port}`);
+        for (const port of [8080, 9070]) assert.ok(idleMs(port) < loadConfig().values["ingress.idleTimeout"]);
+        assert.ok(idleMs(9080) < createServer().keepAliveTimeout);
       });
 
       it("a key keeps its slashes", async () => {
