@@ -214,6 +214,12 @@ describe("docs/operations.md", { skip: !canRun && "needs root, mmdebstrap and sy
     assert.deepEqual(await statuses(), { completed: 5, scheduled: 1 });
   });
 
+  it("gets more memory", async () => {
+    await follow("When memory is short");
+    const metrics = await machine.run("curl --silent localhost:9070/metrics");
+    assert.ok(Number(/^holdfast_heap_limit_bytes (\S+)/m.exec(metrics)?.[1]) >= 8192 * 2 ** 20);
+  });
+
   it("stays away for as long as the disk is full, and comes back by itself", async () => {
     const full = `
       systemctl stop holdfast
