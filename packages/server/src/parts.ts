@@ -69,7 +69,7 @@ export { NativeConnection as EngineConnection } from "./invoker/native-connectio
 export { NativeWire } from "./invoker/native-wire.ts";
 export type { Exchange, ExchangeListener } from "./invoker/restate/exchange.ts";
 export { RestateSession } from "./invoker/restate/restate-session.ts";
-export type { RestateAttempt, Session, SessionListener, Wire } from "./invoker/wire.ts";
+export type { RestateAttempt, Session, SessionListener, WhenLeading, Wire } from "./invoker/wire.ts";
 export type { CheckpointThresholds } from "./partition/checkpointer.ts";
 export { Completions } from "./partition/completions.ts";
 export { settings } from "./server/settings.ts";

@@ -39,7 +39,7 @@ import { RequestWire } from "../invoker/request-wire.ts";
 import { IdentitySigner } from "../invoker/restate/identity-signer.ts";
 import { askOnWire, RestateWire } from "../invoker/restate/restate-wire.ts";
 import type { WholeAnswer } from "../invoker/restate/whole-answer.ts";
-import type { NoWire, Wire } from "../invoker/wire.ts";
+import type { NoWire, WhenLeading, Wire } from "../invoker/wire.ts";
 import { sample, type Sample } from "../metrics/sample.ts";
 import type { Urgency } from "../partition/batcher.ts";
 import { defaultCheckpointThresholds, type CheckpointThresholds } from "../partition/checkpointer.ts";
@@ -123,7 +123,7 @@ export type EngineOptions = {
 /** The external dependencies of an engine besides clock, log and store. */
 export type EngineOutside = {
   /** Creates the wire to a deployment at a URL. */
-  readonly connect: (deployment: DeploymentRow) => Wire;
+  readonly connect: (deployment: DeploymentRow, whenLeading: WhenLeading | undefined) => Wire;
   readonly discover: (
     url: string,
     headers: Readonly<Record<string, string>>,
@@ -477,39 +477,21 @@ export class Engine implements EngineAccess {
       const endpoint = this.#endpoints.get(url.slice(IN_PROCESS_SCHEME.length));
       return endpoint === undefined ? undefined : new InProcessWire(endpoint, messageBytesMax);
     }
-    const connect = this.#options.outside?.connect;
-    if (connect !== undefined) return connect(row);
-    const { clock } = this.#options;
+    const { clock, outside, sharedLogId, log } = this.#options;
+    const whenLeading: WhenLeading | undefined =
+      log.isShared === true ? (act) => this.#processor.whenLeading(act) : undefined;
+    if (outside?.connect !== undefined) return outside.connect(row, whenLeading);
+    const common = { clock, url, headers, addresses: this.#addresses, messageBytesMax, whenLeading };
     const endpoint = row.manifest.restate;
-    if (endpoint !== undefined) {
-      const signer = this.#restateSigner;
-      return new RestateWire({
-        clock,
-        url,
-        headers,
-        endpoint,
-        addresses: this.#addresses,
-        messageBytesMax,
-        signer,
-      });
-    }
+    if (endpoint !== undefined) return new RestateWire({ ...common, endpoint, signer: this.#restateSigner });
     const identity = this.#signer === undefined ? undefined : { signer: this.#signer, deployment: id };
     if (row.manifest.wires[0] === "request-response") {
       const { http = "1.1" } = row.manifest;
-      return new RequestWire({
-        clock,
-        url,
-        headers,
-        http,
-        addresses: this.#addresses,
-        messageBytesMax,
-        identity,
-      });
+      return new RequestWire({ ...common, http, identity });
     }
     const dial = dialOverHttp(this.#addresses, identity);
-    const { sharedLogId, log } = this.#options;
     const term = sharedLogId === undefined ? {} : { [TERM_HEADER]: `${sharedLogId} ${log.epoch}` };
-    return new NativeWire({ clock, url, headers: { ...headers, ...term }, messageBytesMax, dial });
+    return new NativeWire({ ...common, headers: { ...headers, ...term }, dial });
   }
 
   #dropStaleWires(): void {

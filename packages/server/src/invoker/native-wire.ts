@@ -15,7 +15,7 @@ import type { Clock } from "../base/clock.ts";
 import { InstanceSearch, type Found } from "./instance-search.ts";
 import { NativeConnection } from "./native-connection.ts";
 import type { Dial, DialAnswer } from "./native-dial.ts";
-import type { Session, SessionListener, Wire } from "./wire.ts";
+import type { Session, SessionListener, WhenLeading, Wire } from "./wire.ts";
 
 /** Time between two searches for further processes while there is work, ms. */
 const SEARCH_AGAIN_MS = 10_000;
@@ -46,6 +46,8 @@ export type NativeWireOptions = {
   readonly creditBytes?: number;
   /** Opens connections. */
   readonly dial: Dial;
+  /** Default: no other server can take over. */
+  readonly whenLeading?: WhenLeading | undefined;
 };
 
 type PendingSession = {
@@ -160,7 +162,14 @@ export class NativeWire implements Wire {
     return session;
   }
 
+  /** A process refuses an earlier leader only if the new one has connected to it. One that has started since knows of neither. */
   #place(): void {
+    const { whenLeading } = this.#options;
+    if (whenLeading === undefined || this.#pending.size === 0) this.#placePending();
+    else whenLeading(() => this.#isClosed || this.#placePending());
+  }
+
+  #placePending(): void {
     for (const pending of this.#pending) {
       const { start, journal, listener, backlog } = pending;
       const connection = this.#connectionFor(start);

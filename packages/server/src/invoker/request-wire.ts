@@ -21,8 +21,9 @@ import { authorityOf } from "./request-signer.ts";
 import type { ExchangeRequest, Transport } from "./restate/exchange.ts";
 import { Http1Transport } from "./restate/http1-transport.ts";
 import { Http2Transport } from "./restate/http2-transport.ts";
+import { whileLeading } from "./restate/leading-transport.ts";
 import { sendableStart } from "./sendable-start.ts";
-import type { RestateAttempt, Session, SessionListener, Wire } from "./wire.ts";
+import type { RestateAttempt, Session, SessionListener, WhenLeading, Wire } from "./wire.ts";
 
 export type RequestWireOptions = {
   readonly clock: Clock;
@@ -33,6 +34,8 @@ export type RequestWireOptions = {
   readonly messageBytesMax: number;
   /** Default: requests are not signed. */
   readonly identity?: DialIdentity | undefined;
+  /** Default: no other server can take over. */
+  readonly whenLeading?: WhenLeading | undefined;
 };
 
 /** A request has one session. */
@@ -50,7 +53,8 @@ export class RequestWire implements Wire {
     this.#options = options;
     this.#base = new URL(url);
     const to = { clock, addresses, base: this.#base };
-    this.#transport = http === "2" ? new Http2Transport(to) : new Http1Transport(to);
+    const transport = http === "2" ? new Http2Transport(to) : new Http1Transport(to);
+    this.#transport = whileLeading(transport, options.whenLeading);
   }
 
   get isReachable(): boolean {

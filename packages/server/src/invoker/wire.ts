@@ -53,6 +53,12 @@ export type RestateAttempt = {
   readonly trace: () => TraceHeaders;
 };
 
+/**
+ * Calls `act` when it is certain that no other server has taken over, which is usually at once. Never calls it if one has. A wire asks before
+ * it sends what has waited, because the process may have stood still meanwhile.
+ */
+export type WhenLeading = (act: () => void) => void;
+
 /** The connection to one deployment. */
 export interface Wire {
   /**

@@ -34,6 +34,11 @@ const DEFERRABLE_MS = 1;
  * second.
  */
 const SLOW_APPEND_MS = 2_000;
+/**
+ * No other server takes over a shared log within this time after an append began that succeeded, ms: `cluster.takeOverAfter` is a second at
+ * least.
+ */
+const UNCONTESTED_MS = 750;
 
 /** What has to happen when a batch is durable, in the order of the fields. */
 export type Batch = {
@@ -84,6 +89,8 @@ export class Batcher {
   #inFlightBytes = 0;
   #appendedBytes = 0;
   #durable: number;
+  /** When the newest append that succeeded began, by `Clock.elapsed`. */
+  #confirmedAt = Number.NEGATIVE_INFINITY;
   #turnScheduled = false;
   /** A caller waits for a record in the open batch. */
   #isOpenUrgent = false;
@@ -138,6 +145,11 @@ export class Batcher {
   get isSlow(): boolean {
     const oldest = this.#appending[0];
     return oldest !== undefined && this.#deps.clock.elapsed() - oldest.since > SLOW_APPEND_MS;
+  }
+
+  /** No other server can have taken over yet. */
+  get isUncontested(): boolean {
+    return !this.#failed && this.#deps.clock.elapsed() - this.#confirmedAt < UNCONTESTED_MS;
   }
 
   /** Goes on behind a position that another process has written. Only while nothing was added. */
@@ -259,6 +271,7 @@ export class Batcher {
       case "ok":
         this.#full = false;
         this.#durable = batch.position;
+        this.#confirmedAt = begun;
         this.#inFlightBytes -= payload.length;
         this.#appendedBytes += payload.length;
         this.appends.add(this.#deps.clock.elapsed() - begun);

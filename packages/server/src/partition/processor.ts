@@ -500,10 +500,10 @@ export class PartitionProcessor {
 
   /**
    * Calls `act` when it is certain that no other process has taken over: at once, unless others share the log. `refuse`: as for
-   * `whenDurable`; without it, `act` waits as long as it takes.
+   * `whenDurable`; without it, `act` waits as long as it takes, and an append of a moment ago is proof enough.
    */
   whenLeading(act: () => void, refuse?: (error: HoldfastError) => void): void {
-    if (this.#options.log.isShared !== true) act();
+    if (this.#options.log.isShared !== true || (refuse === undefined && this.#batcher.isUncontested)) act();
     else if (refuse !== undefined) this.whenDurable(act, refuse);
     else if (this.#failure === undefined)
       this.#durabilityWaits.add(this.#batcher.requestAppend(), act, () => undefined);

@@ -1,6 +1,6 @@
 /** What an engine has around it in a simulated world, whatever log it writes to: time, deployments and callers. */
 
-import type { Tables } from "@holdfast/engine";
+import type { DeploymentRow, Tables } from "@holdfast/engine";
 import {
   createAdmin,
   createIngress,
@@ -10,6 +10,7 @@ import {
   type HttpHandler,
   NativeWire,
   PlainConnection,
+  type WhenLeading,
 } from "@holdfast/server/parts";
 
 import type { Effect } from "../invariants/world-event.ts";
@@ -57,7 +58,7 @@ export class EngineSurroundings {
       checkpoints: tuning.checkpoints,
       retentionIntervalMs: tuning.retentionIntervalMs,
       outside: {
-        connect: ({ id, url }) => this.#connect(id, url, life(), tables),
+        connect: (deployment, whenLeading) => this.#connect(deployment, whenLeading, life(), tables),
         discover,
         fillRandom: (bytes) => bytes.set(ids.bytes(bytes.length)),
       },
@@ -65,13 +66,19 @@ export class EngineSurroundings {
     };
   }
 
-  #connect(deployment: string, url: string, life: number, tables: () => Tables | undefined): ObservedWire {
+  #connect(
+    { id: deployment, url }: DeploymentRow,
+    whenLeading: WhenLeading | undefined,
+    life: number,
+    tables: () => Tables | undefined,
+  ): ObservedWire {
     const { machine, clock, lifetime, emit } = this.#options;
     const { network, tuning } = machine;
     const wire = new NativeWire({
       clock,
       url,
       headers: {},
+      whenLeading,
       messageBytesMax: tuning.limits.messageBytesMax,
       sessionNumberMax: tuning.sessionNumberMax,
       creditBytes: tuning.creditBytes,

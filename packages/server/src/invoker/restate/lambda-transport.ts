@@ -5,6 +5,7 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 
+import type { WhenLeading } from "../wire.ts";
 import { connectionTrouble } from "./connection-trouble.ts";
 import type { Exchange, ExchangeListener, ExchangeRequest, Transport } from "./exchange.ts";
 import { Http1Transport, type TransportOptions } from "./http1-transport.ts";
@@ -14,22 +15,24 @@ import {
   unwrapAnswer,
   wrapRequest,
 } from "./lambda-envelope.ts";
+import { whileLeading } from "./leading-transport.ts";
 
 export type LambdaOptions = TransportOptions & {
   /** Headers of the POST itself, including `host`, for the gateway in front of the function. */
   readonly headers: Readonly<Record<string, string>>;
   /** The function accepts bodies compressed with zstd. */
   readonly compresses: boolean;
+  readonly whenLeading?: WhenLeading | undefined;
 };
 
 export class LambdaTransport implements Transport {
-  readonly #carrier: Http1Transport;
+  readonly #carrier: Transport;
   readonly #post: ExchangeRequest;
   readonly #compresses: boolean;
 
   constructor(options: LambdaOptions) {
     const { base, headers } = options;
-    this.#carrier = new Http1Transport(options);
+    this.#carrier = whileLeading(new Http1Transport(options), options.whenLeading);
     this.#post = {
       method: "POST",
       path: base.pathname + base.search,

@@ -9,13 +9,14 @@ import { unreachable } from "../discovery-errors.ts";
 import type { EndpointAddresses } from "../endpoint-address.ts";
 import { authorityOf } from "../request-signer.ts";
 import { sendableStart } from "../sendable-start.ts";
-import type { NoWire, RestateAttempt, Session, SessionListener, Wire } from "../wire.ts";
+import type { NoWire, RestateAttempt, Session, SessionListener, WhenLeading, Wire } from "../wire.ts";
 import { CLUSTER_HEADERS } from "./cluster-name.ts";
 import type { ExchangeRequest, Transport } from "./exchange.ts";
 import { Http1Transport } from "./http1-transport.ts";
 import { Http2Transport } from "./http2-transport.ts";
 import type { IdentitySigner } from "./identity-signer.ts";
 import { LambdaTransport } from "./lambda-transport.ts";
+import { whileLeading } from "./leading-transport.ts";
 import { unsendableReason } from "./outgoing-journal.ts";
 import { sessionMediaType } from "./protocol-versions.ts";
 import { RestateSession } from "./restate-session.ts";
@@ -30,6 +31,8 @@ export type RestateWireOptions = {
   readonly messageBytesMax: number;
   /** Default: requests are not signed. */
   readonly signer?: IdentitySigner | undefined;
+  /** Default: no other server can take over. */
+  readonly whenLeading?: WhenLeading | undefined;
 };
 
 /** Time limit for requests that are no attempt, ms. A client is waiting for them. */
@@ -57,18 +60,20 @@ export class RestateWire implements Wire {
   }
 
   #makeTransport(): Transport {
-    const { clock, addresses, headers, endpoint } = this.#options;
+    const { clock, addresses, headers, endpoint, whenLeading } = this.#options;
     const options = { clock, addresses, base: this.#base };
     if (endpoint.lambda !== undefined) {
       const host = authorityOf(this.#base, headers);
       const compresses = endpoint.lambda.compression === "zstd";
       return new LambdaTransport({
         ...options,
+        whenLeading,
         headers: { ...lowerCased(Object.entries(headers)), host },
         compresses,
       });
     }
-    return endpoint.http === "2" ? new Http2Transport(options) : new Http1Transport(options);
+    const transport = endpoint.http === "2" ? new Http2Transport(options) : new Http1Transport(options);
+    return whileLeading(transport, whenLeading);
   }
 
   get isReachable(): boolean {

@@ -1,0 +1,126 @@
+/** A leader stands still between the record of an attempt and the moment in which its connection takes the journal. */
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { createServer as createHttp2Server } from "node:http2";
+import { describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { serve, service } from "@holdfast/sdk";
+import { MemoryStore } from "@holdfast/storage";
+import { EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared";
+import { until } from "@holdfast/testkit";
+
+import { systemClock } from "../base/clock.ts";
+import { endpointsOf } from "../embedded/endpoints.ts";
+import { LocalClient } from "../embedded/local-client.ts";
+import { Engine } from "../engine/engine.ts";
+
+const restate = { minProtocolVersion: 5, maxProtocolVersion: 6, mode: "request-response" };
+const WIRES = {
+  native: { wires: ["native"] },
+  "fetchHandler, HTTP/1.1": { wires: ["request-response"], http: "1.1" },
+  "fetchHandler, HTTP/2": { wires: ["request-response"], http: "2" },
+  "Restate's SDK, HTTP/1.1": { wires: ["restate"], restate: { ...restate, http: "1.1" } },
+  "Restate's SDK, HTTP/2": { wires: ["restate"], restate: { ...restate, http: "2" } },
+  "Restate's SDK as a function": { wires: ["restate"], restate: { ...restate, http: "1.1", lambda: {} } },
+};
+
+async function leaderWith(wire, onHead = (_leader) => {}) {
+  const stack = new AsyncDisposableStack();
+  const memory = new EntryMemory();
+  const logOf = (writer) => SharedLog.open({ store: new MemoryEntries(memory), writer, edition: 1 });
+  let stoodMs = 0;
+  const leader = {
+    /** Attempts that the handlers have got whole. */
+    attempts: 0,
+    isFenced: false,
+    standStill: (isReplaced) => {
+      stoodMs += 10_000;
+      // The memory takes the entry within this call.
+      if (isReplaced) void other.lead();
+    },
+    send: async (input) => {
+      await new LocalClient(engine).send(bank.pay, input);
+      await other.next();
+    },
+    catchUp: () => other.next(),
+    [Symbol.asyncDispose]: () => stack.disposeAsync(),
+  };
+  const bank = service("bank", { pay: async (_ctx, _order) => void (leader.attempts += 1) });
+  let url;
+  if (wire.wires[0] === "native")
+    ({ url } = stack.adopt(await serve({ services: [bank], port: 0 }), (served) => served.close()));
+  else {
+    const take = async (req) => {
+      await onHead(leader);
+      // A stream of HTTP/2 also ends when it is broken off.
+      req.on("end", () => req.aborted || (leader.attempts += 1)).resume();
+    };
+    const server = ((wire.restate ?? wire).http === "2" ? createHttp2Server : createServer)(take);
+    server.on("connection", (socket) => stack.defer(() => void socket.destroy()));
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    stack.defer(() => void server.close());
+    url = `http://127.0.0.1:${server.address().port}`;
+  }
+  const log = await logOf("one 10.0.0.1:1");
+  await log.lead();
+  const other = await logOf("two 10.0.0.2:1");
+  const engine = await Engine.open({
+    clock: { ...systemClock, elapsed: () => systemClock.elapsed() + stoodMs },
+    log,
+    store: await MemoryStore.open(),
+    sharedLogId: "log",
+    onFailed: () => (leader.isFenced = true),
+    onWarning: assert.fail,
+  });
+  stack.defer(() => engine.abandon());
+  const [{ manifest }] = endpointsOf([bank]).values();
+  const registered = await engine.propose({
+    kind: "register-deployment",
+    id: engine.deploymentId(),
+    url,
+    manifest: { ...manifest, ...wire },
+    metadata: {},
+    headers: {},
+    force: false,
+    breaking: true,
+    dryRun: false,
+  });
+  assert.ok(registered.ok);
+  return leader;
+}
+
+for (const [name, wire] of Object.entries(WIRES)) {
+  describe(`a leader that stands still while it connects (${name})`, () => {
+    it("sends the attempt if it still leads", async () => {
+      await using leader = await leaderWith(wire);
+      await leader.send("order");
+      leader.standStill(false);
+      await until(() => leader.attempts === 1);
+    });
+
+    it("sends none if it was replaced", async () => {
+      await using leader = await leaderWith(wire);
+      await leader.send("order");
+      leader.standStill(true);
+      await until(() => leader.isFenced || leader.attempts > 0);
+      await sleep(30);
+      assert.equal(leader.attempts, 0);
+    });
+  });
+}
+
+for (const isReplaced of [false, true]) {
+  it(`a long journal that is on its way ${isReplaced ? "is not completed by a replaced leader" : "arrives whole"}`, async () => {
+    await using leader = await leaderWith(WIRES["fetchHandler, HTTP/2"], async (frozen) => {
+      await frozen.catchUp();
+      frozen.standStill(isReplaced);
+    });
+    await leader.send("x".repeat(500_000));
+    await until(() => leader.isFenced || leader.attempts > 0);
+    await sleep(30);
+    assert.equal(leader.attempts, isReplaced ? 0 : 1);
+  });
+}

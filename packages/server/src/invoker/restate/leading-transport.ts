@@ -1,0 +1,73 @@
+/**
+ * Sends requests only while this server leads. A request waits for its connection, or for room in it. If the process stands still meanwhile,
+ * another server may take over and finish the invocation. The old journal would then make the handler run recorded steps again, and an
+ * endpoint that is called by requests cannot know which server leads.
+ */
+
+import type { WhenLeading } from "../wire.ts";
+import type { Exchange, ExchangeListener, ExchangeRequest, Transport } from "./exchange.ts";
+
+/** Node keeps what a connection cannot take yet, and sends it without asking. Of a longer write, the last byte waits here instead. */
+const UNBUFFERED_BYTES_MAX = 16 * 1024;
+
+/** Without `whenLeading`, no other server can take over, and the result is `transport` itself. */
+export function whileLeading(transport: Transport, whenLeading: WhenLeading | undefined): Transport {
+  if (whenLeading === undefined) return transport;
+  return {
+    open: (request, listener) => openWhileLeading(transport, whenLeading, request, listener),
+    get isReachable() {
+      return transport.isReachable;
+    },
+    close: () => transport.close(),
+  };
+}
+
+function openWhileLeading(
+  transport: Transport,
+  whenLeading: WhenLeading,
+  request: ExchangeRequest,
+  listener: ExchangeListener,
+): Exchange {
+  let lastByte: Uint8Array | undefined;
+  let endsAfterLastByte = false;
+  let isOver = false;
+  const goOn = (): void => {
+    if (isOver) return;
+    const held = lastByte;
+    lastByte = undefined;
+    const hasRoom = held === undefined || exchange.write(held);
+    if (held !== undefined && endsAfterLastByte) exchange.end();
+    else if (hasRoom) listener.onWritable();
+  };
+  const exchange = transport.open(request, {
+    onWritable: () => whenLeading(goOn),
+    onHead: (status, headers) => listener.onHead(status, headers),
+    onData: (chunk) => listener.onData(chunk),
+    onEnd: () => {
+      isOver = true;
+      listener.onEnd();
+    },
+    onBroken: (reason, isReached) => {
+      isOver = true;
+      listener.onBroken(reason, isReached);
+    },
+  });
+  return {
+    write: (bytes) => {
+      if (bytes.length <= UNBUFFERED_BYTES_MAX) return exchange.write(bytes);
+      if (exchange.write(bytes.subarray(0, -1))) return exchange.write(bytes.subarray(-1));
+      lastByte = bytes.subarray(-1);
+      return false;
+    },
+    end: () => {
+      if (lastByte === undefined) exchange.end();
+      else endsAfterLastByte = true;
+    },
+    pause: () => exchange.pause(),
+    resume: () => exchange.resume(),
+    cancel: () => {
+      isOver = true;
+      exchange.cancel();
+    },
+  };
+}
