@@ -1,11 +1,15 @@
 /**
  * One connection to the database that can be written to. It is opened when it is needed, and again after a failure. Every request ends
  * within a few seconds, because a frozen server closes no connection.
+ *
+ * A statement that writes is answered when the synchronous standby has it, and everything before it. If somebody cancels that wait,
+ * PostgreSQL reports success with a warning. Such a statement rejects here, like one without an answer.
  */
 
 import { hash } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
 
-import type { Client, QueryResult } from "pg";
+import type { Client } from "pg";
 
 import type { DatabaseAddress } from "./database-address.ts";
 
@@ -13,14 +17,50 @@ const CONNECT_MS = 2_000;
 const REQUEST_MS = 5_000;
 /** PostgreSQL takes names of up to 63 characters. */
 const NAME_LENGTH = 32;
-/**
- * An empty transaction. After a crash, a database also shows what its standby has not got, and would lose that with its machine. This ends
- * when the standby has everything before it.
- */
+/** What a session needs, whatever the defaults of the database, the user and the address are. */
+const SETTINGS = [
+  // An answer means that the entry is durable, unless it comes with a warning.
+  "synchronous_commit = on",
+  "client_min_messages = warning",
+  // The primary key decides between writers. Higher levels add failures, and locks that make transactions of others fail.
+  "default_transaction_isolation = 'read committed'",
+  // A statement keeps the plan that it got while its table was small.
+  "enable_seqscan = off",
+  // The database ends waits for locks before we give them up, and the sessions of a machine that has died.
+  "lock_timeout = '4s'",
+  "tcp_keepalives_idle = 10",
+  "tcp_keepalives_interval = 5",
+  "tcp_keepalives_count = 3",
+  "tcp_user_timeout = 25000",
+]
+  .map((setting) => `SET ${setting}`)
+  .join("; ");
+/** An empty transaction. It ends only on a database that can make entries durable: one whose standby was promoted cannot. */
 const CONFIRM = "SELECT pg_logical_emit_message(true, 'holdfast', '')";
+/**
+ * Whether sessions of any of our servers hang. One that waits for the standby or the disk stays when its connection is closed, so each
+ * further attempt would take another one of the database's connections, until no program can log in.
+ */
+const IS_STUCK = `SELECT count(*) FILTER (WHERE wait_event = 'SyncRep') > 0
+    OR count(*) FILTER (WHERE state = 'active' AND query_start < now() - interval '5s') > 3
+  FROM pg_stat_activity
+  WHERE usename = session_user AND application_name = current_setting('application_name')
+    AND wait_event_type IS DISTINCT FROM 'Client' AND coalesce(query_start < now() - interval '1s', true)`;
+/** Pause between two such questions, ms. */
+const STUCK_MS = 100;
+const WRITES_NOTHING = "PostgreSQL writes nothing: its synchronous standby does not answer, or its disk";
+const TAKES_NO_WRITES = "This PostgreSQL takes no writes: it is a standby, or set to read-only";
+/** Where PostgreSQL warns that it needs a vacuum. It does so in every transaction, and that says nothing about the commit. */
+const VACUUM_WARNERS = new Set(["GetNewTransactionId", "GetNewMultiXactId"]);
+
+/** SQLSTATE codes. */
+export const UNIQUE_VIOLATION = "23505";
+/** Refusals after which another host may be the right one: a lock that is not released, and a database that has become read-only. */
+const ELSEWHERE = new Set(["55P03", "25006"]);
 
 export type Driver = Pick<typeof import("pg"), "Client">;
 type Value = string | number | boolean | Uint8Array;
+type Notice = { readonly message?: string | undefined; readonly routine?: string | undefined };
 
 /** Values of columns by their place: texts, numbers, or bytes. */
 export type Row = readonly unknown[];
@@ -57,7 +97,8 @@ export class Connection {
       return await within(timeoutMs, ask(client, text, values));
     } catch (error) {
       // A statement that the database refused leaves the connection usable.
-      if (codeOf(error) === undefined) this.#drop(opening);
+      const code = codeOf(error);
+      if (code === undefined || ELSEWHERE.has(code)) this.#drop(opening);
       throw error;
     }
   }
@@ -74,7 +115,7 @@ export class Connection {
 
   async #connect(): Promise<Client> {
     const { urls } = this.#address;
-    let reason: unknown = new Error("There is no host in the address");
+    let reason: unknown;
     for (let tried = 0; tried < urls.length; tried++) {
       const host = (this.#host + tried) % urls.length;
       try {
@@ -82,7 +123,8 @@ export class Connection {
         this.#host = host;
         return client;
       } catch (error) {
-        reason = error;
+        // That a standby is one says nothing about why the others have failed.
+        if (reason === undefined || (error as Error).message !== TAKES_NO_WRITES) reason = error;
       }
     }
     throw reason;
@@ -91,6 +133,7 @@ export class Connection {
   async #connectTo(connectionString: string): Promise<Client> {
     const client = new this.#driver.Client({
       connectionString,
+      ...(this.#address.tls === undefined ? {} : { ssl: this.#address.tls }),
       connectionTimeoutMillis: CONNECT_MS,
       application_name: "holdfast",
       keepAlive: true,
@@ -98,21 +141,8 @@ export class Connection {
     client.on("error", () => undefined);
     try {
       await client.connect();
-      const { rows } = await within<QueryResult<{ readonly transaction_read_only: string }>>(
-        CONNECT_MS,
-        client.query("SHOW transaction_read_only"),
-      );
-      if (rows[0]?.transaction_read_only === "on")
-        throw new Error("This PostgreSQL takes no writes: it is a standby, or set to read-only");
-      // Whatever the database's default is: an answer means that the entry is durable.
-      await within(CONNECT_MS, client.query("SET synchronous_commit = on"));
-      // A statement keeps the plan that it got while its table was small.
-      await within(CONNECT_MS, client.query("SET enable_seqscan = off"));
-      await within(CONNECT_MS, client.query(CONFIRM)).catch((cause: unknown) => {
-        throw new Error("PostgreSQL writes nothing: its synchronous standby does not answer, or its disk", {
-          cause,
-        });
-      });
+      await within(CONNECT_MS, client.query(SETTINGS));
+      await requireWrites(client);
     } catch (error) {
       endAtOnce(client);
       throw error;
@@ -137,7 +167,8 @@ export class Connection {
 export function codeOf(error: unknown): string | undefined {
   const { code, severity } = error as { readonly code?: unknown; readonly severity?: unknown };
   // A server that stops, or that ends the connection, has not refused the statement.
-  const isRefusal = typeof code === "string" && severity === "ERROR";
+  // The severity is in the database's language.
+  const isRefusal = typeof code === "string" && (severity === "ERROR" || code === UNIQUE_VIOLATION);
   return isRefusal ? code : undefined;
 }
 
@@ -145,8 +176,37 @@ async function ask(client: Client, text: string, values: readonly Value[]): Prom
   const sent = values.map((value) => (value instanceof Uint8Array ? bufferOf(value) : value));
   // With a name, the database reads and plans it once for each connection. That takes longer than storing an entry.
   const name = values.length === 0 ? "" : hash("sha256", text).slice(0, NAME_LENGTH);
-  const { rows } = await client.query<unknown[]>({ name, text, values: sent, rowMode: "array" });
-  return rows;
+  let warning: string | undefined;
+  const onNotice = ({ message = "", routine = "" }: Notice): void => {
+    if (!VACUUM_WARNERS.has(routine)) warning = message;
+  };
+  client.on("notice", onNotice);
+  try {
+    const { rows } = await client.query<unknown[]>({ name, text, values: sent, rowMode: "array" });
+    if (warning !== undefined) throw new Error(`PostgreSQL's standby may lack what was written: ${warning}`);
+    return rows;
+  } finally {
+    client.off("notice", onNotice);
+  }
+}
+
+/** Rejects if this database cannot make anything durable now. */
+async function requireWrites(client: Client): Promise<void> {
+  const [mode] = await within(CONNECT_MS, ask(client, "SHOW transaction_read_only", []));
+  if (mode?.[0] === "on") throw new Error(TAKES_NO_WRITES);
+  for (let waitedMs = 0; ; waitedMs += STUCK_MS) {
+    const [isStuck] = await within(CONNECT_MS, ask(client, IS_STUCK, [])).catch((error: unknown) => {
+      // Some administrators let nobody see sessions.
+      if (codeOf(error) === undefined) throw error;
+      return [];
+    });
+    if (isStuck?.[0] !== true) break;
+    if (waitedMs >= CONNECT_MS) throw new Error(WRITES_NOTHING);
+    await sleep(STUCK_MS);
+  }
+  await within(CONNECT_MS, ask(client, CONFIRM, [])).catch((cause: unknown) => {
+    throw new Error(WRITES_NOTHING, { cause });
+  });
 }
 
 /** The driver sends other arrays as texts. */

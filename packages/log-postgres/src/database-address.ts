@@ -3,6 +3,9 @@
  * hosts, of which one can be written to; the driver takes one at a time.
  */
 
+import { readFileSync } from "node:fs";
+import { getCACertificates, type ConnectionOptions } from "node:tls";
+
 import { closestName } from "@holdfast/protocol";
 
 export type DatabaseAddress = {
@@ -10,6 +13,8 @@ export type DatabaseAddress = {
   readonly urls: readonly string[];
   /** What the log's tables are in, so that several logs can share a database. */
   readonly schema: string;
+  /** For `sslrootcert=system`, which the driver takes for the name of a file. It reads all other options itself. */
+  readonly tls?: ConnectionOptions;
 };
 
 const PARTS = /^(postgres(?:ql)?:\/\/)([^@/]*@)?([^/?]*)([^?]*)(?:\?(.*))?$/i;
@@ -41,6 +46,21 @@ export function readAddress(text: string): DatabaseAddress {
   if (!SCHEMA.test(schema))
     throw new Error(`"${schema}" cannot be the schema: use small letters, digits and underscores`);
   for (const ours of ["schema", "target_session_attrs"]) options.delete(ours);
+  const trust = options.get("sslrootcert") === "system" ? { tls: takeSystemTls(options) } : {};
   const rest = options.size === 0 ? "" : `?${options}`;
-  return { schema, urls: hosts.split(",").map((host) => `${scheme}${user}${host}${path}${rest}`) };
+  return { schema, urls: hosts.split(",").map((host) => `${scheme}${user}${host}${path}${rest}`), ...trust };
+}
+
+/** Trusts the authorities of this machine and of Node. Removes the options that would make the driver ignore the result. */
+function takeSystemTls(options: URLSearchParams): ConnectionOptions {
+  const mode = options.get("sslmode");
+  if (mode === "disable" || mode === "no-verify")
+    throw new Error(`sslrootcert=system has no effect with sslmode=${mode}: write sslmode=verify-full`);
+  const [cert, key] = [options.get("sslcert"), options.get("sslkey")];
+  for (const name of ["ssl", "sslmode", "sslrootcert", "sslcert", "sslkey"]) options.delete(name);
+  return {
+    ca: [...getCACertificates("system"), ...getCACertificates("default")],
+    ...(cert === null ? {} : { cert: readFileSync(cert) }),
+    ...(key === null ? {} : { key: readFileSync(key) }),
+  };
 }

@@ -1,20 +1,27 @@
 /**
  * The entries of a shared log as rows. The primary key decides between writers, and the row before has to be there, so no position can
  * be left out.
+ *
+ * A row that can be seen is not yet durable. PostgreSQL shows what its synchronous standby lacks after a crash, and when the session that
+ * waited for the standby was cancelled or ended. A failover then loses it. So each statement that finds something also locks a row, which
+ * counts as a write: it is answered when the standby has all that the statement saw. A second statement could not prove that, because it
+ * may reach another database.
  */
 
 import type { EntryRange, EntryStore, PutOutcome, SharedFiles, StoredEntry } from "@holdfast/storage/shared";
 
-import { codeOf, Connection, type Driver } from "./connection.ts";
+import { codeOf, Connection, UNIQUE_VIOLATION, type Driver, type Row } from "./connection.ts";
 import { readAddress } from "./database-address.ts";
 import { filesIn } from "./shared-files.ts";
 
 /** SQLSTATE codes. */
-const UNIQUE_VIOLATION = "23505";
 const FULL = new Set(["53100", "53200", "54000"]);
 
 /** Name of the value with the position of the first entry. */
 const FIRST = "first position";
+/** Name of the value that readers lock. Their locks keep nobody waiting. */
+const PROOF = "proof";
+const TABLES = ["entry", "value", "file_part", "file"];
 
 /** Entries of one answer, and bytes after which it ends. A single entry may be larger. */
 const READ_MAX = 32;
@@ -32,8 +39,10 @@ export async function openPostgresEntries(address: string): Promise<EntryStore> 
   const driver = await loadDriver();
   const [writer, reader] = [new Connection(driver, where), new Connection(driver, where)];
   try {
-    await createTables(writer, where.schema);
-    return new PostgresEntries(writer, reader, where.schema, await cautionOf(reader));
+    // Quoted, because it may be a word of SQL, such as "user".
+    const schema = `"${where.schema}"`;
+    await createTables(writer, where.schema, schema);
+    return new PostgresEntries(writer, reader, schema, await cautionOf(reader));
   } catch (error) {
     await Promise.all([writer.close(), reader.close()]);
     throw error;
@@ -59,14 +68,25 @@ async function cautionOf(connection: Connection): Promise<string | undefined> {
 }
 
 /** Without EXTENDED storage: batches are compressed by nobody twice, and most are small. */
-async function createTables(connection: Connection, schema: string): Promise<void> {
-  const [found] = await connection.query(`SELECT to_regclass('${schema}.entry') IS NOT NULL AND
-    to_regclass('${schema}.file') IS NOT NULL AS found`);
-  if (found?.[0] === true) return;
+async function createTables(connection: Connection, name: string, schema: string): Promise<void> {
+  // With one look: another server may be creating them.
+  const found = await connection.query(
+    `SELECT relname FROM pg_class WHERE relnamespace = to_regnamespace('${schema}')
+     AND relname IN ('${TABLES.join("', '")}') ORDER BY relname`,
+  );
+  if (found.length === TABLES.length) return;
+  // They are created together, so these are somebody else's, and rows would be deleted from them.
+  if (found.length > 0) {
+    throw new Error(
+      `The schema ${schema} has tables of another program with names that the log needs (${found.join(", ")}). ` +
+        "Choose another one with ?schema=NAME",
+    );
+  }
   // Without a lock, two servers that start together would make the same table, and one of them would fail.
+  // "IF NOT EXISTS" needs the right to create schemas also if this one is there.
   await connection.query(`DO $$ BEGIN
-    PERFORM pg_advisory_xact_lock(hashtext('holdfast ${schema}'));
-    CREATE SCHEMA IF NOT EXISTS ${schema};
+    PERFORM pg_advisory_xact_lock(hashtext('holdfast ${name}'));
+    IF NOT EXISTS (SELECT FROM pg_namespace WHERE nspname = '${name}') THEN CREATE SCHEMA ${schema}; END IF;
     CREATE TABLE IF NOT EXISTS ${schema}.entry (position bigint PRIMARY KEY, bytes bytea NOT NULL)
       WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 20000);
     ALTER TABLE ${schema}.entry ALTER COLUMN bytes SET STORAGE EXTERNAL;
@@ -84,12 +104,15 @@ class PostgresEntries implements EntryStore {
   readonly #writer: Connection;
   readonly #reader: Connection;
   readonly #schema: string;
+  /** The last column of a statement for `#proven`. The database evaluates it only if there is a row. */
+  readonly #proof: string;
 
   constructor(writer: Connection, reader: Connection, schema: string, caution: string | undefined) {
     this.caution = caution;
     this.#writer = writer;
     this.#reader = reader;
     this.#schema = schema;
+    this.#proof = `(SELECT true FROM ${schema}.value WHERE name = '${PROOF}' FOR KEY SHARE)`;
     this.files = filesIn(reader, schema);
   }
 
@@ -97,9 +120,24 @@ class PostgresEntries implements EntryStore {
     return this.#writer.localAddress;
   }
 
+  /** Rows that no failover takes back. */
+  async #proven(...statement: Parameters<Connection["query"]>): Promise<readonly Row[]> {
+    for (;;) {
+      const rows = await this.#reader.query(...statement);
+      if (rows[0]?.at(-1) !== null) return rows;
+      // The first reader of all has found nothing to lock.
+      await this.#insert(PROOF, new Uint8Array(0));
+    }
+  }
+
+  async #insert(name: string, value: Uint8Array): Promise<void> {
+    const insert = `INSERT INTO ${this.#schema}.value VALUES ($1, $2) ON CONFLICT DO NOTHING`;
+    await this.#reader.query(insert, [name, value]);
+  }
+
   async range(): Promise<EntryRange> {
-    const [row] = await this.#reader.query(
-      `SELECT min(position)::float8, max(position)::float8 FROM ${this.#schema}.entry`,
+    const [row] = await this.#proven(
+      `SELECT min(position)::float8, max(position)::float8, ${this.#proof} FROM ${this.#schema}.entry`,
     );
     const [first, last] = row ?? [];
     if (first !== null && first !== undefined) return { first: Number(first), last: Number(last) };
@@ -139,8 +177,8 @@ class PostgresEntries implements EntryStore {
   async read(from: number): Promise<readonly StoredEntry[]> {
     const next = `SELECT position, bytes FROM ${this.#schema}.entry WHERE position >= $1::bigint ORDER BY position LIMIT ${READ_MAX}`;
     const sized = `SELECT *, sum(length(bytes)) OVER (ORDER BY position) - length(bytes) AS before FROM (${next}) AS next`;
-    const rows = await this.#reader.query(
-      `SELECT position::float8, bytes FROM (${sized}) AS sized WHERE before < ${READ_BYTES} ORDER BY position`,
+    const rows = await this.#proven(
+      `SELECT position::float8, bytes, ${this.#proof} FROM (${sized}) AS sized WHERE before < ${READ_BYTES} ORDER BY position`,
       [from],
       READ_MS,
     );
@@ -157,15 +195,19 @@ class PostgresEntries implements EntryStore {
   }
 
   async agree(name: string, value: Uint8Array): Promise<Uint8Array> {
-    await this.#reader.query(`INSERT INTO ${this.#schema}.value VALUES ($1, $2) ON CONFLICT DO NOTHING`, [
-      name,
-      value,
-    ]);
-    return (await this.recall(name)) ?? value;
+    for (;;) {
+      await this.#insert(name, value);
+      // A failover in between may have lost the value that was in the way.
+      const agreed = await this.recall(name);
+      if (agreed !== undefined) return agreed;
+    }
   }
 
   async recall(name: string): Promise<Uint8Array | undefined> {
-    const [row] = await this.#reader.query(`SELECT value FROM ${this.#schema}.value WHERE name = $1`, [name]);
+    const [row] = await this.#proven(
+      `SELECT value, ${this.#proof} FROM ${this.#schema}.value WHERE name = $1`,
+      [name],
+    );
     return row?.[0] as Uint8Array | undefined;
   }
 

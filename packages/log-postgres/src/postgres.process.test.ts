@@ -35,6 +35,13 @@ test("an address may have several hosts, and a schema", () => {
     assert.throws(() => readAddress(`postgres://me:${password}@one/db`), /percent-encoded/, password);
 });
 
+test("the authorities of the system are no file", () => {
+  const { urls, tls } = readAddress("postgres://one/db?sslrootcert=system&sslmode=verify-full&x=1");
+  assert.deepEqual(urls, ["postgres://one/db?x=1"]);
+  assert.ok(tls.ca.length > 0);
+  assert.throws(() => readAddress("postgres://one/db?sslrootcert=system&sslmode=disable"), /verify-full/);
+});
+
 if (postgresPrograms() === undefined) {
   it("a shared log in PostgreSQL", (t) => t.skip("needs a server: apt-get install postgresql"));
 } else {
@@ -84,6 +91,38 @@ if (postgresPrograms() === undefined) {
         openPostgresEntries(readOnly),
         /takes no writes: it is a standby, or set to read-only/,
       );
+    });
+
+    it("a schema may be a word of SQL, and one that is there needs no right to create schemas", async () => {
+      server.query('CREATE ROLE tenant LOGIN; CREATE SCHEMA "order" AUTHORIZATION tenant');
+      for (const url of [server.url("user"), server.url("order").replace("postgres@", "tenant@")]) {
+        const store = await openPostgresEntries(url);
+        assert.equal(await store.put(1, Buffer.from("a")), "stored");
+        assert.deepEqual(await store.range(), { first: 1, last: 1 });
+        assert.deepEqual(await store.files.list(), []);
+        await store.close();
+      }
+    });
+
+    it("tables of another program are left alone", async () => {
+      server.query("CREATE SCHEMA shop; CREATE TABLE shop.file (name text)");
+      await assert.rejects(openPostgresEntries(server.url("shop")), /another program .*\(file\)/);
+    });
+
+    it("writers get their answers whatever isolation level is the default", async () => {
+      const url = `${server.url("strict")}&options=-cdefault_transaction_isolation%3Dserializable`;
+      const stores = await Promise.all([1, 2, 3, 4].map(() => openPostgresEntries(url)));
+      for (let position = 1; position <= 20; position++) {
+        const outcomes = await Promise.all(stores.map((store) => store.put(position, Buffer.from("a"))));
+        assert.deepEqual(outcomes.toSorted(), ["refused", "refused", "refused", "stored"]);
+        await Promise.all(stores.map((store) => store.agree(`value ${position}`, Buffer.from("a"))));
+      }
+      for (const store of stores) await store.close();
+    });
+
+    it("with sslrootcert=system, a server without TLS is not used", async () => {
+      const url = `${server.url("plain")}&sslrootcert=system`;
+      await assert.rejects(openPostgresEntries(url), /does not support SSL/);
     });
 
     it("large entries are read a few at a time", async () => {

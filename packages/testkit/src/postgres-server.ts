@@ -91,10 +91,11 @@ export class PostgresServer {
     return { command, args: rest };
   }
 
-  #run(program: string, args: readonly string[]): void {
+  #run(program: string, args: readonly string[]): string {
     const { command, args: all } = this.#asUser(program, args);
-    const { status, stderr } = spawnSync(command, all, { encoding: "utf8" });
+    const { status, stdout, stderr } = spawnSync(command, all, { encoding: "utf8" });
     if (status !== 0) throw new Error(`${program} has failed: ${stderr}`);
+    return stdout;
   }
 
   #giveFolder(): void {
@@ -142,6 +143,13 @@ export class PostgresServer {
   /** Makes a standby the server that takes writes. */
   promote(): void {
     this.#run("pg_ctl", ["promote", "-D", this.folder]);
+  }
+
+  /** Runs statements as the administrator. Returns a line for each row. */
+  query(text: string): readonly string[] {
+    const to = ["-h", this.host, "-p", String(this.port), "-U", "postgres"];
+    const lines = this.#run("psql", [...to, "--no-psqlrc", "--no-align", "--tuples-only", "-c", text]);
+    return lines.split("\n").filter((line) => line !== "");
   }
 
   /** To all of its processes. */

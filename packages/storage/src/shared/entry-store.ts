@@ -5,6 +5,8 @@
  * Contract, proven for every implementation by `entry-store.contract.ts`:
  * - `put` stores an entry only as the exact next one, decided where the system orders its writes. Of several writers, one wins.
  * - What was stored is durable on as many disks as the system is set up for. It is never changed, and only `trim` removes it.
+ * - The same holds for the entries and values that `range`, `read`, `agree` and `recall` report. A system may have an entry that is not on
+ *   enough disks yet, and may still lose it: these methods then wait, or reject. Such an entry may make a `put` "refused".
  * - A method that rejects has an unknown outcome: its request may still be carried out, also much later.
  * - No method waits for ever. What takes longer than a few seconds rejects.
  */

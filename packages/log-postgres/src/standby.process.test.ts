@@ -1,0 +1,91 @@
+import assert from "node:assert/strict";
+import { describe, it, type TestContext } from "node:test";
+
+import { SharedLog } from "@holdfast/storage/shared";
+import { postgresPrograms, PostgresServer, until } from "@holdfast/testkit";
+
+import { openPostgresEntries } from "./postgres-entries.ts";
+
+const WAITING = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
+
+async function startPair(t: TestContext) {
+  const primary = await PostgresServer.start({ settings: ["synchronous_standby_names='*'"] });
+  t.after(() => primary.kill());
+  const standby = await PostgresServer.startStandby(primary, {});
+  t.after(() => standby.kill());
+  // Without warnings, a wait that was cancelled looks like one that has succeeded.
+  const url = `postgres://postgres@127.0.0.1:${primary.port},127.0.0.1:${standby.port}/postgres?options=-cclient_min_messages%3Derror`;
+  const open = async () => {
+    const store = await openPostgresEntries(url);
+    t.after(() => store.close());
+    return store;
+  };
+  /** What an administrator does about statements that hang, until `work` has ended. */
+  const interrupting = async (how: string, work: Promise<unknown>) => {
+    let outcome;
+    work.then(
+      () => (outcome = "believed"),
+      () => (outcome = "rejected"),
+    );
+    await until(() => (primary.query(`SELECT ${how}(pid) ${WAITING}`), outcome), "its end", { pauseMs: 50 });
+    return outcome;
+  };
+  return { primary, standby, url, open, interrupting };
+}
+
+const skip = postgresPrograms() === undefined && "needs a server: apt-get install postgresql";
+
+describe("while the synchronous standby is away", { skip }, () => {
+  it("nothing that it lacks is reported, and all servers go on after a failover", async (t) => {
+    const { primary, standby, open, interrupting } = await startPair(t);
+    const logOn = async (writer: string) => SharedLog.open({ store: await open(), writer, edition: 1 });
+    const leader = await logOn("leader");
+    t.after(() => leader.close());
+    await leader.lead();
+    const follower = await logOn("follower");
+    const stores = await Promise.all(Array.from({ length: 6 }, open));
+    await standby.kill();
+
+    let outcome;
+    void leader.append({ position: 2, payload: Buffer.from("a call") }, 1).then((found) => (outcome = found));
+    await until(() => primary.query(`SELECT pg_cancel_backend(pid) ${WAITING}`).length > 0);
+    await until(() => primary.query("SELECT max(position) FROM holdfast.entry")[0] === "2");
+    const attempts = {
+      follow: () => follower.next(),
+      lead: () => follower.lead(),
+      range: () => stores[0].range(),
+      read: () => stores[1].read(2),
+      agree: () => stores[2].agree("secret", Buffer.from("a")),
+      recall: () => stores[3].recall("secret"),
+      trim: () => stores[4].trim(1),
+      put: () => stores[5].put(3, Buffer.from("b")),
+    };
+    for (const [index, [name, attempt]] of Object.entries(attempts).entries()) {
+      const how = index % 2 === 1 ? "pg_cancel_backend" : "pg_terminate_backend";
+      assert.equal(await interrupting(how, attempt()), "rejected", name);
+    }
+    assert.equal(outcome, undefined);
+
+    await primary.kill();
+    await standby.start();
+    standby.query("ALTER SYSTEM SET synchronous_standby_names = ''");
+    standby.query("SELECT pg_reload_conf()");
+    assert.deepEqual(standby.query("SELECT max(position) FROM holdfast.entry"), ["1"]);
+    standby.promote();
+    assert.equal(await until(() => outcome), "ok");
+    const [batch] = await until(() => follower.next().catch(() => undefined));
+    assert.equal(Buffer.from(batch.payload).toString(), "a call");
+  });
+
+  it("servers that try again and again take no more connections, and go on when it is back", async (t) => {
+    const { primary, standby, url, open } = await startPair(t);
+    const store = await open();
+    await standby.kill();
+    await assert.rejects(store.put(1, Buffer.from("a")), /has not answered/);
+    const attempts = [store.put(1, Buffer.from("a")), openPostgresEntries(url), openPostgresEntries(url)];
+    await Promise.all(attempts.map((attempt) => assert.rejects(attempt)));
+    assert.deepEqual(primary.query(`SELECT count(*) ${WAITING}`), ["1"]);
+    await standby.start();
+    await until(async () => (await store.put(2, Buffer.from("b")).catch(() => undefined)) === "stored");
+  });
+});
