@@ -1,6 +1,13 @@
 /** Converts an error to the text that a command prints, and to its exit code. */
 import { HoldfastClientError } from "@holdfast/client";
-import { closestName, errorDocument, HoldfastError, isErrorCode } from "@holdfast/protocol";
+import {
+  closestName,
+  errorDocument,
+  HoldfastError,
+  isErrorCode,
+  reasonOf,
+  withCauses,
+} from "@holdfast/protocol";
 
 import { CliError } from "./cli-error.ts";
 import { ExitCode } from "./exit-code.ts";
@@ -77,7 +84,7 @@ function ofServer(error: HoldfastClientError): Failure {
     variable === undefined ? error.hint : `Set the variable ${variable} to a token of this server.`;
   return {
     error: code,
-    message: code === "unreachable" ? `${message}${reasonOf(error.cause)}` : message,
+    message: code === "unreachable" ? `${message}${shownCause(error.cause)}` : message,
     hint,
     ...(isErrorCode(code) ? { docs: errorDocument(code) } : {}),
     ...(Object.keys(details).length === 0 ? {} : { details }),
@@ -98,8 +105,9 @@ function exitCodeFor(error: { readonly status: number; readonly source: string }
   return ExitCode.failed;
 }
 
-function reasonOf(cause: unknown): string {
-  return cause instanceof Error && cause.message !== "" ? `: ${cause.message}` : "";
+function shownCause(cause: unknown): string {
+  const reason = cause instanceof Error ? reasonOf(cause) : "";
+  return reason === "" ? "" : `: ${reason}`;
 }
 
 /** An error of the operating system, or a defect of this program. Only a defect needs its stack. */
@@ -113,7 +121,7 @@ function ofSystem(error: unknown): Failure {
   }
   return {
     error: "unexpected",
-    message: error.stack ?? error.message,
+    message: withCauses(error.stack ?? error.message, error),
     hint: "This is a defect of the command line. Please report it with the command that you ran.",
     exitCode: ExitCode.failed,
   };

@@ -189,6 +189,7 @@ export { tryAgain, type FailureGroupInfo, type FailureReport } from "./failure-r
 export { QUERY_EXAMPLES, type QueryExample } from "./query-examples.ts";
 export { csvOf, queryText, rowsAsObjects } from "./query-text.ts";
 export { CHANGES_ALIVE_MS, type ChangeLine } from "./changes.ts";
+export { causesOf, reasonOf, withCauses } from "./error-causes.ts";
 export { bareMessage, withoutValues } from "./failure-text.ts";
 export { attemptsOf, TIME_WORDS, timeSpent, type TimeKind, type TimeSpent } from "./time-spent.ts";
 export { logLine } from "./log-line.ts";

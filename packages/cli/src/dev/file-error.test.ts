@@ -42,6 +42,14 @@ test("an error that the file throws says where", async () => {
   assert.match(places[0] ?? "", /^at check \(throws\.ts:2:9\)$/);
 });
 
+test("an error that the file throws comes with its cause", async () => {
+  const text = "throw new Error('no database', { cause: new Error('refused') });\nexport {};\n";
+  assert.equal(
+    fileError(await errorOf("cause.ts", text), directory).message,
+    "Error: no database (cause: refused)",
+  );
+});
+
 test("an import of a file that is not there names it, so that it can be waited for", async () => {
   const error = await errorOf("missing.ts", 'import "./later.ts";\nexport {};\n');
   assert.equal(missingFile(error), join(directory, "later.ts"));

@@ -4,6 +4,8 @@ import { relative } from "node:path";
 import { isSea } from "node:sea";
 import { fileURLToPath } from "node:url";
 
+import { withCauses } from "@holdfast/protocol";
+
 import type { FileError } from "./messages.ts";
 
 const PLACES_SHOWN = 8;
@@ -16,10 +18,7 @@ export function fileError(error: unknown, directory: string): FileError {
   const frames = firstFrame === -1 ? [] : lines.slice(firstFrame);
   const hint = hintFor(error);
   return {
-    message: head
-      .map((line) => withoutUrls(line, directory))
-      .join("\n")
-      .trim(),
+    message: withoutUrls(withCauses(head.join("\n").trim(), error), directory),
     places: frames
       .filter((line) => !/\(?node:/.test(line) && !line.includes(OWN_SOURCES))
       .slice(0, PLACES_SHOWN)

@@ -17,6 +17,12 @@ const WAYS: ReadonlyArray<readonly [what: string, run: (ctx: Context) => unknown
     /^attempt 1 failed: step "ask": Error: no answer at /,
   ],
   [
+    "an error that says why only in its cause",
+    (ctx) =>
+      ctx.run("ask", () => Promise.reject(new TypeError("fetch failed", { cause: new Error("refused") }))),
+    /^attempt 1 failed: step "ask": TypeError: fetch failed \(cause: refused\) at /,
+  ],
+  [
     "a result that cannot be stored",
     (ctx) => ctx.run("ask", () => fail as unknown),
     /^attempt 1 failed: step "ask": UnstorableValueError: /,

@@ -8,6 +8,7 @@ import {
   nearestErrorClass,
   registeredErrorClass,
   UnstorableValueError,
+  withCauses,
   type Failure,
 } from "@holdfast/protocol";
 
@@ -73,9 +74,9 @@ function pushField(metadata: Array<readonly [string, string]>, key: string, valu
   }
 }
 
-/** Name and message of an error, or the text of anything else that was thrown. */
+/** Name, message and causes of an error, or the text of anything else that was thrown. */
 export function messageOf(error: unknown): string {
-  if (isError(error)) return `${nameOf(error)}: ${plainMessageOf(error)}`;
+  if (isError(error)) return `${nameOf(error)}: ${withCauses(plainMessageOf(error), error)}`;
   const text = textOf(error);
   return (text === "[object Object]" ? (jsonOf(error) ?? text) : text).toWellFormed();
 }
@@ -104,7 +105,7 @@ export function describeError(error: unknown): Failure {
   if (!isError(error)) return { code: 500, message: messageOf(error) };
   const metadata: Array<readonly [string, string]> = [[NAME, nameOf(error)]];
   pushStack(metadata, error);
-  return { code: 500, message: plainMessageOf(error), metadata };
+  return { code: 500, message: withCauses(plainMessageOf(error), error), metadata };
 }
 
 function pushStack(metadata: Array<readonly [string, string]>, error: Error): void {

@@ -21,3 +21,23 @@ test("operators see which steps could not be undone", async () => {
   const { message, hint } = failureInfo(result.failure);
   assert.deepEqual([message, hint], ["no flight", "Not undone, and left as it is:\nhotel: too late"]);
 });
+
+test("operators see the cause that a failure's message does not name", async () => {
+  const refused = new TypeError("fetch failed", { cause: new AggregateError([new Error("refused")], "") });
+  const trips = service("trips", {
+    book: () => Promise.reject(new TerminalError("no flight", { cause: refused })),
+    ask: (ctx) => ctx.run("ask", () => Promise.reject(refused), { retry: { attempts: 1 } }),
+  });
+  await using engine = await createTestEngine({ services: [trips], log: () => {} });
+  const shown = async (handler) => {
+    const { invocationId } = await engine.send(handler);
+    await engine.settle();
+    const { message, hint } = failureInfo(engine.engine.tables.invocations.get(invocationId).result.failure);
+    return [message, hint];
+  };
+  assert.deepEqual(await shown(trips.book), ["no flight", "Cause: fetch failed; refused"]);
+  assert.deepEqual(await shown(trips.ask), [
+    'step "ask" failed once, at last with: TypeError: fetch failed (cause: refused)',
+    undefined,
+  ]);
+});

@@ -1,6 +1,6 @@
 /** Connects to the system in which several servers keep their log. */
 
-import { HoldfastError } from "@holdfast/protocol";
+import { HoldfastError, reasonOf } from "@holdfast/protocol";
 import type { EntryStore } from "@holdfast/storage/shared";
 
 type System = {
@@ -60,7 +60,7 @@ export async function reached<Answer>(asking: Promise<Answer>): Promise<Answer> 
   try {
     return await asking;
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = reasonOf(error);
     throw new LogUnreachableError(`The shared log does not answer: ${reason}`, { cause: error });
   }
 }
@@ -81,7 +81,7 @@ export async function openEntries(address: string): Promise<EntryStore> {
       throw invalid(`The driver for ${system.name} is not installed`, hint);
     }
     if (error instanceof HoldfastError) throw error;
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = reasonOf(error);
     if (NO_ANSWER.test(`${(error as NodeJS.ErrnoException).code} ${(error as Error).name} ${reason}`))
       throw new LogUnreachableError(`The shared log in ${system.name} cannot be reached: ${reason}`, {
         cause: error,

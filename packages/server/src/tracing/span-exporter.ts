@@ -3,6 +3,8 @@
  * queue is full, and failed batches are not retried. Both are counted and logged from time to time.
  */
 
+import { reasonOf } from "@holdfast/protocol";
+
 import type { Clock } from "../base/clock.ts";
 import type { SpanSink } from "./invocation-tracer.ts";
 import { encodeSpans, type TracedService } from "./otlp-encoder.ts";
@@ -86,7 +88,7 @@ export class SpanExporter implements SpanSink {
       this.#reason = "";
       return true;
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = reasonOf(error);
       this.#lose(batch.length, signal.aborted ? "there was no answer in time" : reason);
       return false;
     }

@@ -5,7 +5,7 @@
 
 import { createPublicKey, type JsonWebKey, type KeyObject } from "node:crypto";
 
-import { HoldfastError } from "@holdfast/protocol";
+import { HoldfastError, reasonOf } from "@holdfast/protocol";
 
 import { jwtAlgorithm, keyKindOf, type Jwt, type JwtAlgorithm, type KeyKind } from "./jwt.ts";
 
@@ -90,7 +90,7 @@ export class KeySet {
       this.#keys = keysIn(await fetchKeys());
       this.#fetchedAt = elapsed();
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = reasonOf(error);
       onWarning(`the keys at ingress.jwt.jwksUrl could not be read and will be tried again: ${reason}`);
     }
   }
