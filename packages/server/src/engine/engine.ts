@@ -44,6 +44,7 @@ import { sample, type Sample } from "../metrics/sample.ts";
 import type { Urgency } from "../partition/batcher.ts";
 import { defaultCheckpointThresholds, type CheckpointThresholds } from "../partition/checkpointer.ts";
 import type { Completions } from "../partition/completions.ts";
+import type { IdSecret } from "../partition/id-secret.ts";
 import { type InvocationAddress, InvocationIds } from "../partition/invocation-ids.ts";
 import { PartitionProcessor, type Recovery } from "../partition/processor.ts";
 import { Retention } from "../partition/retention.ts";
@@ -90,8 +91,8 @@ export type EngineOptions = {
   readonly checkpoints?: Partial<CheckpointThresholds>;
   /** Handlers in this process, by a name that stays the same over restarts. */
   readonly endpoints?: ReadonlyMap<string, HandlerEndpoint>;
-  /** Makes ids derived from keys unguessable, see `InvocationIds`. Default: "", none. */
-  readonly idSecret?: string;
+  /** Makes ids derived from keys unguessable, see `InvocationIds`. Default: none, and the data is not asked for its own. */
+  readonly idSecret?: IdSecret;
   /** Networks in which deployments may be. Default: all except those that `networkRules` excludes. */
   readonly networks?: NetworkSettings;
   /** Ed25519 key that requests to handler endpoints are signed with. Default: they are not signed. */
@@ -162,7 +163,10 @@ export class Engine implements EngineAccess {
     this.#signer = options.identity === undefined ? undefined : new RequestSigner(options.identity, now);
     this.#restateSigner =
       options.identity === undefined ? undefined : new IdentitySigner(options.identity, now);
-    this.#ids = new InvocationIds(now, options.idSecret, options.outside?.fillRandom);
+    const { current, former: secret } = options.idSecret ?? {};
+    const exists = (id: string): boolean => processor.tables.invocations.get(id) !== undefined;
+    const former = secret === undefined ? undefined : { secret, exists };
+    this.#ids = new InvocationIds(now, current, options.outside?.fillRandom, former);
     this.#tracer = tracerOf(options, processor);
     this.#invoker = new Invoker({
       clock: processor.clock,
@@ -221,19 +225,23 @@ export class Engine implements EngineAccess {
       onFailed: options.onFailed,
       onWarning: options.onWarning,
     });
+    options.idSecret?.requireFor(processor.tables);
     options.onRecovered?.(processor.tables);
     return new Engine(options, limits, processor);
   }
 
-  /** Applies what another server has written to the log. Only before `start`. */
+  /** Applies what another server has written to the log. Only before `start`. Throws if that has changed the secret of ids. */
   follow(batch: LogBatch): void {
     this.#processor.follow(batch);
+    if (batch.payload.length > 0) this.#options.idSecret?.requireFor(this.tables);
   }
 
   /** Begins to act. The log must take appends from now on. `wasCrash`: the last process on this log did not close its engine. */
   async start(wasCrash: boolean = this.#options.wasCrash === true): Promise<void> {
     this.#processor.takeOver();
     try {
+      const note = this.#options.idSecret?.noteFor(this.tables);
+      if (note !== undefined) await this.#processor.propose({ kind: "keep-documents" }, [note]);
       // Registered before the processor starts, so that no attempt runs with the manifest of the previous process.
       for (const [name, endpoint] of this.#endpoints) await this.#registerInProcess(name, endpoint);
       await this.#processor.start(this.#invoker, wasCrash);

@@ -33,10 +33,16 @@ export type InvocationAddress = {
   readonly request?: string | undefined;
 };
 
+/** A secret that was replaced. Invocations whose ids were derived with it keep their keys. */
+export type FormerSecret = { readonly secret: string; readonly exists: (id: string) => boolean };
+
+type Digest = (bytes: Uint8Array) => Uint8Array;
+
 export class InvocationIds {
   readonly #now: () => number;
   readonly #fillRandom: (bytes: Uint8Array) => void;
-  readonly #digest: (bytes: Uint8Array) => Uint8Array;
+  readonly #digest: Digest;
+  readonly #former: FormerSecret | undefined;
   readonly #pool = new Uint8Array(POOL_BYTES);
   #used = POOL_BYTES;
 
@@ -44,10 +50,16 @@ export class InvocationIds {
    * `secret` makes derived ids unguessable. Without it, anyone who knows an idempotency key or a workflow's key can compute the
    * invocation's id, and from that the ids of its awakeables. "" for none.
    */
-  constructor(now: () => number, secret = "", fillRandom: (bytes: Uint8Array) => void = randomFillSync) {
+  constructor(
+    now: () => number,
+    secret = "",
+    fillRandom: (bytes: Uint8Array) => void = randomFillSync,
+    former?: FormerSecret,
+  ) {
     this.#now = now;
     this.#fillRandom = fillRandom;
-    this.#digest = secret === "" ? sha256 : (bytes) => createHmac("sha256", secret).update(bytes).digest();
+    this.#digest = digestWith(secret);
+    this.#former = former;
   }
 
   #random(count: number): Uint8Array {
@@ -107,10 +119,23 @@ export class InvocationIds {
   }
 
   #derived(partitionText: string, parts: string[]): string {
-    return formatInvocationId(
-      rawInvocationIdOf(partitionKeyOf(partitionText), deterministicUuid(parts, this.#digest)),
-    );
+    const former = this.#former;
+    if (former !== undefined) {
+      const id = derive(partitionText, parts, digestWith(former.secret));
+      if (former.exists(id)) return id;
+    }
+    return derive(partitionText, parts, this.#digest);
   }
+}
+
+function derive(partitionText: string, parts: string[], digest: Digest): string {
+  return formatInvocationId(
+    rawInvocationIdOf(partitionKeyOf(partitionText), deterministicUuid(parts, digest)),
+  );
+}
+
+function digestWith(secret: string): Digest {
+  return secret === "" ? sha256 : (bytes) => createHmac("sha256", secret).update(bytes).digest();
 }
 
 /** Through a text of 32 characters, because Node takes three times as long to return a buffer. */

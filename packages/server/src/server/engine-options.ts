@@ -8,6 +8,7 @@ import { EXIT_SOFTWARE_ERROR } from "../embedded/holdfast.ts";
 import type { EngineOptions } from "../engine/engine.ts";
 import { identityKey, identityKeyPath } from "../invoker/identity-key.ts";
 import type { ServerLog } from "../logging/server-log.ts";
+import { IdSecret } from "../partition/id-secret.ts";
 import type { SpanSink } from "../tracing/invocation-tracer.ts";
 import { attemptLines } from "./attempt-lines.ts";
 import type { Config } from "./config.ts";
@@ -45,7 +46,7 @@ export function engineOptions(
       logBytes: values["checkpoint.logBytes"],
       intervalMs: values["checkpoint.interval"],
     },
-    idSecret: values["ids.secret"],
+    idSecret: new IdSecret(values["ids.secret"], values["ids.formerSecret"]),
     networks: {
       allowed: values["deployments.allowedNetworks"],
       denied: values["deployments.deniedNetworks"],

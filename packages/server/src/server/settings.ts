@@ -287,7 +287,14 @@ export const settings = {
     default: "",
     isSecret: true,
     meaning:
-      "Makes ids that are derived from idempotency and workflow keys unguessable. Changing it forgets keys used before",
+      "Makes ids that are derived from idempotency and workflow keys unguessable. A server with another one than its data does not start",
+  },
+  "ids.formerSecret": {
+    type: "text",
+    default: "",
+    isSecret: true,
+    meaning:
+      "To change ids.secret: the one before, or none if there was none. Keys that were used with it go on counting (docs/http.md#change-the-secret-of-ids)",
   },
 
   "deployments.allowedNetworks": {

@@ -1,0 +1,106 @@
+/** What a server does whose `ids.secret` is not that of its data. */
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { service } from "@holdfast/sdk";
+import { MemoryStore } from "@holdfast/storage";
+import { EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared";
+import { temporaryDirectory } from "@holdfast/testkit";
+
+import { systemClock } from "../base/clock.ts";
+import { Holdfast } from "../embedded/holdfast.ts";
+import { Engine } from "../engine/engine.ts";
+import { IdSecret } from "../partition/id-secret.ts";
+import { loadConfig } from "./config.ts";
+import { startServer } from "./server.ts";
+
+function shopIn(data) {
+  const charged = [];
+  const bank = service("bank", { charge: (ctx, order) => ctx.run("charge", () => charged.push(order)) });
+  const till = service("till", {
+    charge: (ctx, order) => ctx.call(bank.charge, order, { idempotencyKey: order }),
+  });
+  /** Starts a server, charges each order from outside and from a handler, and stops. */
+  const charge = async (secret, former, ...orders) => {
+    const secrets = { "ids.secret": secret, "ids.formerSecret": former };
+    const config = loadConfig({ arguments: { data, "ingress.port": 0, "admin.port": 0, ...secrets } });
+    const server = await startServer({ config, services: [bank, till], onWarning: () => {} });
+    try {
+      for (const order of orders) {
+        for (const [name, key] of [
+          ["bank", { "idempotency-key": order }],
+          ["till", {}],
+        ]) {
+          const headers = { "content-type": "application/json", ...key };
+          const init = { method: "POST", headers, body: JSON.stringify(order) };
+          assert.equal((await fetch(`${server.ingressUrl}/${name}/charge`, init)).status, 200);
+        }
+      }
+    } finally {
+      await server.close();
+    }
+  };
+  return { charged, charge, bank };
+}
+
+test("a server starts only with the secret of its data", async (t) => {
+  const { charge, charged } = shopIn(temporaryDirectory(t));
+  await charge("red", "", "a");
+  await assert.rejects(charge("blue", "", "a"), { code: "config-invalid", message: /another ids\.secret/ });
+  await assert.rejects(charge("", "", "a"), { message: /this server has none/ });
+  await assert.rejects(charge("blue", "green", "a"), { code: "config-invalid" });
+  await charge("red", "", "a");
+  assert.deepEqual(charged, ["a"]);
+});
+
+test("a secret that is introduced, changed and removed forgets no key of the one before", async (t) => {
+  const { charge, charged } = shopIn(temporaryDirectory(t));
+  await charge("", "", "a");
+  await assert.rejects(charge("red", "", "a"), { hint: /ids\.formerSecret=none/ });
+  await charge("red", "none", "a", "b");
+  await charge("red", "none", "a", "b");
+  await charge("blue", "red", "b", "c");
+  await assert.rejects(charge("red", "", "c"), { code: "config-invalid" });
+  await charge("", "blue", "c");
+  assert.deepEqual(charged, ["a", "b", "c"]);
+});
+
+test("a lost secret is given up by its mark, which excuses nothing later", async (t) => {
+  const { charge, charged } = shopIn(temporaryDirectory(t));
+  await charge("red", "", "a");
+  const { hint } = await charge("blue", "").catch((error) => error);
+  const [lost] = /lost:\w+/.exec(hint);
+  await charge("blue", lost, "a");
+  assert.deepEqual(charged, ["a", "a"]);
+  await assert.rejects(charge("green", lost), { code: "config-invalid" });
+});
+
+test("data that names no secret takes that of the first server", async (t) => {
+  const data = temporaryDirectory(t);
+  const { charge, bank } = shopIn(data);
+  await (await Holdfast.open({ dir: data, services: [bank] })).close();
+  await charge("red", "");
+  await assert.rejects(charge("blue", ""), { code: "config-invalid" });
+});
+
+test("a server that follows stops when the leader's secret turns out to be another one", async () => {
+  const memory = new EntryMemory();
+  const recover = async (secret) => {
+    const log = await SharedLog.open({ store: new MemoryEntries(memory), writer: secret, edition: 1 });
+    const parts = {
+      clock: systemClock,
+      log,
+      store: await MemoryStore.open(),
+      idSecret: new IdSecret(secret),
+    };
+    return { log, engine: await Engine.recover({ ...parts, onFailed: assert.fail, onWarning: assert.fail }) };
+  };
+  const [leader, follower] = [await recover("red"), await recover("blue")];
+  await leader.log.lead();
+  await leader.engine.start();
+  const batches = await follower.log.next();
+  assert.throws(() => batches.forEach((batch) => follower.engine.follow(batch)), { code: "config-invalid" });
+  await assert.rejects(recover("blue"), { code: "config-invalid" });
+  for (const { engine } of [leader, follower]) engine.abandon();
+});
