@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 
@@ -62,6 +62,39 @@ test("a package that is not there is to be installed", async () => {
   const error = await errorOf("package.ts", 'import "left-pad-nowhere";\nexport {};\n');
   assert.equal(fileError(error, directory).hint, "Install it: npm install left-pad-nowhere");
   assert.equal(missingFile(error), undefined);
+});
+
+test("an alias of the project is never proposed as a package", async () => {
+  for (const [name, text] of Object.entries({
+    "app/package.json": '{ "type": "module", "dependencies": { "@shop/money": "workspace:*" } }',
+    "app/tsconfig.json":
+      '{ // Ours.\n "extends": "./config/base", "compilerOptions": { "baseUrl": "src", "lib": ["esnext"], }, }',
+    "app/config/base.json":
+      '{ "compilerOptions": { "paths": { "tools/*": ["../t/*"], "@db/*": ["../d/*"], "env": ["../e.ts"] } } }',
+    "app/src/models/user.ts": "",
+  })) {
+    mkdirSync(dirname(join(directory, name)), { recursive: true });
+    writeFileSync(join(directory, name), text);
+  }
+  let count = 0;
+  const hintFor = async (specifier) =>
+    fileError(await errorOf(`app/src/${count++}.ts`, `import "${specifier}";`), directory).hint;
+  for (const alias of [
+    "tools/mail.ts",
+    "@db/users",
+    "env",
+    "models/user.ts",
+    "@/mail.ts",
+    "~/mail.ts",
+    "$lib/mail",
+  ]) {
+    const hint = await hintFor(alias);
+    assert.match(hint, /looks like an alias/, alias);
+    assert.doesNotMatch(hint, /npm install/);
+  }
+  assert.match(await hintFor("@shop/money"), /npm install$/);
+  for (const name of ["tools-nowhere", "lib"])
+    assert.equal(await hintFor(name), `Install it: npm install ${name}`);
 });
 
 test("a file without services says what it exports instead", async () => {

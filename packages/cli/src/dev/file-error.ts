@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { withCauses } from "@holdfast/protocol";
 
 import type { FileError } from "./messages.ts";
+import { missingPackageHint } from "./missing-package.ts";
 
 const PLACES_SHOWN = 8;
 
@@ -58,8 +59,8 @@ function hintFor(error: Error): string | undefined {
       ? undefined
       : `Write imports with the file's own extension: the file is ${real}.`;
   }
-  const bare = /^Cannot find package '([^']+)'/.exec(error.message)?.[1];
-  if (bare !== undefined) return `Install it: npm install ${bare}`;
+  const [, name, importer] = /^Cannot find package '([^']+)' imported from (.+)/.exec(error.message) ?? [];
+  if (name !== undefined && importer !== undefined) return missingPackageHint(name, importer);
   if (code === "EADDRINUSE") return "Another program uses the port. Choose another one with --service-port.";
   return undefined;
 }

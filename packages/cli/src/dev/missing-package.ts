@@ -1,0 +1,80 @@
+/**
+ * What to do about an import of a package that Node does not find. The name may be an alias of the project's own, and then a package of
+ * that name is a stranger's code.
+ */
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+
+const PACKAGE_NAME = /^(?:@[a-z\d][\w.-]*\/)?[a-z\d][\w.-]*$/i;
+/** Also tsconfig.base.json and the like, which others extend or refer to. */
+const CONFIG_NAME = /^[tj]sconfig(?:\..+)?\.json$/;
+/** An entry of `paths` with its first target. The files may have comments, so they are searched and not parsed. */
+const PATH_ENTRY = /"([^"\n]+)"\s*:\s*\[\s*"([^"\n]*)"/g;
+
+/** `importer`: the file with the import. */
+export function missingPackageHint(name: string, importer: string): string {
+  const folders = foldersAbove(importer);
+  if (!PACKAGE_NAME.test(name) || configsIn(folders).some((config) => isAliasIn(config, name))) {
+    return (
+      `"${name}" looks like an alias, and Node does not read those of tsconfig.json or of a bundler. Import by a relative path, ` +
+      'or define "#…" under "imports" in package.json.'
+    );
+  }
+  const isListed = folders.some((folder) => textOf(join(folder, "package.json")).includes(`"${name}":`));
+  return isListed
+    ? "It is in package.json. Install the dependencies: npm install"
+    : `Install it: npm install ${name}`;
+}
+
+function isAliasIn(config: string, name: string): boolean {
+  const text = textOf(config);
+  const baseUrl = /"baseUrl"\s*:\s*"([^"]*)"/.exec(text)?.[1];
+  const base = resolve(dirname(config), baseUrl ?? ".");
+  const isThere = (path: string): boolean =>
+    ["", ".ts", ".js"].some((ending) => existsSync(resolve(base, path + ending)));
+  if (baseUrl !== undefined && isThere(name)) return true;
+  const paths = /"paths"\s*:\s*\{[^}]*/.exec(text)?.[0] ?? "";
+  return [...paths.matchAll(PATH_ENTRY)].some(([, alias = "", target = ""]) => {
+    if (alias === "*") return isThere(target.replace("*", name));
+    const [start = ""] = alias.split("*");
+    return `${alias}/`.startsWith(`${name}/`) || (start !== alias && name.startsWith(start));
+  });
+}
+
+function configsIn(folders: readonly string[]): readonly string[] {
+  const configs = new Set(
+    folders.flatMap((folder) =>
+      namesIn(folder)
+        .filter((name) => CONFIG_NAME.test(name))
+        .map((name) => join(folder, name)),
+    ),
+  );
+  // The loop also visits what it adds.
+  for (const config of configs) {
+    const extended = /"extends"\s*:\s*(\[[^\]]*|"[^"]*")/.exec(textOf(config))?.[1] ?? "";
+    for (const [, path = ""] of extended.matchAll(/"(\.[^"]*?)(?:\.json)?"/g))
+      configs.add(resolve(dirname(config), `${path}.json`));
+  }
+  return [...configs];
+}
+
+function foldersAbove(path: string): readonly string[] {
+  const folder = dirname(path);
+  return folder === path ? [] : [folder, ...foldersAbove(folder)];
+}
+
+function namesIn(folder: string): readonly string[] {
+  try {
+    return readdirSync(folder);
+  } catch {
+    return []; // A folder above the project may belong to another user.
+  }
+}
+
+function textOf(file: string): string {
+  try {
+    return readFileSync(file, "utf8");
+  } catch {
+    return ""; // Most folders have no such file.
+  }
+}
