@@ -109,6 +109,8 @@ export type HandlerInfo = {
   readonly documentation?: string;
   readonly metadata?: Readonly<Record<string, string>>;
   readonly inputSchema?: unknown;
+  /** Media type that a handler of Restate's SDKs asks for, such as "application/*". */
+  readonly inputContentType?: string;
   readonly outputSchema?: unknown;
   readonly promises?: Readonly<Record<string, unknown>>;
   readonly inactivityTimeoutMs: number;

@@ -4,18 +4,23 @@ import type { HandlerInfo, ServiceInfo } from "@holdfast/protocol";
 import { sampleOf } from "./sample.ts";
 
 const KEY = "some-key";
+const TAKES_JSON = /^(?:\*\/\*|application\/(?:\*|json))\s*(?:;|$)/i;
 
 /** A command to paste. Its body fits the handler's schema, if it has one. */
 export function curlLine(
   ingressUrl: string,
   service: Pick<ServiceInfo, "name" | "kind">,
-  handler: Pick<HandlerInfo, "name" | "inputSchema">,
+  handler: Pick<HandlerInfo, "name" | "inputSchema" | "inputContentType">,
 ): string {
   const key = service.kind === "service" ? [] : [KEY];
   const path = [service.name, ...key, handler.name].map(encodeURIComponent).join("/");
   const url = `${ingressUrl}/${path}`;
   const body = handler.inputSchema === undefined ? "{}" : JSON.stringify(sampleOf(handler.inputSchema));
-  return body === undefined ? `curl -X POST ${url}` : `curl ${url} --json ${shellQuoted(body)}`;
+  if (body === undefined) return `curl -X POST ${url}`;
+  const type = handler.inputContentType ?? "application/json";
+  if (TAKES_JSON.test(type)) return `curl ${url} --json ${shellQuoted(body)}`;
+  const header = shellQuoted(`content-type: ${type.replace("*", "octet-stream")}`);
+  return `curl ${url} -H ${header} --data-binary ${/\+json\b/i.test(type) ? shellQuoted(body) : "@FILE"}`;
 }
 
 /** Quotes a text, so that a POSIX shell takes it as one word. */

@@ -48,6 +48,52 @@ test("unions, tuples, references and intersections are followed", () => {
   assert.deepEqual(sampleOf(reference), { who: "whoxxx" });
 });
 
+test("patterns, bounds and lengths are kept", () => {
+  const patterns = [
+    /^ord_[0-9a-f]{8}$/,
+    /^[A-Z]{2}\d{2,}(?:-\w+)?$/,
+    /^(eu|us)-\p{Lu}+\.$/u,
+    /^\+[1-9]\d*$/,
+    /^[^a-z]\b/,
+  ];
+  const tree = z.object({
+    name: z.string(),
+    get children() {
+      return z.array(tree);
+    },
+  });
+  for (const schema of [
+    ...patterns.map((pattern) => z.string().regex(pattern)),
+    z.string().regex(/^\d+$/).min(6),
+    z.string().startsWith("sk_"),
+    z.ulid(),
+    z.base64(),
+    z.number().gt(0).lt(1),
+    z.number().negative(),
+    z.int().max(-3).multipleOf(2),
+    z.array(z.number()).min(5),
+    z.array(z.number()).max(0),
+    z.record(z.enum(["eu", "us"]), z.number()),
+    tree,
+  ])
+    schema.parse(sampleOf(z.toJSONSchema(schema)));
+  assert.deepEqual(sampleOf({ type: "array", items: [{ type: "string" }, { type: "integer" }] }), [
+    "text",
+    1,
+  ]);
+  assert.equal(sampleOf({ type: "string", pattern: "(?P<of>python" }), "text");
+});
+
+test("a handler that takes no JSON is called with its own content type", () => {
+  const lineFor = (inputContentType) =>
+    curlLine("http://h", { name: "s", kind: "service" }, { name: "go", inputContentType });
+  assert.equal(
+    lineFor("application/proto"),
+    "curl http://h/s/go -H 'content-type: application/proto' --data-binary @FILE",
+  );
+  assert.equal(lineFor("*/*"), "curl http://h/s/go --json '{}'");
+});
+
 test("a schema that refers to itself ends", () => {
   const node = { $ref: "#" };
   const tree = { type: "object", properties: { left: node, right: node }, required: ["left", "right"] };

@@ -1,8 +1,11 @@
 /** Generates a small value that fits a JSON Schema, as an example of a handler's input. */
+import { patternSample } from "./pattern-sample.ts";
+
 type Schema = Readonly<Record<string, unknown>>;
 
 const DEPTH_MAX = 6;
-const ITEMS_MAX = 3;
+const ITEMS_MAX = 20;
+const LENGTH_MAX = 300;
 
 const FORMATS: Readonly<Record<string, string>> = {
   "date-time": "2030-01-01T12:00:00Z",
@@ -43,7 +46,9 @@ class Sampler {
     }
     const choices = listOf(schema["anyOf"] ?? schema["oneOf"]);
     const choice = choices.find((each) => !isSchema(each) || each["type"] !== "null") ?? choices[0];
-    if (choice !== undefined) return this.sample(choice, name, depth + 1);
+    // What stands beside the choices holds for each of them.
+    const chosen = isSchema(choice) ? { ...schema, anyOf: undefined, oneOf: undefined, ...choice } : choice;
+    if (chosen !== undefined) return this.sample(chosen, name, depth + 1);
     const parts = listOf(schema["allOf"]);
     if (parts.length > 0) return this.#merged([...parts, { ...schema, allOf: undefined }], name, depth);
     return this.#byType(schema, name, depth);
@@ -72,18 +77,27 @@ class Sampler {
   /** The required properties, or all if none is required. */
   #object(schema: Schema, depth: number): unknown {
     const properties = isSchema(schema["properties"]) ? schema["properties"] : {};
-    const required = listOf(schema["required"]);
-    const names = Object.keys(properties).filter((name) => required.length === 0 || required.includes(name));
+    const required = listOf(schema["required"]).map(String);
+    const names = required.length === 0 ? Object.keys(properties) : required;
     if (depth > DEPTH_MAX) return {};
-    return Object.fromEntries(names.map((name) => [name, this.sample(properties[name], name, depth + 1)]));
+    const sample = (name: string): unknown =>
+      this.sample(
+        Object.hasOwn(properties, name) ? properties[name] : schema["additionalProperties"],
+        name,
+        depth + 1,
+      );
+    return Object.fromEntries(names.map((name) => [name, sample(name)]));
   }
 
   #array(schema: Schema, name: string, depth: number): unknown {
-    const tuple = listOf(schema["prefixItems"]);
+    const tuple = listOf(schema["prefixItems"] ?? schema["items"]);
     if (tuple.length > 0) return tuple.map((item) => this.sample(item, name, depth + 1));
     if (depth > DEPTH_MAX) return [];
-    const least = numberOf(schema["minItems"]) ?? 1;
-    const length = Math.max(1, Math.min(ITEMS_MAX, least));
+    const least = numberOf(schema["minItems"]) ?? 0;
+    // A type that has a list of itself ends with an empty one.
+    const wanted = Math.max(least, depth < DEPTH_MAX - 2 ? 1 : 0);
+    // Lists in lists multiply, so the deeper ones stay short.
+    const length = Math.min(wanted, numberOf(schema["maxItems"]) ?? wanted, depth < 3 ? ITEMS_MAX : 3);
     const item = this.sample(schema["items"] ?? {}, name.replace(/s$/, ""), depth + 1);
     return Array.from({ length }, () => item);
   }
@@ -127,20 +141,34 @@ function typeOf(schema: Schema): unknown {
 function sampleText(schema: Schema, name: string): string {
   const format = typeof schema["format"] === "string" ? FORMATS[schema["format"]] : undefined;
   if (format !== undefined) return format;
-  const text = name === "" ? "text" : name;
-  const least = numberOf(schema["minLength"]) ?? 0;
-  const most = numberOf(schema["maxLength"]) ?? Number.POSITIVE_INFINITY;
-  return text.padEnd(Math.min(least, 100), "x").slice(0, Math.max(most, 0));
+  if (schema["contentEncoding"] === "base64" || schema["format"] === "byte") return "dGV4dA==";
+  const least = Math.min(numberOf(schema["minLength"]) ?? 0, LENGTH_MAX);
+  const most = Math.max(numberOf(schema["maxLength"]) ?? Number.POSITIVE_INFINITY, 0);
+  const text = (name === "" ? "text" : name).padEnd(least, "x").slice(0, most);
+  const { pattern } = schema;
+  if (typeof pattern !== "string") return text;
+  try {
+    const expression = new RegExp(pattern, /\\[pPu]\{/.test(pattern) ? "u" : "");
+    const made = [1, 0, least].map((repeats) => patternSample(pattern, repeats));
+    const fits = (each: string): boolean =>
+      each.length >= least && each.length <= most && expression.test(each);
+    return [text, ...made].find(fits) ?? text;
+  } catch {
+    return text; // The pattern is of another language.
+  }
 }
 
+/** The first that fits of: 1, the whole numbers or multiples at the bounds, and the middle between them. */
 function sampleNumber(schema: Schema): number {
-  const above = numberOf(schema["exclusiveMinimum"]);
-  const below = numberOf(schema["exclusiveMaximum"]);
-  const least = numberOf(schema["minimum"]) ?? (above === undefined ? undefined : above + 1);
-  const most = numberOf(schema["maximum"]) ?? (below === undefined ? undefined : below - 1);
-  const step = numberOf(schema["multipleOf"]);
-  const wanted = Math.min(Math.max(1, least ?? 1), most ?? Number.POSITIVE_INFINITY);
-  return step === undefined || step <= 0 ? wanted : Math.ceil(wanted / step) * step;
+  const above = numberOf(schema["exclusiveMinimum"]) ?? Number.NEGATIVE_INFINITY;
+  const below = numberOf(schema["exclusiveMaximum"]) ?? Number.POSITIVE_INFINITY;
+  const least = Math.max(numberOf(schema["minimum"]) ?? above, above);
+  const most = Math.min(numberOf(schema["maximum"]) ?? below, below);
+  const step = numberOf(schema["multipleOf"]) || 1;
+  const [first, last] = [Math.ceil(Math.max(least, 1) / step), Math.floor(most / step)];
+  const multiples = [first, first + 1, last, last - 1].map((count) => count * step);
+  const fits = (each: number): boolean => each >= least && each <= most && each > above && each < below;
+  return [...multiples, (least + most) / 2].find(fits) ?? 1;
 }
 
 function isSchema(value: unknown): value is Schema {

@@ -60,7 +60,8 @@ function serviceInfo(engine: EngineAccess, row: ServiceRow): ServiceInfo {
 
 function handlerInfo(engine: EngineAccess, row: ServiceRow, handler: HandlerManifest): HandlerInfo {
   const settings = engine.tables.handlerSettings(row.deployment, row.manifest.name, handler.name);
-  const { documentation, metadata, inputSchema, outputSchema, promises } = handler;
+  const { documentation, metadata, inputRule, outputRule, promises } = handler;
+  const { inputSchema = inputRule?.jsonSchema, outputSchema = outputRule?.jsonSchema } = handler;
   return {
     name: handler.name,
     kind: handler.kind,
@@ -68,6 +69,7 @@ function handlerInfo(engine: EngineAccess, row: ServiceRow, handler: HandlerMani
     ...(documentation === undefined ? {} : { documentation }),
     ...(metadata === undefined ? {} : { metadata }),
     ...(inputSchema === undefined ? {} : { inputSchema }),
+    ...(inputRule?.contentType === undefined ? {} : { inputContentType: inputRule.contentType }),
     ...(outputSchema === undefined ? {} : { outputSchema }),
     ...(promises === undefined ? {} : { promises }),
     inactivityTimeoutMs: settings.inactivityTimeoutMs,

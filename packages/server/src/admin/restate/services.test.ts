@@ -189,6 +189,8 @@ describe("services of Restate's SDKs", () => {
     assert.equal(paint.input_description, "a body of content-type text/plain");
     assert.equal(paint.output_description, "a body of content-type image/png");
     assert.deepEqual(paint.input_json_schema, { type: "string" });
+    const [, ours] = (await rig.get("/services/Painter")).json.handlers;
+    assert.deepEqual([ours.inputSchema, ours.inputContentType], [{ type: "string" }, "text/plain"]);
     const { paths } = (await rig.get("/services/Painter/openapi")).json;
     const { requestBody, responses } = paths["/restate/call/Painter/paint"].post;
     assert.deepEqual(requestBody, {

@@ -1,0 +1,47 @@
+/** Makes a text for a regular expression of the kind that schemas have. Lookarounds are passed over, so the caller checks the result. */
+
+/** An escape, a class, the opening of a group, a quantifier, or one character. */
+const TOKEN =
+  /\\[pPu]\{[^}]*\}|\\u\w{4}|\\x\w\w|\\.|\[(?:\\.|[^\]\\])*\]|\((?:\?<?[=!]|\?<\w+>|\?:)?|(?:[*+?]|\{\d+(?:,\d*)?\})\??|./gsu;
+const QUANTIFIER = /^(?:[*+?]|\{(\d+)(,\d*)?\})/;
+const SILENT = /^(?:[$^]|\\[bB])$/;
+const LOOKAROUND = /^\(\?<?[=!]/;
+/** In the order in which they are tried. */
+const CHARACTERS = [
+  "a",
+  "A",
+  "1",
+  ...Array.from({ length: 95 }, (_, index) => String.fromCharCode(32 + index)),
+];
+const LENGTH_MAX = 1_000;
+
+/** `repeats`: how often a part occurs, as far as its quantifier allows. Throws for a pattern that JavaScript does not understand. */
+export function patternSample(pattern: string, repeats: number): string {
+  return firstChoice([...(pattern.match(TOKEN) ?? [])], repeats);
+}
+
+/** Takes the tokens up to the end of the group. */
+function firstChoice(tokens: string[], repeats: number): string {
+  let text = "";
+  let isFirst = true;
+  for (let token = tokens.shift(); token !== undefined && token !== ")"; token = tokens.shift()) {
+    if (token === "|") isFirst = false;
+    if (token === "|" || SILENT.test(token)) continue;
+    const part = token.startsWith("(") ? firstChoice(tokens, repeats) : characterOf(token);
+    const count = QUANTIFIER.test(tokens[0] ?? "") ? countOf(tokens.shift() ?? "", repeats) : 1;
+    if (isFirst && !LOOKAROUND.test(token)) text = (text + part.repeat(count)).slice(0, LENGTH_MAX);
+  }
+  return text;
+}
+
+function characterOf(token: string): string {
+  const expression = new RegExp(token, /\\[pPu]\{/.test(token) ? "u" : "");
+  return CHARACTERS.find((character) => expression.test(character)) ?? token;
+}
+
+function countOf(quantifier: string, repeats: number): number {
+  const [, least = quantifier.startsWith("+") ? "1" : "0", rest] = QUANTIFIER.exec(quantifier) ?? [];
+  const isOpen = /^[*+]/.test(quantifier) || rest === ",";
+  const most = isOpen ? LENGTH_MAX : quantifier.startsWith("?") ? 1 : Number(rest?.slice(1) ?? least);
+  return Math.min(Math.max(repeats, Number(least)), most, LENGTH_MAX);
+}
