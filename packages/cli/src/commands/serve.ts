@@ -130,9 +130,16 @@ async function register(
     if (response === undefined) return;
     const services = response.changes.map(({ service }) => service);
     const deployment = response.deployment?.id;
-    if (out.isJson)
-      out.jsonLine({ event: "registered", url, deployment, services, created: response.created });
-    else out.print(`Registered ${shownLine(url)}: ${services.join(", ")}`);
+    const warnings = response.changes.flatMap((change) =>
+      change.warnings.map((text) => `${change.service}: ${text}`),
+    );
+    if (out.isJson) {
+      const event = { event: "registered", url, deployment, services, created: response.created };
+      out.jsonLine(warnings.length === 0 ? event : { ...event, warnings });
+    } else {
+      out.print(`Registered ${shownLine(url)}: ${services.join(", ")}`);
+      for (const warning of warnings) out.print(shownLine(warning));
+    }
   } catch (error) {
     const failure = failureOf(error);
     if (out.isJson) out.jsonLine({ event: "refused", url, ...failure });

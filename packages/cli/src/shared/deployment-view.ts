@@ -46,5 +46,5 @@ export function changeRows(changes: readonly ServiceChange[]): ReadonlyArray<rea
 
 function changeCell(change: ServiceChange["change"]): Cell {
   const style = { added: "green", updated: "yellow", unchanged: "dim", removed: "red" } as const;
-  return { text: change, style: style[change] };
+  return { text: change === "unchanged" ? "same handlers" : change, style: style[change] };
 }

@@ -7,7 +7,7 @@ import type { Trial } from "./trial.ts";
 const WORDS = {
   added: "is new",
   updated: "changes",
-  unchanged: "stays as it is",
+  unchanged: "has the same handlers",
   removed: "goes",
 } as const;
 
@@ -15,9 +15,14 @@ export function Changes({ trial: { changes, objections } }: { readonly trial: Tr
   return (
     <>
       <ul class="lines">
-        {changes.map(({ service, change, handlersAdded, handlersRemoved }) => (
+        {changes.map(({ service, change, handlersAdded, handlersRemoved, warnings }) => (
           <li key={service}>
             <Name>{service}</Name> {WORDS[change]}
+            {change === "unchanged" && warnings.length > 0 && (
+              <span class="more">
+                <b>{warnings.join("; ")}</b>
+              </span>
+            )}
             {change !== "added" && handlersAdded.length > 0 && (
               <span class="more">
                 more handlers: <Name>{handlersAdded.join(", ")}</Name>

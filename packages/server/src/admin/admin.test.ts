@@ -64,6 +64,28 @@ describe("deployments", () => {
     assertProblem(await rig.get(`/deployments/${id}`), 404, "deployment-not-found", "admin");
   });
 
+  it("say where new calls go: to a new address with the same handlers, and back only by force", async () => {
+    const manifest = manifestOf([
+      { name: "Twice", kind: "service", handlers: [{ name: "a", kind: "plain" }] },
+    ]);
+    const register = async (port, options = {}) => {
+      const url = `http://localhost:${port}`;
+      rig.engine.endpoints.set(url, manifest);
+      const { deployment, changes } = (await rig.send("POST", "/deployments", { url, ...options })).json;
+      return { id: deployment.id, ...changes[0] };
+    };
+    const first = await register(7011);
+    const second = await register(7012);
+    assert.deepEqual([second.change, second.revision], ["updated", 2]);
+    assert.deepEqual(await register(7012), { ...second, change: "unchanged" });
+    const again = await register(7011);
+    assert.deepEqual([again.change, again.revision], ["unchanged", 1]);
+    assert.match(again.warnings[0], new RegExp(`still go to .*${second.id}.* activate ${first.id}`));
+    const back = await register(7011, { force: true });
+    assert.deepEqual([back.change, back.revision, back.warnings], ["updated", 3, []]);
+    assert.equal((await rig.get("/services/Twice")).json.deployment, first.id);
+  });
+
   it("can be removed by force", async () => {
     rig.engine.endpoints.set(
       "http://localhost:7003",

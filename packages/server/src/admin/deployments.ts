@@ -60,7 +60,7 @@ export async function registerDeployment(exchange: AdminExchange): Promise<Admin
         isLambda: known?.manifest.restate?.lambda !== undefined,
       });
       return async () => ({
-        changes: manifest.services.map((service) => changeOf(engine.tables, service)),
+        changes: manifest.services.map((service) => changeOf(engine.tables, service, known?.id)),
         outcome: await engine.propose({
           kind: "register-deployment",
           id: engine.deploymentId(),
@@ -85,7 +85,8 @@ export async function registerDeployment(exchange: AdminExchange): Promise<Admin
     ...(row === undefined ? {} : { deployment: deploymentInfo(engine, row) }),
     created,
     dryRun,
-    changes,
+    changes:
+      row !== undefined && outcome.detail?.unchanged === true ? noChanges(engine.tables, row) : changes,
   };
   const headersOf = row === undefined ? [] : ["location", `/deployments/${row.id}`];
   return { status: created ? 201 : 200, body, headers: headersOf };
@@ -148,14 +149,39 @@ export function requireDeployment(tables: Tables, id: string): Readonly<Deployme
   return row;
 }
 
-/** Describes how the registration changes a service, compared with its newest revision. */
-function changeOf(tables: Tables, service: ServiceManifest): ServiceChange {
+/**
+ * The answer to a registration that was there before. It does not lead calls back to an older deployment, because a replica of that
+ * version may register itself whenever it starts. Whoever meant to go back is told how.
+ */
+function noChanges(tables: Tables, { id, manifest, revisions }: Readonly<DeploymentRow>): ServiceChange[] {
+  return manifest.services.map(({ name }) => {
+    const newest = tables.service(name)?.deployment ?? id;
+    const warning = `new calls still go to the newer deployment ${newest}. To go back: holdfast deployments activate ${id}`;
+    return {
+      service: name,
+      change: "unchanged",
+      revision: revisions[name] ?? 0,
+      handlersAdded: [],
+      handlersRemoved: [],
+      warnings: newest === id ? [] : [warning],
+    };
+  });
+}
+
+/**
+ * Describes how the registration changes a service, compared with its newest revision. Another deployment is other code, also if it has
+ * the same handlers. `deployment`: the one at the address so far.
+ */
+function changeOf(tables: Tables, service: ServiceManifest, deployment: string | undefined): ServiceChange {
   const known = tables.service(service.name);
   const names = service.handlers.map(({ name }) => name);
   const knownNames = known === undefined ? [] : [...known.handlers.keys()];
   const handlersAdded = names.filter((name) => !knownNames.includes(name));
   const handlersRemoved = knownNames.filter((name) => !names.includes(name));
-  const isSame = known !== undefined && JSON.stringify(known.manifest) === JSON.stringify(service);
+  const isSame =
+    known !== undefined &&
+    known.deployment === deployment &&
+    JSON.stringify(known.manifest) === JSON.stringify(service);
   return {
     service: service.name,
     change: known === undefined ? "added" : isSame ? "unchanged" : "updated",

@@ -7,10 +7,15 @@ import { connectTo } from "../../shared/connect-to.ts";
 import { changeRows } from "../../shared/deployment-view.ts";
 import { readHeaders, readPairs } from "../../shared/read-option.ts";
 
+const CODE_NOTE =
+  "The server compares handlers and their options, not code. If the code at this address is new, it is in use already, also for " +
+  "invocations under way. To keep those on the old code, give each version an address of its own.";
+
 export const register: Command = defineCommand({
   description:
     "Asks the address which services it serves. New invocations of these services go there; running ones stay on their " +
-    "deployment. Registering the same address again changes nothing, so a start script can do it each time.",
+    "deployment. Registering the same address again changes nothing, so a start script can do it each time. To go back to an " +
+    "older deployment, activate it.",
   args: [{ name: "url", help: "address at which the SDK's serve() listens, e.g. http://localhost:9080" }],
   options: {
     force: { type: "boolean", short: "f", help: "replace what is registered for this address" },
@@ -58,8 +63,10 @@ function show(
   url: string,
   out: Output,
 ): void {
-  const what = dryRun ? "Would register" : created ? "Registered" : "Already registered";
+  const isSame = !created && changes.every(({ change }) => change === "unchanged");
+  const what = isSame ? "Already registered" : dryRun ? "Would register" : "Registered";
   const id = deployment === undefined ? "" : ` as ${deployment.id}`;
   out.print(`${what}: ${shownLine(url)}${id}`);
   out.table([{ title: "CHANGE" }, { title: "SERVICE" }, { title: "" }, { title: "" }], changeRows(changes));
+  if (isSame && changes.every(({ warnings }) => warnings.length === 0)) out.print(CODE_NOTE);
 }
