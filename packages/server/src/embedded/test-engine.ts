@@ -8,14 +8,23 @@ import { performance } from "node:perf_hooks";
 import { clearImmediate, setImmediate } from "node:timers";
 
 import { defaultFoldSettings, type FoldSettings } from "@holdfast/engine";
-import { parseDuration, type HandlerEndpoint, type LogSink, type Servable } from "@holdfast/protocol";
+import {
+  parseDuration,
+  type AnyHandlerRef,
+  type ArgsOf,
+  type FlowControl,
+  type HandlerEndpoint,
+  type LogSink,
+  type OutputOfRef,
+  type Servable,
+} from "@holdfast/protocol";
 import { type PartitionLog, LogMemory, MemoryLog, MemoryStore, StoreMemory } from "@holdfast/storage";
 
 import { VirtualClock } from "../base/virtual-clock.ts";
 import { Engine, type EngineLimits } from "../engine/engine.ts";
 import type { CheckpointThresholds } from "../partition/checkpointer.ts";
 import { embeddedFailures, endpointsOf } from "./endpoints.ts";
-import { LocalClient, type LocalHandle } from "./local-client.ts";
+import { LocalClient, type LocalHandle, type LocalSendOptions, type LocalWorkflow } from "./local-client.ts";
 import { StandstillWarning } from "./standstill.ts";
 
 /** 2030-01-01T00:00:00Z, which differs clearly from the present time. */
@@ -71,6 +80,7 @@ export class TestEngine extends LocalClient {
   readonly #standstill: StandstillWarning;
   /** Value of `progress` when waiting for steps was given up, because they wait for the test. */
   #gaveUpAt = -1;
+  #hasCrashed = false;
 
   private constructor(engine: Engine, parts: Parts) {
     super(engine);
@@ -114,6 +124,41 @@ export class TestEngine extends LocalClient {
       },
     });
     return new TestEngine(engine, parts);
+  }
+
+  /** The handle keeps its result, however far the clock is moved beyond the retention. */
+  override async send<Ref extends AnyHandlerRef>(
+    ref: Ref,
+    ...args: [...ArgsOf<Ref>, options?: LocalSendOptions]
+  ): Promise<LocalHandle<OutputOfRef<Ref>>> {
+    const handle = await super.send(ref, ...args);
+    const kept = this.#keepResult<OutputOfRef<Ref>>(handle.invocationId);
+    return { ...handle, ...orKept(handle, kept) };
+  }
+
+  /** After its `submit`, the handle keeps the result as that of `send` does. */
+  override workflow<Ref extends AnyHandlerRef>(
+    workflow: Ref,
+    key: string,
+    flow?: FlowControl,
+  ): LocalWorkflow<Ref> {
+    const run = super.workflow(workflow, key, flow);
+    let kept: KeptResult<OutputOfRef<Ref>> | undefined;
+    return {
+      ...run,
+      ...orKept(run, () => kept?.()),
+      submit: async (...args) => {
+        const submitted = await run.submit(...args);
+        kept = this.#keepResult(submitted.invocationId);
+        return submitted;
+      },
+    };
+  }
+
+  #keepResult<Output>(id: string): KeptResult<Output> {
+    const result = super.handle<Output>(id).attach();
+    result.catch(() => {}); // The test gets the failure if it asks.
+    return () => (this.engine.tables.invocations.get(id) === undefined ? result : undefined);
   }
 
   /** Returns a handle for an invocation whose id is known. */
@@ -172,11 +217,14 @@ export class TestEngine extends LocalClient {
   /** Simulates a crash, and starts the engine again from what was durable, with the same or with new code. */
   async restart(services: readonly Servable[] = this.#parts.options.services): Promise<TestEngine> {
     this.#standstill.stop();
+    this.#hasCrashed = true;
     this.engine.abandon();
     return TestEngine.#start({ ...this.#parts, options: { ...this.#parts.options, services } });
   }
 
+  /** An engine that `restart` has replaced has nothing to close. */
   async close(): Promise<void> {
+    if (this.#hasCrashed) return;
     this.#standstill.stop();
     await this.engine.close();
   }
@@ -184,6 +232,18 @@ export class TestEngine extends LocalClient {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
   }
+}
+
+/** Returns the result of an invocation that the engine has forgotten, and undefined while the engine has it. */
+type KeptResult<Output> = () => Promise<Output> | undefined;
+
+type Results<Output> = Pick<LocalHandle<Output>, "attach" | "output">;
+
+function orKept<Output>(handle: Results<Output>, kept: KeptResult<Output>): Results<Output> {
+  return {
+    attach: () => kept() ?? handle.attach(),
+    output: () => kept()?.then((value) => ({ value })) ?? handle.output(),
+  };
 }
 
 /** A wait of 0 or less is over at once, although the clock stands still. */
