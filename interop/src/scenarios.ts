@@ -273,6 +273,24 @@ export const chain = restate.object({
   },
 });
 
+/** Cleans up in three parts after a cancel. */
+export const tidy = restate.service({
+  name: "tidy",
+  handlers: {
+    go: async (ctx: restate.Context, name: string) => {
+      count(`${name}/waits`);
+      try {
+        await ctx.awakeable().promise;
+      } finally {
+        const { id, promise } = ctx.awakeable();
+        await ctx.run("ask", () => void told.set(name, id));
+        await promise;
+        await ctx.run("clean up", () => count(`${name}/cleaned`));
+      }
+    },
+  },
+});
+
 /** Hears of a cancel as of anything else, and leaves its callee alone until it says otherwise. */
 export const explicit = restate.object({
   name: "explicit",
@@ -297,4 +315,4 @@ export const explicit = restate.object({
   },
 });
 
-export const services = [counter, lazyCounter, steps, waiting, callers, failing, flow, chain, explicit];
+export const services = [counter, lazyCounter, steps, waiting, callers, failing, flow, chain, tidy, explicit];

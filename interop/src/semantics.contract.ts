@@ -232,6 +232,19 @@ function endings(open: Open): void {
     await until(() => ran.get(`${name}/cleaned`) === 1, "the clean-up");
   });
 
+  it("cleans up to the end although it is cancelled again", async () => {
+    const { client } = await open();
+    const name = fresh("twice");
+    const call = await client.send(ref("tidy/go"), name);
+    await until(() => ran.get(`${name}/waits`) !== undefined, "the handler");
+    await call.cancel();
+    await until(() => told.has(name), "the clean-up");
+    await call.cancel();
+    await client.resolveAwakeable(told.get(name) ?? "", "yes");
+    await assert.rejects(call.attach(), { status: 409 });
+    assert.equal(ran.get(`${name}/cleaned`), 1);
+  });
+
   it("may be told of cancels as of anything else, and decides about its callees by itself [explicit_cancellation.raceAgainstCancellation] [explicit_cancellation.doubleCancellation]", async () => {
     const world = await open();
     const name = fresh("explicit");

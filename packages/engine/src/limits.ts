@@ -58,6 +58,7 @@ const FOURTH_EDITION = 4;
 
 /**
  * Changes of the fifth edition:
+ * - a second cancel does not interrupt the clean-up after the first;
  * - a handler's call with an idempotency key stores the hash of its input as JSON, not as bytes.
  */
 const FIFTH_EDITION = 5;

@@ -142,7 +142,7 @@ export type Invocation = {
   events: InvocationEvent[];
   readonly open: Map<number, OpenOperation>;
   readonly waiters: Waiter[];
-  /** Indexes of the awakeables that have an outcome. */
+  /** Indexes of the awakeables that have an outcome, and that of the cancel while one is held (`rules/cancel-signal.ts`). */
   readonly settledSignals: Set<number>;
   /** Number of signals in the journal, by name. */
   readonly namedSignals: Map<string, number>;

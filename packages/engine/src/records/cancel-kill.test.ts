@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { MessageType } from "@holdfast/protocol";
+import { CANCEL_SIGNAL, MessageType } from "@holdfast/protocol";
 
 import { describeEffect, describeResult } from "../testing/describe.ts";
 import { object, service, RESTATE } from "../testing/handlers.ts";
@@ -100,7 +100,7 @@ test("a cancel reaches the callees that the handler waits for, but not its sends
   assert.equal(row(w, below).cancelledInAttempt, 1);
 });
 
-test("a cancel of a handler behind Restate's SDK is passed on by that handler, as often as it does", () => {
+test("a cancel of a handler behind Restate's SDK is passed on by that handler, and reaches each callee once", () => {
   const w = new World();
   w.register([service("theirs", ["go"])], { restate: RESTATE });
   w.register([service("mail", ["send"])]);
@@ -111,12 +111,12 @@ test("a cancel of a handler behind Restate's SDK is passed on by that handler, a
   const before = [callee, below].map(cancels);
   assert.deepEqual(cancel(w, root), ["deliver root#1 Signal index=1 result=void (cancel)"]);
   assert.deepEqual([callee, below].map(cancels), before, "nobody else was told");
-  for (const times of [1, 2]) {
+  for (let time = 0; time < 2; time++) {
     w.attempt(root).cancel(callee);
     // Below it there is a handler of ours, which leaves that to the fold.
     assert.deepEqual(
       [callee, below].map(cancels),
-      before.map((length) => length + times),
+      before.map((length) => length + 1),
     );
   }
 });
@@ -276,4 +276,55 @@ test("of the handler's end and a cancel or kill, the first in the log wins", () 
   const late = w.attempt(other).batch(() => {});
   assert.equal(late.ok, false);
   assert.deepEqual([outcome(w, id), outcome(w, other)], ['"sent"', 'failure 409 "killed"']);
+});
+
+function cancelsOf(w: World, id: string): number {
+  return w.tables.journal(row(w, id)).filter(({ cause }) => cause === "cancel").length;
+}
+
+test("a second cancel reaches neither the handler nor what it has called to clean up, and ends a pause", () => {
+  const w = world();
+  const id = w.invoke("mail/send");
+  cancel(w, id);
+  const cleaner = w.attempt(id).call("mail/send").id;
+  assert.deepEqual(cancel(w, id), []);
+  w.must({ kind: "pause", id });
+  cancel(w, id);
+  assert.deepEqual([row(w, id).status, cancelsOf(w, id), cancelsOf(w, cleaner)], ["running", 1, 0]);
+});
+
+test("the log of an earlier edition has every cancel in the journal", () => {
+  const w = new World({ settings: { edition: 4 }, services: [service("mail", ["send"])] });
+  const id = w.invoke("mail/send");
+  cancel(w, id);
+  cancel(w, id);
+  assert.equal(cancelsOf(w, id), 2);
+});
+
+test("a handler behind Restate's SDK gets a second cancel when it waits for nothing that it began since the first", () => {
+  const w = new World();
+  w.register([service("theirs", ["go"])], { restate: RESTATE });
+  const id = w.invoke("theirs/go");
+  const suspend = (completions: number[], ...signals: number[]) =>
+    w.attempt(id).send({
+      type: MessageType.Suspension,
+      completions,
+      signals: [CANCEL_SIGNAL, ...signals],
+      namedSignals: [],
+    });
+  const before = w.attempt(id).sleep(60_000);
+  cancel(w, id);
+  const cleanUp = w.attempt(id).sleep(1_000);
+  cancel(w, id);
+  suspend([cleanUp]);
+  suspend([cleanUp]);
+  assert.deepEqual([row(w, id).status, cancelsOf(w, id)], ["suspended", 1]);
+  w.checkpoint();
+  w.restart();
+  w.advance(1_000);
+  suspend([], 17);
+  assert.deepEqual([row(w, id).status, cancelsOf(w, id)], ["suspended", 1]);
+  w.signal(id, 17, "yes");
+  suspend([before]);
+  assert.deepEqual([row(w, id).status, cancelsOf(w, id)], ["running", 2]);
 });

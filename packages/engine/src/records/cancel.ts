@@ -1,24 +1,28 @@
 /** Cancels invocations. */
-import { CANCEL_SIGNAL, MessageType, type Failure } from "@holdfast/protocol";
+import type { Failure } from "@holdfast/protocol";
 
 import type { Outcome } from "../effect.ts";
-import type { Invocation } from "../rows.ts";
+import { isFifthEdition } from "../limits.ts";
 import { startAttempt } from "../rules/attempt-start.ts";
 import { visitCallTree, calleesOf } from "../rules/call-tree.ts";
+import { deliverCancel, holdCancel } from "../rules/cancel-signal.ts";
 import { completeInvocation } from "../rules/completion.ts";
 import { addEvent, newEvent } from "../rules/events.ts";
 import type { Fold } from "../rules/fold.ts";
-import { notify } from "../rules/journal.ts";
-import { cancelsCallees } from "../rules/restate.ts";
+import { cancelsCallees, usesRestateSdk } from "../rules/restate.ts";
 import type { Tables } from "../tables/tables.ts";
 import { previewKill } from "./kill.ts";
 
 const CANCELLED: Failure = { code: 409, message: "cancelled" };
+const REQUESTED = "Cancel was requested";
+const REPEATED = "Cancel was requested again, which does not interrupt the clean-up. A kill does";
 
 /**
  * Cancels an invocation. If it has not started, it ends now. Otherwise its handler gets the signal: a running attempt directly; a
  * suspended, paused or backing-off invocation gets an attempt at once, so that the handler can clean up. The cancel is passed on
  * to the invocations that it called and waits for, unless its handler does that itself; one-way sends are not affected.
+ *
+ * An invocation that was cancelled before is cleaning up. A further cancel interrupts neither it nor what it has called.
  */
 export function cancelInvocation(fold: Fold, id: string): Outcome {
   const outcome = previewCancel(fold.tables, id);
@@ -28,9 +32,13 @@ export function cancelInvocation(fold: Fold, id: string): Outcome {
       completeInvocation(fold, row, { kind: "failure", failure: CANCELLED });
       return [];
     }
+    const isRepeated = row.cancelledInAttempt > 0 && isFifthEdition(fold.tables.settings);
+    addEvent(row, newEvent(fold, row, "cancel-requested", "cancelled", isRepeated ? REPEATED : REQUESTED));
     // Delivered first, because it can start an attempt, and that attempt's SDK decides who cancels the called invocations.
-    deliverCancel(fold, row);
-    return cancelsCallees(fold, row) ? [] : calleesOf(row);
+    if (!isRepeated) deliverCancel(fold, row);
+    else if (row.id === id && usesRestateSdk(row)) holdCancel(fold, row);
+    if (row.status === "backing-off" || row.status === "paused") startAttempt(fold, row);
+    return isRepeated || cancelsCallees(fold, row) ? [] : calleesOf(row);
   });
   return outcome;
 }
@@ -39,12 +47,4 @@ export function previewCancel(tables: Tables, id: string): Outcome {
   const outcome = previewKill(tables, id);
   const hasBegun = tables.invocations.get(id)?.attempt !== 0;
   return outcome.ok && hasBegun ? { ok: true, detail: { pending: true } } : outcome;
-}
-
-function deliverCancel(fold: Fold, row: Invocation): void {
-  addEvent(row, newEvent(fold, row, "cancel-requested", "cancelled", "Cancel was requested"));
-  row.cancelledInAttempt = row.attempt;
-  notify(fold, row, { type: MessageType.Signal, index: CANCEL_SIGNAL, result: { kind: "void" } }, "cancel");
-  // Unless `notify` has already started an attempt.
-  if (row.status === "backing-off" || row.status === "paused") startAttempt(fold, row);
 }

@@ -5,6 +5,7 @@ import { assert } from "../assert.ts";
 import { hashText } from "../hash.ts";
 import type { AwaitingSet, Invocation, InvocationEvent } from "../rows.ts";
 import { releaseSlot, startAttempt } from "./attempt-start.ts";
+import { releaseCancel } from "./cancel-signal.ts";
 import { completeInvocation } from "./completion.ts";
 import { addEvent, newEvent } from "./events.ts";
 import { enterStatus, type Fold } from "./fold.ts";
@@ -208,4 +209,5 @@ export function suspend(fold: Fold, row: Invocation, awaiting: AwaitingSet): voi
   row.awaiting = awaiting;
   enterStatus(fold, row, "suspended");
   row.modifiedAt = fold.at;
+  releaseCancel(fold, row);
 }

@@ -143,7 +143,7 @@ test("a cancel that was consumed by an earlier attempt does not keep a handler f
   assert.equal(state(w, id), "running 3");
   w.apply({ kind: "cancel", id });
   w.attempt(id).suspend([w.attempt(id).sleep(50)], { signals: [1] });
-  assert.equal(state(w, id), "running 4", "a second cancel is told too");
+  assert.equal(state(w, id), "suspended 3", "nor does a second one");
 });
 
 test("an attempt starts with all notifications so far, and gets the others in order", () => {

@@ -220,8 +220,9 @@ describe("running again from the failed step", () => {
             steps.push("pack");
             return gate.pass(signal);
           });
-        } catch {
+        } catch (error) {
           await ctx.sleep("1h");
+          throw error;
         }
       },
     });
@@ -231,7 +232,7 @@ describe("running again from the failed step", () => {
     await until(() => gate.arrivals === 1 && recorded() === 2);
     await engine.engine.propose({ kind: "cancel", id: first.invocationId });
     await until(() => recorded() === 3);
-    await engine.engine.propose({ kind: "cancel", id: first.invocationId });
+    await engine.advance("1h");
     await assert.rejects(first.attach());
     gate.open();
     const { newInvocationId = "" } = await again(engine, first.invocationId);

@@ -38,6 +38,7 @@ export class AttemptSession {
   readonly meter: HandlerMeter;
   /** Set once the wire has opened the session. */
   session: Session | undefined;
+  usesRestateSdk = false;
   /** A step that is executing may take longer than the abort timeout. */
   stepsMayTakeLonger = false;
   /** Span of this attempt, if tracing is on. */

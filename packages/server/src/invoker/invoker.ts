@@ -6,6 +6,7 @@
  */
 
 import {
+  holdsCancel,
   isAnyWaitingForSlot,
   usesRestateSdk,
   type DeliverEffect,
@@ -41,6 +42,9 @@ const SWEEPS_PER_TIMEOUT = 4;
 const SILENT_MS_MIN = 100;
 /** Most silent handlers that are asked at once: some milliseconds. */
 const SILENT_ASKED_MAX = 1_000;
+
+/** Silence after which a handler with a held cancel is asked to suspend, ms. The fold then sees what it waits for. */
+const HELD_CANCEL_SILENCE_MS = 250;
 
 export type InvokerOptions = {
   readonly clock: EngineClock;
@@ -202,6 +206,7 @@ export class Invoker implements AttemptEffects {
     }
     const timeouts = tables.handlerSettings(effect.deployment, row.target.service, row.target.handler);
     const attempt = new AttemptSession(row, meters.of(row.target), timeouts, clock.elapsed());
+    attempt.usesRestateSdk = usesRestateSdk(row);
     attempt.stepsMayTakeLonger = timeouts.isAbortDefault && wire.noticesDeath;
     this.#abort(effect.id, this.#attempts.get(effect.id)?.attempt ?? 0, "a newer attempt began");
     this.#attempts.set(effect.id, attempt);
@@ -433,9 +438,11 @@ export class Invoker implements AttemptEffects {
     const budget = { invocations: WAITERS_SEEN_MAX };
     let shortest = Number.POSITIVE_INFINITY;
     for (const attempt of this.#attempts.values()) {
-      const patienceMs = areSlotsShort
-        ? silenceAllowedMs(tables, attempt.id, budget)
-        : Number.POSITIVE_INFINITY;
+      const patienceMs = this.#holdsCancel(attempt)
+        ? HELD_CANCEL_SILENCE_MS
+        : areSlotsShort
+          ? silenceAllowedMs(tables, attempt.id, budget)
+          : Number.POSITIVE_INFINITY;
       const action = attempt.checkTimeouts(now, patienceMs);
       if (action === "request-suspend") attempt.session?.requestSuspend();
       if (action === "abort" && !(attempt.stepsMayTakeLonger && this.#isExecutingStep(attempt))) {
@@ -453,6 +460,11 @@ export class Invoker implements AttemptEffects {
       }
     }
     if (this.#attempts.size > 0) this.#watch(shortest);
+  }
+
+  #holdsCancel(attempt: AttemptSession): boolean {
+    const row = attempt.usesRestateSdk ? this.#options.tables.invocations.get(attempt.id) : undefined;
+    return row !== undefined && holdsCancel(row);
   }
 
   close(): void {

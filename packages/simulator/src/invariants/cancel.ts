@@ -13,6 +13,7 @@ type Course = {
   readonly account: Account;
   hasBegun: boolean;
   hasEnded: boolean;
+  isCancelled: boolean;
   /** Callees that it waits for, by the completion id of the call. */
   readonly callees: Map<number, string>;
   /**
@@ -85,30 +86,31 @@ export class CancelMonitor implements Monitor {
     );
   }
 
-  #liveTree(root: string): Course[] {
+  /** `goesOn`: false for an invocation whose callees are left out. */
+  #liveTree(root: string, goesOn = (_: Course): boolean => true): Course[] {
     const ids = new Set([root]);
     const courses: Course[] = [];
     for (const id of ids) {
       const course = this.#courses.get(id);
       if (course === undefined || course.hasEnded) continue;
       courses.push(course);
-      for (const callee of course.callees.values()) ids.add(callee);
+      if (goesOn(course)) for (const callee of course.callees.values()) ids.add(callee);
     }
     return courses;
   }
 
   #checkCancel(step: Step, root: string): void {
     const signals = cancelSignals(step);
-    const tree = step.outcome.ok ? this.#liveTree(root) : [];
-    for (const { account, hasBegun } of tree) {
+    const tree = step.outcome.ok ? this.#liveTree(root, ({ isCancelled }) => !isCancelled) : [];
+    for (const { account, hasBegun, isCancelled } of tree) {
       const told = signals.get(account) ?? 0;
       signals.delete(account);
       this.#judge.holds(
         "CAN-1",
         // What had not begun ends; unless what ends before it lets it begin, in the same record.
-        told === 1 || (!hasBegun && account.outcome !== undefined && told === 0),
+        told === (isCancelled ? 0 : 1) || (!hasBegun && account.outcome !== undefined && told === 0),
         () =>
-          `cancel of ${root} told ${account.id} ${told} times, which had ${hasBegun ? "" : "not "}begun and has ${account.outcome === undefined ? "not " : ""}ended`,
+          `cancel of ${root} told ${account.id} ${told} times, which had ${hasBegun ? "" : "not "}begun${isCancelled ? ", had been cancelled," : ""} and has ${account.outcome === undefined ? "not " : ""}ended`,
       );
     }
     this.#judge.holds(
@@ -132,12 +134,22 @@ export class CancelMonitor implements Monitor {
   #note({ created, appended, effects }: Step): void {
     for (const account of created) {
       const unknown = { callees: new Map<number, string>(), calls: new Map<number, number>() };
-      this.#courses.set(account.id, { account, hasBegun: false, hasEnded: false, ...unknown });
+      this.#courses.set(account.id, {
+        account,
+        hasBegun: false,
+        hasEnded: false,
+        isCancelled: false,
+        ...unknown,
+      });
     }
     for (const { account, entry } of appended) {
       const course = this.#courses.get(account.id);
       // An invocation that continues the journal of another does not wait for that one's callees.
-      if (course !== undefined && entry.attempt !== 0) noteCall(course, entry);
+      if (course === undefined || entry.attempt === 0) continue;
+      noteCall(course, entry);
+      if (!isCancel(entry)) continue;
+      this.#judge.holds("CAN-1", !course.isCancelled, () => `${account.id} was told of a second cancel`);
+      course.isCancelled = true;
     }
     for (const effect of effects) {
       const course = "id" in effect ? this.#courses.get(effect.id) : undefined;
@@ -229,13 +241,16 @@ function noteCall(course: Course, entry: JournalEntry): void {
   }
 }
 
+function isCancel(entry: JournalEntry): boolean {
+  const notification = notificationOf(entry);
+  return notification?.type === MessageType.Signal && notification.index === CANCEL_SIGNAL;
+}
+
 /** How many cancels the record appended, by whose journal. */
 function cancelSignals({ appended }: Step): Map<Account, number> {
   const signals = new Map<Account, number>();
   for (const { account, entry } of appended) {
-    const notification = notificationOf(entry);
-    if (notification?.type !== MessageType.Signal || notification.index !== CANCEL_SIGNAL) continue;
-    signals.set(account, (signals.get(account) ?? 0) + 1);
+    if (isCancel(entry)) signals.set(account, (signals.get(account) ?? 0) + 1);
   }
   return signals;
 }

@@ -24,7 +24,7 @@ import {
 
 import { applyCommand } from "./commands.ts";
 import { entryOf, hasSignal, isCompleted, openOf, signalsNamed } from "./journal.ts";
-import { abort, complete, startAttempt, stopRunning } from "./lifecycle.ts";
+import { abort, complete, startAttempt, stopRunning, tellHeldCancel } from "./lifecycle.ts";
 import { Refused, Unacceptable, violation, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { failAttempt, madeProgress } from "./retry.ts";
 import { ANY_WORDS } from "./texts.ts";
@@ -133,6 +133,7 @@ function suspend(state: ModelState, invocation: ModelInvocation, message: Suspen
   if (isOver) return startAttempt(state, invocation);
   invocation.awaiting = { completions, signals, namedSignals };
   stopRunning(state, invocation, "suspended");
+  tellHeldCancel(state, invocation);
 }
 
 /**

@@ -12,6 +12,8 @@
 import type { InvocationStatus } from "@holdfast/engine";
 import {
   CANCEL_SIGNAL,
+  completionIdOf,
+  isCommandType,
   MessageType,
   type Notification,
   type NotificationResult,
@@ -290,12 +292,35 @@ export function cancel(state: ModelState, root: ModelInvocation): void {
       complete(state, invocation, failure(409, "cancelled"));
       continue;
     }
-    notify(state, invocation, CANCEL, "cancel");
+    const isRepeated = invocation.cancel !== "none";
+    if (!isRepeated) {
+      invocation.cancel = "told";
+      notify(state, invocation, CANCEL, "cancel");
+    } else if (invocation === root && usesRestateSdk(invocation)) {
+      invocation.cancel = "held";
+      tellHeldCancel(state, invocation);
+    }
     if (invocation.status === "backing-off" || invocation.status === "paused")
       startAttempt(state, invocation);
     // Restate's SDKs cancel their callees themselves.
-    if (!usesRestateSdk(invocation)) todo.push(...callees(invocation).reverse());
+    if (!isRepeated && !usesRestateSdk(invocation)) todo.push(...callees(invocation).reverse());
   }
+}
+
+/** A handler of Restate's SDK hears of a further cancel when it is suspended, and for nothing that can be its clean-up. */
+export function tellHeldCancel(state: ModelState, invocation: ModelInvocation): void {
+  const { awaiting, journal } = invocation;
+  if (invocation.cancel !== "held" || invocation.status !== "suspended" || awaiting === undefined) return;
+  const cleanUp = journal
+    .slice(journal.findLastIndex(({ message }) => message === CANCEL))
+    .flatMap(({ message }) => (isCommandType(message.type) ? [completionIdOf(message)] : []));
+  const isCleaningUp =
+    awaiting.completions.some((id) => cleanUp.includes(id)) ||
+    awaiting.signals.some((index) => index !== CANCEL_SIGNAL) ||
+    awaiting.namedSignals.length > 0;
+  if (isCleaningUp) return;
+  invocation.cancel = "told";
+  notify(state, invocation, CANCEL, "cancel");
 }
 
 const CANCEL: Notification = { type: MessageType.Signal, index: CANCEL_SIGNAL, result: { kind: "void" } };

@@ -49,6 +49,8 @@ export type ModelInvocation = {
   journal: ModelEntry[];
   /** Entries that the newest attempt began with. */
   knownEntries: number;
+  /** "held": a further cancel waits for the end of the clean-up. */
+  cancel: "none" | "told" | "held";
   /** Failed attempts that count, since the last progress; and those in a row that were lost and do not. */
   retryCount: number;
   lostAttempts: number;

@@ -101,6 +101,7 @@ export function submit(state: ModelState, submission: Submission): ModelInvocati
     restateVersion: submission.restateVersion ?? 0,
     journal,
     knownEntries: 0,
+    cancel: "none",
     retryCount: 0,
     failuresSinceCommand: 0,
     lostAttempts: 0,

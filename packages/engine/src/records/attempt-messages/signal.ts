@@ -7,6 +7,7 @@ import {
   type SendSignalCommand,
 } from "@holdfast/protocol";
 
+import { isFifthEdition } from "../../limits.ts";
 import type { Refusal } from "../../rules/fold.ts";
 import { cancelsCallees } from "../../rules/restate.ts";
 import { sendSignal } from "../signal.ts";
@@ -34,12 +35,12 @@ export function sendSignalCommand(
 }
 
 /**
- * True if the callee has already been cancelled together with the caller. A second cancel would interrupt its cleanup. Restate
- * handlers pass cancels on themselves.
+ * True if the callee has already been cancelled together with the caller. A second cancel would interrupt its cleanup.
  */
 function isPassedOnAlready(context: CommandContext, command: SendSignalCommand): boolean {
   if (command.index !== CANCEL_SIGNAL || context.row.cancelledInAttempt === 0) return false;
-  if (cancelsCallees(context.fold, context.row)) return false;
+  if (cancelsCallees(context.fold, context.row) && !isFifthEdition(context.fold.tables.settings))
+    return false;
   const callee = context.fold.tables.invocations.get(command.target);
   if (callee === undefined || callee.source.kind === "ingress") return false;
   return callee.source.id === context.row.id && callee.cancelledInAttempt > 0;

@@ -1,0 +1,49 @@
+/**
+ * The signal that tells a handler of a cancel. A handler of our SDK gets it once.
+ *
+ * Restate's SDKs throw at each one, but a handler of theirs may also wait for a second one, and the server cannot see which kind
+ * it has. So the fold holds a further cancel until it cannot interrupt a clean-up.
+ */
+import { CANCEL_SIGNAL, completionIdOf, decodeMessage, isCommandType, MessageType } from "@holdfast/protocol";
+
+import type { Invocation } from "../rows.ts";
+import type { Fold } from "./fold.ts";
+import { notify } from "./journal.ts";
+
+export function deliverCancel(fold: Fold, row: Invocation): void {
+  row.cancelledInAttempt = row.attempt;
+  notify(fold, row, { type: MessageType.Signal, index: CANCEL_SIGNAL, result: { kind: "void" } }, "cancel");
+}
+
+export function holdCancel(fold: Fold, row: Invocation): void {
+  row.settledSignals.add(CANCEL_SIGNAL);
+  releaseCancel(fold, row);
+}
+
+export function holdsCancel(row: Readonly<Invocation>): boolean {
+  return row.settledSignals.has(CANCEL_SIGNAL);
+}
+
+/** Delivers a held cancel if the invocation is suspended, and waits for nothing that it may have begun since the last one. */
+export function releaseCancel(fold: Fold, row: Invocation): void {
+  const { awaiting } = row;
+  if (!holdsCancel(row) || row.status !== "suspended" || awaiting === undefined) return;
+  // The journal does not show when the wait for a signal began.
+  if (awaiting.namedSignals.length > 0 || awaiting.signals.some((index) => index !== CANCEL_SIGNAL)) return;
+  const begun = begunSinceCancel(fold, row);
+  if (awaiting.completions.some((completionId) => begun.has(completionId))) return;
+  row.settledSignals.delete(CANCEL_SIGNAL);
+  deliverCancel(fold, row);
+}
+
+/** Completion ids of the commands after the newest cancel. */
+function begunSinceCancel({ tables }: Fold, row: Invocation): ReadonlySet<number | undefined> {
+  const begun = new Set<number | undefined>();
+  for (const { type, body } of tables.journal(row).toReversed()) {
+    if (type !== MessageType.Signal && !isCommandType(type)) continue;
+    const message = decodeMessage(type, body);
+    if (message.type !== MessageType.Signal) begun.add(completionIdOf(message));
+    else if (message.index === CANCEL_SIGNAL) break;
+  }
+  return begun;
+}
