@@ -2,6 +2,7 @@
 
 import { readFileSync } from "node:fs";
 
+import { defaultFoldSettings } from "@holdfast/engine";
 import { OptionError } from "@holdfast/testkit";
 
 import { failureOf } from "./batch/seed-report.ts";
@@ -39,11 +40,17 @@ function fromSeed(seed: string): KeptPlan {
   return { seed, plan: planOf(seed) };
 }
 
+/** The reference model knows no other. */
+function inNewestEdition({ tuning, ...plan }: Plan): Plan {
+  return { ...plan, tuning: { ...tuning, fold: { ...tuning.fold, edition: defaultFoldSettings.edition } } };
+}
+
 /** Throws an `OptionError` when there is none. */
 export function readPlan(file: string): KeptPlan {
   try {
     const kept = JSON.parse(readFileSync(file, "utf8")) as Partial<KeptPlan> | null;
-    if (kept?.seed !== undefined && kept.plan !== undefined) return { seed: kept.seed, plan: kept.plan };
+    if (kept?.seed !== undefined && kept.plan !== undefined)
+      return { seed: kept.seed, plan: inNewestEdition(kept.plan) };
   } catch (error) {
     throw new OptionError(`There is no plan in "${file}": ${(error as Error).message}`);
   }
