@@ -3,18 +3,37 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, request } from "node:http";
+import { connect } from "node:net";
 import { afterEach, beforeEach, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { HoldfastError } from "@holdfast/protocol";
+import { until } from "@holdfast/testkit";
 
 import { systemClock } from "../base/clock.ts";
 import { ReceiveBudget } from "../http/receive-budget.ts";
+import { readBody } from "../http/request-body.ts";
+import { sendError } from "../http/response.ts";
 import { forwarding, receiveForwarded } from "./forwarding.ts";
 import { LeaderWatch } from "./leader-watch.ts";
+import { receiveCalls } from "./linked-calls.ts";
 import { PeerClient, PeerServer } from "./peer-link.ts";
 
 const SECRET = Buffer.alloc(32, 7);
 const rules = { hosts: ["localhost"], refuseCrossSite: true, origins: [] };
 
-describe("a request to a server that follows", () => {
+describe("a request to a server that follows", () => requestsToFollower(true));
+describe("a request to a server that follows a leader of an older version", () => requestsToFollower(false));
+
+function requestsToFollower(hasLinks) {
+  /** Time that a test has skipped, ms. */
+  let skippedMs;
+  /** The leaders have not begun to serve, or have stopped. */
+  let isIdle;
+  /** Connections for calls that the leaders were asked for. */
+  let dials;
+  /** What the server that follows would count. */
+  let refusals;
   let client;
   let watch;
   let front;
@@ -24,19 +43,29 @@ describe("a request to a server that follows", () => {
   let handler;
 
   beforeEach(async () => {
+    [skippedMs, isIdle, dials, refusals] = [0, false, 0, []];
+    const clock = {
+      ...systemClock,
+      elapsed: () => systemClock.elapsed() + skippedMs,
+      // The wait for a hand-over.
+      after: (ms, wake) =>
+        ms > 1_000 && ms <= 2_000
+          ? systemClock.after(1, () => ((skippedMs += ms), wake()))
+          : systemClock.after(ms, wake),
+    };
     client = new PeerClient(SECRET);
-    watch = new LeaderWatch(systemClock);
+    watch = new LeaderWatch(clock);
     leaders = [];
     seen = [];
-    handler = (req, res) => res.writeHead(200).end("done");
+    handler = (req, res) => say(res, "done");
     const limit = { bytesMax: 1_000_000, name: "limit", budget: new ReceiveBudget(10_000_000, "budget") };
     const onDefect = (error) => assert.fail(error);
-    const passOn = (source) =>
-      forwarding({ source, clock: systemClock, watch, client, rules, limit, onDefect });
+    const passOn = (source) => forwarding({ source, clock, watch, client, rules, limit, onDefect });
     const handlers = { ingress: passOn("ingress"), admin: passOn("admin") };
-    front = createServer({ maxHeaderSize: 100_000 }, (req, res) =>
-      handlers[req.url.startsWith("/admin") ? "admin" : "ingress"](req, res),
-    ).listen(0, "127.0.0.1");
+    front = createServer({ maxHeaderSize: 100_000 }, (req, res) => {
+      res.on("finish", () => refusals.push(res.refusal));
+      handlers[req.url.startsWith("/admin") ? "admin" : "ingress"](req, res);
+    }).listen(0, "127.0.0.1");
     await once(front, "listening");
   });
 
@@ -52,16 +81,20 @@ describe("a request to a server that follows", () => {
       seen.push({ url: req.url, headers: req.headers, forwarded: req.forwarded });
       handler(req, res, epoch);
     };
-    const receive = receiveForwarded(
-      () => take,
-      (error) => assert.fail(error),
+    const serving = () => (isIdle ? undefined : take);
+    const receive = receiveForwarded(serving, assert.fail);
+    const calls = receiveCalls(serving, assert.fail);
+    const upgrade = (...given) => ((dials += 1), calls(...given));
+    const server = await PeerServer.listen(
+      { host: "127.0.0.1", port: 0, secret: SECRET },
+      receive,
+      hasLinks ? upgrade : undefined,
     );
-    const server = await PeerServer.listen({ host: "127.0.0.1", port: 0, secret: SECRET }, receive);
     leaders.push(server);
     watch.update({ leader: { name: `leader-${epoch}`, host: "127.0.0.1", port: server.port }, epoch });
     return server;
   };
-  const post = async (headers = {}) => {
+  const post = async (headers = {}, body = "body") => {
     const { port } = front.address();
     const sent = request({
       host: "127.0.0.1",
@@ -70,7 +103,7 @@ describe("a request to a server that follows", () => {
       path: "/a/b",
       headers: { host: "localhost", ...headers },
     });
-    sent.end("body");
+    sent.end(body);
     const [answer] = await once(sent, "response");
     return { status: answer.statusCode, text: (await Array.fromAsync(answer)).join("") };
   };
@@ -90,7 +123,7 @@ describe("a request to a server that follows", () => {
     for (const how of ["dies", "freezes"]) {
       seen = [];
       const first = await lead(how === "dies" ? 1 : 3);
-      handler = (req, res, epoch) => epoch % 2 === 0 && res.writeHead(200).end(`by ${epoch}`);
+      handler = (req, res, epoch) => epoch % 2 === 0 && say(res, `by ${epoch}`);
       const answer = post();
       while (seen.length === 0) await new Promise(setImmediate);
       if (how === "dies") await first.close();
@@ -143,6 +176,118 @@ describe("a request to a server that follows", () => {
     assert.equal((await post({ host: "evil.example" })).status, 421);
     assert.deepEqual(seen, []);
   });
+
+  it("that has waited for an hour gets its answer from the next leader", async () => {
+    const first = await lead(1);
+    handler = (req, res, epoch) => epoch === 2 && say(res, "at last");
+    const answer = post();
+    await until(() => seen.length === 1);
+    skippedMs += 3_600_000;
+    await first.close();
+    await sleep(120);
+    await lead(2);
+    assert.deepEqual(await answer, { status: 200, text: "at last" });
+  });
+
+  it("that may have been accepted is not told that nothing was started", async () => {
+    const first = await lead(1);
+    handler = () => undefined;
+    const accepted = post();
+    await until(() => seen.length === 1);
+    await first.close();
+    await sleep(20);
+    const unsent = post();
+    const passing = setInterval(() => (skippedMs += 10_000), 20);
+    const answers = await Promise.all([accepted, unsent]).finally(() => clearInterval(passing));
+    assert.deepEqual(
+      answers.map(({ text }) => JSON.parse(text).error),
+      ["outcome-unknown", "not-ready"],
+    );
+  });
+
+  it("and its answer may have any size", async () => {
+    await lead(1);
+    const limit = { bytesMax: 1_000_000, name: "limit", budget: new ReceiveBudget(10_000_000, "budget") };
+    handler = (req, res) =>
+      readBody(req, limit, (body) => say(res, Buffer.from(body).toString()), assert.fail);
+    const bodies = [0, 1, 16_376, 16_384, 70_000, 900_000, 3].map((length, at) => String(at).repeat(length));
+    const answers = await Promise.all(bodies.map((body) => post({}, body)));
+    assert.ok(answers.every(({ text }, at) => text === bodies[at]));
+  });
+
+  if (!hasLinks) return;
+
+  it("shares one connection with all others, also in the search for a leader", async () => {
+    const count = 200;
+    isIdle = true;
+    await lead(1);
+    const waiting = [];
+    handler = (req, res, epoch) => (epoch === 1 ? waiting.push(res) : say(res, "done"));
+    const begun = performance.now();
+    const answers = Array.from({ length: count }, () => post());
+    await until(() => dials > 2);
+    isIdle = false;
+    await until(() => waiting.length === count);
+    assert.ok(dials < 2 + (performance.now() - begun) / 40, `${dials} connections`);
+    dials = 0;
+    await lead(2);
+    assert.ok((await Promise.all(answers)).every(({ status }) => status === 200));
+    assert.deepEqual([dials, seen.length], [1, 2 * count]);
+  });
+
+  it("goes on to the next leader as a new one, if the last one has stopped to serve", async () => {
+    await lead(1);
+    await post();
+    isIdle = true;
+    const answer = post();
+    await until(() => dials > 1);
+    await lead(2);
+    isIdle = false;
+    assert.equal((await answer).status, 200);
+    assert.equal(seen.at(-1).forwarded.isRepeated, false);
+  });
+
+  it("that may have been accepted outlasts refusals of the next leader", async () => {
+    await lead(1);
+    const errors = ["not-ready", "overloaded", "disk-full"];
+    handler = (req, res, epoch) => {
+      if (epoch === 1) return;
+      if (errors.length === 0) say(res, "done");
+      else sendError(res, new HoldfastError(errors.pop(), { reason: "busy" }), "ingress", assert.fail);
+    };
+    const answer = post();
+    await until(() => seen.length === 1);
+    await lead(2);
+    assert.deepEqual(await answer, { status: 200, text: "done" });
+  });
+
+  it("is counted as refused where it has arrived, unless its handler has failed", async () => {
+    await lead(1);
+    handler = (req, res) =>
+      sendError(res, new HoldfastError("overloaded", { reason: "busy" }), "ingress", assert.fail);
+    assert.equal((await post()).status, 429);
+    for (const status of [421, 503]) {
+      handler = (req, res) => say(res, "failed", status);
+      assert.deepEqual(await post(), { status, text: "failed" });
+    }
+    await until(() => refusals.length === 3);
+    assert.deepEqual([refusals, skippedMs], [["overloaded", undefined, undefined], 0]);
+  });
+}
+
+function say(res, text, status = 200) {
+  res.writeHead(status, ["content-length", String(text.length)]);
+  res.end(text);
+}
+
+it("a server stops without waiting for a connection that is still in its handshake", async () => {
+  const server = await PeerServer.listen({ host: "127.0.0.1", port: 0, secret: SECRET }, () => assert.fail());
+  const silent = connect(server.port, "127.0.0.1").on("error", () => {});
+  await once(silent, "connect");
+  await sleep(20);
+  const closed = await Promise.race([server.close().then(() => true), sleep(10_000, false, { ref: false })]);
+  silent.destroy();
+  assert.ok(closed);
 });
 
 it("who does not know the secret of the servers is not served", async () => {

@@ -6,7 +6,7 @@
 import { once } from "node:events";
 import type { ClientRequest, IncomingMessage, RequestOptions, Server, ServerResponse } from "node:http";
 import { Agent, createServer, request } from "node:https";
-import type { AddressInfo } from "node:net";
+import type { AddressInfo, Socket } from "node:net";
 
 import type { Node } from "./node.ts";
 
@@ -21,17 +21,35 @@ const SERVER_IDLE_MS = 60_000;
 const HEADER_BYTES_MAX = 1024 * 1024;
 
 export type PeerHandler = (req: IncomingMessage, res: ServerResponse) => void;
+export type UpgradeHandler = (req: IncomingMessage, socket: Socket, begun: Buffer) => void;
+
+/** Sockets that end with their owner. Node's server and agent forget those that were upgraded, and know none in its handshake. */
+class OpenSockets {
+  readonly #sockets = new Set<Socket>();
+
+  add(socket: Socket): void {
+    this.#sockets.add(socket);
+    socket.once("close", () => this.#sockets.delete(socket));
+  }
+
+  destroy(): void {
+    for (const socket of this.#sockets) socket.destroy();
+  }
+}
 
 export class PeerServer {
   readonly #server: Server;
+  readonly #sockets = new OpenSockets();
 
   private constructor(server: Server) {
     this.#server = server;
+    server.on("connection", (socket: Socket) => this.#sockets.add(socket));
   }
 
   static async listen(
     options: { readonly host: string; readonly port: number; readonly secret: Uint8Array },
     handler: PeerHandler,
+    onUpgrade?: UpgradeHandler,
   ): Promise<PeerServer> {
     const { host, port, secret } = options;
     const server = createServer(
@@ -48,9 +66,16 @@ export class PeerServer {
     );
     server.maxHeadersCount = 0; // No limit.
     server.on("tlsClientError", (_error, socket) => socket.destroy());
+    if (onUpgrade !== undefined) {
+      server.on("upgrade", (req, socket: Socket, begun) => {
+        socket.on("error", () => socket.destroy());
+        onUpgrade(req, socket, begun);
+      });
+    }
+    const made = new PeerServer(server);
     server.listen(port, host);
     await once(server, "listening");
-    return new PeerServer(server);
+    return made;
   }
 
   get port(): number {
@@ -62,12 +87,14 @@ export class PeerServer {
       this.#server.close(() => resolve());
     });
     this.#server.closeAllConnections();
+    this.#sockets.destroy();
     await closed;
   }
 }
 
 export class PeerClient {
   readonly #agent: Agent;
+  readonly #upgraded = new OpenSockets();
 
   constructor(secret: Uint8Array) {
     this.#agent = new Agent({
@@ -84,7 +111,13 @@ export class PeerClient {
     return request({ ...options, host, port, agent: this.#agent, maxHeaderSize: HEADER_BYTES_MAX });
   }
 
+  /** `close` also ends this connection, which was upgraded. */
+  keep(socket: Socket): void {
+    this.#upgraded.add(socket);
+  }
+
   close(): void {
+    this.#upgraded.destroy();
     this.#agent.destroy();
   }
 }

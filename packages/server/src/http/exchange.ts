@@ -18,7 +18,9 @@ export type Forwarded = {
   readonly isRepeated: boolean;
 };
 
-export type HttpRequest = (IncomingMessage & { readonly forwarded?: Forwarded }) | PlainRequest;
-export type HttpResponse = (ServerResponse & { refusal?: string }) | PlainResponse;
+export type HttpRequest = (IncomingMessage | PlainRequest) & { readonly forwarded?: Forwarded };
+/** A response whose head and body are sent together. */
+export type WholeResponse = Pick<PlainResponse, keyof PlainResponse>;
+export type HttpResponse = (ServerResponse & { refusal?: string }) | WholeResponse;
 
 export type HttpHandler = (req: HttpRequest, res: HttpResponse) => void;

@@ -21,7 +21,6 @@ export type PlainRequest = {
   readonly socket: { readonly remoteAddress?: string | undefined };
   /** The whole body, which is received before the request is handled. Valid only while the request is handled. */
   readonly body: Uint8Array;
-  readonly forwarded?: undefined;
 };
 
 export type PlainHead = Omit<PlainRequest, "body" | "socket"> & {

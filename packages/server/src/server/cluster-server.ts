@@ -20,6 +20,7 @@ import { iso } from "../base/shown-time.ts";
 import { forwarding, receiveForwarded } from "../cluster/forwarding.ts";
 import { noteEntry, requireLastEntry } from "../cluster/last-entry.ts";
 import { LeaderWatch } from "../cluster/leader-watch.ts";
+import { receiveCalls } from "../cluster/linked-calls.ts";
 import { Member, type MemberState, type Standby } from "../cluster/member.ts";
 import { outOfReach, writerOf, type Node } from "../cluster/node.ts";
 import { PeerClient, PeerServer } from "../cluster/peer-link.ts";
@@ -187,10 +188,14 @@ class ClusterServer implements ClusterAccess {
     const holder: { server?: ClusterServer } = {};
     const onDefect = prepared.log.defect;
     const forwarded = receiveForwarded((source) => holder.server?.handlerFor(source), onDefect);
-    const peers = await PeerServer.listen({ host, port: values["cluster.port"], secret }, (req, res) => {
-      if (holder.server === undefined) res.destroy();
-      else receiveReports(holder.server.roster, forwarded)(req, res);
-    });
+    const peers = await PeerServer.listen(
+      { host, port: values["cluster.port"], secret },
+      (req, res) => {
+        if (holder.server === undefined) res.destroy();
+        else receiveReports(holder.server.roster, forwarded)(req, res);
+      },
+      receiveCalls(() => holder.server?.handlerFor("ingress"), onDefect),
+    );
     opened.defer(() => peers.close());
     const client = new PeerClient(secret);
     opened.defer(() => client.close());

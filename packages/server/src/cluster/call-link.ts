@@ -1,0 +1,170 @@
+/**
+ * One connection to a leader for the requests of all callers of this server. A request that waits for its answer, or for the connection, is an
+ * entry in a table: it has no socket and no timer, and it is not tried again by itself.
+ */
+
+import type { Socket } from "node:net";
+
+import { BusyMap } from "@holdfast/protocol";
+
+import type { Clock } from "../base/clock.ts";
+import type { Lead } from "./leader-watch.ts";
+import { LINK_PROTOCOL, LinkSocket } from "./link-socket.ts";
+import type { FromLeader, LinkedAnswer, LinkedRequest, ToLeader } from "./linked-calls.ts";
+import type { PeerClient } from "./peer-link.ts";
+
+/** Pause before a leader that cannot be reached is tried again, ms. */
+export const RETRY_MS = 50;
+/** Of a server that does not lead. */
+export const MISDIRECTED = 421;
+const CONNECT_MS = 10_000;
+
+/**
+ * "unreachable": the leader has not got the request. "lost": it may have. "unsupported": it is of an older version, and takes each request on a
+ * connection of its own.
+ */
+export type LinkOutcome =
+  | (LinkedAnswer & { readonly body: Uint8Array })
+  | "unreachable"
+  | "lost"
+  | "unsupported";
+
+export type LinkedCall = {
+  readonly request: LinkedRequest;
+  readonly body: Uint8Array;
+  /** From here on it waits for a connection no longer, by `Clock.elapsed`. */
+  readonly until: number;
+  /** Called once, possibly at once. */
+  readonly settle: (outcome: LinkOutcome) => void;
+};
+
+type Connection = {
+  readonly socket: LinkSocket<ToLeader, FromLeader>;
+  readonly sent: BusyMap<number, LinkedCall>;
+};
+
+export class CallLink {
+  readonly #clock: Clock;
+  readonly #client: PeerClient;
+  readonly #lead: Lead;
+  readonly #unsent = new Map<number, LinkedCall>();
+  /** With those of a leader that takes nothing new, and may still answer what it has. */
+  readonly #connections = new Set<Connection>();
+  #current: Connection | undefined;
+  #count = 0;
+  /** Set while a connection is being opened, and in the pause after a failure. */
+  #stopDialing: (() => void) | undefined;
+  #isUnsupported = false;
+
+  /** It ends with `lead`. */
+  constructor(clock: Clock, client: PeerClient, lead: Lead) {
+    this.#clock = clock;
+    this.#client = client;
+    this.#lead = lead;
+    lead.over.addEventListener("abort", () => {
+      this.#stopDialing?.();
+      this.#giveBack("unreachable");
+      for (const { socket } of this.#connections) socket.close();
+    });
+  }
+
+  /** Call the returned function if nobody waits for the answer any more. */
+  send(call: LinkedCall): () => void {
+    const number = ++this.#count;
+    if (this.#isUnsupported) call.settle("unsupported");
+    else if (this.#lead.over.aborted) call.settle("unreachable");
+    else if (this.#current !== undefined) write(this.#current, number, call);
+    else {
+      this.#unsent.set(number, call);
+      if (this.#stopDialing === undefined) this.#dial();
+    }
+    return () => {
+      if (this.#unsent.delete(number)) call.settle("unreachable");
+      for (const { socket, sent } of this.#connections) {
+        if (sent.get(number) === undefined) continue;
+        sent.delete(number);
+        socket.send({ number });
+        call.settle("lost");
+      }
+    };
+  }
+
+  #dial(): void {
+    const headers = { connection: "upgrade", upgrade: LINK_PROTOCOL };
+    const asked = this.#client.request(this.#lead.node, { headers });
+    const stopWaiting = this.#clock.after(CONNECT_MS, () => asked.destroy());
+    let isSettled = false;
+    const settle = (): boolean => {
+      stopWaiting();
+      const isFirst = !isSettled;
+      isSettled = true;
+      return isFirst;
+    };
+    this.#stopDialing = () => {
+      settle();
+      asked.destroy();
+    };
+    asked.on("upgrade", (_answer, socket, begun) => {
+      if (settle()) this.#connected(socket, begun);
+      else socket.destroy();
+    });
+    asked.on("response", (answer) => {
+      answer.resume();
+      if (!settle()) return;
+      this.#isUnsupported = answer.statusCode !== MISDIRECTED;
+      if (this.#isUnsupported) this.#giveBack("unsupported");
+      else this.#pause();
+    });
+    asked.on("error", () => settle() && this.#pause());
+    asked.end();
+  }
+
+  #pause(): void {
+    this.#current = undefined;
+    this.#stopDialing = this.#clock.after(RETRY_MS, () => {
+      this.#stopDialing = undefined;
+      const now = this.#clock.elapsed();
+      // They came in about the order of their limits.
+      for (const [number, call] of this.#unsent) {
+        if (call.until > now) break;
+        this.#unsent.delete(number);
+        call.settle("unreachable");
+      }
+      if (this.#unsent.size > 0) this.#dial();
+    });
+  }
+
+  #giveBack(outcome: LinkOutcome): void {
+    for (const { settle } of this.#unsent.values()) settle(outcome);
+    this.#unsent.clear();
+  }
+
+  #connected(raw: Socket, begun: Buffer): void {
+    const sent = new BusyMap<number, LinkedCall>();
+    const socket = new LinkSocket<ToLeader, FromLeader>(raw, begun, {
+      onMessage: ({ number, answer }, body) => {
+        const call = sent.get(number);
+        sent.delete(number);
+        call?.settle(answer === undefined ? "unreachable" : { ...answer, body });
+        if (answer === undefined && this.#current === connection) this.#pause();
+      },
+      onClosed: () => {
+        this.#connections.delete(connection);
+        if (this.#current === connection) this.#pause();
+        for (const { settle } of sent.values()) settle("lost");
+      },
+    });
+    const connection = { socket, sent };
+    this.#client.keep(raw);
+    this.#connections.add(connection);
+    this.#current = connection;
+    this.#stopDialing = undefined;
+    for (const [number, call] of this.#unsent) write(connection, number, call);
+    this.#unsent.clear();
+  }
+}
+
+function write({ socket, sent }: Connection, number: number, call: LinkedCall): void {
+  sent.set(number, call);
+  socket.send({ number, request: call.request }, call.body);
+}

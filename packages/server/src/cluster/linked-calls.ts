@@ -1,0 +1,122 @@
+/** The leader's end of a connection on which another server passes on the requests of its callers. `CallLink` is the other end. */
+
+import type { IncomingHttpHeaders } from "node:http";
+
+import { BusyMap } from "@holdfast/protocol";
+
+import type { Forwarded, HttpHandler, WholeResponse } from "../http/exchange.ts";
+import { sendError } from "../http/response.ts";
+import { LINK_PROTOCOL, LinkSocket } from "./link-socket.ts";
+import type { UpgradeHandler } from "./peer-link.ts";
+
+export type LinkedRequest = {
+  readonly method: string;
+  readonly url: string;
+  readonly headers: IncomingHttpHeaders;
+  readonly forwarded: Forwarded;
+};
+
+export type LinkedAnswer = {
+  readonly status: number;
+  /** Names and values alternately. */
+  readonly headers: readonly string[];
+  /** Code of the error with which the server refuses the request. */
+  readonly refusal?: string | undefined;
+};
+
+/** Without `request`: the caller of this number has gone. */
+export type ToLeader = { readonly number: number; readonly request?: LinkedRequest };
+/** Without `answer`: the server does not lead, and has not looked at the request. */
+export type FromLeader = { readonly number: number; readonly answer?: LinkedAnswer };
+
+/** `ingress`: undefined while this server does not lead. */
+export function receiveCalls(
+  ingress: () => HttpHandler | undefined,
+  onDefect: (error: unknown) => void,
+): UpgradeHandler {
+  return (upgrade, socket, begun) => {
+    const refusal =
+      upgrade.headers.upgrade !== LINK_PROTOCOL
+        ? "400 Bad Request"
+        : ingress() === undefined && "421 Misdirected Request";
+    if (refusal !== false) {
+      socket.end(`HTTP/1.1 ${refusal}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`);
+      return;
+    }
+    socket.write(
+      `HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${LINK_PROTOCOL}\r\n\r\n`,
+    );
+    const open = new BusyMap<number, LinkedResponse>();
+    const take = (number: number, request: LinkedRequest, body: Uint8Array): void => {
+      const handler = ingress();
+      if (handler === undefined) {
+        link.send({ number });
+        return;
+      }
+      const res = new LinkedResponse((answer, bytes) => {
+        open.delete(number);
+        link.send({ number, answer }, bytes);
+      });
+      open.set(number, res);
+      const headerCount = Object.keys(request.headers).length;
+      try {
+        handler({ ...request, httpVersion: "1.1", headerCount, socket, body }, res);
+      } catch (error) {
+        sendError(res, error, "ingress", onDefect);
+      }
+    };
+    const link = new LinkSocket<FromLeader, ToLeader>(socket, begun, {
+      onMessage: ({ number, request }, body) => {
+        if (request !== undefined) take(number, request, body);
+        else {
+          open.get(number)?.closed();
+          open.delete(number);
+        }
+      },
+      onClosed: () => {
+        for (const res of open.values()) res.closed();
+      },
+    });
+  };
+}
+
+class LinkedResponse implements WholeResponse {
+  shouldKeepAlive = true;
+  refusal?: string;
+  statusCode = 200;
+  headersSent = false;
+  destroyed = false;
+  readonly #send: (answer: LinkedAnswer, body: Uint8Array) => void;
+  readonly #headers: string[] = [];
+  #onClose: (() => void) | undefined;
+
+  constructor(send: (answer: LinkedAnswer, body: Uint8Array) => void) {
+    this.#send = send;
+  }
+
+  setHeader(name: string, value: string): void {
+    this.#headers.push(name, value);
+  }
+
+  writeHead(status: number, headers: readonly string[]): void {
+    this.statusCode = status;
+    this.#headers.push(...headers);
+  }
+
+  on(_event: "close", listener: () => void): void {
+    this.#onClose = listener;
+  }
+
+  closed(): void {
+    this.destroyed = true;
+    this.#onClose?.();
+  }
+
+  end(body: string | Uint8Array = ""): void {
+    if (this.headersSent || this.destroyed) return;
+    this.headersSent = true;
+    const answer = { status: this.statusCode, headers: this.#headers, refusal: this.refusal };
+    this.#send(answer, typeof body === "string" ? Buffer.from(body) : body);
+    this.#onClose?.();
+  }
+}
