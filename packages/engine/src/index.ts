@@ -21,6 +21,7 @@ export type {
   SetTimerEffect,
   StartAttemptEffect,
 } from "./effect.ts";
+export { NEXT_RUN_PROMISE, reservationOf } from "./rules/next-run.ts";
 export { hashBytes, hashText, randomSeedOf } from "./hash.ts";
 export { hashJson, isHashOf } from "./json-hash.ts";
 export { defaultFoldSettings, LIMIT_RULES_MAX, type FoldSettings } from "./limits.ts";

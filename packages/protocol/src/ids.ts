@@ -64,7 +64,7 @@ export function newRawInvocationId(partitionKey: Uint8Array, timeMs: number, ran
   return raw;
 }
 
-/** A raw invocation id with a uuid that is derived from the call (idempotency key, workflow key), see `deterministicUuid`. */
+/** A raw invocation id with a uuid that is derived from the call (its idempotency key), see `deterministicUuid`. */
 export function rawInvocationIdOf(partitionKey: Uint8Array, uuid: Uint8Array): Uint8Array {
   requireLength(partitionKey, PARTITION_KEY_BYTES, "partition key");
   requireLength(uuid, 16, "uuid");
@@ -131,8 +131,7 @@ export function partitionKeyOf(key: string): Uint8Array {
 
 /**
  * The uuid of an invocation that is identified by its call: the first 16 bytes of the SHA-256 over the parts, joined by commas.
- * Parts are `["wf", service, key]` for a workflow's run, and `["ik", service, key, handler, idempotencyKey]` (without `key` for
- * plain services) for an idempotent call.
+ * For an idempotent call they are `["ik", service, key, handler, idempotencyKey]`, without `key` for plain services.
  */
 export function deterministicUuid(
   parts: readonly string[],

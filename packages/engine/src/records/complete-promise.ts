@@ -5,9 +5,10 @@
 import type { CertainSchema } from "@holdfast/protocol";
 
 import type { Outcome } from "../effect.ts";
-import { isThirdEdition } from "../limits.ts";
+import { isFifthEdition, isThirdEdition } from "../limits.ts";
 import type { CompletePromiseRecord } from "../record.ts";
 import type { Fold, Refusal } from "../rules/fold.ts";
+import { NEXT_RUN_PROMISE } from "../rules/next-run.ts";
 import { runOf, settlePromise, type PromiseName } from "../rules/promises.ts";
 import type { ObjectName, Tables } from "../tables/tables.ts";
 
@@ -52,6 +53,7 @@ function refuseUnknown(tables: Tables, promise: PromiseName): Refusal | undefine
   }
   if (known.manifest.kind !== "workflow")
     return { code: "promise-not-found", message: `"${service}" is not a workflow, so it has no promises` };
+  if (name === NEXT_RUN_PROMISE && isFifthEdition(tables.settings)) return undefined;
   const declared = declaredPromises(tables, promise);
   if (declared === undefined || declared.has(name)) return undefined;
   const names = declared.size === 0 ? "none" : [...declared.keys()].join(", ");

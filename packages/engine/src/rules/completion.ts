@@ -112,7 +112,7 @@ function retain(fold: Fold, row: Invocation): void {
 
 /**
  * Removes a completed invocation. With the newest run of a workflow go its state and promises. With any run go those that it was
- * restarted from: the id of the first follows from the workflow's key, and belongs to the next call once no run is left.
+ * restarted from: an outcome that was replaced must not outlast the one that replaced it.
  */
 export function forgetInvocation(fold: Fold, row: Readonly<Invocation>): void {
   const isRun = row.target.kind === "run";

@@ -25,7 +25,7 @@ export type Submission = {
 
 export type Submitted =
   | { readonly kind: "created"; readonly row: Invocation }
-  /** The id is derived from an idempotency key or a workflow's key, and an invocation with this id exists. */
+  /** The idempotency key or the workflow's key has an invocation already. */
   | { readonly kind: "existed"; readonly row: Readonly<Invocation> }
   | { readonly kind: "refused"; readonly refusal: Refusal };
 

@@ -1,6 +1,6 @@
 /** Calls handlers of an engine in the same process. Does the same as the HTTP client, without HTTP. */
 
-import { hashJson, objectKeyOf, type ObjectName, type RecordBody } from "@holdfast/engine";
+import { hashJson, objectKeyOf, runOf, type ObjectName, type RecordBody } from "@holdfast/engine";
 import {
   decodeValue,
   encodeMessage,
@@ -180,7 +180,7 @@ export class LocalClient {
     const run = { service, key: requireKey(workflow, key), ...requireScope(flow.scope) };
     const newest = (): LocalHandle<OutputOfRef<Ref>> => {
       const address = { ...run, key: this.#storedKey(run), handler, isRun: true };
-      return this.handle(this.#engine.invocationIdFor(address));
+      return this.handle(runOf(this.#engine.tables, address)?.id ?? this.#engine.invocationIdFor(address));
     };
     const begun = (): LocalHandle<OutputOfRef<Ref>> => {
       const handle = newest();
@@ -326,7 +326,7 @@ export class LocalClient {
       source: { kind: "ingress", id: "" },
     });
     if (!outcome.ok) throw outcomeError(outcome);
-    return { id, isNew: outcome.detail?.existed !== true };
+    return { id: outcome.detail?.id ?? id, isNew: outcome.detail?.existed !== true };
   }
 
   async #outcome(id: string): Promise<unknown> {

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { handler, object, service, TerminalError, workflow, type Context } from "@holdfast/sdk";
+import { handler, object, service, TerminalError, type Context } from "@holdfast/sdk";
 
 import { createTestEngine } from "./test-engine.ts";
 import { Gate, request, start, statusOf } from "./testing/semantics-rig.ts";
@@ -95,16 +95,16 @@ describe("an engine of a test", () => {
     await engine.close();
   });
 
-  it("has nothing to do with another, in which a workflow of the same key has the same id", async () => {
+  it("has nothing to do with another, in which a call with the same idempotency key has the same id", async () => {
     const engines = await Promise.all(
       ["one", "two"].map(async (name) => {
         const go = async (ctx: Context): Promise<string> => {
           if (name === "one") await Promise.all([ctx.run("a", () => never), ctx.run("b", fail)]);
           return ctx.run("a", () => name);
         };
-        const release = workflow("release", {}, go);
+        const release = service("release", { go });
         const engine = await createTestEngine({ services: [release], log: () => {} });
-        const handle = await engine.send(release, "shop", undefined);
+        const handle = await engine.send(release.go, undefined, { idempotencyKey: "shop" });
         await engine.advance("5s");
         return { engine, handle };
       }),

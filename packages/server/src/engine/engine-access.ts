@@ -49,8 +49,8 @@ export interface EngineAccess {
    */
   onCompleted(id: string, listener: (result: Result) => void): () => void;
   /**
-   * Id for a new invocation: random, or derived from the idempotency key, which always gives the same id. When `isRun`, the id of the
-   * workflow's newest run, or one that is derived from its key if there is none.
+   * Id for a new invocation: random, or derived from the idempotency key, which always gives the same id. `runOf` finds the run that
+   * a workflow has.
    */
   invocationIdFor(target: InvocationAddress): string;
   /** Id for a new deployment. */

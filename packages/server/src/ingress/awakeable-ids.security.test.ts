@@ -48,32 +48,29 @@ function assertRandom(raws: readonly Uint8Array[], [from, to]: readonly [number,
 }
 
 describe("the id of an awakeable", () => {
-  it("of a plain service's call has 120 random bits, and of an object's 80", () => {
+  it("of a plain service's call has 120 random bits, and of an object's or a workflow's 80", () => {
     const plainIds = rawIds(plain);
     assertRandom(plainIds, RANDOM_OF_PLAIN);
     assertRandom(plainIds, RANDOM_OF_KEYED);
     assertRandom(rawIds(keyed), RANDOM_OF_KEYED);
+    assertRandom(rawIds(workflow), RANDOM_OF_KEYED);
   });
 
-  it("of a workflow, and of a call with an idempotency key, follows from that key when there is no secret", () => {
+  it("of a call with an idempotency key follows from that key when there is no secret", () => {
     const [here, there] = [new InvocationIds(Date.now), new InvocationIds(Date.now)];
-    for (const address of [workflow, idempotent]) {
-      const known = formatAwakeableId(there.forInvocation(address), FIRST_AWAKEABLE_SIGNAL);
-      assert.equal(formatAwakeableId(here.forInvocation(address), FIRST_AWAKEABLE_SIGNAL), known);
-    }
+    const known = formatAwakeableId(there.forInvocation(idempotent), FIRST_AWAKEABLE_SIGNAL);
+    assert.equal(formatAwakeableId(here.forInvocation(idempotent), FIRST_AWAKEABLE_SIGNAL), known);
   });
 
   it("follows from key and secret when there is one, and from the key alone no more", () => {
-    for (const address of [workflow, idempotent]) {
-      const ids = ["", "secret-1", "secret-2", "secret-1"].map((secret) =>
-        new InvocationIds(Date.now, secret).forInvocation(address),
-      );
-      assert.equal(new Set(ids).size, 3);
-      assert.equal(ids[1], ids[3]);
-    }
+    const ids = ["", "secret-1", "secret-2", "secret-1"].map((secret) =>
+      new InvocationIds(Date.now, secret).forInvocation(idempotent),
+    );
+    assert.equal(new Set(ids).size, 3);
+    assert.equal(ids[1], ids[3]);
     const secretIds = new InvocationIds(Date.now, "secret");
     const raws = Array.from({ length: SAMPLES }, (_, n) =>
-      parseInvocationId(secretIds.forInvocation({ ...workflow, key: String(n) })),
+      parseInvocationId(secretIds.forInvocation({ ...idempotent, idempotencyKey: String(n) })),
     ).filter((raw) => raw !== undefined);
     assertRandom(raws, [8, 24]);
   });

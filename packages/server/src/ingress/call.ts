@@ -193,10 +193,8 @@ function send(context: IngressContext, res: HttpResponse, record: InvokeRecord):
       sendError(res, refusalFor(outcome, record), "ingress", context.onDefect, headersOfRefusal(outcome, id));
       return;
     }
-    sendJson(res, 202, sendResponse(context.engine, record, outcome.detail), [
-      IngressHeader.invocationId,
-      id,
-    ]);
+    const response = sendResponse(context.engine, record, outcome.detail);
+    sendJson(res, 202, response, [IngressHeader.invocationId, response.invocationId]);
   });
 }
 
@@ -206,18 +204,19 @@ export function sendResponse(
   detail: OutcomeDetail | undefined,
 ): SendResponse {
   const existed = detail?.existed === true;
-  const known = existed ? engine.tables.invocations.get(record.id) : undefined;
+  const invocationId = detail?.id ?? record.id;
+  const known = existed ? engine.tables.invocations.get(invocationId) : undefined;
   const startAt = known === undefined ? record.startAt : known.status === "scheduled" ? known.scheduledAt : 0;
   return {
-    invocationId: record.id,
+    invocationId,
     status: existed ? "PreviouslyAccepted" : "Accepted",
     ...(startAt === 0 ? {} : { executionTime: new Date(startAt).toISOString() }),
   };
 }
 
 /**
- * Refuses a second call of a workflow's `run`. The caller can attach to get the result of the first. `isRepeated`: the first one was most
- * likely this call, whose server has died.
+ * Refuses a second call of a workflow's `run`. The caller can attach to get the result of the first. `isRepeated`: this call was made
+ * before, at a server that has died. The run is its own if it has the id that follows from the request.
  */
 function refusalOfCall(
   outcome: Outcome,
@@ -225,10 +224,11 @@ function refusalOfCall(
   isRepeated: boolean,
 ): HoldfastError | undefined {
   if (!outcome.ok) return refusalFor(outcome, record);
-  if (isRepeated) return undefined;
-  if (record.target.kind !== "run" || outcome.detail?.existed !== true) return undefined;
+  const { existed = false, id: invocationId = record.id } = outcome.detail ?? {};
+  if (record.target.kind !== "run" || !existed || (isRepeated && invocationId === record.id))
+    return undefined;
   const { service, key } = record.target;
-  return new HoldfastError("workflow-already-started", { service, key, invocationId: record.id });
+  return new HoldfastError("workflow-already-started", { service, key, invocationId });
 }
 
 export function refusalFor(outcome: Outcome & { readonly ok: false }, record: InvokeRecord): HoldfastError {
@@ -242,7 +242,8 @@ export function refusalFor(outcome: Outcome & { readonly ok: false }, record: In
 
 /** Adds the invocation's id if there is one: the call was accepted, or its idempotency key belongs to another call. */
 function headersOfRefusal(outcome: Outcome, id: string): string[] {
-  return outcome.ok || outcome.code === "idempotency-conflict" ? [IngressHeader.invocationId, id] : [];
+  if (outcome.ok) return [IngressHeader.invocationId, outcome.detail?.id ?? id];
+  return outcome.code === "idempotency-conflict" ? [IngressHeader.invocationId, id] : [];
 }
 
 export function expiryHeader(engine: EngineAccess, id: string): string[] {

@@ -84,6 +84,24 @@ describe("ingress calls", () => {
     assert.equal(sent.json["invocationId"], ids[3], "the limit key takes no part in it");
   });
 
+  it("gives a workflow's run the id that was looked up before it began, and the next run another", async () => {
+    const json = { target: "workflow", workflowName: "Deploy", workflowKey: "monthly" };
+    const lookup = async () => (await rig.request("/restate/lookup", { json })).json.invocationId;
+    const start = async () => (await rig.request("/Deploy/monthly/run/send", { json: 1 })).json;
+    const ids = [];
+    for (const isLookedUp of [true, true, false, false]) {
+      const before = isLookedUp ? await Promise.all([lookup(), lookup()]) : [];
+      const answers = await Promise.all([start(), start()]);
+      const id = await lookup();
+      assert.deepEqual(new Set([...before, ...answers.map((each) => each.invocationId)]), new Set([id]));
+      assert.deepEqual(answers.map((each) => each.status).toSorted(), ["Accepted", "PreviouslyAccepted"]);
+      ids.push(id);
+      await rig.engine.propose({ kind: "kill", id });
+      await rig.engine.propose({ kind: "purge", id, journalOnly: false });
+    }
+    assert.equal(new Set(ids).size, 4);
+  });
+
   it("stores headers by allow-list only", async () => {
     const { json } = await rig.request("/Greeter/echo", {
       json: 1,

@@ -113,9 +113,13 @@ function handleResult(
       ANSWERS[area](context, res, sought);
       return;
     }
-    const { id } = sought;
-    const response: LookupResponse = { invocationId: id };
-    sendJson(res, 200, response, [IngressHeader.invocationId, id]);
+    const answer = (id: string): void => {
+      const response: LookupResponse = { invocationId: id };
+      sendJson(res, 200, response, [IngressHeader.invocationId, id]);
+    };
+    if (sought.reserve === undefined) answer(sought.id);
+    else
+      sought.reserve().then(answer, (error: unknown) => sendError(res, error, "ingress", context.onDefect));
   });
 }
 

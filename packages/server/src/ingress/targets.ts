@@ -1,11 +1,12 @@
 /** Finds invocations by id, by idempotency key, or by workflow. */
 
-import type { ObjectName } from "@holdfast/engine";
-import { HoldfastError, parseInvocationId } from "@holdfast/protocol";
+import { NEXT_RUN_PROMISE, runOf, type ObjectName } from "@holdfast/engine";
+import { encodeValue, HoldfastError, parseInvocationId } from "@holdfast/protocol";
 
 import { invalid, oneOf, parseBody, readFields, required, text } from "../http/json-request.ts";
 import { findHandler, findService, requireKey } from "./addressing.ts";
 import { hidesPrivate, requireIdempotencyKey, type IngressContext } from "./call.ts";
+import { refusalOf } from "./outcome.ts";
 import { requireScope } from "./scopes.ts";
 
 export type IdempotentTarget = {
@@ -17,7 +18,12 @@ export type IdempotentTarget = {
 };
 
 /** An invocation that a caller asks for. `missing` is the error if it does not exist, in the words of the request. */
-export type Sought = { readonly id: string; readonly missing: () => HoldfastError };
+export type Sought = {
+  readonly id: string;
+  readonly missing: () => HoldfastError;
+  /** For a workflow without a run: reserves the id of its next one, and resolves with that. */
+  readonly reserve?: () => Promise<string>;
+};
 
 export function soughtById(id: string): Sought {
   if (parseInvocationId(id) === undefined) {
@@ -63,8 +69,21 @@ export function soughtByWorkflow(context: IngressContext, workflow: ObjectName):
   }
   findHandler(row, run.name, hidesPrivate(context));
   requireKey(service, key, context.settings.keyBytesMax);
-  const id = context.engine.invocationIdFor({ ...workflow, handler: run.name, isRun: true });
-  return { id, missing: () => workflowNotStarted(id, workflow) };
+  const { engine } = context;
+  const known = runOf(engine.tables, workflow)?.id;
+  const next = (): string => engine.invocationIdFor({ ...workflow, handler: run.name, isRun: true });
+  const id = known ?? next();
+  const missing = (): HoldfastError => workflowNotStarted(id, workflow);
+  if (known !== undefined) return { id, missing };
+  const reserve = async (): Promise<string> => {
+    const result = { kind: "value", value: encodeValue(id) } as const;
+    const record = { kind: "complete-promise", ...workflow, name: NEXT_RUN_PROMISE, result } as const;
+    const outcome = await engine.propose(record);
+    const started = runOf(engine.tables, workflow)?.id;
+    if (started === undefined && !outcome.ok) throw refusalOf(outcome, { service, key });
+    return started ?? next();
+  };
+  return { id, missing, reserve };
 }
 
 /** Reads the body of `POST /restate/attach`, `/output` and `/lookup`. */

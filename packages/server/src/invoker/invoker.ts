@@ -292,8 +292,8 @@ export class Invoker implements AttemptEffects {
       case MessageType.GetInvocationOutput: {
         const { target } = message;
         if (target.kind === "invocation") return target.id;
-        if (target.kind === "workflow")
-          return ids.forInvocation({ ...target, handler: "run", isRun: true }, tables);
+        // The fold finds the run of a workflow itself.
+        if (target.kind === "workflow") return "";
         return ids.forInvocation({ ...target, isRun: false });
       }
       default:

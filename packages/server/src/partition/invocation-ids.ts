@@ -1,8 +1,8 @@
-/** Creates ids for new invocations: random ones, or ids derived from an idempotency key or a workflow's key. */
+/** Creates ids for new invocations: random ones, or ids derived from an idempotency key. docs/identities.md says which, and why. */
 
 import { createHmac, hash, randomFillSync } from "node:crypto";
 
-import { runOf, type Tables } from "@holdfast/engine";
+import { reservationOf, type Tables } from "@holdfast/engine";
 import {
   deterministicUuid,
   formatDeploymentId,
@@ -47,8 +47,7 @@ export class InvocationIds {
   #used = POOL_BYTES;
 
   /**
-   * `secret` makes derived ids unguessable. Without it, anyone who knows an idempotency key or a workflow's key can compute the
-   * invocation's id, and from that the ids of its awakeables. "" for none.
+   * `secret` makes derived ids unguessable. Without it, anyone who knows an idempotency key can compute the invocation's id. "" for none.
    */
   constructor(
     now: () => number,
@@ -77,21 +76,21 @@ export class InvocationIds {
   }
 
   /**
-   * Returns the id of a workflow's newest run, if there is one. Otherwise returns the same id for the same idempotency key or
-   * workflow key, or a new one. Idempotency keys of different principals are independent.
+   * Returns the same id for the same idempotency key, otherwise a new one. Idempotency keys of different principals are independent.
+   * Each run of a workflow has an id of its own. If its key has a run already, the fold answers with the id of that one.
    */
   forInvocation(address: InvocationAddress, tables?: Tables): string {
-    if (!address.isRun || tables === undefined) return this.#create(address);
-    const { service, key, scope } = address;
-    const run = runOf(tables, scope === undefined ? { service, key } : { service, key, scope });
-    return run?.id ?? this.#create(address);
-  }
-
-  #create(address: InvocationAddress): string {
-    const { service, key, handler, idempotencyKey, principal, scope } = address;
+    const { service, key, handler, idempotencyKey, principal, scope, isRun } = address;
     const within = scope === undefined ? [] : [scope];
-    if (address.isRun) return this.#derived(scope ?? key, ["wf", ...within, service, key]);
-    if (idempotencyKey !== undefined) {
+    if (isRun && tables !== undefined) {
+      const reserved = reservationOf(
+        tables,
+        scope === undefined ? { service, key } : { service, key, scope },
+      );
+      if (reserved !== undefined)
+        return this.#derived(scope ?? key, ["wf", ...within, service, key, reserved]);
+    }
+    if (idempotencyKey !== undefined && !isRun) {
       // The parts are joined with commas, so a caller's name must not contain one if other parts follow.
       const owner = principal === undefined ? ["ik"] : ["pik", encodeURIComponent(principal)];
       const named = key === "" ? [service, handler] : [service, key, handler];

@@ -303,8 +303,7 @@ class Run {
   }
 
   async #checkOutcome(key: string, plan: readonly Action[]): Promise<void> {
-    const id = this.engine.engine.invocationIdFor({ service: "flow", handler: "run", key, isRun: true });
-    const outcome = this.engine.handle(id).attach();
+    const outcome = this.engine.workflow(this.services.flow, key).attach();
     if (plan.length === 5) await assert.rejects(outcome, { message: "five is too many", code: 422 });
     else assert.equal(await outcome, plan.length);
   }

@@ -81,10 +81,11 @@ function repeats(state: ModelState, caller: ModelInvocation, workflow: ModelInvo
 export function attach(
   state: ModelState,
   caller: ModelInvocation,
-  { type, completionId }: AttachInvocationCommand | GetInvocationOutputCommand,
+  { type, completionId, target: wanted }: AttachInvocationCommand | GetInvocationOutputCommand,
   id: string,
 ): void {
-  const target = state.invocations.get(id);
+  const run = wanted.kind === "workflow" ? state.object(wanted).runId : undefined;
+  const target = state.invocations.get(run ?? id);
   if (target === undefined) answer(state, caller, completionId, engineFailure(404, "invocation-not-found"));
   else if (type === MessageType.AttachInvocation) waitForKnown(state, caller, completionId, target);
   else answer(state, caller, completionId, target.result ?? { kind: "void" });

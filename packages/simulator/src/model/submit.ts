@@ -67,7 +67,7 @@ function withKeyOf(state: ModelState, id: string, target: Invoke["target"]): Mod
 export function invoke(state: ModelState, record: Invoke, input: InputCommand) {
   const { id, idempotencyKey, inputHash, startAt, source } = record;
   const kind = resolve(state, record.target);
-  // The id of a run follows from its key: what was resolved as one and is none any more (or the reverse) has a wrong id.
+  // What was resolved as a run and is none any more (or the reverse) has a wrong id.
   if ((kind === "run") !== (record.target.kind === "run")) throw new Refused("handler-not-found");
   const target = { ...record.target, kind };
   const known = existing(state, id, target);

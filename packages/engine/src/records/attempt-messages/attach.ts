@@ -4,11 +4,14 @@ import {
   type AttachInvocationCommand,
   type Failure,
   type GetInvocationOutputCommand,
+  type InvocationTarget,
 } from "@holdfast/protocol";
 
+import { isFifthEdition } from "../../limits.ts";
 import { findDeadlock } from "../../rules/deadlock.ts";
 import type { Refusal } from "../../rules/fold.ts";
 import { answer } from "../../rules/journal.ts";
+import { runOf } from "../../rules/promises.ts";
 import { takeId } from "./call.ts";
 import type { CommandContext } from "./context.ts";
 import { openOperation, refuseReusedId } from "./steps.ts";
@@ -19,6 +22,14 @@ const NOT_FOUND: Failure = {
   metadata: [["holdfast.code", "invocation-not-found"]],
 };
 
+/** The proposer cannot know the run of a workflow that an earlier command of the same record starts. */
+function idOf(context: CommandContext, target: InvocationTarget): string {
+  const { tables } = context.fold;
+  const proposed = takeId(context);
+  if (target.kind !== "workflow" || !isFifthEdition(tables.settings)) return proposed;
+  return runOf(tables, target)?.id ?? proposed;
+}
+
 export function attachInvocation(
   context: CommandContext,
   command: AttachInvocationCommand,
@@ -28,7 +39,7 @@ export function attachInvocation(
   const { completionId } = command;
   const refusal = refuseReusedId(row, completionId);
   if (refusal !== undefined) return refusal;
-  const id = takeId(context);
+  const id = idOf(context, command.target);
   record();
   const target = fold.tables.invocations.get(id);
   if (target === undefined) {
@@ -60,7 +71,7 @@ export function getInvocationOutput(
   const { fold, row } = context;
   const refusal = refuseReusedId(row, command.completionId);
   if (refusal !== undefined) return refusal;
-  const id = takeId(context);
+  const id = idOf(context, command.target);
   record();
   const target = fold.tables.invocations.get(id);
   const result =
