@@ -1,4 +1,6 @@
 /** Converts an error to the text that a command prints, and to its exit code. */
+import { constants } from "node:os";
+
 import { HoldfastClientError } from "@holdfast/client";
 import {
   closestName,
@@ -115,8 +117,9 @@ function ofSystem(error: unknown): Failure {
   if (!(error instanceof Error)) {
     return { error: "unexpected", message: String(error), exitCode: ExitCode.failed };
   }
-  if ("syscall" in error) {
-    const code = "code" in error && typeof error.code === "string" ? error.code : "system";
+  const code = "code" in error && typeof error.code === "string" ? error.code : "system";
+  // An error from another thread has only its code left.
+  if ("syscall" in error || Object.hasOwn(constants.errno, code)) {
     return { error: code, message: error.message, exitCode: ExitCode.failed };
   }
   return {

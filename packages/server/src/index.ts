@@ -9,7 +9,7 @@ export {
   StoreUpgradeError,
 } from "@holdfast/storage";
 export { DirectoryMovedError } from "@holdfast/storage/backup";
-export { DirectoryLockedError } from "@holdfast/storage/data-directory";
+export { DirectoryLockedError, DirectoryObstructedError } from "@holdfast/storage/data-directory";
 export {
   inspectDataDirectory,
   type DataDirectoryReport,

@@ -7,12 +7,14 @@ import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { lockDirectory, type DirectoryLock } from "./directory-lock.ts";
+import { requireNoObstacle } from "./directory-obstacles.ts";
 import { EmbeddedLog } from "./log/embedded-log.ts";
 import { NodeDisk } from "./log/node-disk.ts";
 import { requireNotMoved } from "./moved-directory.ts";
 import { SqliteStore } from "./store/sqlite-store.ts";
 
 export { DirectoryLockedError } from "./directory-lock.ts";
+export { DirectoryObstructedError, requireNoObstacle } from "./directory-obstacles.ts";
 
 const FILE_MODE = 0o600;
 /**
@@ -41,6 +43,7 @@ export async function openDataDirectory(
   dir: string,
   options: DataDirectoryOptions = {},
 ): Promise<DataDirectory> {
+  requireNoObstacle(dir);
   // The directory's own name must be durable before anything in it is acknowledged. Otherwise a power cut could remove the whole
   // directory.
   new NodeDisk().makeDirectory(dir);

@@ -15,9 +15,13 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 
+import { DirectoryObstructedError } from "./directory-obstacles.ts";
+
 const LOCK_FILE = "lock.db";
 const OWNER_FILE = "lock.json";
 const FILE_MODE = 0o600;
+const SQLITE_BUSY = 5;
+const SQLITE_NOT_A_DATABASE = 26;
 
 export class DirectoryLockedError extends Error {
   override readonly name = "DirectoryLockedError";
@@ -56,7 +60,12 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
     database.exec("BEGIN EXCLUSIVE");
   } catch (error) {
     database.close();
-    if (isBusy(error)) throw new DirectoryLockedError(directory, readOwner(directory));
+    const code = sqliteCode(error);
+    if (code === SQLITE_BUSY) throw new DirectoryLockedError(directory, readOwner(directory));
+    if (code === SQLITE_NOT_A_DATABASE)
+      throw new DirectoryObstructedError(
+        `Something else has written to ${path}. It holds none of the data: remove it while no server runs`,
+      );
     throw error;
   }
   const owner: Owner = { pid: process.pid, host: hostname(), since: new Date().toISOString() };
@@ -91,9 +100,8 @@ export function giveToOwner(path: string, directory: string): void {
   if (uid !== 0) chownSync(path, uid, gid);
 }
 
-function isBusy(error: unknown): boolean {
-  const SQLITE_BUSY = 5;
-  return error instanceof Error && "errcode" in error && ((error.errcode as number) & 0xff) === SQLITE_BUSY;
+function sqliteCode(error: unknown): number | undefined {
+  return error instanceof Error && "errcode" in error ? (error.errcode as number) & 0xff : undefined;
 }
 
 function readOwner(directory: string): Owner | undefined {

@@ -31,6 +31,7 @@ import {
 } from "@holdfast/engine";
 
 import { DirectoryLockedError, lockDirectory } from "./directory-lock.ts";
+import { requireNoObstacle } from "./directory-obstacles.ts";
 import { inspectLog, type LogInspection } from "./log/inspect.ts";
 import { readBatches } from "./log/log-reader.ts";
 import { NodeDisk } from "./log/node-disk.ts";
@@ -77,8 +78,9 @@ const NO_STORE: OpenedStore = {
   close: () => undefined,
 };
 
-/** Fails only if there is no data directory at `directory`. All other problems are in the report. */
+/** Fails only if there is no data directory at `directory`, or something else is in its place. All other problems are in the report. */
 export async function inspectDataDirectory(directory: string): Promise<DataDirectoryReport> {
+  requireNoObstacle(directory);
   const logDirectory = join(directory, "log");
   const hasStore = existsSync(join(directory, CHECKPOINT_FILE));
   if (!hasStore && !existsSync(logDirectory)) {

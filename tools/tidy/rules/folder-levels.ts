@@ -61,6 +61,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["log", "the log: one write and one sync for each batch, in a thread of its own"],
     ["moved-directory.ts", "marks a data directory whose work goes on elsewhere"],
     ["directory-lock.ts", "allows one process in a data directory"],
+    ["directory-obstacles.ts", "names what is in the way in a data directory"],
     ["worker-source.ts", "starting a thread"],
   ],
   "packages/sdk": [

@@ -1,10 +1,15 @@
 import assert from "node:assert/strict";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 
-import { LogCorruptError, LogMovedError, SHARED_LOG, StoreUpgradeError } from "@holdfast/server";
+import { service } from "@holdfast/sdk";
+import { Holdfast, LogCorruptError, LogMovedError, SHARED_LOG, StoreUpgradeError } from "@holdfast/server";
+import { temporaryDirectory } from "@holdfast/testkit";
 
 import { CliError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
+import { failureOf } from "../failure.ts";
 import { startFailure } from "./start-failure.ts";
 
 const SQLITE_IOERR_FSYNC = 1034;
@@ -66,3 +71,35 @@ for (const [where, cause] of [
     assert.match(failure.options.hint ?? "", /Free some space/);
   });
 }
+
+const file = (path) => writeFileSync(path, "the output of some other program\n");
+
+for (const [name, make, said, data = "."] of [
+  ["log", file, /log is a file, where Holdfast needs a folder\. Move it away/],
+  ["above", file, /above is a file, where Holdfast needs a folder/, "above/data"],
+  ["log", (path) => symlinkSync("not-mounted", path), /log is a link to not-mounted, which is no folder/],
+  ["log", (path) => symlinkSync("log", path), /log is a link to log/],
+  ["checkpoint.db-wal", mkdirSync, /-wal is a folder, where Holdfast needs a file/],
+  ["lock.db", file, /lock\.db\. It holds none of the data/],
+  ["moved", mkdirSync, /^Cannot use the data in .*EISDIR/],
+] as const) {
+  test(`an obstacle at ${name} is named: ${said.source}`, async (t) => {
+    const directory = temporaryDirectory(t);
+    make(join(directory, name));
+    await assert.rejects(
+      Holdfast.open({ dir: join(directory, data), services: [service("any", { go: async () => 1 })] }),
+      (error) => {
+        const failure = failureOf(startFailure(error, directory));
+        assert.equal(failure.error, "data-not-accessible");
+        assert.match(failure.message, said);
+        return true;
+      },
+    );
+  });
+}
+
+test("an error of the system in the log's thread is no defect of the program", () => {
+  const cause = Object.assign(new Error("EMFILE: too many open files"), { code: "EMFILE" });
+  const { error, hint } = failureOf(startFailure(cause, "/data"));
+  assert.deepEqual([error, hint], ["EMFILE", undefined]);
+});

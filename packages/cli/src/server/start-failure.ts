@@ -2,6 +2,7 @@
 import {
   DirectoryLockedError,
   DirectoryMovedError,
+  DirectoryObstructedError,
   LogCorruptError,
   LogMovedError,
   LogUnreachableError,
@@ -18,6 +19,7 @@ import { ExitCode } from "../exit-code.ts";
 const DOCTOR_HINT =
   "Nothing was changed. Copy the directory before you do anything else. holdfast doctor DIR shows what is damaged. " +
   "If the files were copied from a running server, use holdfast backup instead.";
+const IN_THE_WAY = ["EISDIR", "ENOTDIR", "ELOOP"];
 const SQLITE_READ_ONLY = 8;
 const SQLITE_IO_ERROR = 10;
 const SQLITE_CORRUPT = 11;
@@ -36,6 +38,8 @@ export function startFailure(cause: unknown, directory: string): unknown {
       cause,
     });
   }
+  if (cause instanceof DirectoryObstructedError)
+    return new CliError("data-not-accessible", cause.message, { exitCode: ExitCode.engineFailed, cause });
   const shared = sharedLogFailure(cause);
   if (shared !== undefined) return shared;
   if (isDamage(cause)) {
@@ -79,6 +83,13 @@ export function startFailure(cause: unknown, directory: string): unknown {
     return new CliError("data-not-accessible", `Cannot use the data in ${directory}: ${cause.message}`, {
       exitCode: ExitCode.engineFailed,
       hint: "All files there must belong to the user that runs the server: chown -R changes that.",
+      cause,
+    });
+  }
+  if (IN_THE_WAY.includes((cause as NodeJS.ErrnoException).code ?? "")) {
+    return new CliError("data-not-accessible", `Cannot use the data in ${directory}: ${cause.message}`, {
+      exitCode: ExitCode.engineFailed,
+      hint: "A folder is where a file is needed, or the other way round. Move away what Holdfast has not made there.",
       cause,
     });
   }

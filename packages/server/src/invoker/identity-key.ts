@@ -33,7 +33,10 @@ export function identityKey(path: string): KeyObject {
   if (!existsSync(path)) makeKey(path);
   const fd = openSync(path, "r");
   try {
-    const { mode } = fstatSync(fd);
+    const stats = fstatSync(fd);
+    if (stats.isDirectory())
+      throw refused(path, "it is a folder", "Move it away to have a new key made, or put the key there.");
+    const { mode } = stats;
     // Windows has no permission bits.
     if (process.platform !== "win32" && (mode & GROUP_AND_OTHERS) !== 0) {
       const shown = (mode & 0o777).toString(8);

@@ -10,7 +10,7 @@ import { join } from "node:path";
 
 import { HoldfastError } from "@holdfast/protocol";
 import { hasMoved, noteMoved } from "@holdfast/storage/backup";
-import { DirectoryLockedError } from "@holdfast/storage/data-directory";
+import { DirectoryLockedError, requireNoObstacle } from "@holdfast/storage/data-directory";
 import { lockDirectory, type DirectoryLock, NodeDisk } from "@holdfast/storage/parts";
 
 import type { LoadedConfig } from "./config.ts";
@@ -36,6 +36,7 @@ export type OwnDirectory = {
 export async function openOwnDirectory({ values, sources }: LoadedConfig): Promise<OwnDirectory> {
   for (let number = 1; ; number++) {
     const path = number === 1 ? values.data : `${values.data}-${number}`;
+    requireNoObstacle(path);
     new NodeDisk().makeDirectory(path);
     try {
       const lock = await lockDirectory(path);

@@ -1,0 +1,48 @@
+/** Names what is in the way in a data directory. The system and SQLite would only say "file already exists" or "disk I/O error". */
+
+import { lstatSync, readlinkSync, statSync, type Stats } from "node:fs";
+import { dirname, join } from "node:path";
+
+const FILES = ["checkpoint.db", "checkpoint.db-wal", "checkpoint.db-shm", "lock.db", "lock.json"];
+
+export class DirectoryObstructedError extends Error {
+  override readonly name = "DirectoryObstructedError";
+}
+
+/** Throws if the directory, a folder above it, or one of its parts exists as something else. What is missing is no obstacle. */
+export function requireNoObstacle(directory: string): void {
+  requireFolders(join(directory, "log"));
+  for (const name of FILES) requireKind(join(directory, name), "a file");
+}
+
+function requireFolders(path: string): void {
+  if (dirname(path) !== path) requireFolders(dirname(path));
+  requireKind(path, "a folder");
+}
+
+function requireKind(path: string, needed: "a file" | "a folder"): void {
+  const entry = lstatSync(path, { throwIfNoEntry: false });
+  if (entry === undefined) return;
+  const target = entry.isSymbolicLink() ? followed(path) : entry;
+  if (target === undefined) {
+    // The system makes a file at the end of a link, but no folder.
+    if (needed === "a file") return;
+    throw new DirectoryObstructedError(
+      `${path} is a link to ${readlinkSync(path)}, which is no folder. Mount or make that, or correct the link`,
+    );
+  }
+  const found = target.isDirectory() ? "a folder" : target.isFile() ? "a file" : "a pipe, socket or device";
+  if (found === needed) return;
+  throw new DirectoryObstructedError(
+    `${path} is ${found}, where Holdfast needs ${needed}. Move it away, or choose another data directory`,
+  );
+}
+
+function followed(link: string): Stats | undefined {
+  try {
+    return statSync(link, { throwIfNoEntry: false });
+  } catch (error) {
+    if (["ELOOP", "ENOTDIR"].includes((error as NodeJS.ErrnoException).code ?? "")) return undefined;
+    throw error;
+  }
+}
