@@ -24,13 +24,15 @@ export class StateMonitor implements Monitor {
   readonly #states = new Map<string, State>();
   /** What the newest attempt of an invocation was started with. */
   readonly #startedWith = new Map<string, State>();
+  /** By the key of the workflow. */
+  readonly #newestRuns = new Map<string, Account>();
 
   constructor(judge: Judge, fold: DurableFold) {
     this.#judge = judge;
     this.#fold = fold;
   }
 
-  follow({ record: { body }, outcome, appended, effects, removed }: Step): void {
+  follow({ record: { body }, outcome, appended, effects, created, removed }: Step): void {
     const written = new Set<string>();
     if (body.kind === "patch-state" && outcome.ok) {
       const key = objectKeyOf(body);
@@ -38,10 +40,15 @@ export class StateMonitor implements Monitor {
       written.add(key);
     }
     for (const { account, entry } of appended) this.#followEntry(account, entry, written);
-    // With a workflow's run goes its state.
-    for (const { target } of removed) {
-      if (target.kind === "run") this.#states.delete(objectKeyOf(target));
+    // With a workflow's newest run goes its state. An earlier one, which was restarted, leaves it alone.
+    for (const account of removed) {
+      if (account.target.kind !== "run") continue;
+      const key = objectKeyOf(account.target);
+      if (this.#newestRuns.get(key) === account) this.#states.delete(key);
+      written.add(key);
     }
+    for (const account of created)
+      if (account.target.kind === "run") this.#newestRuns.set(objectKeyOf(account.target), account);
     for (const key of written) this.#checkTable(key, this.#fold.tables, "the fold");
     for (const effect of effects) {
       const account = effect.kind === "start-attempt" ? this.#fold.account(effect.id) : undefined;

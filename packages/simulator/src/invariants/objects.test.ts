@@ -35,6 +35,20 @@ const forgetsWrites: Fault = (applied, body, tables) => {
   return applied;
 };
 
+/** The state of a workflow goes with whichever of its runs is removed. */
+const takesTheState: Fault = (applied, body, tables) => {
+  if (body.kind === "purge") tables.objects.edit("flow\u0000ada").state.clear();
+  return applied;
+};
+
+function removesAnEarlierRun({ world }: WatchedWorld): void {
+  world.invoke("flow/ada/run", { as: "first" });
+  world.must({ kind: "kill", id: "first" });
+  world.must({ kind: "restart", id: "first", newId: "again", fromCommand: 0, deployment: undefined });
+  world.attempt("again").set("n", "1");
+  world.must({ kind: "purge", id: "first", journalOnly: false });
+}
+
 function threeForOneKey(w: WatchedWorld): void {
   for (const as of ["first", "second", "third"]) w.world.invoke("cart/ada/add", { as });
 }
@@ -128,8 +142,15 @@ testInvariants([
         a.clear("n");
         w.world.restart();
       },
+      "a workflow's state stays until its newest run is removed": (w) => {
+        removesAnEarlierRun(w);
+        w.world.attempt("again").set("m", "2");
+        w.world.attempt("again").return("done");
+        w.world.must({ kind: "purge", id: "again", journalOnly: false });
+      },
     },
     broken: {
+      "an earlier run takes the state with it": [takesTheState, removesAnEarlierRun],
       "a write has no effect": [
         forgetsWrites,
         (w) => {
