@@ -51,6 +51,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["record.ts", "the fold's input"],
     ["rows.ts", "the stored rows"],
     ["limits.ts", "settings and limits of the fold"],
+    ["json-hash.ts", "the hash by which an idempotency key recognizes its input"],
     ["hash.ts", "hashes that are the same on every machine"],
     ["assert.ts", "assertions; one that fails ends the process"],
   ],
