@@ -588,6 +588,8 @@ export type ClusterServerInfo = {
   /** Entries that it has not read yet. */
   readonly behind: number;
   readonly version: string;
+  /** Why it cannot lead well, as part of a sentence. It then leads only while no other one can. */
+  readonly unfit?: string;
 };
 
 export type PartitionInfo = {

@@ -52,6 +52,15 @@ describe("servers that share a log", () => {
     assertProblem(await rig.send("POST", "/cluster/hand-over", {}), 409, "no-other-server", "admin");
     assert.equal(handedOver, 1);
   });
+
+  it("do not hand over to one that could not lead well", async () => {
+    servers = [serverNamed("a", "leading"), { ...serverNamed("b", "following"), unfit: "its disk is full" }];
+    const answer = await rig.send("POST", "/cluster/hand-over", {});
+    assertProblem(answer, 409, "no-other-server", "admin");
+    assert.match(answer.json.message, /b, because its disk is full/);
+    servers = [...servers, serverNamed("c", "following")];
+    assert.equal((await rig.send("POST", "/cluster/hand-over", {})).status, 202);
+  });
 });
 
 it("a server that shares its log with no other says so", async (t) => {

@@ -1,6 +1,6 @@
 /** Routes `/cluster` and `/cluster/hand-over`: the servers that share a log. */
 
-import { HoldfastError } from "@holdfast/protocol";
+import { HoldfastError, type ClusterServerInfo } from "@holdfast/protocol";
 
 import { auditDocument } from "../engine/audit-entry.ts";
 import type { ClusterAccess } from "./admin-settings.ts";
@@ -18,13 +18,21 @@ export async function handOver(exchange: AdminExchange): Promise<AdminAnswer> {
   const { engine, audit, operator, settings } = exchange;
   const cluster = clusterOf(exchange);
   const info = cluster.info();
-  if (info.servers.length < 2) throw new HoldfastError("no-other-server");
+  requireSuccessor(info.servers.slice(1));
   const target = info.servers[0]?.name ?? "";
   const entry = audit.entryOf(operator, { action: "hand over", target });
   await engine.propose({ kind: "keep-documents" }, [auditDocument(entry)]);
   settings.onAction?.(changeAction(entry));
   setImmediate(() => cluster.handOver());
   return { status: 202, body: info };
+}
+
+function requireSuccessor(followers: readonly ClusterServerInfo[]): void {
+  if (followers.length === 0) throw new HoldfastError("no-other-server");
+  if (followers.some(({ unfit }) => unfit === undefined)) return;
+  const message = `No other server could lead well: ${followers.map(({ name, unfit }) => `${name}, because ${unfit}`).join("; ")}`;
+  const hint = "Mend that, or start another server. If this one is stopped, one of them leads all the same.";
+  throw new HoldfastError("no-other-server", {}, { message, hint });
 }
 
 function clusterOf({ settings }: AdminExchange): ClusterAccess {

@@ -1,3 +1,4 @@
+import { statfsSync } from "node:fs";
 import { readdir, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -19,6 +20,16 @@ export async function diskUse(directory: string): Promise<DiskUse | undefined> {
     return { totalBytes: blocks * bsize, freeBytes: bavail * bsize, usedBytes, logBytes };
   } catch {
     // What the engine cannot write, it reports itself.
+    return undefined;
+  }
+}
+
+/** Only the space, as of now. */
+export function diskSpace(directory: string): DiskSpace | undefined {
+  try {
+    const { blocks, bavail, bsize } = statfsSync(directory);
+    return blocks === 0 ? undefined : { totalBytes: blocks * bsize, freeBytes: bavail * bsize };
+  } catch {
     return undefined;
   }
 }

@@ -8,6 +8,8 @@ import { EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared"
 import { type Clock, systemClock } from "../base/clock.ts";
 import { Member, type Standby } from "./member.ts";
 
+const fit = { whyUnfit: () => undefined, hasSuccessor: () => false };
+
 it("a server that cannot start says why, and what to do, once", async () => {
   const damage = { file: SHARED_LOG, offset: 0, position: 1, witness: "" };
   for (const reason of [
@@ -20,6 +22,7 @@ it("a server that cannot start says why, and what to do, once", async () => {
       openLog: () => Promise.reject(reason),
       openStandby: () => assert.fail(),
       takeOverMs: 1,
+      ...fit,
       onRole: () => undefined,
       onWarning: assert.fail,
       onFailed: assert.fail,
@@ -76,6 +79,7 @@ it("a replaced leader does not follow a history that lacks what it had written",
     openLog: () => openLog(memory, "one 10.0.0.1:1"),
     openStandby: (log) => Promise.resolve(standbyOn(log)),
     takeOverMs: 1_500,
+    ...fit,
     onRole: () => undefined,
     onWarning: () => undefined,
     onFailed: end,
@@ -109,6 +113,7 @@ it("a server that is told to stop while it cannot begin to lead ends", async () 
         abandon: async () => void (isAbandoned = true),
       }),
     takeOverMs: 1_500,
+    ...fit,
     onRole: () => undefined,
     onWarning: () => undefined,
     onFailed: assert.fail,

@@ -15,6 +15,10 @@ const POLL_MS = 100;
 const BEAT_MS = 500;
 /** A server that has handed over leaves the lead to others for this long, ms. */
 const REST_MS = 3_000;
+/** An unfit server leaves the others this much time to go first, ms. */
+const UNFIT_MS = 1_500;
+/** A server gives way to a fitter one at most this often, ms. That one may fail to take over. */
+const GIVE_WAY_MS = 60_000;
 /** Pause before something is tried again, ms. */
 const RETRY_MS = 500;
 /** How long a server waits until the others know that it does not lead any more, ms. */
@@ -46,6 +50,10 @@ export type MemberOptions = {
   readonly openStandby: (log: SharedLog) => Promise<Standby>;
   /** Time without a sign of the leader after which this server tries to lead, ms. */
   readonly takeOverMs: number;
+  /** See `Fitness`. */
+  readonly whyUnfit: () => string | undefined;
+  /** Whether a server follows that could lead well. */
+  readonly hasSuccessor: () => boolean;
   readonly onRole: (state: MemberState) => void;
   readonly onWarning: (message: string) => void;
   /** The server can go on neither as leader nor as follower. Not called for a `start` that rejects. */
@@ -73,6 +81,7 @@ export class Member {
   /** Reasons that were logged since the log was reached. */
   readonly #warned = new Set<string>();
   #restUntil = 0;
+  #gaveWayAt = Number.NEGATIVE_INFINITY;
   #stop = Promise.withResolvers<"hand over" | "close">();
   #isClosing = false;
   #running: Promise<void> | undefined;
@@ -169,7 +178,7 @@ export class Member {
 
   /** Applies what others write, until this server leads. Returns the entry before that; undefined if it closes. */
   async #follow(log: SharedLog, standby: Standby): Promise<SharedLog["end"] | undefined> {
-    const { clock, takeOverMs, node } = this.#options;
+    const { clock, takeOverMs, node, whyUnfit } = this.#options;
     let seenAt = clock.elapsed();
     let failure: Error | undefined;
     void standby.failed.then((reason) => (failure = reason));
@@ -195,13 +204,9 @@ export class Member {
         const { end } = log;
         // Its own last life ended without a word. No other process can use its directory.
         const isFree = end.kind === "end" || nodeOf(end.writer)?.name === node.name;
-        const patienceMs = isFree ? 0 : takeOverMs;
-        if (
-          clock.elapsed() - seenAt >= patienceMs &&
-          clock.elapsed() >= this.#restUntil &&
-          (await log.lead())
-        )
-          return end;
+        const overdueMs = clock.elapsed() - seenAt - (isFree ? 0 : takeOverMs);
+        const isDue = overdueMs >= UNFIT_MS || (overdueMs >= 0 && whyUnfit() === undefined);
+        if (isDue && clock.elapsed() >= this.#restUntil && (await log.lead())) return end;
       } catch (error) {
         if (isLasting(error) || error instanceof LogTrimmedError) throw error;
         this.#note(error);
@@ -224,6 +229,7 @@ export class Member {
     let stopBeating = (): void => {};
     const beat = (): void => {
       standby.beat();
+      this.#giveWayIfUnfit();
       stopBeating = this.#options.clock.after(BEAT_MS, beat);
     };
     try {
@@ -259,6 +265,16 @@ export class Member {
       await standby.abandon();
       if (!log.isFenced) throw error;
     }
+  }
+
+  #giveWayIfUnfit(): void {
+    const { clock, whyUnfit, hasSuccessor, onWarning } = this.#options;
+    if (this.#role !== "leading" || clock.elapsed() - this.#gaveWayAt < GIVE_WAY_MS) return;
+    const reason = whyUnfit();
+    if (reason === undefined || !hasSuccessor()) return;
+    this.#gaveWayAt = clock.elapsed();
+    onWarning(`This server lets another one lead, because ${reason}`);
+    this.handOver();
   }
 
   #become(role: MemberState["role"]): void {

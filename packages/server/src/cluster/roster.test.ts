@@ -74,3 +74,20 @@ test("clocks that differ by more than a report can take are a problem", () => {
     ],
   );
 });
+
+test("a follower that could not lead well is a problem, and no successor", () => {
+  const roster = new Roster(systemClock, () => 50_000);
+  const report = (name, more) => {
+    const said = { name, address: "one:1", version: "1.0.0", since: 0, position: 50_000, ...more };
+    roster.take({ "x-holdfast-report": JSON.stringify(said) });
+  };
+  report("full", { unfit: "its disk is full", lastFreeBytes: 0 });
+  report("late", { position: 1 });
+  assert.equal(roster.hasSuccessor, false);
+  report("tight", { lastFreeBytes: 50_000_000 });
+  assert.equal(roster.hasSuccessor, true);
+  assert.deepEqual(
+    roster.problems("me").map(({ code }) => code),
+    ["server-unfit", "follower-disk-nearly-full"],
+  );
+});

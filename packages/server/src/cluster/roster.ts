@@ -1,6 +1,6 @@
 /** The servers that follow, as the leader knows them: each one tells it every second how far it has read. */
 
-import { formatDuration } from "@holdfast/protocol";
+import { formatDuration, shownBytes } from "@holdfast/protocol";
 
 import type { Problem } from "../admin/problems.ts";
 import type { Clock } from "../base/clock.ts";
@@ -18,6 +18,8 @@ const LOST_MAX = 3;
 const SILENT_COUNT = 5;
 /** More than a report takes on its way, ms. */
 const CLOCKS_DIFFER_MS = 5_000;
+/** Entries that a server reads in about a second. With more, callers would wait for it after a hand-over. */
+const BEHIND_MAX = 10_000;
 const REPORT_HEADER = "x-holdfast-report";
 
 export type Report = {
@@ -31,12 +33,21 @@ export type Report = {
   readonly position: number;
   /** Its wall clock. Older versions do not tell. */
   readonly now?: number;
+  /** Why it should not lead, as part of a sentence. */
+  readonly unfit?: string;
+  /** What is left on its disk, if that is nearly full. */
+  readonly lastFreeBytes?: number;
 };
 
 /** `behind`: entries that it had not read when it reported. */
-type Follower = Omit<Report, "now"> & { readonly behind: number };
+type Follower = Omit<Report, "now" | "lastFreeBytes"> & { readonly behind: number };
 /** `at`: when it came. `clockAheadMs`: its clock, compared with this server's. */
-type Received = { readonly follower: Follower; readonly at: number; readonly clockAheadMs: number };
+type Received = {
+  readonly follower: Follower;
+  readonly at: number;
+  readonly clockAheadMs: number;
+  readonly lastFreeBytes: number | undefined;
+};
 
 export class Roster {
   readonly #clock: Clock;
@@ -53,10 +64,10 @@ export class Roster {
   take(headers: Readonly<Record<string, unknown>>): boolean {
     const text = headers[REPORT_HEADER];
     if (typeof text !== "string") return false;
-    const { now, ...report } = JSON.parse(text) as Report;
+    const { now, lastFreeBytes, ...report } = JSON.parse(text) as Report;
     const follower = { ...report, behind: Math.max(0, this.#end() - report.position) };
     const clockAheadMs = now === undefined ? 0 : now - this.#clock.now();
-    this.#reports.set(report.name, { follower, clockAheadMs, at: this.#clock.elapsed() });
+    this.#reports.set(report.name, { follower, clockAheadMs, lastFreeBytes, at: this.#clock.elapsed() });
     return true;
   }
 
@@ -65,8 +76,17 @@ export class Roster {
     return this.#fresh().map(({ follower }) => follower);
   }
 
+  /** One of them could lead well, and at once. */
+  get hasSuccessor(): boolean {
+    return this.present.some(({ unfit, behind }) => unfit === undefined && behind <= BEHIND_MAX);
+  }
+
   /** `own`: name of this server. */
   problems(own: string): readonly Problem[] {
+    return [...this.#clockProblems(own), ...this.#fresh().flatMap(fitnessProblems)];
+  }
+
+  #clockProblems(own: string): readonly Problem[] {
     return this.#fresh()
       .filter(({ clockAheadMs }) => Math.abs(clockAheadMs) > CLOCKS_DIFFER_MS)
       .map(({ follower, clockAheadMs }) => ({
@@ -88,6 +108,18 @@ export class Roster {
   }
 }
 
+function fitnessProblems({ follower: { name, unfit }, lastFreeBytes }: Received): readonly Problem[] {
+  if (unfit !== undefined) return [unfitProblem(name, unfit)];
+  if (lastFreeBytes === undefined) return [];
+  const message = `The disk of ${name}, which follows, has ${shownBytes(lastFreeBytes)} free. When it is full, that server cannot take over: free some space`;
+  return [{ code: "follower-disk-nearly-full", message }];
+}
+
+export function unfitProblem(name: string, reason: string): Problem {
+  const message = `The server ${name} cannot lead well: ${reason}. It leads only while no other one can. Look after its machine`;
+  return { code: "server-unfit", message };
+}
+
 /** Requests between servers that are reports. */
 export function receiveReports(roster: Roster, others: PeerHandler): PeerHandler {
   return (req, res) => {
@@ -102,7 +134,7 @@ export function keepReporting(options: {
   readonly version: string;
   readonly watch: LeaderWatch;
   readonly client: PeerClient;
-  readonly own: () => Pick<Report, "since" | "position" | "now"> | undefined;
+  readonly own: () => Omit<Report, "name" | "address" | "version"> | undefined;
   /** Called with the leader when it has not answered for seconds, and with undefined when it does again. */
   readonly onSilent: (leader: Node | undefined) => void;
 }): () => void {
@@ -115,7 +147,8 @@ export function keepReporting(options: {
     const { lead } = watch;
     if (lead !== undefined && own !== undefined) {
       const value = JSON.stringify({ name: node.name, address, version, ...own } satisfies Report);
-      const headers = { [REPORT_HEADER]: value };
+      // A reason may have any character, and a header may not.
+      const headers = { [REPORT_HEADER]: value.replaceAll(/[^ -~]/g, "?") };
       const sent = client.request(lead.node, { headers, signal: AbortSignal.timeout(REPORT_MS) });
       sent.on("error", () => {
         lost += 1;

@@ -370,6 +370,11 @@ export class Engine implements EngineAccess {
     return this.#processor.recovery;
   }
 
+  /** Position of the newest checkpoint, and the error of a later one that is tried again. */
+  get checkpoints(): { readonly position: number; readonly failure: string | undefined } {
+    return { position: this.#processor.checkpointPosition, failure: this.#processor.checkpointFailure };
+  }
+
   /** Bytes that this process has made durable. */
   get loggedBytes(): number {
     return this.#processor.loggedBytes;

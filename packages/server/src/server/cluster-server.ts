@@ -16,7 +16,9 @@ import type { Problem } from "../admin/problems.ts";
 import { backupFiles } from "../backup/backup-place.ts";
 import { backUp } from "../backup/engine-backup.ts";
 import { systemClock } from "../base/clock.ts";
+import { diskSpace } from "../base/disk-use.ts";
 import { iso } from "../base/shown-time.ts";
+import { Fitness } from "../cluster/fitness.ts";
 import { forwarding, receiveForwarded } from "../cluster/forwarding.ts";
 import { noteEntry, requireLastEntry } from "../cluster/last-entry.ts";
 import { LeaderWatch } from "../cluster/leader-watch.ts";
@@ -25,7 +27,7 @@ import { Member, type MemberState, type Standby } from "../cluster/member.ts";
 import { outOfReach, writerOf, type Node } from "../cluster/node.ts";
 import { PeerClient, PeerServer } from "../cluster/peer-link.ts";
 import { openReplica, replicaDirectory } from "../cluster/replica.ts";
-import { keepReporting, receiveReports, Roster } from "../cluster/roster.ts";
+import { keepReporting, receiveReports, Roster, unfitProblem, type Report } from "../cluster/roster.ts";
 import { SharedCheckpoints } from "../cluster/shared-checkpoints.ts";
 import { standbyOf } from "../cluster/standby.ts";
 import { Engine } from "../engine/engine.ts";
@@ -37,6 +39,7 @@ import type { ServerLog } from "../logging/server-log.ts";
 import { ProcessMeter } from "../metrics/process-meter.ts";
 import { sample, type Sample } from "../metrics/sample.ts";
 import { Completions } from "../partition/completions.ts";
+import { isNearlyFull } from "./disk-watch.ts";
 import { endFailed, engineOptions } from "./engine-options.ts";
 import { Listeners } from "./listeners.ts";
 import { logStarted, roleLines } from "./log-events.ts";
@@ -167,6 +170,7 @@ class ClusterServer implements ClusterAccess {
   readonly #processMeter = new ProcessMeter();
   readonly #spans: ReturnType<typeof spanExporterOf>;
   readonly #member: Member;
+  readonly #fitness: Fitness;
   /** Handlers while this server leads. */
   #serving: Handlers | undefined;
   #forwarding: Handlers | undefined;
@@ -204,6 +208,7 @@ class ClusterServer implements ClusterAccess {
     holder.server = made;
     opened.defer(() => made.#spans?.close());
     opened.defer(() => made.#processMeter.close());
+    opened.defer(() => made.#fitness.close());
     made.#forward(client);
     opened.defer(() => made.#member.close());
     const stopReporting = keepReporting({
@@ -211,10 +216,7 @@ class ClusterServer implements ClusterAccess {
       version: packageJson.version,
       watch: made.#watch,
       client,
-      own: () => {
-        const { role, since, position } = made.#member.state;
-        return role === "leading" ? undefined : { since, position, now: systemClock.now() };
-      },
+      own: () => made.#report(),
       onSilent: (leader) => {
         made.#silent = leader;
         if (leader === undefined) return;
@@ -253,6 +255,14 @@ class ClusterServer implements ClusterAccess {
     });
     this.#spans = spanExporterOf(values, systemClock, log.warn);
     const writeRole = roleLines(log);
+    const takeOverMs = values["cluster.takeOverAfter"];
+    this.#fitness = new Fitness({
+      clock: systemClock,
+      takeOverMs,
+      usedMs: processorMs,
+      freeBytes: () => diskSpace(parts.directory.path)?.freeBytes,
+      engine: () => this.#engine,
+    });
     this.#member = new Member({
       clock: systemClock,
       node,
@@ -266,7 +276,9 @@ class ClusterServer implements ClusterAccess {
         });
       },
       openStandby: (shared) => this.#openStandby(shared),
-      takeOverMs: values["cluster.takeOverAfter"],
+      takeOverMs,
+      whyUnfit: () => this.#fitness.whyUnfit(),
+      hasSuccessor: () => this.roster.hasSuccessor,
       onRole: (state) => {
         this.#watch.update(state);
         writeRole(state);
@@ -285,6 +297,21 @@ class ClusterServer implements ClusterAccess {
   get engine(): Engine {
     if (this.#engine === undefined) throw new Error("The server has not read its data yet");
     return this.#engine;
+  }
+
+  /** Undefined while this server leads. */
+  #report(): Omit<Report, "name" | "address" | "version"> | undefined {
+    const { role, since, position, trouble } = this.#member.state;
+    if (role === "leading") return undefined;
+    const unfit = this.#fitness.whyUnfit() ?? (trouble && `it cannot read the shared log (${trouble})`);
+    const disk = diskSpace(this.#parts.directory.path);
+    return {
+      since,
+      position,
+      now: systemClock.now(),
+      ...(unfit === undefined ? {} : { unfit }),
+      ...(disk !== undefined && isNearlyFull(disk) ? { lastFreeBytes: disk.freeBytes } : {}),
+    };
   }
 
   #noteEntry(): void {
@@ -441,7 +468,9 @@ class ClusterServer implements ClusterAccess {
       role: "following" as const,
       since: iso(follower.since),
     }));
-    return { epoch, position, checkpointPosition: this.#checkpoints.newest, servers: [own, ...others] };
+    const unfit = this.#fitness.whyUnfit();
+    const servers = [unfit === undefined ? own : { ...own, unfit }, ...others];
+    return { epoch, position, checkpointPosition: this.#checkpoints.newest, servers };
   }
 
   handOver(): void {
@@ -453,7 +482,9 @@ class ClusterServer implements ClusterAccess {
   }
 
   problems(): readonly Problem[] {
-    return this.roster.problems(this.#node.name);
+    const { name } = this.#node;
+    const unfit = this.#fitness.whyUnfit();
+    return [...(unfit === undefined ? [] : [unfitProblem(name, unfit)]), ...this.roster.problems(name)];
   }
 
   measure(): readonly Sample[] {
@@ -467,6 +498,11 @@ class ClusterServer implements ClusterAccess {
       sample("holdfast_cluster_checkpoint_behind_entries", position - checkpointPosition),
     ];
   }
+}
+
+function processorMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1_000;
 }
 
 function asksForMetrics({ method, url = "" }: HttpRequest): boolean {

@@ -4,6 +4,7 @@ import type { Mutant } from "./mutant.ts";
 
 const LOG = "packages/storage/src/shared/shared-log.ts";
 const MEMBER = "packages/server/src/cluster/member.ts";
+const FITNESS = "packages/server/src/cluster/fitness.ts";
 const CHECKPOINTS = "packages/server/src/cluster/shared-checkpoints.ts";
 
 export const clusterMutants: readonly Mutant[] = [
@@ -98,6 +99,34 @@ export const clusterMutants: readonly Mutant[] = [
     file: "packages/server/src/invoker/invoker.ts",
     find: "    if (this.#waiting.size > 0) this.#options.whenLeading(() => this.#startWaiting());",
     replace: "    this.#startWaiting();",
+  },
+  {
+    name: "connected-after-a-freeze",
+    breaks: "A leader that was frozen and replaced sends attempts that had waited for their connection.",
+    file: "packages/server/src/invoker/native-wire.ts",
+    find: "    if (whenLeading === undefined || this.#pending.size === 0) this.#placePending();",
+    replace: "    if (this.#pending.size >= 0) this.#placePending();",
+  },
+  {
+    name: "leads-with-a-full-disk",
+    breaks: "A leader whose disk is full goes on leading, although another server could.",
+    file: FITNESS,
+    find: "    if ((freeBytes() ?? FREE_BYTES_MIN) < FREE_BYTES_MIN)",
+    replace: "    if ((freeBytes() ?? FREE_BYTES_MIN) < 0)",
+  },
+  {
+    name: "leads-slowly",
+    breaks: "A leader that stands still most of the time goes on leading, although another server could.",
+    file: FITNESS,
+    find: "      if (this.#stoodMs === limitMs) this.#slowUntil = clock.elapsed() + SLOW_MS;",
+    replace: "",
+  },
+  {
+    name: "leads-with-another-secret",
+    breaks: "A server joins whose secret of ids is not that of the log.",
+    file: "packages/server/src/partition/id-secret.ts",
+    find: "    if (stored === undefined || stored === this.#mark || stored === this.#formerMark) return;",
+    replace: '    if (stored !== "") return;',
   },
   {
     name: "time-of-the-last-start",

@@ -27,6 +27,10 @@ export type SurroundingsOptions = {
   readonly lifetime: Lifetime;
   readonly clock: Clock;
   readonly emit: (event: Effect) => void;
+  /** It begins to connect to handlers. */
+  readonly dialing?: () => void;
+  /** See `ObservedWire`. */
+  readonly sending?: (life: number, invocation: string) => void;
   /** Something that no correct program does. */
   readonly defect: (error: unknown) => void;
 };
@@ -72,7 +76,7 @@ export class EngineSurroundings {
     life: number,
     tables: () => Tables | undefined,
   ): ObservedWire {
-    const { machine, clock, lifetime, emit } = this.#options;
+    const { machine, clock, lifetime, emit, dialing, sending } = this.#options;
     const { network, tuning } = machine;
     const wire = new NativeWire({
       clock,
@@ -90,6 +94,7 @@ export class EngineSurroundings {
         };
         const term = tuning.cluster === undefined ? "" : `log ${life}`;
         network.connect(new URL(target.url).host, lifetime, connecting, term);
+        dialing?.();
         return () => {};
       },
     });
@@ -97,6 +102,7 @@ export class EngineSurroundings {
       deployment,
       life,
       emit,
+      sending,
       attemptOf: (invocation) => tables()?.invocations.get(invocation)?.attempt ?? 0,
     });
   }

@@ -11,6 +11,7 @@ export class ObservedWire implements Wire {
   readonly #deployment: string;
   readonly #life: number;
   readonly #emit: (event: Effect) => void;
+  readonly #sending: ((life: number, invocation: string) => void) | undefined;
   readonly #attemptOf: (invocation: string) => number;
 
   constructor(
@@ -19,6 +20,8 @@ export class ObservedWire implements Wire {
       readonly deployment: string;
       readonly life: number;
       readonly emit: (event: Effect) => void;
+      /** The wire puts an attempt on a connection, for which it may have waited. */
+      readonly sending: ((life: number, invocation: string) => void) | undefined;
       /** Number of the attempt that is being started. */
       readonly attemptOf: (invocation: string) => number;
     },
@@ -27,6 +30,7 @@ export class ObservedWire implements Wire {
     this.#deployment = context.deployment;
     this.#life = context.life;
     this.#emit = context.emit;
+    this.#sending = context.sending;
     this.#attemptOf = context.attemptOf;
   }
 
@@ -53,7 +57,14 @@ export class ObservedWire implements Wire {
       },
       onLost: (code, reason, reached, next) => listener.onLost(code, reason, reached, next),
     };
-    const session = this.#wire.open(start, journal, observed, restate);
+    // The wire reads the journal in the moment in which it sends it.
+    const watched = Object.assign([...journal], {
+      [Symbol.iterator]: () => {
+        this.#sending?.(this.#life, invocation);
+        return journal.values();
+      },
+    });
+    const session = this.#wire.open(start, watched, observed, restate);
     return {
       deliver: (entry) => {
         this.#emit({ kind: "delivered", ...of, entry });

@@ -11,6 +11,8 @@ export const WORLD_MARKERS = [
   "cluster: a server learned that it leads when another one did",
   "cluster: a server went on from a checkpoint of another one",
   "cluster: a server noticed that the log had forgotten entries",
+  "cluster: a leader that could not lead well gave way",
+  "cluster: a server with another secret did not start",
 ] as const;
 
 export type WorldMarker = (typeof WORLD_MARKERS)[number];

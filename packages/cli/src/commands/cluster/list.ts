@@ -2,6 +2,7 @@ import type { ClusterInfo, ClusterServerInfo } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import type { Output } from "../../output/output.ts";
+import { shownLine } from "../../output/shown-text.ts";
 import type { Cell } from "../../output/table.ts";
 import { relativeTime } from "../../output/time.ts";
 import { connectTo } from "../../shared/connect-to.ts";
@@ -48,6 +49,8 @@ function show({ servers, epoch, position, checkpointPosition }: ClusterInfo, out
         : `covers ${checkpointPosition} of them`,
     ],
   ]);
+  for (const { name, unfit } of servers)
+    if (unfit !== undefined) out.note(shownLine(`${name} cannot lead well: ${unfit}.`));
   if (servers.length === 1) out.note("No other server follows: nobody takes over when this one dies.");
 }
 

@@ -15,6 +15,24 @@ export type ClusterFault =
       readonly losesDisk: boolean;
     }
   | { readonly kind: "server-freeze"; readonly server: ServerChoice; readonly ms: number }
+  /** The next server that connects to handlers freezes before it has their answer. */
+  | { readonly kind: "freeze-at-dial"; readonly ms: number }
+  /** It runs for a moment, and then stands still for `stallMs`, again and again. */
+  | {
+      readonly kind: "server-slow";
+      readonly server: ServerChoice;
+      readonly stallMs: number;
+      readonly ms: number;
+    }
+  /** Its checkpoints fail. `isShown`: the system also says that no space is left. */
+  | {
+      readonly kind: "server-disk-full";
+      readonly server: ServerChoice;
+      readonly isShown: boolean;
+      readonly ms: number;
+    }
+  /** It is started again with another secret of ids, and with the right one when it has refused. */
+  | { readonly kind: "server-secret"; readonly server: ServerChoice }
   /** The leader is asked to let another one lead. */
   | { readonly kind: "hand-over" }
   /** A server cannot reach the log. */

@@ -12,6 +12,10 @@ type Kind = Exclude<ClusterFault["kind"], "log-forgets">;
 const KINDS: readonly Kind[] = [
   "server-crash",
   "server-freeze",
+  "freeze-at-dial",
+  "server-slow",
+  "server-disk-full",
+  "server-secret",
   "hand-over",
   "log-cut",
   "log-trouble",
@@ -149,6 +153,19 @@ function drawFault(random: Random, kind: Kind, span: number): ClusterFault {
     case "server-freeze":
     case "log-cut":
       return { kind, server, ms };
+    case "freeze-at-dial":
+      return { kind, ms: FREEZE_MS };
+    case "server-slow":
+      return {
+        kind,
+        server,
+        stallMs: random.pick([150, 450, 450, 900]),
+        ms: random.pick([ms, Math.floor(span)]),
+      };
+    case "server-disk-full":
+      return { kind, server, isShown: random.chance(0.7), ms: random.pick([ms, Math.floor(span / 2)]) };
+    case "server-secret":
+      return { kind, server };
     case "hand-over":
       return { kind };
     case "log-trouble":

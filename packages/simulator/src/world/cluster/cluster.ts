@@ -6,6 +6,7 @@ import type { WorldEvent } from "../../invariants/world-event.ts";
 import type { EngineMachine } from "../engine-machine.ts";
 import type { ClusterTuning } from "../tuning.ts";
 import type { WorldMarker } from "../world-markers.ts";
+import { Ailments } from "./ailments.ts";
 import type { ClusterFault, DiskOf, ServerChoice, UnreadBy } from "./cluster-fault.ts";
 import { Forgotten } from "./forgotten.ts";
 import { SharedHistory } from "./history.ts";
@@ -16,6 +17,8 @@ import { ServerProcess } from "./server-process.ts";
 const SLOW = 10_000;
 /** Within this time, there is an entry that not all servers have read, ms. */
 const UNREAD_MS_MAX = 1_000;
+/** How long a server stays down before and after it has another secret, ms. */
+const RESTART_MS = 500;
 
 /** A machine. What it has on its disk survives its processes. */
 type Server = {
@@ -24,6 +27,7 @@ type Server = {
   /** Directories that it has had. */
   directories: number;
   process: ServerProcess | undefined;
+  readonly ailments: Ailments;
 };
 
 export type ClusterOptions = {
@@ -44,6 +48,8 @@ export class Cluster {
   /** A single server is left. */
   #isCalm = false;
   #forgotten: Forgotten | undefined;
+  /** For how long the next server freezes that connects to handlers, ms. */
+  #freezeAtDialMs: number | undefined;
 
   constructor(options: ClusterOptions) {
     this.#options = options;
@@ -65,6 +71,12 @@ export class Cluster {
       memory: new StoreMemory(),
       directories: 1,
       process: undefined,
+      ailments: new Ailments({
+        scheduler,
+        lifetime: () => (this.hasForgotten ? undefined : this.#servers[number]?.process?.lifetime),
+        couldHandOver: () => this.#servers[number]?.process?.engine !== undefined && this.#hasSuccessor(),
+        fail: (what) => fail(new Error(`LOG-12: server ${number} ${what}`)),
+      }),
     }));
   }
 
@@ -72,7 +84,11 @@ export class Cluster {
     for (const server of this.#servers) this.#start(server);
   }
 
-  #start(server: Server): void {
+  #hasSuccessor(): boolean {
+    return this.#servers.some(({ process }) => process?.couldLead === true && !process.lifetime.isFrozen);
+  }
+
+  #start(server: Server, idSecret = ""): void {
     const { machine, tuning, commitMs, fail, seen } = this.#options;
     const { number, directories } = server;
     this.#processes += 1;
@@ -86,14 +102,31 @@ export class Cluster {
         cluster: tuning,
         commitMs,
         pace: () => (this.#isCalm ? SLOW : 1),
+        idSecret,
+        disk: () => server.ailments.disk,
+        hasSuccessor: () => this.#hasSuccessor(),
       },
       `process ${this.#processes}`,
       {
         emit: (event) => {
           if (!this.hasForgotten) this.#history.follows(event);
         },
+        dialing: () => {
+          const ms = this.#freezeAtDialMs;
+          this.#freezeAtDialMs = undefined;
+          if (ms !== undefined && !this.hasForgotten) this.#freeze({ server: number, ms });
+        },
+        sending: (life, invocation) => {
+          if (!this.hasForgotten) this.#history.acts(life, `a journal of ${invocation} was sent`);
+        },
+        gaveWay: () => {
+          seen("cluster: a leader that could not lead well gave way");
+          server.ailments.gaveWay();
+        },
         led: (epoch, tables) => {
-          if (!this.hasForgotten) this.#history.led(epoch, tables);
+          if (this.hasForgotten) return;
+          if (idSecret !== "") fail(new Error(`INV-3: server ${number} leads with another secret of ids`));
+          this.#history.led(epoch, tables);
         },
         foundElsewhere: () => seen("cluster: a server went on from a checkpoint of another one"),
         ended: (reason) => this.#ended(server, reason),
@@ -109,10 +142,20 @@ export class Cluster {
     if (this.hasForgotten && (reason.cause ?? reason) instanceof LogCorruptError) {
       this.#options.seen("cluster: a server noticed that the log had forgotten entries");
       this.#end(server, false);
+    } else if (reason.message.includes("without ids.secret")) {
+      this.#options.seen("cluster: a server with another secret did not start");
+      this.#restart(server, "");
     } else {
       const what = `LOG-1: server ${server.number} cannot go on: ${reason.name}: ${reason.message}`;
       this.#options.fail(new Error(what, { cause: reason }));
     }
+  }
+
+  #restart(server: Server, idSecret: string): true {
+    this.#end(server, false);
+    return this.#for(RESTART_MS, () => {
+      if (!this.#isCalm) this.#start(server, idSecret);
+    });
   }
 
   #end(server: Server, silently: boolean): void {
@@ -146,6 +189,15 @@ export class Cluster {
         return this.#crash(fault);
       case "server-freeze":
         return this.#freeze(fault);
+      case "freeze-at-dial":
+        this.#freezeAtDialMs = fault.ms;
+        return true;
+      case "server-slow":
+        return this.#chosen(fault.server)?.ailments.slowDown(fault) === true;
+      case "server-disk-full":
+        return this.#chosen(fault.server)?.ailments.fillDisk(fault) === true;
+      case "server-secret":
+        return this.#changeSecret(fault.server);
       case "hand-over":
         this.leading?.handOver();
         return this.leading !== undefined;
@@ -198,7 +250,17 @@ export class Cluster {
     });
   }
 
-  #freeze({ server: choice, ms }: ClusterFault & { readonly kind: "server-freeze" }): boolean {
+  #changeSecret(choice: ServerChoice): boolean {
+    const { leading } = this;
+    const server = this.#chosen(choice);
+    // Before the first server has led, no secret is the right one.
+    if (leading === undefined || server?.process === undefined) return false;
+    if (server.process === leading)
+      this.#options.emit({ kind: "crashed", life: this.#history.epoch, how: "kill" });
+    return this.#restart(server, "another one");
+  }
+
+  #freeze({ server: choice, ms }: { readonly server: ServerChoice; readonly ms: number }): boolean {
     const lifetime = this.#chosen(choice)?.process?.lifetime;
     if (lifetime === undefined || lifetime.isFrozen) return false;
     lifetime.freeze();
@@ -207,7 +269,11 @@ export class Cluster {
 
   heal(): void {
     this.system.heal();
-    for (const { process } of this.#servers) process?.lifetime.thaw();
+    this.#freezeAtDialMs = undefined;
+    for (const { process, ailments } of this.#servers) {
+      ailments.heal();
+      process?.lifetime.thaw();
+    }
   }
 
   /** Call it half a minute after everything was healed. From then on only the leader is left: days in which nothing happens cost little. */

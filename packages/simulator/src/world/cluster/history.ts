@@ -108,18 +108,21 @@ export class SharedHistory {
 
   /** What a server and a handler tell each other. */
   follows(effect: Effect): void {
-    const { emit, fail, seen, now } = this.#options;
-    const replacedMs = now() - (this.#replacedAt.get(effect.life) ?? Number.POSITIVE_INFINITY);
-    if (effect.kind !== "received" && replacedMs > REPLACED_MS_MAX) {
-      const what = `${effect.kind} of ${effect.invocation}#${effect.attempt}`;
-      fail(
-        new Error(
-          `LOG-9: ${what} by the leader of epoch ${effect.life}, which was replaced ${replacedMs} ms ago`,
-        ),
-      );
-    }
+    const { emit, seen } = this.#options;
+    if (effect.kind !== "received")
+      this.acts(effect.life, `${effect.kind} of ${effect.invocation}#${effect.attempt}`);
     if (effect.life === this.#life) emit(effect);
     else if (effect.kind !== "received") seen("cluster: a replaced leader still told a handler something");
+  }
+
+  /** The leader of an epoch does something that reaches handlers. */
+  acts(life: number, what: string): void {
+    const { fail, now } = this.#options;
+    const replacedMs = now() - (this.#replacedAt.get(life) ?? Number.POSITIVE_INFINITY);
+    if (replacedMs > REPLACED_MS_MAX)
+      fail(
+        new Error(`LOG-9: ${what} by the leader of epoch ${life}, which was replaced ${replacedMs} ms ago`),
+      );
   }
 }
 

@@ -9,6 +9,8 @@ import type { Tables } from "@holdfast/engine";
 import {
   Completions,
   Engine,
+  Fitness,
+  IdSecret,
   type CheckpointStore,
   type Clock,
   type HttpHandler,
@@ -47,10 +49,18 @@ export type ServerMachine = Omit<EngineMachine, "disk" | "latency" | "failCommit
   readonly commitMs: () => number;
   /** How many times longer the pauses between signs of life are than usual. */
   readonly pace: () => number;
+  readonly idSecret: string;
+  readonly disk: () => "roomy" | "full" | "failing";
+  /** In place of the reports of the others. */
+  readonly hasSuccessor: () => boolean;
 };
 
 export type ServerEvents = {
   readonly emit: (event: Effect) => void;
+  readonly dialing: () => void;
+  readonly sending: (life: number, invocation: string) => void;
+  /** It hands over because it cannot lead well. */
+  readonly gaveWay: () => void;
   /** It leads from here on, and has done nothing yet. */
   readonly led: (epoch: number, tables: Tables) => void;
   /** Its directory had nothing to go on from, and a shared checkpoint had. */
@@ -72,8 +82,10 @@ export class ServerProcess {
   readonly #entries: MemoryEntries;
   readonly #checkpoints: SharedCheckpoints;
   readonly #completions = new Completions();
+  readonly #fitness: Fitness;
   readonly #member: Member;
   #standbys = 0;
+  #engine: Engine | undefined;
   /** While it leads, as far as it knows. */
   #serving:
     | { readonly engine: Engine; readonly ingress: HttpHandler; readonly admin: HttpHandler }
@@ -90,8 +102,8 @@ export class ServerProcess {
     const aheadMs = cluster.aheadMs[number] ?? 0;
     const clock = processClock(scheduler, { now: () => wall.now() + aheadMs }, lifetime);
     this.#slowClock = { ...clock, after: (ms, run) => clock.after(ms * pace(), run) };
-    const { emit, defect } = events;
-    this.#surroundings = new EngineSurroundings({ machine, lifetime, clock, emit, defect });
+    const { emit, defect, dialing, sending } = events;
+    this.#surroundings = new EngineSurroundings({ machine, lifetime, clock, emit, defect, dialing, sending });
     this.#entries = new MemoryEntries(system.memory, system.carryFor(number, lifetime));
     this.#checkpoints = new SharedCheckpoints({
       clock: this.#slowClock,
@@ -101,6 +113,13 @@ export class ServerProcess {
     });
     const node = { name, host: `10.0.0.${number + 1}`, port: 7_000 };
     const nonces = random.fork(`nonce ${id}`);
+    this.#fitness = new Fitness({
+      clock: this.#slowClock,
+      takeOverMs: cluster.takeOverMs,
+      usedMs: () => 0,
+      freeBytes: () => (machine.disk() === "full" ? 0 : undefined),
+      engine: () => this.#engine,
+    });
     this.#member = new Member({
       clock: this.#slowClock,
       node,
@@ -118,8 +137,10 @@ export class ServerProcess {
       },
       openStandby: (log) => this.#openStandby(log),
       takeOverMs: cluster.takeOverMs,
+      whyUnfit: () => this.#fitness.whyUnfit(),
+      hasSuccessor: machine.hasSuccessor,
       onRole: () => {},
-      onWarning: () => {},
+      onWarning: (message) => message.includes("lets another one lead") && events.gaveWay(),
       onFailed: (reason) => events.ended(reason),
     });
   }
@@ -159,6 +180,12 @@ export class ServerProcess {
     return this.#member.state.position;
   }
 
+  /** What it would report to the leader. */
+  get couldLead(): boolean {
+    const { role, trouble } = this.#member.state;
+    return role === "following" && trouble === undefined && this.#fitness.whyUnfit() === undefined;
+  }
+
   get isQuiet(): boolean {
     return this.engine?.isQuiet === true;
   }
@@ -184,9 +211,11 @@ export class ServerProcess {
       log,
       store,
       completions: this.#completions,
+      idSecret: new IdSecret(this.#machine.idSecret),
       onFailed: fail,
     });
     holder.engine = engine;
+    this.#engine = engine;
     const end = opened.move();
     const standby = standbyOf({
       engine,
@@ -208,7 +237,7 @@ export class ServerProcess {
   }
 
   #place(): ReplicaPlace<CheckpointStore> {
-    const { storeMemory: memory, commitMs } = this.#machine;
+    const { storeMemory: memory, commitMs, disk } = this.#machine;
     const commits = new Lane(this.lifetime, commitMs);
     const fill = ({ appliedPosition, tables }: StoreMemory): void => {
       memory.appliedPosition = appliedPosition;
@@ -217,7 +246,14 @@ export class ServerProcess {
     };
     return {
       name: "its directory",
-      open: () => MemoryStore.open({ memory, defer: commits.run }),
+      open: async () => {
+        const store = await MemoryStore.open({ memory, defer: commits.run });
+        const commit = store.commit.bind(store);
+        const noSpace = Object.assign(new Error("ENOSPC: injected, the store"), { code: "ENOSPC" });
+        store.commit = (writes, position) =>
+          disk() === "roomy" ? commit(writes, position) : Promise.reject(noSpace);
+        return store;
+      },
       replace: async (checkpoint) => {
         fill(deserialize(await wholeOf(checkpoint)) as StoreMemory);
         this.#events.foundElsewhere();
