@@ -21,13 +21,13 @@ export function problemsOf(
   engine: EngineAccess,
   certificates: readonly RenewedCertificate[] = [],
 ): readonly Problem[] {
-  const { status, reason, deploymentsUnreachable, clockAheadMs } = engine.health();
+  const { status, reason, deploymentsUnreachable, deploymentRefusals, clockAheadMs } = engine.health();
   const problems: Problem[] =
     status === "ok" || reason === undefined ? [] : [{ code: status, message: reason }];
   for (const id of deploymentsUnreachable) {
     const row = engine.tables.deployments.get(id);
     // Without live invocations an unreachable deployment is no problem: it may be an old version that was switched off.
-    if (row !== undefined && row.live > 0) problems.push(unreachable(row));
+    if (row !== undefined && row.live > 0) problems.push(unreachable(row, deploymentRefusals?.get(id)));
   }
   if (clockAheadMs >= CLOCK_AHEAD_MS_MIN) problems.push(clockAhead(clockAheadMs));
   for (const certificate of certificates) problems.push(...certificateProblems(certificate, Date.now()));
@@ -73,7 +73,10 @@ export function certificateProblems(
   return problems;
 }
 
-function unreachable({ id, url, live, manifest }: Readonly<DeploymentRow>): Problem {
+function unreachable(
+  { id, url, live, manifest }: Readonly<DeploymentRow>,
+  refusal: string | undefined,
+): Problem {
   const names = manifest.services.map(({ name }) => name);
   const shown = names.slice(0, SERVICES_SHOWN).join(", ");
   const services = names.length > SERVICES_SHOWN ? `${shown}, …` : shown;
@@ -83,7 +86,10 @@ function unreachable({ id, url, live, manifest }: Readonly<DeploymentRow>): Prob
   const waiting = `${live} ${live === 1 ? "invocation needs" : "invocations need"} them`;
   return {
     code: "deployment-unavailable",
-    message: `The handlers ${where} (${services}) cannot be reached; ${waiting}. ${wayOut}`,
+    message:
+      refusal === undefined
+        ? `The handlers ${where} (${services}) cannot be reached; ${waiting}. ${wayOut}`
+        : `The handlers ${where} (${services}) run, and refuse this server; ${waiting}. ${refusal}`,
     deployment: id,
   };
 }

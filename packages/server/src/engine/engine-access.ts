@@ -91,6 +91,8 @@ export type EngineHealth = {
   /** Callers that wait for the end of an invocation. */
   readonly waitingCallers: number;
   readonly deploymentsUnreachable: readonly string[];
+  /** By their ids: the reasons of those among them that run, and refuse this engine. */
+  readonly deploymentRefusals?: ReadonlyMap<string, string>;
   /** How far the engine's clock is ahead of the machine's, ms: see `EngineClock`. */
   readonly clockAheadMs: number;
 };

@@ -397,7 +397,12 @@ export class Engine implements EngineAccess {
         ? "The disk, or the shared log, is slow"
         : `The shared log takes no entries (${logTrouble})`;
     const unreachable: string[] = [];
-    for (const [id, { wire }] of this.#wires) if (!wire.isReachable) unreachable.push(id);
+    const deploymentRefusals = new Map<string, string>();
+    for (const [id, { wire }] of this.#wires) {
+      if (wire.isReachable) continue;
+      unreachable.push(id);
+      if (wire.refusal !== undefined) deploymentRefusals.set(id, wire.refusal);
+    }
     const trouble = isFull
       ? "The disk, or the shared log, is full, or the process may open no more files: nothing new is accepted"
       : isSlow
@@ -418,6 +423,7 @@ export class Engine implements EngineAccess {
       runningAttempts: this.#invoker.runningCount,
       waitingCallers: this.#processor.waitingCallers,
       deploymentsUnreachable: unreachable,
+      deploymentRefusals,
       clockAheadMs: this.#processor.clock.aheadOfWall,
     };
   }

@@ -41,7 +41,8 @@ export type DialAnswer = {
 
 export type DialListener = {
   readonly opened: (socket: ByteSocket, answer: DialAnswer) => void;
-  readonly failed: (reason: string) => void;
+  /** `isRefusal`: the handlers run, and will not serve this engine. */
+  readonly failed: (reason: string, isRefusal?: boolean) => void;
 };
 
 /**
@@ -70,9 +71,9 @@ export function dialOverHttp(addresses: EndpointAddresses, identity?: DialIdenti
       queueMicrotask(() => listener.failed(`${url} cannot be reached: ${reasonOf(error)}`));
       return () => {};
     }
-    const fail = (reason: string): void => {
+    const fail = (reason: string, isRefusal = false): void => {
       request.destroy();
-      listener.failed(reason);
+      listener.failed(reason, isRefusal);
     };
     request.on("upgrade", (response, socket, head) => {
       let sealer: ChannelSealer | undefined;
@@ -86,9 +87,10 @@ export function dialOverHttp(addresses: EndpointAddresses, identity?: DialIdenti
       // With HTTP/1.1, with or without TLS, this is always a socket.
       listener.opened(socket as Socket, { head, instance: instanceIn(response), sealer });
     });
-    request.on("response", ({ statusCode }) =>
-      fail(`${url} answered ${statusCode} instead of opening the native wire${hintFor(statusCode)}`),
-    );
+    request.on("response", ({ statusCode }) => {
+      const hint = hintFor(statusCode);
+      fail(`${url} answered ${statusCode} instead of opening the native wire${hint}`, hint !== "");
+    });
     request.on("timeout", () => fail(`${url} did not answer within ${CONNECT_TIMEOUT_MS} ms`));
     request.on("error", (error: NodeJS.ErrnoException) =>
       fail(`${url} cannot be reached: ${connectionFault(error)}`),

@@ -87,6 +87,7 @@ export class NativeWire implements Wire {
   #isResting = false;
   #isReachable = true;
   #isClosed = false;
+  #refusal: string | undefined;
 
   constructor(options: NativeWireOptions) {
     this.#options = options;
@@ -101,6 +102,10 @@ export class NativeWire implements Wire {
 
   get isReachable(): boolean {
     return this.#isReachable;
+  }
+
+  get refusal(): string | undefined {
+    return this.#refusal;
   }
 
   lookAgain(): void {
@@ -246,7 +251,8 @@ export class NativeWire implements Wire {
         else found(this.#connected(socket, answer));
         isSettled = true;
       },
-      failed: (reason) => {
+      failed: (reason, isRefusal) => {
+        if (!isSettled) this.#refusal = isRefusal === true ? reason : undefined;
         if (!isSettled && !this.#isClosed) failed(reason);
         isSettled = true;
       },

@@ -75,6 +75,8 @@ export interface Wire {
   send(): void;
   /** False while the deployment does not answer. */
   readonly isReachable: boolean;
+  /** While it is not reachable: why its handlers, which run, do not serve this engine, and the way out. */
+  readonly refusal?: string | undefined;
   /** Looks for the deployment although no attempt needs it, on wires that keep connections between attempts. */
   lookAgain?(): void;
   /** Open connections to processes of the deployment, on wires that keep them between attempts. */

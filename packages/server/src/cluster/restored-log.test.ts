@@ -1,0 +1,36 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { serve, service } from "@holdfast/sdk";
+import { MemoryStore } from "@holdfast/storage";
+import { EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared";
+import { until } from "@holdfast/testkit";
+
+import { problemsOf } from "../admin/problems.ts";
+import { systemClock } from "../base/clock.ts";
+import { LocalClient } from "../embedded/local-client.ts";
+import { Engine } from "../engine/engine.ts";
+
+it("handlers that have served a later leader than that of a restored log are named in health, with the way out", async (t) => {
+  const greeter = service("greeter", { greet: async () => "hello" });
+  const served = await serve({ services: [greeter], port: 0 });
+  t.after(() => served.close());
+  const leadIn = async (epoch) => {
+    const log = await SharedLog.open({ store: new MemoryEntries(new EntryMemory()), writer: "", edition: 1 });
+    while (log.epoch < epoch) await log.lead();
+    const parts = { clock: systemClock, log, store: await MemoryStore.open(), sharedLogId: "log" };
+    const engine = await Engine.open({ ...parts, onFailed: assert.fail, onWarning: assert.fail });
+    const { url } = served;
+    const deployment = { id: engine.deploymentId(), url, manifest: await engine.discover(url, {}) };
+    const rest = { metadata: {}, headers: {}, force: false, breaking: true, dryRun: false };
+    await engine.propose({ kind: "register-deployment", ...deployment, ...rest });
+    return engine;
+  };
+  const later = await leadIn(3);
+  await new LocalClient(later).call(greeter.greet);
+  later.abandon();
+  const restored = await leadIn(2);
+  await new LocalClient(restored).send(greeter.greet);
+  const { message } = await until(() => problemsOf(restored)[0]).finally(() => restored.abandon());
+  assert.match(message, /run, and refuse this server; .* restart the handlers$/);
+});
