@@ -16,6 +16,13 @@ const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 /** Size of the blocks for `takeShared`, and the largest result that is placed in one. */
 const BLOCK_BYTES = 64 * 1024;
 const PIECE_BYTES_MAX = BLOCK_BYTES / 8;
+/** Longer texts are converted by the runtime. A text that is joined character by character takes 32 bytes for each. */
+const SHORT_TEXT_BYTES = 64;
+/** Characters that are joined at a time, where the runtime cannot convert a text. */
+const JOINED_CHARACTERS = 4096;
+
+const utf8Encoder = new TextEncoder();
+const utf8Decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 export class BinaryWriter {
   #bytes = new Uint8Array(INITIAL_BYTES);
@@ -83,10 +90,10 @@ export class BinaryWriter {
   /** Writes UTF-16 code units as UTF-8. Lone surrogates are kept (three bytes each), so any JavaScript string can be stored. */
   string(value: string): void {
     const units = value.length;
-    this.#reserve(8 + units * 3);
-    const lengthAt = this.#length;
     // Most strings are short ASCII. Assume a one-byte length, and start again if that turns out to be wrong.
     if (units < 128) {
+      this.#reserve(1 + units);
+      const lengthAt = this.#length;
       let at = lengthAt + 1;
       const bytes = this.#bytes;
       let i = 0;
@@ -101,9 +108,9 @@ export class BinaryWriter {
         return;
       }
     }
-    const encoded = encodeText(value);
-    this.uint(encoded.length);
-    this.raw(encoded);
+    this.bytes(
+      units > SHORT_TEXT_BYTES && value.isWellFormed() ? utf8Encoder.encode(value) : encodeText(value),
+    );
   }
 
   optionalString(value: string | undefined): void {
@@ -254,16 +261,32 @@ export class BinaryReader {
     const length = this.uint();
     this.#need(length);
     const end = this.#at + length;
+    if (length > SHORT_TEXT_BYTES) return this.#longText(end);
     let text = "";
-    while (this.#at < end) {
-      const lead = this.#bytes[this.#at++] as number;
-      if (lead < 0x80) {
-        text += String.fromCharCode(lead);
-      } else {
-        text += this.#multiByte(lead, end);
-      }
-    }
+    while (this.#at < end) text += this.#character(end);
     return text;
+  }
+
+  #longText(end: number): string {
+    try {
+      const text = utf8Decoder.decode(this.#bytes.subarray(this.#at, end));
+      this.#at = end;
+      return text;
+    } catch {
+      // It has a lone surrogate, or it is damaged.
+      const parts: string[] = [];
+      while (this.#at < end) {
+        const part: string[] = [];
+        while (this.#at < end && part.length < JOINED_CHARACTERS) part.push(this.#character(end));
+        parts.push(part.join(""));
+      }
+      return parts.join("");
+    }
+  }
+
+  #character(end: number): string {
+    const lead = this.#bytes[this.#at++] as number;
+    return lead < 0x80 ? String.fromCharCode(lead) : this.#multiByte(lead, end);
   }
 
   #multiByte(lead: number, end: number): string {

@@ -242,3 +242,16 @@ test("a row that has a state key twice is refused: what it counts would not be w
   assert.equal(decodeObject(row("a", "b")).stateBytes, 4);
   assert.throws(() => decodeObject(row("a", "a")), DecodeError);
 });
+
+test("long texts come back as they were, also with a byte order mark or half of a surrogate pair", () => {
+  for (const odd of ["", "\ufeff", "\ud83d", "\udc00\ud83d", "😀é\u0000"]) {
+    for (const length of [60, 130, 4_095, 10_000]) {
+      const text = odd + "x".repeat(length) + odd;
+      const writer = new BinaryWriter();
+      writer.string(text);
+      writer.uint(7);
+      const reader = new BinaryReader(writer.take());
+      assert.deepEqual([reader.string(), reader.uint()], [text, 7]);
+    }
+  }
+});
