@@ -78,6 +78,7 @@ export {
   objectKeyOf,
   splitObjectKey,
   Tables,
+  type JournalPart,
   timerDue,
   type ObjectName,
   type ServiceRow,

@@ -79,11 +79,14 @@ export type InvocationDetail = InvocationSummary & {
     readonly from: string;
     readonly to?: string;
   }>;
+  /** The first 10,000. */
   readonly callees: ReadonlyArray<{
     readonly id: string;
     readonly target: string;
     readonly entryIndex: number;
   }>;
+  /** Number of all callees, if there are more. */
+  readonly calleeCount?: number;
   readonly retentionUntil?: string;
   readonly headers?: ReadonlyArray<readonly [name: string, value: string]>;
 };

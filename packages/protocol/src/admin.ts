@@ -134,7 +134,16 @@ export type FailureInfo = {
   readonly stacktrace?: string;
   readonly metadata?: Readonly<Record<string, string>>;
   readonly at?: string;
-  readonly relatedEntry?: { readonly index: number; readonly type: string; readonly name?: string };
+  readonly relatedEntry?: {
+    /** Position among the commands. */
+    readonly index: number;
+    readonly type: string;
+    readonly name?: string;
+    /** In the details of an invocation: position in the journal. Its length, if the command was not recorded. */
+    readonly entryIndex?: number;
+  };
+  /** True if a text is shortened, or a part of the metadata is left out. */
+  readonly truncated?: boolean;
 };
 
 /** One thing that an invocation waits for, as text: {kind: "timer", detail: "sleep until 12:00"}. */
@@ -205,8 +214,10 @@ export type InvocationSummary = {
   readonly lastFailure?: FailureInfo;
   /** Absent if it has completed, or runs and waits for nothing. */
   readonly reason?: InvocationReason;
-  /** Everything that it waits for. */
+  /** What it waits for: the first 100 in a list, the first 1,000 in its details. */
   readonly waitingFor?: readonly WaitInfo[];
+  /** Number of all waits, if there are more. */
+  readonly waitingForCount?: number;
   readonly idempotencyKey?: string;
   readonly invokedBy?: InvokedBy;
   readonly restartedFrom?: string;

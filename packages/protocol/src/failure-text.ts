@@ -6,6 +6,7 @@
 /** Characters of a message that are looked at, and those by which it is recognized. */
 const READ_LENGTH = 1_000;
 const COMPARED_LENGTH = 200;
+const PREFIX_LENGTH_MAX = 10_000;
 
 /** What our SDK and the engine put before the error's own message. */
 const PREFIX = /^(?:step "(?:[^"\\]|\\.)*"(?: failed [^,]{1,30}, at last with)?: )?(?:Error: )?/;
@@ -48,5 +49,6 @@ function withoutNumber(name: string): string {
 
 /** The error's own message. */
 export function bareMessage(message: string): string {
-  return message.replace(PREFIX, "");
+  // The pattern needs stack for each character of the step's name.
+  return message.slice(PREFIX.exec(message.slice(0, PREFIX_LENGTH_MAX))?.[0].length);
 }

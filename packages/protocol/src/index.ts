@@ -196,7 +196,7 @@ export { logLine } from "./log-line.ts";
 export { tlsFault } from "./tls-fault.ts";
 export { shownBytes } from "./shown-bytes.ts";
 export { shownSetting } from "./shown-setting.ts";
-export { inOneLine, shownLine, shownLines } from "./shown-text.ts";
+export { inOneLine, shortText, shownLine, shownLines } from "./shown-text.ts";
 export { formatDuration, parseDuration, type Duration } from "./duration.ts";
 export { parseInstant } from "./instant.ts";
 export { decodeText } from "./file-text.ts";

@@ -6,6 +6,16 @@
 const UNSAFE = /[\p{Cc}\p{Bidi_Control}\u200b\u2028\u2029\ufeff]/gu;
 const UNSAFE_BUT_NEWLINE = /(?!\n)[\p{Cc}\p{Bidi_Control}\u200b\u2028\u2029\ufeff]/gu;
 
+/**
+ * The beginning of a text that is longer than `lengthMax`, with its length. The result is a text of its own: a slice would keep the whole
+ * in memory.
+ */
+export function shortText(text: string, lengthMax: number): string {
+  if (text.length <= lengthMax) return text;
+  // Repairs a surrogate pair that was cut in two, which could not be encoded.
+  return [text.slice(0, lengthMax).toWellFormed(), "… (", text.length, " characters)"].join("");
+}
+
 /** For one line: escapes every control character, line breaks included. */
 export function shownLine(text: string): string {
   return text.replace(UNSAFE, escapeCharacter);

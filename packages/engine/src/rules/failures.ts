@@ -7,6 +7,7 @@ import {
   decodeJournalMessage,
   isCommandType,
   MessageType,
+  shortText,
   withoutValues,
   type JournalMessage,
 } from "@holdfast/protocol";
@@ -23,6 +24,9 @@ export type FailureSeen = {
 
 /** Entries from the end of a journal in which the failed command is looked for. */
 const ENTRIES_MAX = 1_000;
+
+/** Characters of a message, and of the name of a command. `withoutValues` reads no more than these. */
+const TEXT_LENGTH_MAX = 1_000;
 
 /** Statuses in which a failure may be repeated. Waiting for an event is progress. */
 const TRIED: ReadonlySet<string> = new Set<InvocationStatus>(["running", "ready", "backing-off", "paused"]);
@@ -52,6 +56,16 @@ export function newestFailure({
 
 /** Undefined if the invocation does not fail. `newestFirst` reads its journal from the end. */
 export function failureSeen(
+  row: Readonly<Invocation>,
+  newestFirst: () => Iterable<JournalEntry>,
+): FailureSeen | undefined {
+  const seen = wholeFailure(row, newestFirst);
+  if (seen === undefined) return undefined;
+  const { message, where } = seen;
+  return { ...seen, message: shortText(message, TEXT_LENGTH_MAX), where: shortText(where, TEXT_LENGTH_MAX) };
+}
+
+function wholeFailure(
   row: Readonly<Invocation>,
   newestFirst: () => Iterable<JournalEntry>,
 ): FailureSeen | undefined {

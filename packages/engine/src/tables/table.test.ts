@@ -305,6 +305,10 @@ test("through any changes and checkpoints a table and its stored rows equal a ma
           const scanned = table.scan("b", "e", limit).map(([name, row]) => [name, row.value] as const);
           const expected = entries(model).filter(([name]) => name >= "b" && name < "e");
           assert.deepEqual(scanned, expected.slice(0, limit));
+          assert.deepEqual(
+            [...table.each("b", "e")].map(([name, row]) => [name, row.value]),
+            expected,
+          );
         }
       }
     }),

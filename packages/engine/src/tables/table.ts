@@ -62,8 +62,9 @@ const SEALED_ROW_COST = 0.1;
 /** In place of a place. */
 const NOT_SEALED = -1;
 
-/** Most unchanged rows that stay in memory after they were read. */
+/** Most unchanged rows that stay in memory after they were read, and most bytes of them. */
 const READ_ROWS_MAX = 5_000;
+const READ_BYTES_MAX = 16 * 1024 * 1024;
 /**
  * A row whose seal was broken this often since the last freeze is not sealed again before the next one. Each seal encodes the
  * whole row: otherwise a paused invocation that gets a thousand signals would encode all of them each time.
@@ -99,6 +100,7 @@ export class Table<Row> {
   /** True while a record is applied. The fold may then hold a reference to any row. */
   #isApplying = false;
   #readRows = 0;
+  #readBytes = 0;
   /** Keys of the rows that the present record has changed, in tables that seal rows. May contain duplicates. */
   readonly #touched: string[] = [];
   /** Writes that are being encoded. Empty in between. */
@@ -129,17 +131,25 @@ export class Table<Row> {
     return this.#slots.size;
   }
 
-  #slot(key: string): Slot<Row> | undefined {
+  /** `isLook`: the caller does not change the row, so it need not stay in memory. */
+  #slot(key: string, isLook = false): Slot<Row> | undefined {
     const slot = this.#slots.get(key);
     if (slot !== undefined) return slot;
     const value = this.#source.get(this.#options.name, key);
     if (value === undefined) return undefined;
-    this.#readRows += 1;
-    if (this.#readRows > READ_ROWS_MAX && !this.#isApplying) this.#forgetReadRows();
+    if (this.#hasReadEnough()) this.#forgetReadRows();
     const row = this.#options.decode(value, key);
     const loaded = newSlot<Row>(row, 0, true);
+    // Nothing could be forgotten.
+    if (isLook && this.#hasReadEnough()) return loaded;
+    this.#readRows += 1;
+    this.#readBytes += value.length;
     this.#slots.set(key, loaded);
     return loaded;
+  }
+
+  #hasReadEnough(): boolean {
+    return !this.#isApplying && (this.#readRows >= READ_ROWS_MAX || this.#readBytes >= READ_BYTES_MAX);
   }
 
   /** Without this, unchanged rows would stay until the next checkpoint, which may never come if nothing changes. */
@@ -152,6 +162,7 @@ export class Table<Row> {
       if (slot.row === undefined || isPinned === undefined || !isPinned(slot.row)) this.#forget(key, slot);
     }
     this.#readRows = 0;
+    this.#readBytes = 0;
   }
 
   /** Removes a row from memory. Old tables of V8's map may keep the slot for a while (see `BusyMap`), but not the row. */
@@ -162,7 +173,7 @@ export class Table<Row> {
 
   /** The row. It must not be changed. */
   get(key: string): Readonly<Row> | undefined {
-    const slot = this.#slot(key);
+    const slot = this.#slot(key, true);
     return slot === undefined ? undefined : this.#rowOf(key, slot);
   }
 
@@ -300,6 +311,28 @@ export class Table<Row> {
   }
 
   /**
+   * Like `scan`, for rows that may be large: reads one at a time. Records can be applied between two of them. A row that exists all the
+   * time is yielded once.
+   */
+  *each(from: string, to: string): Generator<readonly [key: string, row: Readonly<Row>], void, void> {
+    const inMemory: string[] = [];
+    for (const key of this.#slots.keys()) if (key >= from && key < to) inMemory.push(key);
+    inMemory.sort(byCodeUnit);
+    const storedFrom = (key: string): string | undefined =>
+      this.#source.scan(this.#options.name, key, to, 1)[0]?.[0];
+    let stored = storedFrom(from);
+    for (let place = 0; ;) {
+      const loaded = inMemory[place];
+      const key = loaded === undefined || (stored !== undefined && stored < loaded) ? stored : loaded;
+      if (key === undefined) return;
+      const row = this.get(key);
+      if (row !== undefined) yield [key, row];
+      if (key === loaded) place += 1;
+      if (key === stored) stored = storedFrom(`${key}\u0000`);
+    }
+  }
+
+  /**
    * Every row in memory, deleted ones as `undefined`: they replace those of the store. Decoding sealed rows takes time if there
    * are many; `isWanted` can skip some by their columns.
    */
@@ -421,6 +454,7 @@ export class Table<Row> {
     this.#frozen = undefined;
     this.#frozenWrites = new PackedWrites();
     this.#readRows = 0;
+    this.#readBytes = 0;
     return true;
   }
 

@@ -58,6 +58,8 @@ export type ServiceRow = {
   readonly usesRestateSdk: boolean;
 };
 
+export type JournalPart = { readonly first: number; readonly entries: readonly JournalEntry[] };
+
 /** Separates the parts of a key. Names of services and handlers never contain it. Keys can, and are always the last part. */
 const SEPARATOR = "\u0000";
 /** Appended to a prefix, sorts after every key with this prefix. */
@@ -255,6 +257,19 @@ export class Tables {
     }
     for (const entry of row.tail) entries.push(entry);
     return entries.length > limit ? entries.slice(0, limit) : entries;
+  }
+
+  /** The entries that are kept together with the one at `index`, and the index of their first. For readers of long journals. */
+  journalPart(row: Readonly<Invocation>, index: number): JournalPart {
+    const stored = row.journalLength - row.tail.length;
+    // A copy, because the tail loses its first entries when they are stored.
+    if (index >= stored) return { first: stored, entries: [...row.tail] };
+    const first = row.chunks.findLast((each) => each <= index) ?? 0;
+    const value = must(
+      this.#source.get("journal", chunkKey(row.id, first)),
+      `journal chunk ${row.id}/${first}`,
+    );
+    return { first, entries: decodeChunk(value, row.result) };
   }
 
   journalFromEnd(row: Readonly<Invocation>): Iterable<JournalEntry> {

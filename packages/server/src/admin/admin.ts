@@ -29,6 +29,7 @@ import {
   getBulk,
   getInvocation,
   getJournal,
+  getPayload,
   listBulk,
   listInvocations,
   startBulk,
@@ -53,8 +54,8 @@ import { getConfig, getHealth, getIdentity, getLimits, getVersion } from "./serv
 import { getService, listServices } from "./services.ts";
 import { clearState, getState, listState, patchState, putState } from "./state.ts";
 
-/** Responses to requests for paths that begin so are streams, which only Node's server can send. */
-export const STREAMED_PATHS: readonly string[] = ["/backup", "/changes"];
+/** Responses to requests for paths that begin so may be streams, which only Node's server can send. */
+export const STREAMED_PATHS: readonly string[] = ["/backup", "/changes", "/services/"];
 
 export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("GET", "/health", getHealth)
@@ -96,6 +97,7 @@ export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("DELETE", "/invocations/bulk/:id", stopBulk)
   .on("GET", "/invocations/:id", getInvocation)
   .on("GET", "/invocations/:id/journal", getJournal)
+  .on("GET", "/invocations/:id/journal/:index", getPayload)
   .on("PATCH", "/invocations/:id/purge-journal", asAdminRoute(patchesInvocation("purge-journal")))
   .on("PATCH", "/invocations/:id/restart-as-new", asAdminRoute(patchesInvocation("restart-as-new")))
   .on("POST PATCH", "/invocations/:id/:action", actOnInvocation)

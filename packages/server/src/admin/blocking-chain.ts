@@ -81,8 +81,9 @@ class ChainSearch {
     await this.#engine.pause();
     const row = this.#engine.tables.invocations.get(id);
     if (row === undefined) return;
-    const invocation = summaryOf(await waitContextOf(this.#engine, [row]), row);
-    const waits = invocation.waitingFor ?? [];
+    const context = await waitContextOf(this.#engine, [row]);
+    const invocation = summaryOf(context, row);
+    const waits = waitingFor(context, row);
     const chain = [...path, { via, invocation }];
     const next = nextOf(this.#engine, waits);
     const [first] = waits;

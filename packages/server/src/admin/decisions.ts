@@ -9,36 +9,34 @@ import {
   type Page,
 } from "@holdfast/protocol";
 
+import { LISTED_LENGTH_MAX } from "../base/shown-length.ts";
 import { waitingFor, type WaitContext } from "../engine/waiting-for.ts";
 import { pathNotFound } from "../http/request-path.ts";
 import { completeAwakeable, requireAwakeable } from "../ingress/awakeables.ts";
 import { param, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
-import { findPage } from "./invocation-search.ts";
-import { summaryOf, waitContextOf } from "./invocation-view.ts";
+import { findPage, type PageRequest } from "./invocation-search.ts";
+import { summaryOf } from "./invocation-view.ts";
 
 const PAGE_DEFAULT = 50;
 const PAGE_MAX = 1_000;
+const WAITS_MAX = 5;
 
 /** A page has the decisions of up to `limit` invocations. */
 export async function listDecisions(exchange: AdminExchange): Promise<AdminAnswer> {
   const { engine } = exchange;
   const { limit, cursor, service } = readQuery(exchange, "limit", "cursor", "service");
-  const { rows, nextCursor } = await findPage(engine, {
+  const request: PageRequest = {
     filter: { reason: ["decision"], ...(service === undefined ? {} : { service }) },
     order: "oldest",
     limit: Math.max(1, queryCount(limit, "limit", PAGE_DEFAULT, PAGE_MAX)),
     cursor,
-  });
-  const context = await waitContextOf(engine, rows);
-  const items: OpenDecision[] = [];
-  for (const row of rows) {
-    await engine.pause();
+  };
+  const body: Page<OpenDecision> = await findPage(engine, request, (context, row) => {
     const decisions = decisionsOf(context, row);
-    if (decisions.length === 0) continue;
-    const invocation = summaryOf(context, row);
-    for (const decision of decisions) items.push({ ...decision, invocation });
-  }
-  const body: Page<OpenDecision> = { items, ...(nextCursor === undefined ? {} : { nextCursor }) };
+    // Each decision repeats the invocation, which would repeat all of them.
+    const invocation = summaryOf(context, row, { lengthMax: LISTED_LENGTH_MAX, waitsMax: WAITS_MAX });
+    return decisions.map((decision) => ({ ...decision, invocation }));
+  });
   return { body };
 }
 
@@ -55,12 +53,11 @@ export function openDecisions(
 
 function decisionsOf(context: WaitContext, row: Readonly<Invocation>): readonly DecisionInfo[] {
   const waits = waitingFor(context, row);
+  const timers = waits.filter(({ kind }) => kind === "timer");
   return waits.flatMap(({ kind, since, name = "", awakeableId: awakeable }): DecisionInfo[] => {
     if (kind !== "promise" && kind !== "awakeable") return [];
     // A time limit is a sleep that began together with the wait. There is no time for the beginning of awakeables.
-    const until = waits.find(
-      (other) => other.kind === "timer" && (kind === "awakeable" || other.since === since),
-    )?.until;
+    const until = timers.find((timer) => kind === "awakeable" || timer.since === since)?.until;
     const schema = kind === "promise" ? promisesOf(context.tables, row)?.get(name) : undefined;
     return [
       {

@@ -16,6 +16,7 @@ import {
 } from "@holdfast/protocol";
 
 import { TIME_MAX } from "../base/clock.ts";
+import { listed } from "../base/shown-length.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import {
   anything,
@@ -197,7 +198,7 @@ function answerOf(
     action,
     outcome: pending === true ? "requested" : unchanged === true ? "unchanged" : "done",
     ...(action === "restart" && newId !== undefined ? { newInvocationId: newId } : {}),
-    ...(reason === undefined ? {} : { reason }),
+    ...(reason === undefined ? {} : { reason: listed(reason) }),
   };
 }
 

@@ -247,7 +247,7 @@ describe("lists of invocations", () => {
     // One that is near the end of the page, and so many others that the page exceeds what is kept in memory.
     for (const { id } of [...copies.slice(900, 901), ...copies.slice(1_500, 5_700)])
       engine.tables.invocations.get(id);
-    const ids = (await findPage(engine, { filter: {}, limit: 1_000 })).rows.map(({ id }) => id);
+    const ids = (await findPage(engine, { filter: {}, limit: 1_000 }, (_, { id }) => [id])).items;
     assert.deepEqual([ids.length, new Set(ids).size], [1_000, 1_000]);
     await own.close();
   });

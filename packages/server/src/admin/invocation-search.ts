@@ -5,7 +5,6 @@
 
 import {
   columnsOf,
-  decodeInvocation,
   failureGroupOf,
   failureSeen,
   mayHaveFailed,
@@ -23,6 +22,7 @@ import {
   type FilterKind,
   type FilterName,
   type InvocationFilter,
+  type Page,
 } from "@holdfast/protocol";
 import {
   compare,
@@ -35,8 +35,11 @@ import {
   type SearchQuery,
 } from "@holdfast/storage";
 
+import { PAGE_BYTES_MAX } from "../base/shown-length.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
+import type { WaitContext } from "../engine/waiting-for.ts";
 import { count, instant, invalid, list, oneOf, readFields, text, type Field } from "../http/json-request.ts";
+import { waitContextOf } from "./invocation-view.ts";
 import { presentColumns, reasonContextOf, type ReasonContext } from "./present-reasons.ts";
 
 /** A filter with times and durations in milliseconds. */
@@ -48,11 +51,8 @@ type ReadAsNumber = "createdAfter" | "createdBefore" | "longerThan" | "shorterTh
 /** A filter with what its reasons depend on, if it is about reasons. */
 export type Wanted = ReadFilter & Partial<ReasonContext>;
 
-export type FoundPage = {
-  readonly rows: ReadonlyArray<Readonly<Invocation>>;
-  /** Absent on the last page. Other pages may also be short or empty. */
-  readonly nextCursor?: string;
-};
+/** What a page has of an invocation. It must not refer to the row, which may have megabytes. */
+export type Show<Item> = (context: WaitContext, row: Readonly<Invocation>) => readonly Item[];
 
 const IDS_MAX = 1_000;
 /** Most stored rows to read for one page, because many may have changed since the checkpoint, and no longer match. */
@@ -129,13 +129,17 @@ export async function withReasons(
 }
 
 /**
- * Returns a page of at most `limit` rows after `cursor`. Use `eachMatch` to get all matches.
+ * Returns a page of at most `limit` rows after `cursor`. It may be short or empty, and still have a next one. Use `eachMatch` to get all matches.
  *
  * Records are applied during the search. The place of an invocation in an order by time never changes, so none is twice in the list.
  * None that matches all the time is missing, because the memory is read first: what leaves it meanwhile is in the store by then. In an
  * order by status, reason or deployment, an invocation can move to another page between two requests.
  */
-export async function findPage(engine: EngineAccess, request: PageRequest): Promise<FoundPage> {
+export async function findPage<Item>(
+  engine: EngineAccess,
+  request: PageRequest,
+  show: Show<Item>,
+): Promise<Page<Item>> {
   const { limit, cursor, order = "newest" } = request;
   const isByReason = request.filter.reason !== undefined || order.startsWith("reason ");
   const filter = await withReasons(engine, request.filter, isByReason);
@@ -152,11 +156,24 @@ export async function findPage(engine: EngineAccess, request: PageRequest): Prom
   const complete =
     end === undefined ? merged : merged.filter(({ place }) => comparePlaces(order, place, end) <= 0);
   const shown = complete.slice(0, limit);
-  const next = complete.length > limit ? shown.at(-1)?.place : end;
-  return {
-    rows: shown.map(({ row }) => row),
-    ...(next === undefined ? {} : { nextCursor: encodeCursor(order, next) }),
-  };
+  const context = await waitContextOf(
+    engine,
+    shown.map(({ place: { id }, status }) => ({ id, status })),
+  );
+  const items: Item[] = [];
+  let next = complete.length > limit ? shown.at(-1)?.place : end;
+  let bytes = 0;
+  for (const [index, { place }] of shown.entries()) {
+    const row = await matchingRow(engine, filter, place.id);
+    for (const item of row === undefined ? [] : show(context, row)) {
+      items.push(item);
+      bytes += JSON.stringify(item).length;
+    }
+    if (bytes < PAGE_BYTES_MAX || index === shown.length - 1) continue;
+    next = place;
+    break;
+  }
+  return { items, ...(next === undefined ? {} : { nextCursor: encodeCursor(order, next) }) };
 }
 
 /** A matching invocation, as it was when it was found. */
@@ -174,8 +191,7 @@ export async function* eachMatch(
   const createdBefore = Math.min(engine.now() + 1, filter.createdBefore ?? Number.POSITIVE_INFINITY);
   const wanted = await withReasons(engine, { ...filter, createdBefore });
   if (filter.ids !== undefined) {
-    const rows = await matchingRows(engine, wanted, filter.ids);
-    yield rows.map((row) => ({ id: row.id, columns: presentColumns(wanted, row) }));
+    yield await matchesAmong(engine, wanted, filter.ids);
     return;
   }
   const seen = new Set<string>();
@@ -192,12 +208,16 @@ export async function* eachMatch(
     const last = hits.at(-1);
     if (last !== undefined) after = placeOf("newest", last.id, last.columns);
     const matching: Match[] = [];
-    for (const [index, { id, columns, value }] of hits.entries()) {
+    for (const [index, { id, columns }] of hits.entries()) {
       if (index % STEP_ROWS === 0 || needsRow(wanted)) await engine.pause();
       if (seen.has(id)) continue;
       // If it has changed since, the newer row is in memory.
-      const row = invocations.peek(id) ?? (needsRow(wanted) ? decodeInvocation(value) : undefined);
-      if (row === undefined ? matchesColumns(wanted, id, columns) : matches(engine.tables, wanted, row))
+      const row = needsRow(wanted) ? invocations.get(id) : invocations.peek(id);
+      if (
+        row === undefined
+          ? !needsRow(wanted) && matchesColumns(wanted, id, columns)
+          : matches(engine.tables, wanted, row)
+      )
         matching.push({ id, columns: row === undefined ? columns : presentColumns(wanted, row) });
     }
     yield matching;
@@ -209,7 +229,7 @@ export function newestMatchFirst(a: Match, b: Match): number {
   return compare("newest", a, b);
 }
 
-type Placed = { readonly row: Readonly<Invocation>; readonly place: InvocationPlace };
+type Placed = { readonly place: InvocationPlace; readonly status: string };
 
 type Rows = {
   readonly rows: readonly Placed[];
@@ -244,11 +264,11 @@ async function lookInMemory(engine: EngineAccess, filter: Wanted, { see, add }: 
 
 async function rowsInMemory(engine: EngineAccess, { filter, order, limit, after }: Search): Promise<Rows> {
   const byPlace = (a: InvocationPlace, b: InvocationPlace): number => comparePlaces(order, a, b);
-  let found: InvocationPlace[] = [];
+  let found: Placed[] = [];
   let isCut = false;
   const keep = limit + 1;
   const cut = (): void => {
-    found = found.toSorted(byPlace);
+    found = found.toSorted((a, b) => byPlace(a.place, b.place));
     if (found.length <= keep) return;
     found = found.slice(0, keep);
     isCut = true;
@@ -257,13 +277,12 @@ async function rowsInMemory(engine: EngineAccess, { filter, order, limit, after 
     add: (id, columns) => {
       const place = placeOf(order, id, columns);
       if (place === undefined || (after !== undefined && byPlace(place, after) <= 0)) return;
-      found.push(place);
+      found.push({ place, status: columns.status });
       if (found.length >= 4 * keep + 1_000) cut();
     },
   });
   cut();
-  const rows = await readRows(engine, filter, found);
-  return { rows, end: isCut ? found.at(-1) : undefined };
+  return { rows: found, end: isCut ? found.at(-1)?.place : undefined };
 }
 
 async function storedRows(engine: EngineAccess, { filter, order, limit, after }: Search): Promise<Rows> {
@@ -272,21 +291,19 @@ async function storedRows(engine: EngineAccess, { filter, order, limit, after }:
   const pageRows = limit + 1;
   for (let seen = 0; seen < ROWS_SEEN_MAX; seen += pageRows) {
     const hits = await engine.store.searchInvocations(storeQuery(filter, order, end, pageRows));
-    const places = hits.flatMap(({ id, columns }) => placeOf(order, id, columns) ?? []);
-    const found = await readRows(engine, filter, places);
-    // One that has changed since the checkpoint may stand elsewhere. It was found in memory.
-    rows.push(
-      ...found.filter(({ row, place }) => isAt(place, placeOf(order, row.id, presentColumns(filter, row)))),
-    );
+    for (const { id, columns } of hits) {
+      const place = placeOf(order, id, columns);
+      if (place === undefined) continue;
+      end = place;
+      const row = await matchingRow(engine, filter, id);
+      // One that has changed since the checkpoint may stand elsewhere. It was found in memory.
+      if (row !== undefined && place.sortValue === placeOf(order, id, presentColumns(filter, row))?.sortValue)
+        rows.push({ place, status: row.status });
+    }
     if (hits.length < pageRows) return { rows, end: undefined };
-    end = places.at(-1);
     if (rows.length > limit) break;
   }
   return { rows, end };
-}
-
-function isAt(a: InvocationPlace, b: InvocationPlace | undefined): boolean {
-  return a.sortValue === b?.sortValue;
 }
 
 async function rowsWithIds(
@@ -295,41 +312,36 @@ async function rowsWithIds(
   ids: readonly string[],
 ): Promise<Rows> {
   const rows: Placed[] = [];
-  for (const row of await matchingRows(engine, filter, ids)) {
-    const place = placeOf(order, row.id, presentColumns(filter, row));
+  for (const { id, columns } of await matchesAmong(engine, filter, ids)) {
+    const place = placeOf(order, id, columns);
     if (place !== undefined && (after === undefined || comparePlaces(order, place, after) > 0))
-      rows.push({ row, place });
+      rows.push({ place, status: columns.status });
   }
   return { rows, end: undefined };
 }
 
-/** The rows as they are now, without those that no longer match or exist. */
-async function readRows(
-  engine: EngineAccess,
-  filter: Wanted,
-  places: readonly InvocationPlace[],
-): Promise<readonly Placed[]> {
-  const byId = new Map(places.map((place) => [place.id, place]));
-  const rows = await matchingRows(engine, filter, [...byId.keys()]);
-  return rows.flatMap((row) => {
-    const place = byId.get(row.id);
-    return place === undefined ? [] : [{ row, place }];
-  });
-}
-
-async function matchingRows(
+async function matchesAmong(
   engine: EngineAccess,
   filter: Wanted,
   ids: readonly string[],
-): Promise<ReadonlyArray<Readonly<Invocation>>> {
-  const rows: Array<Readonly<Invocation>> = [];
+): Promise<readonly Match[]> {
+  const found: Match[] = [];
   for (const id of new Set(ids)) {
-    // After each, because one row can hold megabytes.
-    await engine.pause();
-    const row = engine.tables.invocations.get(id);
-    if (row !== undefined && matches(engine.tables, filter, row)) rows.push(row);
+    const row = await matchingRow(engine, filter, id);
+    if (row !== undefined) found.push({ id, columns: presentColumns(filter, row) });
   }
-  return rows;
+  return found;
+}
+
+/** The row as it is now, unless it no longer matches or exists. Pauses for each, because one can hold megabytes. */
+async function matchingRow(
+  engine: EngineAccess,
+  filter: Wanted,
+  id: string,
+): Promise<Readonly<Invocation> | undefined> {
+  await engine.pause();
+  const row = engine.tables.invocations.get(id);
+  return row !== undefined && matches(engine.tables, filter, row) ? row : undefined;
 }
 
 function storeQuery(

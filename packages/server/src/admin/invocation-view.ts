@@ -8,27 +8,29 @@ import {
 } from "@holdfast/engine";
 import {
   flowOf,
-  MessageType,
   type InvocationDetail,
   type InvocationEvent,
   type InvocationSummary,
   type InvokedBy,
-  type JournalEntryInfo,
 } from "@holdfast/protocol";
 
+import { detailed, DETAILED_LENGTH_MAX, listed, LISTED_LENGTH_MAX } from "../base/shown-length.ts";
 import { iso } from "../base/shown-time.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { attemptFailure, failureInfo } from "../engine/failure-view.ts";
 import { reasonFor, waitingFor, type WaitContext } from "../engine/waiting-for.ts";
-import { inputHeaders, journalView } from "./journal-view.ts";
+import { JournalFacts } from "./journal-facts.ts";
+import { journalPage, PAGE_ENTRIES_MAX } from "./journal-page.ts";
 
-/** Most journal entries in the details. The rest is read page by page. */
-const DETAIL_ENTRIES_MAX = 1_000;
+/** How much is shown of each text, and how many waits. */
+type Extent = { readonly lengthMax: number; readonly waitsMax: number };
+const LISTED: Extent = { lengthMax: LISTED_LENGTH_MAX, waitsMax: 100 };
+const DETAILED: Extent = { lengthMax: DETAILED_LENGTH_MAX, waitsMax: 1_000 };
 
 /** Asks the running handlers what they wait for. */
 export async function waitContextOf(
   engine: EngineAccess,
-  rows: ReadonlyArray<Readonly<Invocation>>,
+  rows: ReadonlyArray<{ readonly id: string; readonly status: string }>,
 ): Promise<WaitContext> {
   const running = rows.filter(({ status }) => status === "running").map(({ id }) => id);
   return {
@@ -39,7 +41,11 @@ export async function waitContextOf(
   };
 }
 
-export function summaryOf(context: WaitContext, row: Readonly<Invocation>): InvocationSummary {
+export function summaryOf(
+  context: WaitContext,
+  row: Readonly<Invocation>,
+  { lengthMax, waitsMax } = LISTED,
+): InvocationSummary {
   const { target } = row;
   const waits = waitingFor(context, row);
   const reason = reasonFor(context, row);
@@ -49,7 +55,7 @@ export function summaryOf(context: WaitContext, row: Readonly<Invocation>): Invo
     target: targetText(target),
     service: target.service,
     handler: target.handler,
-    ...(target.kind === "plain" ? {} : { key: target.key }),
+    ...(target.kind === "plain" ? {} : { key: listed(target.key) }),
     ...flowOf(target),
     status: row.status,
     createdAt: iso(row.createdAt),
@@ -61,45 +67,60 @@ export function summaryOf(context: WaitContext, row: Readonly<Invocation>): Invo
     attempt: row.attempt,
     retryCount: row.retryCount,
     ...at("nextRetryAt", row.nextRetryAt),
-    ...(failure === undefined ? {} : { lastFailure: attemptFailure(failure) }),
+    ...(failure === undefined ? {} : { lastFailure: attemptFailure(failure, lengthMax) }),
     ...(reason === undefined ? {} : { reason }),
-    ...(waits.length === 0 ? {} : { waitingFor: waits }),
-    ...(row.idempotencyKey === undefined ? {} : { idempotencyKey: row.idempotencyKey }),
+    ...(waits.length === 0 ? {} : { waitingFor: waits.slice(0, waitsMax) }),
+    ...(waits.length > waitsMax ? { waitingForCount: waits.length } : {}),
+    ...(row.idempotencyKey === undefined ? {} : { idempotencyKey: listed(row.idempotencyKey) }),
     invokedBy: invokedBy(row),
     ...(row.source.kind === "restart" ? { restartedFrom: row.source.id } : {}),
     ...restartedAs(row),
-    ...outcomeOf(row),
+    ...outcomeOf(row, lengthMax),
     journalEntries: row.journalLength,
     ...(row.cancelledInAttempt > 0 ? { cancelRequested: true } : {}),
   };
 }
 
-export function detailOf(context: WaitContext, row: Readonly<Invocation>): InvocationDetail {
-  const { tables } = context;
-  const entries = tables.journal(row, DETAIL_ENTRIES_MAX);
-  const journal = journalView(row, entries);
-  const headers = entries[0]?.type === MessageType.Input ? inputHeaders(entries[0]) : undefined;
-  return {
-    ...summaryOf(context, row),
-    journal,
+/** Everything is as of the call, although a long journal is read between other work. */
+export async function detailOf(
+  engine: EngineAccess,
+  context: WaitContext,
+  row: Readonly<Invocation>,
+): Promise<InvocationDetail> {
+  const summary = summaryOf(context, row, DETAILED);
+  const events = row.events.map(eventInfo);
+  const rest = {
     journalKept: row.journalLength > 0,
     journalBytes: row.journalBytes,
-    events: row.events.map(eventInfo),
     breaks: row.breaks.map(({ why, from, to }) => ({ why, from: iso(from), ...at("to", to) })),
-    callees: journal.flatMap((entry) => calleeOf(entry)),
     ...at("retentionUntil", row.keptUntil),
-    ...(headers === undefined ? {} : { headers }),
+  };
+  const { lastFailure } = summary;
+  const facts = new JournalFacts([lastFailure, ...events.map(({ failure }) => failure)]);
+  const journal = await journalPage(engine, row, { from: 0, limit: PAGE_ENTRIES_MAX, see: facts.see });
+  return {
+    ...summary,
+    ...(lastFailure === undefined ? {} : { lastFailure: facts.placed(lastFailure) }),
+    journal,
+    events: events.map((event) =>
+      event.failure === undefined ? event : { ...event, failure: facts.placed(event.failure) },
+    ),
+    ...rest,
+    ...facts.found,
   };
 }
 
 export function targetText({ service, handler, key, kind }: Target): string {
-  return kind === "plain" ? `${service}/${handler}` : `${service}/${key}/${handler}`;
+  return kind === "plain" ? `${service}/${handler}` : `${service}/${listed(key)}/${handler}`;
 }
 
-function outcomeOf({ result }: Readonly<Invocation>): Pick<InvocationSummary, "result" | "failure"> {
+function outcomeOf(
+  { result }: Readonly<Invocation>,
+  lengthMax: number,
+): Pick<InvocationSummary, "result" | "failure"> {
   if (result === undefined) return {};
   if (result.kind !== "failure") return { result: "success" };
-  return { result: "failure", failure: failureInfo(result.failure) };
+  return { result: "failure", failure: failureInfo(result.failure, lengthMax) };
 }
 
 function restartedAs({ events }: Readonly<Invocation>): Pick<InvocationSummary, "restartedAs"> {
@@ -122,17 +143,11 @@ function eventInfo(event: EngineEvent): InvocationEvent {
   return {
     at: iso(event.at),
     kind: event.kind,
-    detail: event.message,
+    detail: detailed(event.message),
     afterEntry: event.afterEntry,
     ...(event.count > 1 ? { count: event.count } : {}),
     ...(event.kind === "attempt-failed" ? { failure: attemptFailure(event) } : {}),
   };
-}
-
-function calleeOf(entry: JournalEntryInfo): InvocationDetail["callees"] {
-  const isCall = entry.type === "Call" || entry.type === "OneWayCall";
-  if (!isCall || entry.invocationId === undefined) return [];
-  return [{ id: entry.invocationId, target: entry.name ?? "", entryIndex: entry.index }];
 }
 
 /** An optional time field. 0 means none. */

@@ -15,6 +15,7 @@ import type { InvocationOrder } from "@holdfast/storage";
 
 import { boolean, count, invalid, oneOf, readFields, required } from "../http/json-request.ts";
 import { pathNotFound } from "../http/request-path.ts";
+import { sendBytes } from "../http/response.ts";
 import { blockedBy } from "./blocking-chain.ts";
 import { openDecisions } from "./decisions.ts";
 import { jsonOf, param, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
@@ -29,7 +30,8 @@ import {
 import { requireInvocation } from "./invocation-lookup.ts";
 import { FILTER_NAMES, findPage, readFilter, readQueryFilter } from "./invocation-search.ts";
 import { detailOf, summaryOf, waitContextOf } from "./invocation-view.ts";
-import { journalView } from "./journal-view.ts";
+import { journalPage, PAGE_ENTRIES_MAX } from "./journal-page.ts";
+import { decodeEntry } from "./journal-view.ts";
 import { detailTo, shownTo } from "./payloads.ts";
 
 const PAGE_DEFAULT = 50;
@@ -48,22 +50,11 @@ export async function listInvocations(exchange: AdminExchange): Promise<AdminAns
   );
   const filter = readQueryFilter(query);
   const pageSize = Math.max(1, queryCount(limit, "limit", PAGE_DEFAULT, PAGE_MAX));
-  const { rows, nextCursor } = await findPage(engine, {
-    filter,
-    order: orderOf(sort, order),
-    limit: pageSize,
-    cursor,
-  });
-  const context = await waitContextOf(engine, rows);
-  const items: InvocationSummary[] = [];
-  for (const row of rows) {
-    await engine.pause();
-    items.push(shownTo(exchange.operator, summaryOf(context, row)));
-  }
-  const body: Page<InvocationSummary> = {
-    items,
-    ...(nextCursor === undefined ? {} : { nextCursor }),
-  };
+  const body: Page<InvocationSummary> = await findPage(
+    engine,
+    { filter, order: orderOf(sort, order), limit: pageSize, cursor },
+    (context, row) => [shownTo(exchange.operator, summaryOf(context, row))],
+  );
   return { body };
 }
 
@@ -83,16 +74,17 @@ export async function getInvocation(exchange: AdminExchange): Promise<AdminAnswe
   const context = await waitContextOf(engine, [requireInvocation(engine, id)]);
   // Read again, because it may have changed meanwhile.
   const row = requireInvocation(engine, id);
+  const decisions = openDecisions(context, row);
   const body: InvocationDetail = {
-    ...detailTo(exchange.operator, detailOf(context, row)),
+    ...detailTo(exchange.operator, await detailOf(engine, context, row)),
     ...(blocked === undefined ? {} : { blockedBy: blocked }),
-    ...openDecisions(context, row),
+    ...decisions,
   };
   return { body };
 }
 
 /** Returns the journal, starting with entry `from`. */
-export function getJournal(exchange: AdminExchange): AdminAnswer {
+export async function getJournal(exchange: AdminExchange): Promise<AdminAnswer> {
   const { engine } = exchange;
   const { from, limit, cursor } = readQuery(exchange, "from", "limit", "cursor");
   const row = requireInvocation(engine, param(exchange, "id"));
@@ -103,13 +95,37 @@ export function getJournal(exchange: AdminExchange): AdminAnswer {
     0,
     Number.MAX_SAFE_INTEGER,
   );
-  const end = first + Math.max(1, queryCount(limit, "limit", PAGE_MAX, PAGE_MAX));
-  const entries = journalView(row, engine.tables.journal(row, end)).slice(first);
+  const most = Math.max(1, queryCount(limit, "limit", PAGE_ENTRIES_MAX, PAGE_ENTRIES_MAX));
+  const entries = await journalPage(engine, row, { from: first, limit: most });
+  const end = first + entries.length;
   const body: Page<JournalEntryInfo> = {
     items: entries.map((entry) => shownTo(exchange.operator, entry)),
-    ...(end < row.journalLength ? { nextCursor: String(end) } : {}),
+    ...(entries.length > 0 && end < row.journalLength ? { nextCursor: String(end) } : {}),
   };
   return { body };
+}
+
+/** The whole value or failure of one entry, of which a page has the beginning. No entry is larger than a message of a handler. */
+export function getPayload(exchange: AdminExchange): AdminAnswer | undefined {
+  const { engine, res } = exchange;
+  readQuery(exchange);
+  const row = requireInvocation(engine, param(exchange, "id"));
+  if (row.journalLength === 0) throw new HoldfastError("journal-gone", { invocationId: row.id });
+  const index = queryCount(param(exchange, "index"), "index", 0, Number.MAX_SAFE_INTEGER);
+  const { first, entries } = engine.tables.journalPart(row, index);
+  const entry = entries[index - first];
+  if (entry === undefined)
+    throw invalid(`the journal has the entries 0 to ${row.journalLength - 1}`, { field: "index" });
+  const message = decodeEntry(entry);
+  const result = message !== undefined && "result" in message ? message.result : undefined;
+  if (result?.kind === "failure")
+    return { body: { ...result.failure, metadata: Object.fromEntries(result.failure.metadata ?? []) } };
+  const holder = result ?? message ?? {};
+  const value = "value" in holder ? holder.value : "parameter" in holder ? holder.parameter : undefined;
+  if (!(value instanceof Uint8Array))
+    throw invalid(`entry ${index} has neither a value nor a failure`, { field: "index" });
+  sendBytes(res, 200, "application/octet-stream", [value]);
+  return undefined;
 }
 
 export async function actOnInvocation(exchange: AdminExchange): Promise<AdminAnswer> {

@@ -17,6 +17,7 @@ import {
   type ValuePreview,
 } from "@holdfast/protocol";
 
+import { listed } from "../base/shown-length.ts";
 import { iso } from "../base/shown-time.ts";
 import { failureInfo } from "../engine/failure-view.ts";
 import { previewOf } from "./value-preview.ts";
@@ -25,44 +26,126 @@ type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 type Entry = Mutable<JournalEntryInfo>;
 type Shown = Pick<Entry, "name" | "detail" | "value" | "failure" | "invocationId" | "completionId">;
 
-/** `entries` must start with the first one, because a completion is linked to an earlier command. */
+type Completion = Extract<Notification, { readonly completionId: number }>;
+
+/** `entries`: the whole journal. */
 export function journalView(
   row: Readonly<Invocation>,
   entries: readonly JournalEntry[],
 ): readonly JournalEntryInfo[] {
-  const views: Entry[] = [];
-  const waiting = new Map<number, Entry>();
-  let commandIndex = 0;
-  for (const [index, entry] of entries.entries()) {
-    const isCommand = isCommandType(entry.type);
+  const view = new JournalView(row);
+  for (const [index, entry] of entries.entries()) view.add(entry, index);
+  return view.entries();
+}
+
+/** Some entries in a row. What completes them, and what they complete, may be anywhere in the journal. */
+export class JournalView {
+  readonly #row: Readonly<Invocation>;
+  readonly #views: Entry[] = [];
+  /** Commands by the ids of the completions that they still lack. */
+  readonly #waiting = new Map<number, Entry>();
+  /** Completions of commands before the first entry. */
+  readonly #orphans = new Map<number, Entry>();
+  #commandsBefore = 0;
+
+  constructor(row: Readonly<Invocation>) {
+    this.#row = row;
+  }
+
+  /** True if a later entry may complete one of the commands. */
+  get lacksCompletions(): boolean {
+    return this.#waiting.size > 0;
+  }
+
+  /** Call in the order of the journal. */
+  add(entry: JournalEntry, index: number): JournalEntryInfo {
     const view: Entry = {
       index,
-      ...(isCommand ? { commandIndex } : {}),
-      kind: isCommand ? "command" : "notification",
+      kind: isCommandType(entry.type) ? "command" : "notification",
       type: messageTypeName(entry.type),
       at: iso(entry.at),
       attempt: entry.attempt,
       ...(entry.deployment === "" ? {} : { deployment: entry.deployment }),
       ...(entry.cause === "" ? {} : { cause: entry.cause }),
     };
-    views.push(view);
-    if (isCommand) commandIndex += 1;
-    const message = decode(entry);
+    this.#views.push(view);
+    const message = decodeEntry(entry);
     if (message === undefined) view.detail = `${entry.body.length} bytes that cannot be decoded`;
-    else if ("completionId" in message && !isCommandType(message.type))
-      complete(waiting, view, message as Notification);
-    else if (message.type === MessageType.Signal) showSignal(row, view, message);
-    else showCommand(row, waiting, view, message as Command);
+    else if (message.type === MessageType.Signal) showSignal(this.#row, view, message);
+    else if (view.kind === "command") this.#showCommand(view, message as Command);
+    else this.#showCompletion(view, message as Completion, entry.at);
+    if (view.name !== undefined) view.name = listed(view.name);
+    if (view.detail !== undefined) view.detail = listed(view.detail);
+    if (view.invocationId !== undefined) view.invocationId = listed(view.invocationId);
+    return view;
   }
-  return views;
+
+  /** Call for every entry before the first, after `add`. */
+  seeEarlier(entry: JournalEntry, index: number): void {
+    if (!isCommandType(entry.type)) return;
+    this.#commandsBefore += 1;
+    const command = this.#orphans.size === 0 ? undefined : (decodeEntry(entry) as Command | undefined);
+    if (command === undefined) return;
+    for (const id of completionIdsOf(command)) {
+      const completion = this.#orphans.get(id);
+      if (completion === undefined) continue;
+      completion.detail = completes(index, command.name ?? describe(command).name);
+      this.#orphans.delete(id);
+    }
+  }
+
+  /** Call for entries behind the last, while it `lacksCompletions`. */
+  seeLater(entry: JournalEntry, index: number): void {
+    const message = isCommandType(entry.type) ? undefined : decodeEntry(entry);
+    if (message !== undefined && "completionId" in message)
+      this.#complete(message as Completion, index, entry.at);
+  }
+
+  entries(): readonly JournalEntryInfo[] {
+    let commandIndex = this.#commandsBefore;
+    for (const view of this.#views) if (view.kind === "command") view.commandIndex = commandIndex++;
+    return this.#views;
+  }
+
+  #showCommand(view: Entry, message: Command): void {
+    Object.assign(view, describe(message));
+    if (message.name !== undefined) view.name = message.name;
+    if (message.callSite !== undefined) view.callSite = listed(message.callSite);
+    if (message.inputHash !== undefined) view.inputHash = message.inputHash;
+    for (const id of completionIdsOf(message)) this.#waiting.set(id, view);
+    if (!("completionId" in message)) return;
+    view.completionId = message.completionId;
+    view.completed = false;
+    const open = this.#row.open.get(message.completionId);
+    if (open === undefined || open.failures === 0) return;
+    view.stepFailures = open.failures;
+    view.lastStepFailure = failureInfo({ code: 500, message: open.lastFailure });
+  }
+
+  #showCompletion(view: Entry, message: Completion, at: number): void {
+    Object.assign(view, showResult(message.result));
+    view.completionId = message.completionId;
+    const command = this.#complete(message, view.index, at);
+    if (command === undefined) this.#orphans.set(message.completionId, view);
+    else view.detail = completes(command.index, command.name);
+  }
+
+  /** Returns the command, if it is one of these entries. */
+  #complete({ completionId, result }: Completion, index: number, at: number): Entry | undefined {
+    const command = this.#waiting.get(completionId);
+    if (command === undefined) return undefined;
+    this.#waiting.delete(completionId);
+    if (result.kind === "invocation-id") command.invocationId = result.id;
+    else {
+      command.completed = true;
+      command.completedBy = index;
+      command.completedAt = iso(at);
+    }
+    return command;
+  }
 }
 
-export function inputHeaders(entry: JournalEntry): ReadonlyArray<readonly [string, string]> | undefined {
-  const message = decode(entry);
-  return message?.type === MessageType.Input ? message.headers : undefined;
-}
-
-function decode(entry: JournalEntry): JournalMessage | undefined {
+export function decodeEntry(entry: JournalEntry): JournalMessage | undefined {
   try {
     return decodeJournalMessage(entry.type, entry.body);
   } catch {
@@ -70,42 +153,15 @@ function decode(entry: JournalEntry): JournalMessage | undefined {
   }
 }
 
-function showCommand(
-  row: Readonly<Invocation>,
-  waiting: Map<number, Entry>,
-  view: Entry,
-  message: Command,
-): void {
-  Object.assign(view, describe(message));
-  if (message.name !== undefined) view.name = message.name;
-  if (message.callSite !== undefined) view.callSite = message.callSite;
-  if (message.inputHash !== undefined) view.inputHash = message.inputHash;
-  if ("invocationIdCompletionId" in message) waiting.set(message.invocationIdCompletionId, view);
-  if (!("completionId" in message)) return;
-  view.completionId = message.completionId;
-  view.completed = false;
-  waiting.set(message.completionId, view);
-  const open = row.open.get(message.completionId);
-  if (open === undefined || open.failures === 0) return;
-  view.stepFailures = open.failures;
-  view.lastStepFailure = { code: 500, message: open.lastFailure };
+function completionIdsOf(command: Command): readonly number[] {
+  return [
+    ...("invocationIdCompletionId" in command ? [command.invocationIdCompletionId] : []),
+    ...("completionId" in command ? [command.completionId] : []),
+  ];
 }
 
-function complete(waiting: ReadonlyMap<number, Entry>, view: Entry, message: Notification): void {
-  if (!("completionId" in message)) return;
-  const { completionId, result } = message;
-  Object.assign(view, showResult(result));
-  view.completionId = completionId;
-  const command = waiting.get(completionId);
-  if (command === undefined) return;
-  view.detail = `completes entry ${command.index}${command.name === undefined ? "" : ` (${command.name})`}`;
-  if (result.kind === "invocation-id") {
-    command.invocationId = result.id;
-    return;
-  }
-  command.completed = true;
-  command.completedBy = view.index;
-  command.completedAt = view.at;
+function completes(index: number, name: string | undefined): string {
+  return `completes entry ${index}${name === undefined ? "" : ` (${listed(name)})`}`;
 }
 
 function showSignal(
@@ -228,7 +284,7 @@ function optionalValue(value: Uint8Array | undefined): { value?: ValuePreview } 
   return value === undefined ? {} : { value: previewOf(value) };
 }
 
-function calleeText(callee: {
+export function calleeText(callee: {
   readonly service: string;
   readonly key: string;
   readonly handler: string;

@@ -11,6 +11,7 @@ import {
 } from "@holdfast/engine";
 import type { InvocationSummary, KeyQueue, ObjectInfo, ObjectList } from "@holdfast/protocol";
 
+import { listed } from "../base/shown-length.ts";
 import { iso } from "../base/shown-time.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { blockedByHolder } from "./blocking-chain.ts";
@@ -26,7 +27,8 @@ const STEP_ROWS = 20;
 const FIRST_NAME = "\u0002";
 const LAST_KEY = "\uffff\uffff";
 
-type Found = readonly [name: ObjectName, row: Readonly<ObjectRow>];
+/** Without its row, which has all its state. */
+type Found = readonly [name: ObjectName, info: ObjectInfo];
 type IsWanted = (name: ObjectName) => boolean;
 
 /** Those with the longest queues first, then others in the order of their names. */
@@ -43,15 +45,15 @@ export async function listObjects(exchange: AdminExchange): Promise<AdminAnswer>
         )
       : [service];
   const isWanted: IsWanted = (name) => services.includes(name.service) && name.key.startsWith(prefix);
-  const found = new Map<string, Found>();
-  for (const [name, row] of await longestQueues(engine, isWanted, most + 1))
-    found.set(objectKeyOf(name), [name, row]);
+  const found = new Map<string, ObjectInfo>();
+  for (const [name, info] of await longestQueues(engine, isWanted, most + 1))
+    found.set(objectKeyOf(name), info);
   for (const each of services.toSorted()) {
     if (found.size > most) break;
-    for (const [name, row] of await firstKeys(engine, each, prefix, most + 1))
-      if (!found.has(objectKeyOf(name))) found.set(objectKeyOf(name), [name, row]);
+    for (const [name, info] of await firstKeys(engine, each, prefix, most + 1))
+      if (!found.has(objectKeyOf(name))) found.set(objectKeyOf(name), info);
   }
-  const items = [...found.values()].slice(0, most).map((each) => objectInfo(engine, each));
+  const items = [...found.values()].slice(0, most);
   const body: ObjectList = { items, hasMore: found.size > most };
   return { body };
 }
@@ -123,7 +125,7 @@ async function longestQueues(
   }
   let found: Found[] = [];
   const cut = (): void => {
-    found = found.toSorted(([, a], [, b]) => b.inboxLength - a.inboxLength).slice(0, most);
+    found = found.toSorted(([, a], [, b]) => b.queued - a.queued).slice(0, most);
   };
   let read = 0;
   for (const key of keys) {
@@ -131,7 +133,7 @@ async function longestQueues(
     if (!isWanted(name)) continue;
     if (read++ % STEP_ROWS === 0) await engine.pause();
     const row = objects.get(key);
-    if (row !== undefined && row.inboxLength > 0) found.push([name, row]);
+    if (row !== undefined && row.inboxLength > 0) found.push([name, objectInfo(engine, name, row)]);
     if (found.length >= 2 * most) cut();
   }
   cut();
@@ -156,10 +158,12 @@ async function firstKeys(
     await engine.pause();
     const from = objectKey(service, prefix, scope);
     const to = objectKey(service, prefix + LAST_KEY, scope);
-    for (const [key, row] of objects.scan(from, to, most - found.length))
-      found.push([splitObjectKey(key), row]);
-    if (found.length >= most) return found;
-    await engine.pause();
+    for (const [key, row] of objects.each(from, to)) {
+      const name = splitObjectKey(key);
+      found.push([name, objectInfo(engine, name, row)]);
+      if (found.length >= most) return found;
+      await engine.pause();
+    }
     const behind = scope === undefined ? objectKey(service, "", "") : objectKey(service, LAST_KEY, scope);
     const [next] = objects.scan(behind, service + FIRST_NAME, 1);
     if (next === undefined) return found;
@@ -167,11 +171,11 @@ async function firstKeys(
   }
 }
 
-function objectInfo({ tables }: EngineAccess, [name, row]: Found): ObjectInfo {
+function objectInfo({ tables }: EngineAccess, name: ObjectName, row: Readonly<ObjectRow>): ObjectInfo {
   const holder = row.holder === undefined ? undefined : tables.invocations.get(row.holder);
   return {
     ...name,
-    ...keyInfo(name.key, row),
+    ...keyInfo(listed(name.key), row),
     ...(holder === undefined
       ? {}
       : {

@@ -9,6 +9,7 @@ import {
 } from "@holdfast/engine";
 import { HoldfastError, type PromiseInfo } from "@holdfast/protocol";
 
+import { listed, PAGE_BYTES_MAX } from "../base/shown-length.ts";
 import { iso } from "../base/shown-time.ts";
 import { failureInfo } from "../engine/failure-view.ts";
 import { pathNotFound } from "../http/request-path.ts";
@@ -25,6 +26,8 @@ import { param, readQuery, type AdminAnswer, type AdminExchange } from "./exchan
 import { shownTo } from "./payloads.ts";
 import { previewOf } from "./value-preview.ts";
 
+const BRIEF_LENGTH_MAX = 200;
+
 export function listPromises(exchange: AdminExchange): AdminAnswer {
   const { tables } = exchange.engine;
   const workflow = workflowOf(exchange);
@@ -36,9 +39,12 @@ export function listPromises(exchange: AdminExchange): AdminAnswer {
     ...(declaredPromises(tables, workflow) ?? new Map<string, unknown>()).keys(),
     ...object.promises.keys(),
   ]);
-  const items = [...names].map((name) =>
-    shownTo(exchange.operator, promiseInfo(tables, { ...workflow, name })),
-  );
+  let bytes = 0;
+  const items = [...names].map((name) => {
+    const info = promiseInfo(tables, { ...workflow, name }, bytes > PAGE_BYTES_MAX);
+    bytes += JSON.stringify(info).length;
+    return shownTo(exchange.operator, { ...info, name: listed(name) });
+  });
   return { body: { items } };
 }
 
@@ -59,7 +65,8 @@ export function completePromise(exchange: AdminExchange): undefined {
   settlePromise(context, exchange.req, exchange.res, { address, certain, verb }, exchange.body);
 }
 
-function promiseInfo(tables: Tables, address: PromiseAddress): PromiseInfo {
+/** `isBrief`: the answer is large already. */
+function promiseInfo(tables: Tables, address: PromiseAddress, isBrief = false): PromiseInfo {
   const row = tables.objects.get(objectKeyOf(address))?.promises.get(address.name);
   const result = row?.result;
   const waiting = row?.waiters.map(({ id }) => id) ?? [];
@@ -71,8 +78,13 @@ function promiseInfo(tables: Tables, address: PromiseAddress): PromiseInfo {
     waiting,
   };
   if (result.kind === "failure")
-    return { ...address, status: "rejected", failure: failureInfo(result.failure), ...rest };
-  const value = result.kind === "value" ? { value: previewOf(result.value) } : {};
+    return {
+      ...address,
+      status: "rejected",
+      failure: failureInfo(result.failure, isBrief ? BRIEF_LENGTH_MAX : undefined),
+      ...rest,
+    };
+  const value = result.kind === "value" ? { value: previewOf(result.value, isBrief) } : {};
   return { ...address, status: "resolved", ...value, ...rest };
 }
 

@@ -48,6 +48,7 @@ const VIEWER = [
 ] as const;
 
 const OPERATOR = [
+  "GET /invocations/{id}/journal/{index}",
   "POST /cluster/hand-over",
   "PUT /limits/rules",
   "DELETE /limits/rules",

@@ -8,8 +8,9 @@ import {
   type StateKeyInfo,
 } from "@holdfast/protocol";
 
-import { decodeUtf8 } from "../base/strict-json.ts";
+import { isJson } from "../base/json-syntax.ts";
 import { anything, count, invalid, list, readFields, record, text } from "../http/json-request.ts";
+import { sendBytes } from "../http/response.ts";
 import { findService, requireKey } from "../ingress/addressing.ts";
 import { refusalOf } from "../ingress/outcome.ts";
 import { requireScope } from "../ingress/scopes.ts";
@@ -28,7 +29,8 @@ const STATE_VERSION_MAX = Number.MAX_SAFE_INTEGER - 1;
 /** Field for bytes that are not JSON, in requests and responses. */
 const RAW_FIELD = "$raw";
 
-export function listState(exchange: AdminExchange): AdminAnswer {
+export async function listState(exchange: AdminExchange): Promise<AdminAnswer> {
+  const { engine } = exchange;
   const service = param(exchange, "service");
   const { limit, cursor, scope } = readQuery(exchange, "limit", "cursor", "scope");
   requireState(exchange, service);
@@ -37,25 +39,34 @@ export function listState(exchange: AdminExchange): AdminAnswer {
   // Start right after the last key of the previous page: no text sorts between it and the same text with a NUL appended.
   const from =
     cursor === undefined ? objectKey(service, "", scope) : `${objectKey(service, cursor, scope)}\u0000`;
-  const rows = exchange.engine.tables.objects.scan(from, objectKey(service, "\uffff", scope), pageSize + 1);
-  const page = rows.slice(0, pageSize);
-  const last = rows.length > pageSize ? page.at(-1) : undefined;
-  const items = page.map(([objectKeyText, row]) => keyInfo(splitObjectKey(objectKeyText).key, row));
-  return { body: { items, ...(last === undefined ? {} : { nextCursor: splitObjectKey(last[0]).key }) } };
+  const items: StateKeyInfo[] = [];
+  for (const [key, row] of engine.tables.objects.each(from, objectKey(service, "\uffff", scope))) {
+    if (items.length === pageSize) return { body: { items, nextCursor: items.at(-1)?.key } };
+    items.push(keyInfo(splitObjectKey(key).key, row));
+    await engine.pause();
+  }
+  return { body: { items } };
 }
 
-export function getState(exchange: AdminExchange): AdminAnswer {
+/** The values are sent as they are stored: parsed, they would take many times their size. */
+export async function getState(exchange: AdminExchange): Promise<undefined> {
   const address = requireAddress(exchange, readQuery(exchange, "scope"));
   const row = stateRow(exchange, address);
-  const show = seesPayloads(exchange.operator) ? shown : hiddenValue;
-  const body: StateInfo = {
+  const rest: Omit<StateInfo, "entries"> = {
     ...address,
     version: row?.stateVersion ?? 0,
-    entries: Object.fromEntries([...(row?.state ?? [])].map(([name, value]) => [name, show(value)])),
     ...(row?.holder === undefined ? {} : { lockedBy: row.holder }),
     queued: row?.inboxLength ?? 0,
   };
-  return { body };
+  const show = seesPayloads(exchange.operator) ? shown : hidden;
+  const pieces: Uint8Array[] = [Buffer.from(`${JSON.stringify(rest).slice(0, -1)},"entries":{`)];
+  // A copy, because the state may change during a pause.
+  for (const [index, [name, value]] of Array.from(row?.state ?? []).entries()) {
+    pieces.push(Buffer.from(`${index === 0 ? "" : ","}${JSON.stringify(name)}:`), show(value));
+    await exchange.engine.pause();
+  }
+  pieces.push(Buffer.from("}}"));
+  sendBytes(exchange.res, 200, "application/json", pieces);
 }
 
 export function putState(exchange: AdminExchange): Promise<AdminAnswer> {
@@ -159,16 +170,15 @@ export function keyInfo(key: string, row: Readonly<ObjectRow>): StateKeyInfo {
   };
 }
 
-function shown(value: Uint8Array): unknown {
-  const decoded = decodeUtf8(value);
-  if (decoded !== undefined) {
-    try {
-      return JSON.parse(decoded);
-    } catch {
-      // Shown as raw bytes: written by an SDK that does not store JSON.
-    }
-  }
-  return { [RAW_FIELD]: Buffer.from(value).toString("base64") };
+/** What is not JSON was written by an SDK that stores something else. */
+function shown(value: Uint8Array): Uint8Array {
+  if (isJson(value)) return value;
+  const base64 = Buffer.from(value.buffer, value.byteOffset, value.length).toString("base64");
+  return Buffer.from(`{"${RAW_FIELD}":"${base64}"}`);
+}
+
+function hidden(value: Uint8Array): Uint8Array {
+  return Buffer.from(JSON.stringify(hiddenValue(value)));
 }
 
 function encodeEntries(entries: ReadonlyMap<string, unknown>): Entries {

@@ -2,20 +2,28 @@
 
 import type { ValuePreview } from "@holdfast/protocol";
 
-import { decodeUtf8 } from "../base/strict-json.ts";
+import { decodeUtf8, excessOf } from "../base/strict-json.ts";
 
 const JSON_BYTES_MAX = 64 * 1024;
+/** `JSON.stringify` needs stack for each level. */
+const JSON_DEPTH_MAX = 500;
 const TEXT_LENGTH_MAX = 1_024;
 const BASE64_BYTES_MAX = 768;
 
-export function previewOf(bytes: Uint8Array): ValuePreview {
+/** `isBrief`: also of JSON, only the beginning is shown. */
+export function previewOf(bytes: Uint8Array, isBrief = false): ValuePreview {
   if (bytes.length === 0) return { bytes: 0 };
-  const text = decodeUtf8(bytes.length > JSON_BYTES_MAX ? wholeCharacters(bytes, JSON_BYTES_MAX) : bytes);
+  const text = decodeUtf8(
+    bytes.length > JSON_BYTES_MAX ? wholeCharacters(bytes, 4 * TEXT_LENGTH_MAX) : bytes,
+  );
   if (text === undefined) {
     const base64 = Buffer.from(bytes.subarray(0, BASE64_BYTES_MAX)).toString("base64");
     return { bytes: bytes.length, base64, ...(bytes.length > BASE64_BYTES_MAX ? { truncated: true } : {}) };
   }
-  if (bytes.length <= JSON_BYTES_MAX) {
+  if (
+    bytes.length <= (isBrief ? TEXT_LENGTH_MAX : JSON_BYTES_MAX) &&
+    excessOf(text, JSON_DEPTH_MAX) === undefined
+  ) {
     try {
       return { bytes: bytes.length, json: JSON.parse(text) as unknown };
     } catch {

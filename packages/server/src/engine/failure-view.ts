@@ -6,34 +6,41 @@ import {
   decodeValue,
   errorCatalogue,
   isErrorCode,
+  shortText,
   type Failure,
   type FailureInfo,
 } from "@holdfast/protocol";
 
+import { DETAILED_LENGTH_MAX, firstPairs, listed } from "../base/shown-length.ts";
 import { iso } from "../base/shown-time.ts";
 
 /** A longer cause is not decoded, because a list has many failures. */
 const STORED_CAUSE_LENGTH_MAX = 65_536;
 
-/** Describes the failure that an invocation ended with. */
-export function failureInfo(failure: Failure): FailureInfo {
-  const metadata = new Map(failure.metadata ?? []);
-  const stacktrace = metadata.get("holdfast.stack");
-  const errorCode = metadata.get("holdfast.code");
-  const notUndone = metadata.get("holdfast.not-undone");
-  const causes = storedCauses(failure.message, metadata.get("holdfast.cause"));
+/** Describes the failure that an invocation ended with. `lengthMax`: of each of its texts. */
+export function failureInfo(failure: Failure, lengthMax = DETAILED_LENGTH_MAX): FailureInfo {
+  const all = failure.metadata ?? [];
+  const own = (name: string): string | undefined => all.findLast(([key]) => key === `holdfast.${name}`)?.[1];
+  const [stacktrace, errorCode, notUndone] = [own("stack"), own("code"), own("not-undone")];
+  const { pairs, isCut } = firstPairs(
+    all.filter(([name]) => !name.startsWith("holdfast.")),
+    lengthMax,
+  );
+  const short = (text: string): string => shortText(text, lengthMax);
+  const causes = storedCauses(failure.message, own("cause"));
   const hints = [
-    ...(causes === undefined ? [] : [`Cause: ${causes}`]),
-    ...(notUndone === undefined ? [] : [`Not undone, and left as it is:\n${notUndone}`]),
+    ...(causes === undefined ? [] : [`Cause: ${short(causes)}`]),
+    ...(notUndone === undefined ? [] : [`Not undone, and left as it is:\n${short(notUndone)}`]),
   ];
-  for (const name of metadata.keys()) if (name.startsWith("holdfast.")) metadata.delete(name);
+  const isLong = [failure.message, stacktrace, notUndone].some((text = "") => text.length > lengthMax);
   return {
     code: failure.code,
-    message: failure.message,
-    ...(errorCode === undefined ? {} : { errorCode }),
+    message: short(failure.message),
+    ...(errorCode === undefined ? {} : { errorCode: short(errorCode) }),
     ...(hints.length === 0 ? {} : { hint: hints.join("\n") }),
-    ...(stacktrace === undefined ? {} : { stacktrace }),
-    ...(metadata.size === 0 ? {} : { metadata: Object.fromEntries(metadata) }),
+    ...(stacktrace === undefined ? {} : { stacktrace: short(stacktrace) }),
+    ...(pairs.length === 0 ? {} : { metadata: Object.fromEntries(pairs) }),
+    ...(isLong || isCut ? { truncated: true } : {}),
   };
 }
 
@@ -47,20 +54,22 @@ function storedCauses(message: string, stored: string | undefined): string | und
 }
 
 /** Describes why an attempt failed. The code is one of the catalogue. */
-export function attemptFailure(event: InvocationEvent): FailureInfo {
+export function attemptFailure(event: InvocationEvent, lengthMax = DETAILED_LENGTH_MAX): FailureInfo {
+  const { message, stacktrace } = event;
   const entry = isErrorCode(event.code) ? errorCatalogue[event.code] : undefined;
   return {
     code: entry?.status ?? 500,
-    message: event.message,
-    errorCode: event.code,
+    message: shortText(message, lengthMax),
+    errorCode: listed(event.code),
     ...(entry === undefined ? {} : { hint: entry.hint }),
-    ...(event.stacktrace === "" ? {} : { stacktrace: event.stacktrace }),
+    ...(stacktrace === "" ? {} : { stacktrace: shortText(stacktrace, lengthMax) }),
     at: iso(event.at),
     ...(event.relatedCommandIndex < 0 ? {} : { relatedEntry: relatedEntry(event) }),
+    ...(Math.max(message.length, stacktrace.length) > lengthMax ? { truncated: true } : {}),
   };
 }
 
 function relatedEntry(event: InvocationEvent): NonNullable<FailureInfo["relatedEntry"]> {
-  const name = event.relatedCommandName;
+  const name = listed(event.relatedCommandName);
   return { index: event.relatedCommandIndex, type: "command", ...(name === "" ? {} : { name }) };
 }

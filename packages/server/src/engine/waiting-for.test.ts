@@ -160,8 +160,8 @@ test("lists and counts by reason know what running handlers report, and the same
     await engine.advance(status === "running" ? "1s" : "2m");
     assert.deepEqual([rowOf(engine, held).status, rowOf(engine, asking).status], [status, status]);
     const found = async (reason: WaitReason): Promise<readonly string[]> => {
-      const { rows } = await findPage(engine.engine, { filter: { reason: [reason] }, limit: 10 });
-      return rows.map(({ id }) => id);
+      const request = { filter: { reason: [reason] }, limit: 10 };
+      return (await findPage(engine.engine, request, (_, { id }) => [id])).items;
     };
     assert.deepEqual([await found("call"), (await found("key")).length], [[calling], 1]);
     // The call of `b` waits as well.

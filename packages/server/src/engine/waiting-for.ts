@@ -24,6 +24,7 @@ import {
   type WaitInfo,
 } from "@holdfast/protocol";
 
+import { listed } from "../base/shown-length.ts";
 import { iso } from "../base/shown-time.ts";
 
 export type WaitContext = {
@@ -118,7 +119,7 @@ function times(count: number): string {
 
 /** A message on one line. */
 function short(message: string): string {
-  const line = message.trim().replaceAll(/\s+/g, " ");
+  const line = listed(message).trim().replaceAll(/\s+/g, " ");
   return line.length > MESSAGE_LENGTH_MAX ? `${line.slice(0, MESSAGE_LENGTH_MAX)}…` : line;
 }
 
@@ -130,12 +131,12 @@ function retryWait(row: Readonly<Invocation>, now: number): Wait {
   const prefix = `step "${step}": `;
   const isOfStep = step !== "" && detail.startsWith(prefix);
   const failures = Math.max(1, row.retryCount, ...(isOfStep ? failuresOf(row, step) : []));
-  const failed = `${isOfStep ? `step \`${step}\` ` : ""}failed ${times(failures)}`;
+  const failed = `${isOfStep ? `step \`${listed(step)}\` ` : ""}failed ${times(failures)}`;
   const message = short(isOfStep ? detail.slice(prefix.length) : detail);
   return {
     info: {
       kind: "retry",
-      detail,
+      detail: listed(detail),
       since: iso(failure?.at ?? row.modifiedAt),
       until: iso(row.nextRetryAt),
     },
@@ -151,7 +152,8 @@ function failuresOf({ open }: Readonly<Invocation>, step: string): readonly numb
 }
 
 function lockWait({ tables, now }: WaitContext, row: Readonly<Invocation>): Wait {
-  const { service, key } = row.target;
+  const { service } = row.target;
+  const key = listed(row.target.key);
   const object = tables.objects.get(objectKeyOf(row.target));
   const holder = object?.holder === undefined ? undefined : tables.invocations.get(object.holder);
   const { ahead, isExact } = object === undefined ? NOBODY_AHEAD : aheadOf(object, row.inboxSeq);
@@ -251,7 +253,8 @@ function awaitedWaits(
 }
 
 function operationWait(operation: OpenOperation, now: number): Wait {
-  const { kind, detail } = operation;
+  const { kind } = operation;
+  const detail = listed(operation.detail);
   const since = iso(operation.since);
   const long = `since ${lasted(operation.since, now)}`;
   switch (kind) {
@@ -285,7 +288,9 @@ function operationWait(operation: OpenOperation, now: number): Wait {
   }
 }
 
-function stepWait({ detail, failures, lastFailure, nextTryAt, since }: OpenOperation, now: number): Wait {
+function stepWait(operation: OpenOperation, now: number): Wait {
+  const { failures, nextTryAt, since } = operation;
+  const [detail, lastFailure] = [listed(operation.detail), listed(operation.lastFailure)];
   if (failures === 0) {
     return {
       info: { kind: "step", detail: `the step "${detail}"`, since: iso(since) },
@@ -317,7 +322,8 @@ function signalWaits(row: Readonly<Invocation>, awaiting: AwaitingSet, now: numb
       sentence: `waits for awakeable ${awakeableId} ${long}`,
     });
   }
-  for (const [name] of awaiting.namedSignals) {
+  for (const [whole] of awaiting.namedSignals) {
+    const name = listed(whole);
     waits.push({
       info: { kind: "signal", detail: `the signal "${name}"`, since },
       sentence: `waits for signal \`${name}\` ${long}`,
@@ -331,7 +337,7 @@ function pauseWait(row: Readonly<Invocation>, now: number): Wait {
   return {
     info: {
       kind: "operator",
-      detail: `someone to resume, cancel or kill it: ${why ?? "it is paused"}`,
+      detail: `someone to resume, cancel or kill it: ${listed(why ?? "it is paused")}`,
       since: iso(row.modifiedAt),
     },
     sentence: `paused since ${lasted(row.modifiedAt, now)}${why === undefined ? "" : `: ${short(why)}`}`,

@@ -1,5 +1,8 @@
 /** Writes all responses. The body of an error is the problem document of the error catalogue. */
 
+import { ServerResponse } from "node:http";
+import { pipeline, Readable } from "node:stream";
+
 import {
   errorDocument,
   HoldfastError,
@@ -15,6 +18,7 @@ import type { HttpResponse } from "./exchange.ts";
 export type RawHeaders = string[];
 
 const JSON_TYPE = "application/json";
+const JOINED_BYTES_MAX = 1024 * 1024;
 export const RETRY_AFTER_S = "1";
 /** Errors that go away by themselves. The client should retry. */
 const LATER = new Set([
@@ -29,7 +33,7 @@ export function sendJson(res: HttpResponse, status: number, value: unknown, head
   sendText(res, status, JSON.stringify(value), headers);
 }
 
-/** Sends a body that consists of several parts. */
+/** Sends a body that consists of several parts. Node's server sends those of a large one from where they are. */
 export function sendBytes(
   res: HttpResponse,
   status: number,
@@ -37,7 +41,7 @@ export function sendBytes(
   pieces: readonly Uint8Array[],
 ): void {
   if (isGone(res)) return;
-  const body = Buffer.concat(pieces);
+  const length = pieces.reduce((sum, piece) => sum + piece.length, 0);
   const headers = [
     "content-type",
     contentType,
@@ -46,8 +50,11 @@ export function sendBytes(
     "cache-control",
     "no-store",
   ];
-  res.writeHead(status, [...headers, "content-length", String(body.length)]);
-  res.end(body);
+  res.writeHead(status, [...headers, "content-length", String(length)]);
+  if (res instanceof ServerResponse && length > JOINED_BYTES_MAX) {
+    // It fails if the client goes away, and then nobody is left to tell.
+    pipeline(Readable.from(pieces), res, () => {});
+  } else res.end(Buffer.concat(pieces));
 }
 
 export function sendEmpty(res: HttpResponse, status: number, headers: RawHeaders = []): void {

@@ -4,7 +4,7 @@
  * its limit. Outcomes are not changed: they belong to the caller.
  */
 
-import { encodeMessage, MessageType, type SdkMessage } from "@holdfast/protocol";
+import { encodeMessage, MessageType, shortText, type SdkMessage } from "@holdfast/protocol";
 
 /** Longest text that is kept, in characters. */
 const TEXT_LENGTH_MAX = 16_384;
@@ -26,8 +26,15 @@ export function boundFailure(message: SdkMessage, body: Uint8Array): Sent {
 
 function withShortTexts(message: SdkMessage): SdkMessage | undefined {
   switch (message.type) {
-    case MessageType.Error:
-      return { ...message, message: shorten(message.message), stacktrace: shorten(message.stacktrace) };
+    case MessageType.Error: {
+      const { relatedCommandName: name } = message;
+      return {
+        ...message,
+        message: shorten(message.message),
+        stacktrace: shorten(message.stacktrace),
+        ...(name === undefined ? {} : { relatedCommandName: shorten(name) }),
+      };
+    }
     case MessageType.RunAttemptFailed: {
       const { failure } = message;
       const metadata = failure.metadata?.map(([key, value]) => [key, shorten(value)] as const);
@@ -46,7 +53,5 @@ function withShortTexts(message: SdkMessage): SdkMessage | undefined {
 }
 
 function shorten(text: string): string {
-  if (text.length <= TEXT_LENGTH_MAX) return text;
-  // Repairs a surrogate pair that was cut in two, which could not be encoded.
-  return `${text.slice(0, TEXT_LENGTH_MAX).toWellFormed()}… (${text.length} characters)`;
+  return shortText(text, TEXT_LENGTH_MAX);
 }

@@ -1,6 +1,6 @@
 /** One line of the server's log, as text for people and as JSON for programs. docs/server-log.md lists the kinds. */
 
-import { shownLine } from "@holdfast/protocol";
+import { shortText, shownLine } from "@holdfast/protocol";
 
 /** From the worst. */
 export const LOG_LEVELS = ["error", "warn", "info"] as const;
@@ -24,8 +24,7 @@ const TEXT_LENGTH_MAX = 1_000;
 
 /** Text of others may be of any length. */
 export function bounded(text: string): string {
-  if (text.length <= TEXT_LENGTH_MAX) return text;
-  return `${text.slice(0, TEXT_LENGTH_MAX).toWellFormed()}… (${text.length} characters)`;
+  return shortText(text, TEXT_LENGTH_MAX);
 }
 
 export function textLine({ time, level, message }: LogLine): string {

@@ -10,6 +10,8 @@ import type { Clock } from "../base/clock.ts";
 
 /** Rows removed by one record. */
 const STEP = 200;
+/** A step also ends after this many bytes, because the fold has all its rows in memory at once. */
+const STEP_BYTES = 32 * 1024 * 1024;
 
 export type RetentionDeps = {
   readonly clock: Clock;
@@ -61,13 +63,14 @@ export class Retention {
     let removed = 0;
     let after: InvocationPlace | undefined;
     while (!this.#closed) {
-      const due = store.findInvocations({
+      const found = store.findInvocations({
         status: ["completed"],
         expiredAt: clock.now(),
         order: "expiry",
         limit: STEP,
         ...(after === undefined ? {} : { after }),
       });
+      const due = worthBytes(found, STEP_BYTES);
       const last = due.at(-1);
       if (last === undefined) break;
       // Continues behind the last row found: the store shows removals only after a checkpoint, and a checkpoint per step would
@@ -93,7 +96,7 @@ export class Retention {
           limit: STEP,
           ...(after === undefined ? {} : { after }),
         });
-        const chosen = worthBytes(oldest, excess);
+        const chosen = worthBytes(oldest, Math.min(excess, STEP_BYTES));
         const last = chosen.at(-1);
         if (last === undefined) return removed;
         after = placeOf("oldest", last.id, last.columns);

@@ -1,5 +1,7 @@
 /** Values of rows as SQLite stores them, and the types of view columns. */
 
+import { detailed } from "../base/shown-length.ts";
+
 /** Integers are bigints, so that SQLite stores them as integers. */
 export type Cell = null | string | number | bigint | Uint8Array;
 
@@ -42,4 +44,9 @@ export function durationCell(ms: number): string {
 /** SQL that formats a column of milliseconds as an instant. */
 export function instantSql(column: string): string {
   return `strftime('%Y-%m-%dT%H:%M:%fZ', ${column} / 1000.0, 'unixepoch')`;
+}
+
+/** JSON in which long texts are shortened. */
+export function shortJson(value: unknown): string {
+  return JSON.stringify(value, (_name, part: unknown) => (typeof part === "string" ? detailed(part) : part));
 }

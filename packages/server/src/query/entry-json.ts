@@ -17,6 +17,7 @@ import {
 } from "@holdfast/protocol";
 
 import { calledTarget, NO_SPAN, retention } from "./called-target.ts";
+import { shortJson } from "./cell.ts";
 import type { ReadEntry, ReadJournal } from "./journal-reader.ts";
 
 export type JsonForm = "whole" | "lite";
@@ -34,20 +35,21 @@ export function entryJson(row: Entry, form: JsonForm): string | undefined {
   const { message, entry } = row;
   if (message === undefined) return undefined;
   const kind = entryKind(entry.type);
+  const json: (value: unknown) => string = form === "whole" ? JSON.stringify : shortJson;
   if (isCommandType(message.type)) {
     const { name = "" } = message as Command;
     const isNamed = form === "whole" || name !== "";
     const fields = { ...commandFields(row, message as Command, form), ...(isNamed ? { name } : {}) };
-    return JSON.stringify({ Command: { [kind]: fields } });
+    return json({ Command: { [kind]: fields } });
   }
   if (message.type === MessageType.Signal) {
     const signalId =
       message.signalName === undefined ? { Index: message.index } : { Name: message.signalName };
     if (form === "whole")
-      return JSON.stringify({ Notification: { Signal: { id: signalId, result: resultOf(message.result) } } });
+      return json({ Notification: { Signal: { id: signalId, result: resultOf(message.result) } } });
     const id =
       message.signalName === undefined ? { SignalIndex: message.index } : { SignalName: message.signalName };
-    return JSON.stringify({ Notification: { ty: "Signal", id, result: resultName(message.result) } });
+    return json({ Notification: { ty: "Signal", id, result: resultName(message.result) } });
   }
   if (!("completionId" in message) || !("result" in message)) return undefined;
   const { completionId, result } = message as { completionId: number; result: NotificationResult };
@@ -57,10 +59,10 @@ export function entryJson(row: Entry, form: JsonForm): string | undefined {
       id: { CompletionId: completionId },
       result: resultName(result),
     };
-    return JSON.stringify({ Notification: lite });
+    return json({ Notification: lite });
   }
   const fields = { completion_id: completionId, ...completionFields(message.type, result) };
-  return JSON.stringify({ Notification: { Completion: { [kind]: fields } } });
+  return json({ Notification: { Completion: { [kind]: fields } } });
 }
 
 function commandFields(row: Entry, message: Command, form: JsonForm): Fields {

@@ -2,6 +2,7 @@
 
 import type { Invocation, InvocationEvent } from "@holdfast/engine";
 
+import { shortJson } from "./cell.ts";
 import { entryKind } from "./entry-json.ts";
 import type { ReadEntry } from "./journal-reader.ts";
 import { documentationCode, failureStatus } from "./views/failure-columns.ts";
@@ -30,11 +31,11 @@ export function eventJson(
   const ty = eventType(event);
   switch (event.kind) {
     case "attempt-failed":
-      return JSON.stringify({ ty, ...failureFields(event, findCommand) });
+      return shortJson({ ty, ...failureFields(event, findCommand) });
     case "paused": {
       const last = events.slice(0, events.indexOf(event)).findLast(({ kind }) => kind === "attempt-failed");
       const failure = last ?? lastFailure;
-      return JSON.stringify({
+      return shortJson({
         ty,
         ...(failure === undefined ? {} : { last_failure: failureFields(failure, findCommand) }),
       });
@@ -43,7 +44,7 @@ export function eventJson(
     case "resumed":
     case "cancel-requested":
     case "restarted":
-      return JSON.stringify({ ty, ...(event.message === "" ? {} : { message: event.message }) });
+      return shortJson({ ty, ...(event.message === "" ? {} : { message: event.message }) });
   }
 }
 

@@ -1,11 +1,11 @@
 /** Reads and decodes journals of the snapshot. Caches the last few, because a query reads one entry after another. */
 
-import type { Invocation, JournalEntry, Tables } from "@holdfast/engine";
+import type { Invocation, JournalEntry, JournalPart, Tables } from "@holdfast/engine";
 import { decodeJournalMessage, isCommandType, MessageType, type JournalMessage } from "@holdfast/protocol";
 
 const JOURNALS_KEPT = 8;
 /** Size limit of the cache. A single larger journal is cached alone. */
-const BYTES_KEPT = 64 * 1024 * 1024;
+const BYTES_KEPT = 16 * 1024 * 1024;
 
 export type ReadEntry = {
   readonly entry: JournalEntry;
@@ -13,38 +13,32 @@ export type ReadEntry = {
   readonly message: JournalMessage | undefined;
 };
 
+/** Has one part of the journal in memory: the whole may be larger than the memory of the process. */
 export class ReadJournal {
   readonly invocation: Readonly<Invocation>;
-  readonly #entries: readonly JournalEntry[];
-  readonly #messages: Array<JournalMessage | undefined>;
+  readonly #tables: Tables;
+  #part: JournalPart = { first: 0, entries: [] };
+  #last: (ReadEntry & { readonly index: number }) | undefined;
   /** Completion ids with a notification, and the invocation ids in them. */
   #completed: Map<number, string> | undefined;
   #commands: number[] | undefined;
 
-  constructor(invocation: Readonly<Invocation>, entries: readonly JournalEntry[]) {
+  constructor(invocation: Readonly<Invocation>, tables: Tables) {
     this.invocation = invocation;
-    this.#entries = entries;
-    this.#messages = [];
+    this.#tables = tables;
   }
 
-  get length(): number {
-    return this.#entries.length;
-  }
-
-  at(index: number): ReadEntry {
-    const entry = this.#entries[index];
-    if (entry === undefined) throw new Error(`The journal of ${this.invocation.id} has no entry ${index}`);
-    if (!(index in this.#messages)) this.#messages[index] = decode(entry);
-    return { entry, message: this.#messages[index] };
+  at(index: number): ReadEntry & { readonly index: number } {
+    if (this.#last?.index === index) return this.#last;
+    const entry = this.#entry(index);
+    return (this.#last = { index, entry, message: decode(entry) });
   }
 
   /** Entry of a command, by its index among the commands. */
   command(commandIndex: number): (ReadEntry & { readonly index: number }) | undefined {
-    this.#commands ??= [...this.#entries.keys()].filter((index) =>
-      isCommandType(this.#entries[index]?.type ?? 0),
-    );
+    this.#commands ??= this.#indexes().filter((index) => isCommandType(this.#entry(index).type));
     const index = this.#commands[commandIndex];
-    return index === undefined ? undefined : { index, ...this.at(index) };
+    return index === undefined ? undefined : this.at(index);
   }
 
   isCompleted(completionId: number): boolean {
@@ -57,13 +51,27 @@ export class ReadJournal {
     return id === "" ? undefined : id;
   }
 
+  #indexes(): readonly number[] {
+    return Array.from({ length: this.invocation.journalLength }, (_, index) => index);
+  }
+
+  #entry(index: number): JournalEntry {
+    const { first, entries } = this.#part;
+    if (index < first || index >= first + entries.length)
+      this.#part = this.#tables.journalPart(this.invocation, index);
+    const entry = this.#part.entries[index - this.#part.first];
+    if (entry === undefined) throw new Error(`The journal of ${this.invocation.id} has no entry ${index}`);
+    return entry;
+  }
+
   #completions(): ReadonlyMap<number, string> {
     if (this.#completed !== undefined) return this.#completed;
     const completed = new Map<number, string>();
-    for (const index of this.#entries.keys()) {
-      const { message } = this.at(index);
-      if (message === undefined || isCommandType(message.type)) continue;
-      if (message.type === MessageType.Signal || !("completionId" in message)) continue;
+    for (const index of this.#indexes()) {
+      const entry = this.#entry(index);
+      const message = isCommandType(entry.type) ? undefined : decode(entry);
+      if (message === undefined || message.type === MessageType.Signal || !("completionId" in message))
+        continue;
       const { result } = message as Extract<JournalMessage, { readonly result: unknown }>;
       completed.set(message.completionId, result.kind === "invocation-id" ? result.id : "");
     }
@@ -87,7 +95,7 @@ export class JournalReader {
       this.#kept.clear();
       this.#bytes = 0;
     }
-    const journal = new ReadJournal(row, this.#tables.journal(row));
+    const journal = new ReadJournal(row, this.#tables);
     this.#kept.set(row.id, journal);
     this.#bytes += row.journalBytes;
     return journal;

@@ -26,6 +26,7 @@ import { addressOf, namesOf } from "./views/object-views.ts";
 
 /** Decoded rows to cache, because each column reads its row again. */
 const INVOCATIONS_KEPT = 256;
+const INVOCATION_BYTES_KEPT = 8 * 1024 * 1024;
 
 /**
  * How long to wait for a lock, ms. A checkpoint of the write-ahead log can briefly lock out a connection that is being opened.
@@ -59,6 +60,7 @@ export class Snapshot implements SnapshotRows {
   readonly #invocations = new Map<number, Invocation>();
   readonly #journals: JournalReader;
   readonly #authorizer: QueryAuthorizer;
+  #invocationBytes = 0;
 
   static open(path: string, options: SnapshotOptions): Snapshot {
     const limits = { ...STATEMENT_LIMITS, length: options.valueBytesMax };
@@ -99,7 +101,11 @@ export class Snapshot implements SnapshotRows {
     const value = this.#rows.invocationByNumber(number);
     if (value === undefined) throw new Error(`The store has no invocation number ${number}`);
     const row = decodeInvocation(value);
-    if (this.#invocations.size >= INVOCATIONS_KEPT) this.#invocations.clear();
+    if (this.#invocations.size >= INVOCATIONS_KEPT || this.#invocationBytes >= INVOCATION_BYTES_KEPT) {
+      this.#invocations.clear();
+      this.#invocationBytes = 0;
+    }
+    this.#invocationBytes += value.length;
     this.#invocations.set(number, row);
     return row;
   }

@@ -53,6 +53,8 @@ DataFusion, it also understands:
 - If something has changed since the last checkpoint, the engine first takes one. That is cheap for a person, but do not query in a loop without a pause.
 - A query runs in a separate process of low priority. It is ended at \`query.timeLimit\`, \`query.memoryBytesMax\`, \`query.rowsMax\` or
   \`query.resultBytesMax\`, and the error names the limit. \`query.runningMax\` queries run at a time, \`query.waitingMax\` wait.
+- Messages and names are [shortened](http.md#long-texts-and-values) to 20,000 characters, in conditions as well. Payloads are whole:
+  leave their columns out, or select by \`raw_length\` or \`value_length\`, where they have megabytes.
 - While the store cannot be written, a query fails after its time limit, and so do those that wait behind it. Lists
   (\`holdfast invocations list\`) still work.
 - An engine without a data directory has no queries.

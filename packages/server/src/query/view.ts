@@ -1,5 +1,6 @@
 /** Definition of a view: its columns with their meaning, and how each is computed. `docs/sql.md` is generated from this. */
 
+import { detailed } from "../base/shown-length.ts";
 import type { ColumnType, Readable } from "./cell.ts";
 import type { SnapshotRows } from "./snapshot-rows.ts";
 
@@ -73,7 +74,10 @@ export function defineView<Row>(view: ViewOf<Row>): View {
     read: (snapshot, index, row) => {
       const column = columns[index];
       if (column === undefined || !("read" in column)) return undefined;
-      return column.read(find(snapshot, ...row), snapshot);
+      const value = column.read(find(snapshot, ...row), snapshot);
+      // Who names a payload wants all of it, and JSON has shortened the texts within it.
+      const isWhole = column.type !== "text" || column.isPayload === true || column.name.endsWith("_json");
+      return typeof value === "string" && !isWhole ? detailed(value) : value;
     },
   };
 }

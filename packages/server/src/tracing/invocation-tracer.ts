@@ -11,7 +11,7 @@
  */
 
 import type { Invocation, JournalEntry, Outcome, RecordBody, Tables } from "@holdfast/engine";
-import { MessageType, type Result, type SdkMessage } from "@holdfast/protocol";
+import { MessageType, shortText, type Result, type SdkMessage } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
 import type { EngineClock } from "../partition/engine-clock.ts";
@@ -42,6 +42,7 @@ type Facts = Pick<Span, "kind" | "start" | "attributes" | "failure"> & { readonl
 
 /** Longest text of a handler or caller in a span, in characters. */
 const TEXT_LENGTH_MAX = 1_024;
+const TARGET_LENGTH_MAX = 4_096;
 const NAMES = { start: "invocation-start", end: "invocation-end" } as const;
 
 export class InvocationTracer {
@@ -170,10 +171,10 @@ export class InvocationTracer {
       end: Math.max(facts.start, this.#clock.now()),
       attributes: [
         ["restate.invocation.id", row.id],
-        ["restate.invocation.target", target],
+        ["restate.invocation.target", shortText(target, TARGET_LENGTH_MAX)],
         ...facts.attributes,
       ],
-      failure: facts.failure?.slice(0, TEXT_LENGTH_MAX),
+      failure: facts.failure === undefined ? undefined : shortText(facts.failure, TEXT_LENGTH_MAX),
     });
   }
 }

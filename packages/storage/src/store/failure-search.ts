@@ -15,6 +15,8 @@ import type { FailureQuery, FoundFailures } from "./store.ts";
 
 /** Some 30 MB. */
 const REMEMBERED_MAX = 300_000;
+/** Each has up to a few kB of text. More than one search looks at. */
+const CAUSES_MAX = 60_000;
 
 /** Time for reading rows in one search, ms. What is left is read by the next one. */
 const READING_MS_MAX = 1_000;
@@ -86,7 +88,7 @@ export class FailureSearch {
         ? undefined
         : readFailure(value, (id, first) => this.#rows.get("journal", chunkKey(id, first)));
     const failure = read === undefined ? undefined : { ...read, cause: this.#shared(read.cause) };
-    if (this.#remembered.size >= REMEMBERED_MAX) {
+    if (this.#remembered.size >= REMEMBERED_MAX || this.#causes.size >= CAUSES_MAX) {
       this.#remembered.clear();
       this.#causes.clear();
     }

@@ -197,14 +197,17 @@ export class InvocationSearch {
   #hit(query: IndexQuery, found: Candidate): InvocationHit {
     const row = this.#options.prepare(`${SELECT_INVOCATIONS} WHERE i.number = ?`).get(found.number);
     if (row === undefined) throw this.#options.damage(found.id, "an index has it, and the table has not");
-    const hit = this.#checked(found.id, row);
+    const hit = { id: found.id, columns: this.#checked(found.id, row).columns };
     const place = placeOf(query.order, hit.id, hit.columns);
     if (place !== undefined && comparePlaces(query.order, place, found) === 0 && matches(query, hit))
       return { ...hit, columns: present(hit.columns, query.reachable) };
     throw this.#options.damage(found.id, "it is not what an index says");
   }
 
-  #checked(id: string, row: Readonly<Record<string, unknown>>): InvocationHit {
+  #checked(
+    id: string,
+    row: Readonly<Record<string, unknown>>,
+  ): InvocationHit & { readonly value: Uint8Array } {
     const columns = columnsOf(row);
     const value = blobOf(row["value"]);
     if (row["checksum"] === invocationChecksum(id, columns, value)) return { id, value, columns };

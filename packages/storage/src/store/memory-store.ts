@@ -77,13 +77,13 @@ export class MemoryStore implements CheckpointStore {
   }
 
   findInvocations(query: InvocationQuery): InvocationHit[] {
-    const all = this.#invocations().map((hit) => ({
-      ...hit,
-      columns: present(hit.columns, query.reachable),
+    const all = this.#invocations().map(({ id, columns }) => ({
+      id,
+      columns: present(columns, query.reachable),
     }));
     const hits = all.filter((hit) => matches(query, hit));
     hits.sort((a, b) => compare(query.order, a, b));
-    return hits.slice(0, Math.max(0, query.limit)).map((hit) => ({ ...hit, value: hit.value.slice() }));
+    return hits.slice(0, Math.max(0, query.limit));
   }
 
   searchInvocations(query: SearchQuery): Promise<readonly InvocationHit[]> {
@@ -92,7 +92,7 @@ export class MemoryStore implements CheckpointStore {
     const hits = this.findInvocations({ ...rest, limit: Number.POSITIVE_INFINITY });
     const found = hits.filter(
       (hit) =>
-        texts.every((text) => Buffer.from(hit.value).includes(text)) &&
+        texts.every((text) => Buffer.from(this.get("invocations", hit.id) ?? []).includes(text)) &&
         (failureGroup === undefined || this.#failureOf(hit)?.cause.id === failureGroup),
     );
     return Promise.resolve(found.slice(0, Math.max(0, limit)));
@@ -123,7 +123,9 @@ export class MemoryStore implements CheckpointStore {
     return Promise.resolve({ groups: tally.groups(), looked, total: looked, completeFrom: 0 });
   }
 
-  #failureOf({ value }: InvocationHit): ReadFailure | undefined {
+  #failureOf(hit: InvocationHit): ReadFailure | undefined {
+    const value = this.get("invocations", hit.id);
+    if (value === undefined) return undefined;
     return readFailure(value, (id, first) => this.get("journal", chunkKey(id, first)));
   }
 
@@ -206,8 +208,8 @@ export class MemoryStore implements CheckpointStore {
 
   #invocations(): InvocationHit[] {
     const hits: InvocationHit[] = [];
-    for (const [id, { value, columns }] of this.#memory.tables.get("invocations") ?? []) {
-      if (columns !== undefined) hits.push({ id, value, columns });
+    for (const [id, { columns }] of this.#memory.tables.get("invocations") ?? []) {
+      if (columns !== undefined) hits.push({ id, columns });
     }
     return hits;
   }

@@ -254,8 +254,7 @@ function checkSearch(check: Check): void {
         expected,
         JSON.stringify(query),
       );
-      for (const { id, value, columns } of found) {
-        assert.deepEqual(value, bytes(id));
+      for (const { id, columns } of found) {
         const given = rows.find(({ key }) => key === id)?.columns;
         assert.deepEqual(columns, given && { ...given, reason: reasonIn(query, given) });
       }

@@ -159,9 +159,9 @@ export type FoundFailures = {
   readonly completeFrom: number;
 };
 
+/** Without the row itself: a thousand of them may not fit into memory. */
 export type InvocationHit = {
   readonly id: string;
-  readonly value: Uint8Array;
   readonly columns: InvocationColumns;
 };
 

@@ -1,0 +1,108 @@
+/** A server with little memory has more megabytes of failures, results and state than fit into it, and operators look at them. */
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+
+import { connect, type Client } from "@holdfast/client";
+import { object, serve, service, TerminalError, type ServedEndpoint } from "@holdfast/sdk";
+import { HoldfastProcess, TemporaryDirectory } from "@holdfast/testkit";
+
+const TIMEOUT = { timeout: 300_000 };
+const FAILURES = 16;
+/** Two bytes for each character in memory, and twice in the row of a failed invocation. */
+const TEXT = "ffmpeg → frame dropped; ".repeat(80_000);
+const SHORTENED = new RegExp(`^(\\[500\\] )?ffmpeg → .*… \\(\\d{7} characters\\)$`);
+
+const videos = service("videos", {
+  cut: async () => {
+    throw new TerminalError(TEXT);
+  },
+  probe: (ctx) =>
+    ctx.run(TEXT, () => {
+      throw new TerminalError("no stream", { data: { output: TEXT } });
+    }),
+  frames: async (ctx) => {
+    for (let frame = 0; frame < 200; frame++) await ctx.run("frame", () => "f".repeat(60_000));
+    return TEXT;
+  },
+});
+const index = object("index", {
+  // Parsed, these five megabytes are more than the server has.
+  fill: async (ctx) =>
+    ctx.state.set(
+      "words",
+      Array.from({ length: 1_700_000 }, () => ({})),
+    ),
+});
+
+const directory = new TemporaryDirectory();
+let server: HoldfastProcess;
+let handlers: ServedEndpoint;
+let client: Client;
+let adminUrl: string;
+
+before(async () => {
+  handlers = await serve({ services: [videos, index], port: 0, log: () => {} });
+  server = new HoldfastProcess(
+    ["serve", "--data", directory.path, "--ingress-port", "0", "--admin-port", "0", "--json"],
+    { environment: { NODE_OPTIONS: "--max-old-space-size=96" } },
+  );
+  const ready = await server.event("ready");
+  adminUrl = String(ready["adminUrl"]);
+  client = connect({ url: String(ready["ingressUrl"]), adminUrl });
+  await client.admin.deployments.register({ url: handlers.url });
+});
+after(async () => {
+  await server[Symbol.asyncDispose]();
+  await handlers.close();
+  directory[Symbol.dispose]();
+});
+
+test("callers get long failures whole, and lists, groups and queries their beginning", TIMEOUT, async () => {
+  const { invocations } = client.admin;
+  for (let count = 0; count < FAILURES; count++)
+    await assert.rejects(client.call(videos.cut), ({ message }: Error) => message === TEXT);
+  // First from memory; the groups bring them into the store.
+  for (const _place of ["memory", "store"]) {
+    const { items } = await invocations.list({ failureContains: "dropped" });
+    assert.equal(items.length, FAILURES);
+    for (const { failure } of items) assert.ok(failure?.truncated && SHORTENED.test(failure.message));
+    const [group] = (await invocations.failures()).items;
+    assert.ok(group?.count === FAILURES && SHORTENED.test(group.message));
+  }
+  const { rows } = await client.admin.query({ query: "SELECT completion_failure, * FROM sys_invocation" });
+  assert.equal(rows.filter(([failure]) => SHORTENED.test(String(failure))).length, FAILURES);
+});
+
+test("names and data are shortened, and one entry can be had whole", TIMEOUT, async () => {
+  const { invocations } = client.admin;
+  await assert.rejects(client.call(videos.probe));
+  const id = (await invocations.list({ handler: "probe" })).items[0]?.id ?? "";
+  const answers = await Promise.all([
+    invocations.get(id),
+    invocations.failures({ handler: "probe" }),
+    invocations.restart(id, { fromCommand: "failed", dryRun: true }),
+    client.admin.query({ query: `SELECT name, entry_lite_json FROM sys_journal WHERE id = '${id}'` }),
+  ]);
+  for (const answer of answers) assert.ok(JSON.stringify(answer).length < 300_000);
+  const whole = await fetch(`${adminUrl}/invocations/${id}/journal/2`);
+  assert.ok((await whole.text()).includes(TEXT));
+});
+
+test("a page of a journal ends when it is large, and the next one goes on there", TIMEOUT, async () => {
+  const { invocations } = client.admin;
+  await client.call(videos.frames);
+  const id = (await invocations.list({ handler: "frames" })).items[0]?.id ?? "";
+  const { journal, journalEntries } = await invocations.get(id);
+  assert.ok(journal.length < journalEntries);
+  const { items } = await invocations.journal(id, { from: journal.length });
+  assert.equal(journal.length + items.length, journalEntries);
+  const result = await fetch(`${adminUrl}/invocations/${id}/journal/${journalEntries - 1}`);
+  assert.ok((await result.json()) === TEXT);
+});
+
+test("state is sent whole without being parsed", TIMEOUT, async () => {
+  await client.call(index.fill, "en");
+  const { entries } = await client.admin.state.get("index", "en");
+  assert.equal((entries["words"] as unknown[]).length, 1_700_000);
+  assert.equal((await client.admin.state.list("index")).items[0]?.entries, 1);
+});
