@@ -1,4 +1,6 @@
 /** The systems that keep the shared log, each on machines of its own, and what can happen to them. */
+import { setTimeout as wait } from "node:timers/promises";
+
 import { NatsServers, PostgresServer, type PostgresOptions } from "@holdfast/testkit";
 
 import { oneOf, type Random } from "../workload/random.ts";
@@ -36,12 +38,15 @@ async function startPostgres(network: Network): Promise<LogSystem> {
   let standby = await start("db2", (options) => PostgresServer.startStandby(primary.server, options));
   const hosts = [primary, standby].map(({ machine }) => `${machine.addressOn("log")}:${PORT}`);
 
+  const promote = (): void => {
+    standby.server.promote();
+    [primary, standby] = [standby, primary];
+  };
   const failOver: Fault = {
     name: "the database failed over",
     begin: async () => {
       await primary.server.kill();
-      standby.server.promote();
-      [primary, standby] = [standby, primary];
+      promote();
     },
     // From here on there is a second copy again, without which nothing is acknowledged.
     end: async () => {
@@ -49,22 +54,72 @@ async function startPostgres(network: Network): Promise<LogSystem> {
       return true;
     },
   };
+  /** The database then shows entries that only it has, and is lost with them. */
+  const failOverBehind = (how: Interruption): Fault => {
+    const waits = interrupted(primary.server, how, "wait_event = 'SyncRep'");
+    return {
+      name: `waits for the standby were ${how}, and the database failed over`,
+      begin: async () => {
+        await standby.server.kill();
+        await waits.begin();
+      },
+      end: async () => {
+        const isObserved = await waits.end();
+        await primary.server.kill();
+        await standby.server.start();
+        promote();
+        await failOver.end();
+        return isObserved;
+      },
+    };
+  };
   return {
     url: `postgres://postgres@${hosts.join(",")}/postgres`,
     chooseFault: (random) => {
       const name = random() < 0.7 ? "the database" : "its standby";
       const { server, machine } = name === "the database" ? primary : standby;
+      const how = oneOf(random, ["cancelled", "ended"] as const);
       return oneOf(random, [
         killed(name, server),
         frozen(name, server),
         cutOff(name, machine, ["log"]),
         failOver,
+        failOverBehind(how),
+        failOverBehind(how),
+        interrupted(primary.server, how, "true"),
       ]);
     },
   };
 }
 
 type DatabaseServer = { readonly machine: Machine; readonly server: PostgresServer };
+
+const INTERRUPTIONS = { cancelled: "pg_cancel_backend", ended: "pg_terminate_backend" };
+type Interruption = keyof typeof INTERRUPTIONS;
+const INTERRUPT_MS = 200;
+
+/** An administrator does this again and again to those of the servers' sessions that meet the condition. */
+function interrupted(server: PostgresServer, how: Interruption, condition: string): Fault {
+  const sessions = `pg_stat_activity WHERE application_name = 'holdfast' AND ${condition}`;
+  let count = 0;
+  let timer: NodeJS.Timeout | undefined;
+  const interrupt = (): void => {
+    count += server.query(`SELECT ${INTERRUPTIONS[how]}(pid) FROM ${sessions}`).length;
+  };
+  return {
+    name: `sessions of the database were ${how}`,
+    begin: async () => {
+      timer = setInterval(interrupt, INTERRUPT_MS);
+    },
+    end: async () => {
+      clearInterval(timer);
+      interrupt();
+      // The servers get the time to act on what they see now.
+      await wait(INTERRUPT_MS);
+      return count > 0;
+    },
+  };
+}
 
 /** Three servers, each with a copy. Two of them are enough. */
 async function startNats(network: Network): Promise<LogSystem> {

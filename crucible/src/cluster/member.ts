@@ -25,6 +25,8 @@ const SETTINGS = {
 /** Until everybody has an answer who waits while nothing is wrong, ms. */
 const ANSWER_MS_MAX = 180_000;
 const STOP_MS_MAX = 120_000;
+/** Enough for another server to take over, and to finish what the frozen one had begun, ms. */
+const LONG_MS = 4_000;
 const BUSY_TRIES = 200;
 
 export type MemberOptions = {
@@ -123,8 +125,8 @@ export class ClusterMember {
       this.#ended(name, "was killed", random() < 0.2),
       this.#ended(name, "was killed", random() < 0.2),
       this.#ended(name, "was stopped", false),
-      this.#frozen(name),
-      this.#frozen(name),
+      this.#frozen(`${name} was frozen`, 0),
+      this.#frozen(`${name} was frozen for long`, LONG_MS),
       cutOff(name, machine, ["log"]),
       cutOff(name, machine, ["servers"]),
       cutOff(name, machine, machine.wires),
@@ -172,15 +174,16 @@ export class ClusterMember {
     clearTimeout(overdue);
   }
 
-  #frozen(name: string): Fault {
+  #frozen(name: string, longerMs: number): Fault {
     let wasBusy = false;
     return {
-      name: `${name} was frozen`,
+      name,
       begin: async () => {
         wasBusy = await this.#isBusy();
         this.engine.freeze();
       },
       end: async () => {
+        await wait(longerMs);
         this.engine.thaw();
         return wasBusy;
       },

@@ -8,6 +8,7 @@ import { seededRandom, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { vacuous, type Finding } from "../experiment.ts";
 import { get } from "../workload/http.ts";
+import { OF_RESTATE } from "../workload/load.ts";
 import { between, oneOf, type Random } from "../workload/random.ts";
 import { Trial } from "../workload/trial.ts";
 import type { Fault } from "./fault.ts";
@@ -40,7 +41,8 @@ export async function runRounds(input: RoundsInput, say: (text: string) => void)
   using directory = new TemporaryDirectory();
   const network = new Network();
   const log = await LOG_SYSTEMS[input.system](network);
-  await using trial = await Trial.begin({ directory, random, host: network.addressOn("clients") });
+  const host = network.addressOn("clients");
+  await using trial = await Trial.begin({ directory, random, host, hasBothSdks: true });
   const cluster = new Cluster({ network, log, trial, random: randomOfFaults, directory });
   await cluster.start();
   try {
@@ -152,17 +154,20 @@ class Cluster {
 
   finding(): Finding {
     const { verifier, acknowledgements } = this.#trial;
+    const paths = [...acknowledgements.accepted.map(({ path }) => path), ...acknowledgements.answers.keys()];
+    const ofRestate = paths.filter((path) => path.includes(OF_RESTATE)).length;
     return {
       rounds: this.#rounds,
       faults: this.#faults,
       verified: verifier.verified,
       violations: verifier.violations,
-      counts: Object.fromEntries(this.#counts),
+      counts: { ...Object.fromEntries(this.#counts), "acknowledged for Restate's SDK": ofRestate },
       largest: { "s after a fault until all servers answered": Math.ceil(this.#longestMs / 100) / 10 },
       notes: [],
       vacuous: vacuous(
         [this.#faults >= this.#rounds * 0.8, `only ${this.#faults} faults in ${this.#rounds} rounds`],
         [acknowledgements.count > this.#rounds * 10, `only ${acknowledgements.count} acknowledgements`],
+        [ofRestate > this.#rounds * 3, `only ${ofRestate} acknowledgements for Restate's SDK`],
       ),
     };
   }
@@ -172,7 +177,7 @@ class Cluster {
   }
 
   async #chooseFault(): Promise<{ readonly subject: object; readonly fault: Fault }> {
-    if (this.#random() < 0.25) return { subject: this.#log, fault: this.#log.chooseFault(this.#random) };
+    if (this.#random() < 0.3) return { subject: this.#log, fault: this.#log.chooseFault(this.#random) };
     const leader = await this.#leader();
     const isLeading = leader !== undefined && this.#random() < 0.6;
     const others = this.#members.filter((member) => member !== leader);

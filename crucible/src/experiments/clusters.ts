@@ -13,7 +13,7 @@ const SEED_MAX = 2 ** 32;
 export const clusters = experiment(
   "cluster",
   "postgres",
-  "three servers with their log in PostgreSQL and its standby: any of them killed, frozen, cut off or replaced under load",
+  "three servers with their log in PostgreSQL and its standby: any of them killed, frozen, cut off or replaced, and sessions ended, under load with both SDKs",
   ["network", "postgresql"],
 );
 

@@ -21,7 +21,7 @@ export function workloadServices(ledger: LedgerWriter) {
     add: async (ctx, _tag: string) => {
       const value = ((await ctx.state.get<number>("value")) ?? 0) + 1;
       ctx.state.set("value", value);
-      ledger.add({ kind: "counted", invocation: ctx.invocationId, counter: ctx.key, value });
+      ledger.add({ kind: "counted", invocation: ctx.invocationId, counter: `counter/${ctx.key}`, value });
       return value;
     },
   });

@@ -15,6 +15,7 @@ export type LedgerEvent =
   | {
       readonly kind: "counted";
       readonly invocation: string;
+      /** Its object and key: "counter/c1". */
       readonly counter: string;
       readonly value: number;
     };

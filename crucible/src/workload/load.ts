@@ -8,6 +8,8 @@ import { between, type Random } from "./random.ts";
 
 /** Objects that are incremented: few, so that invocations queue up for them. */
 export const COUNTERS = 4;
+/** What the names of services end with that are written with Restate's SDK. */
+export const OF_RESTATE = "OfRestate";
 const NAP_MS_MAX = 300;
 /** Wait of a client that was refused or not answered, ms. */
 const PAUSE_AFTER_FAILURE_MS = 50;
@@ -19,6 +21,8 @@ export type LoadOptions = {
   /** Makes keys unique between loads. */
   readonly name: string;
   readonly clients?: number;
+  /** Half of the calls and sends go to the handlers with Restate's SDK. */
+  readonly hasBothSdks?: boolean;
   /** Longest wait of a client between two requests, ms. */
   readonly pauseMsMax?: number;
   /** Told of each request that was refused, with the answer, or got none before this load was stopped, with the error. */
@@ -98,15 +102,16 @@ export class Load {
   }
 
   #act(client: string, key: string): Promise<boolean> {
-    const { random } = this.#options;
+    const { random, hasBothSdks = false } = this.#options;
     const counter = `c${between(random, 0, COUNTERS - 1)}`;
+    const sdk = hasBothSdks && random() < 0.5 ? OF_RESTATE : "";
     const dice = random();
-    if (dice < 0.25) return this.#caller.call("flow/steps", key, key);
-    if (dice < 0.4) return this.#caller.send(client, "flow/steps", key);
-    if (dice < 0.55) return this.#caller.send(client, "flow/nap", between(random, 1, NAP_MS_MAX));
-    if (dice < 0.8) return this.#caller.send(client, `counter/${counter}/add`, key);
-    if (dice < 0.83) return this.#caller.send(client, "flow/flaky", key);
-    if (dice < 0.9) return this.#caller.call("flow/relay", key, counter);
+    if (dice < 0.25) return this.#caller.call(`flow${sdk}/steps`, key, key);
+    if (dice < 0.4) return this.#caller.send(client, `flow${sdk}/steps`, key);
+    if (dice < 0.55) return this.#caller.send(client, `flow${sdk}/nap`, between(random, 1, NAP_MS_MAX));
+    if (dice < 0.8) return this.#caller.send(client, `counter${sdk}/${counter}/add`, key);
+    if (dice < 0.83) return this.#caller.send(client, `flow${sdk}/flaky`, key);
+    if (dice < 0.9) return this.#caller.call(`flow${sdk}/relay`, key, counter);
     return this.#caller.passGate(client, key);
   }
 }

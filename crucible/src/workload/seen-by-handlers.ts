@@ -43,7 +43,7 @@ export class SeenByHandlers {
       if (wrong >= 0)
         this.#report({
           kind: "wrong",
-          text: `counter ${counter} has the value ${values[wrong]} where ${wrong + 1} was due`,
+          text: `${counter} has the value ${values[wrong]} where ${wrong + 1} was due`,
         });
       last.set(counter, values.length);
     }

@@ -1,4 +1,6 @@
 /** One data directory with the handlers that serve it, everything that was acknowledged on it, and its verifier. */
+import { fileURLToPath } from "node:url";
+
 import { type EngineProcess, type TemporaryDirectory } from "@holdfast/testkit";
 
 import { HandlerProcess } from "../process/handler-process.ts";
@@ -7,6 +9,8 @@ import { post } from "./http.ts";
 import { Load, type LoadOptions } from "./load.ts";
 import type { Random } from "./random.ts";
 import { Verifier } from "./verifier.ts";
+
+const RESTATE_PROGRAM = fileURLToPath(new URL("./restate-program.ts", import.meta.url));
 
 export type TrialOptions = {
   readonly directory: TemporaryDirectory;
@@ -21,6 +25,8 @@ export type TrialOptions = {
   readonly program?: string;
   /** Where the handlers listen. Default: 127.0.0.1 */
   readonly host?: string;
+  /** A second process has handlers with Restate's SDK, and gets half of the load. */
+  readonly hasBothSdks?: boolean;
 };
 
 export class Trial implements AsyncDisposable {
@@ -29,6 +35,7 @@ export class Trial implements AsyncDisposable {
   readonly handlers: HandlerProcess;
   readonly acknowledgements = new Acknowledgements();
   readonly verifier: Verifier;
+  readonly #restateHandlers: HandlerProcess | undefined;
   readonly #random: Random;
   #loads = 0;
 
@@ -38,11 +45,10 @@ export class Trial implements AsyncDisposable {
     this.#random = random;
     const ledger = directory.file(`${name}-ledger`);
     const { program, host } = options;
-    this.handlers = new HandlerProcess({
-      ledger,
-      ...(program === undefined ? {} : { program }),
-      ...(host === undefined ? {} : { host }),
-    });
+    const place = { ledger, ...(host === undefined ? {} : { host }) };
+    this.handlers = new HandlerProcess({ ...place, ...(program === undefined ? {} : { program }) });
+    this.#restateHandlers =
+      options.hasBothSdks === true ? new HandlerProcess({ ...place, program: RESTATE_PROGRAM }) : undefined;
     this.verifier = new Verifier({
       acknowledgements: this.acknowledgements,
       ledger,
@@ -54,13 +60,14 @@ export class Trial implements AsyncDisposable {
   /** Starts the handlers. The engine is up to the experiment. */
   static async begin(options: TrialOptions): Promise<Trial> {
     const trial = new Trial(options);
-    await trial.handlers.start();
+    await Promise.all([trial.handlers.start(), trial.#restateHandlers?.start()]);
     return trial;
   }
 
   /** Tells the engine of the handlers. To be done once for each data directory. */
   async register(engine: EngineProcess): Promise<void> {
     await registerDeployment(engine, this.handlers.url);
+    if (this.#restateHandlers !== undefined) await registerDeployment(engine, this.#restateHandlers.url);
   }
 
   load(engine: EngineProcess, options: Pick<LoadOptions, "clients" | "pauseMsMax" | "onFailure"> = {}): Load {
@@ -70,12 +77,13 @@ export class Trial implements AsyncDisposable {
       acknowledgements: this.acknowledgements,
       random: this.#random,
       name: `l${this.#loads}`,
+      hasBothSdks: this.#restateHandlers !== undefined,
       ...options,
     });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.handlers.kill();
+    await Promise.all([this.handlers.kill(), this.#restateHandlers?.kill()]);
   }
 }
 

@@ -165,12 +165,12 @@ export class Verifier {
   async #checkCounters(ingressUrl: string, signal: AbortSignal): Promise<void> {
     for (const [counter, last] of this.seen.checkCounters()) {
       const { status, text } = await patiently(() =>
-        post(`${ingressUrl}/counter/${counter}/add`, { body: "check", signal }),
+        post(`${ingressUrl}/${counter}/add`, { body: "check", signal }),
       );
       if (status !== 200 || Number(text) !== last + 1)
         this.report({
           kind: "wrong",
-          text: `counter ${counter} stood at ${last}; one more made it ${status} ${text}`,
+          text: `${counter} stood at ${last}; one more made it ${status} ${text}`,
         });
     }
     this.seen.readNew();
@@ -179,7 +179,7 @@ export class Verifier {
   #checkOrder(ended: readonly Accepted[]): void {
     for (const { id, path, client } of ended) {
       const outcome = this.outcomes.get(id);
-      if (!path.startsWith("counter/") || outcome === undefined) continue;
+      if (!path.startsWith("counter") || outcome === undefined) continue;
       const value = Number(outcome);
       if (this.seen.countOf(id) !== value)
         this.report({
