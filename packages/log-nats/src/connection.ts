@@ -3,6 +3,7 @@
  * request ends within a few seconds.
  */
 
+import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import type {
@@ -40,7 +41,12 @@ const NO_MESSAGE = 404;
 export type Driver = Pick<typeof import("@nats-io/transport-node"), "connect" | "headers"> &
   Pick<typeof import("@nats-io/jetstream"), "jetstream" | "jetstreamManager">;
 
+/** The client has no other way to its socket. */
+type WithSocket = { readonly protocol?: { readonly transport?: { readonly socket?: Socket } } };
+
 export class Connection {
+  /** Of this machine. The server may see another one, behind an address translation or a load balancer. */
+  readonly localAddress: string;
   readonly #driver: Driver;
   readonly #nats: NatsConnection;
   readonly #publisher: JetStreamClient;
@@ -84,13 +90,9 @@ export class Connection {
   private constructor(driver: Driver, nats: NatsConnection, manager: JetStreamManager) {
     this.#driver = driver;
     this.#nats = nats;
+    this.localAddress = (nats as WithSocket).protocol?.transport?.socket?.localAddress ?? "127.0.0.1";
     this.#manager = manager;
     this.#publisher = driver.jetstream(nats, { timeout: REQUEST_MS });
-  }
-
-  /** Of this machine, as the server sees it. */
-  get localAddress(): string {
-    return this.#nats.info?.client_ip ?? "127.0.0.1";
   }
 
   /** Bytes that fit into one message. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
+import { type AddressInfo, connect as connectTo, createServer } from "node:net";
 import { join } from "node:path";
 import { after, before, describe, it, test, type TestContext } from "node:test";
 
@@ -293,6 +293,21 @@ if (natsProgram() === undefined) {
       /authorization violation/i,
     );
     await assert.rejects(openNatsEntries(`tls://me:a%40b@${host}`), /certificate/);
+  });
+
+  it("behind a proxy, a server knows its own address", async (t) => {
+    const servers = await NatsServers.start(1);
+    t.after(() => servers.stop());
+    const proxy = createServer((near) => {
+      const far = connectTo({ host: "127.0.0.1", port: servers.all[0].port, localAddress: "127.0.0.2" });
+      near.on("error", () => far.destroy()).pipe(far);
+      far.on("error", () => near.destroy()).pipe(near);
+    });
+    await once(proxy.listen(0, "127.0.0.1"), "listening");
+    t.after(() => proxy.close());
+    const store = await openNatsEntries(`nats://127.0.0.1:${(proxy.address() as AddressInfo).port}/proxied`);
+    await store.close();
+    assert.equal(store.localAddress, "127.0.0.1");
   });
 
   it("servers without JetStream are refused, with the way out", async (t) => {
