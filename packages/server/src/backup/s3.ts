@@ -1,6 +1,7 @@
 /** What backups need of an S3-compatible store. Addresses have the bucket in their path, which every such store understands. */
 
-import { setTimeout } from "node:timers/promises";
+import { createHash } from "node:crypto";
+import { setImmediate, setTimeout } from "node:timers/promises";
 
 import { partsOf } from "@holdfast/storage/shared";
 import { AwsV4Signer } from "aws4fetch";
@@ -9,7 +10,27 @@ import { AwsV4Signer } from "aws4fetch";
 const PART_BYTES_MIN = 16 * 1024 * 1024;
 const PARTS_MAX = 10_000;
 const ATTEMPTS = 5;
+/** In the middle of an upload or a download, which may have taken hours. Together with their pauses, about ten minutes. */
+const ATTEMPTS_UNDER_WAY = 26;
 const FIRST_RETRY_MS = 500;
+/** Pauses double so many times. */
+const DOUBLINGS_MAX = 6;
+/** Refusals with a status below 500 that say nothing about the next attempt: a connection has stood still, or damaged something. */
+const PASSING = new Set([
+  "RequestTimeout",
+  "RequestTimeTooSkewed",
+  "IncompleteBody",
+  "BadDigest",
+  "XAmzContentSHA256Mismatch",
+  "OperationAborted",
+  "ConditionalRequestConflict",
+  "SlowDown",
+  "InternalError",
+  "ServiceUnavailable",
+]);
+const PASSING_STATUSES = new Set([408, 429]);
+/** What is hashed before the server's other work gets its turn: about half a millisecond. */
+const HASHED_BYTES = 256 * 1024;
 /** A part that takes longer is sent again. */
 const REQUEST_MS_MAX = 5 * 60_000;
 const ERROR_BYTES_SHOWN = 300;
@@ -23,20 +44,30 @@ export type S3Settings = {
   readonly sessionToken?: string | undefined;
   /** Gives up all requests. */
   readonly signal?: AbortSignal | undefined;
+  /** Pause before the second attempt of a request, ms. */
+  readonly firstRetryMs?: number;
 };
 
 type S3Request = {
-  readonly method: "GET" | "PUT" | "POST" | "DELETE";
+  readonly method: "GET" | "HEAD" | "PUT" | "POST" | "DELETE";
   readonly key: string;
   readonly query?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array<ArrayBuffer>;
-  /** The answer may take as long as it needs. */
+  readonly headers?: Readonly<Record<string, string>>;
+  /** The answer may take as long as it needs, and the caller reads it. */
   readonly isStream?: boolean;
+  /** It continues an upload or a download. */
+  readonly isUnderWay?: boolean;
 };
+
+/** `text`: empty for a stream. */
+type S3Answer = { readonly response: Response; readonly text: string };
 
 /** The store refused a request, or could not be reached. */
 export class S3Error extends Error {
   override readonly name = "S3Error";
+  /** The store's word for its refusal. */
+  code: string | undefined;
 }
 
 export class S3Bucket {
@@ -55,7 +86,7 @@ export class S3Bucket {
       for await (const body of partsOf(contents, partBytes)) await this.#send({ method: "PUT", key, body });
       return;
     }
-    const begun = await this.#text({ method: "POST", key, query: { uploads: "" } });
+    const { text: begun } = await this.#send({ method: "POST", key, query: { uploads: "" } });
     const uploadId = element(begun, "UploadId") ?? "";
     try {
       let list = "";
@@ -63,23 +94,52 @@ export class S3Bucket {
       for await (const body of partsOf(contents, partBytes)) {
         partNumber += 1;
         const query = { partNumber: String(partNumber), uploadId };
-        const { headers } = await this.#send({ method: "PUT", key, query, body });
-        list += `<Part><PartNumber>${partNumber}</PartNumber><ETag>${headers.get("etag") ?? ""}</ETag></Part>`;
+        const { response } = await this.#send({ method: "PUT", key, query, body, isUnderWay: true });
+        list += `<Part><PartNumber>${partNumber}</PartNumber><ETag>${response.headers.get("etag") ?? ""}</ETag></Part>`;
       }
       const body = Buffer.from(`<CompleteMultipartUpload>${list}</CompleteMultipartUpload>`);
-      const done = await this.#text({ method: "POST", key, query: { uploadId }, body });
-      // This request can fail with the status of a success.
-      if (element(done, "Code") !== undefined) throw this.#refusal(done, 200);
+      await this.#send({ method: "POST", key, query: { uploadId }, body, isUnderWay: true });
     } catch (error) {
+      // An attempt whose answer got lost has completed it.
+      if (error instanceof S3Error && error.code === "NoSuchUpload" && (await this.#has(key, bytes))) return;
       // Parts that are left cost money. If this fails as well, the first error says why.
       await this.#send({ method: "DELETE", key, query: { uploadId } }).catch(() => undefined);
       throw error;
     }
   }
 
+  async #has(key: string, bytes: number): Promise<boolean> {
+    const found = await this.#send({ method: "HEAD", key }).catch(() => undefined);
+    return found?.response.headers.get("content-length") === String(bytes);
+  }
+
   async get(key: string): Promise<AsyncIterable<Uint8Array>> {
-    const { body } = await this.#send({ method: "GET", key, isStream: true });
-    return body ?? new ReadableStream<Uint8Array>({ start: (stream) => stream.close() });
+    const { response } = await this.#send({ method: "GET", key, isStream: true });
+    return this.#contents(key, response);
+  }
+
+  /** Goes on where it was when a connection breaks, as long as each one brings something. */
+  async *#contents(key: string, first: Response): AsyncGenerator<Uint8Array, void, undefined> {
+    const etag = first.headers.get("etag");
+    for (let response = first, at = 0, fruitless = 1; ; fruitless++) {
+      try {
+        for await (const piece of response.body ?? []) {
+          at += piece.length;
+          fruitless = 0;
+          yield piece;
+        }
+        return;
+      } catch (error) {
+        if (this.#settings.signal?.aborted === true) throw error;
+        if (etag === null || fruitless === ATTEMPTS) throw this.#unreachable(error);
+        const headers = { range: `bytes=${at}-`, "if-match": etag };
+        ({ response } = await this.#send({ method: "GET", key, headers, isStream: true, isUnderWay: true }));
+        if (at > 0 && response.headers.get("content-range")?.startsWith(`bytes ${at}-`) !== true) {
+          await response.body?.cancel();
+          throw this.#unreachable(error);
+        }
+      }
+    }
   }
 
   /** Keys that begin with `prefix`, in their order. */
@@ -87,7 +147,7 @@ export class S3Bucket {
     const keys: string[] = [];
     for (let more = ""; ;) {
       const query = { "list-type": "2", prefix, ...(more === "" ? {} : { "continuation-token": more }) };
-      const page = await this.#text({ method: "GET", key: "", query });
+      const { text: page } = await this.#send({ method: "GET", key: "", query });
       for (const [, key = ""] of page.matchAll(/<Key>([^<]*)<\/Key>/g)) keys.push(unescaped(key));
       more = element(page, "NextContinuationToken") ?? "";
       if (more === "") return keys;
@@ -98,32 +158,35 @@ export class S3Bucket {
     await this.#send({ method: "DELETE", key });
   }
 
-  async #text(request: S3Request): Promise<string> {
-    return (await this.#send(request)).text();
-  }
-
   /** Repeats what may succeed the next time: a failed connection, a store that is busy. */
-  async #send(request: S3Request): Promise<Response> {
+  async #send(request: S3Request): Promise<S3Answer> {
+    const { signal, firstRetryMs = FIRST_RETRY_MS } = this.#settings;
     for (let attempt = 1; ; attempt++) {
       let failure: S3Error;
       try {
         const response = await this.#attempt(request);
-        if (response.ok) return response;
-        failure = this.#refusal(await response.text(), response.status);
-        if (response.status < 500 && response.status !== 429) throw failure;
+        const { ok, status } = response;
+        const text = ok && request.isStream === true ? "" : await response.text();
+        // The last request of an upload can fail with the status of a success.
+        if (ok && (request.method !== "POST" || element(text, "Code") === undefined))
+          return { response, text };
+        failure = this.#refusal(text, status);
+        if (status < 500 && !PASSING_STATUSES.has(status) && !PASSING.has(failure.code ?? "")) throw failure;
       } catch (error) {
-        if (error instanceof S3Error || this.#settings.signal?.aborted === true) throw error;
-        failure = new S3Error(`${this.#settings.endpoint} cannot be reached: ${reasonOf(error)}`, {
-          cause: error,
-        });
+        if (error instanceof S3Error || signal?.aborted === true) throw error;
+        failure = this.#unreachable(error);
       }
-      if (attempt === ATTEMPTS) throw failure;
-      await setTimeout(FIRST_RETRY_MS * 2 ** (attempt - 1), undefined, { signal: this.#settings.signal });
+      if (attempt === (request.isUnderWay === true ? ATTEMPTS_UNDER_WAY : ATTEMPTS)) throw failure;
+      await setTimeout(firstRetryMs * 2 ** Math.min(attempt - 1, DOUBLINGS_MAX), undefined, { signal });
     }
   }
 
-  async #attempt({ method, key, query = {}, body, isStream }: S3Request): Promise<Response> {
-    const { endpoint, signal, sessionToken, ...credentials } = this.#settings;
+  #unreachable(cause: unknown): S3Error {
+    return new S3Error(`${this.#settings.endpoint} cannot be reached: ${reasonOf(cause)}`, { cause });
+  }
+
+  async #attempt({ method, key, query = {}, body, headers, isStream }: S3Request): Promise<Response> {
+    const { endpoint, signal, sessionToken, region, accessKeyId, secretAccessKey } = this.#settings;
     const signals = [signal ?? [], isStream === true ? [] : AbortSignal.timeout(REQUEST_MS_MAX)].flat();
     const path = [this.#bucket, ...(key === "" ? [] : key.split("/"))]
       .map((part) => encodeURIComponent(part))
@@ -132,13 +195,19 @@ export class S3Bucket {
     // Not every store takes "+" for a space.
     url.search = new URLSearchParams(query).toString().replaceAll("+", "%20");
     const signed = await new AwsV4Signer({
-      ...credentials,
+      region,
+      accessKeyId,
+      secretAccessKey,
       ...(sessionToken === undefined ? {} : { sessionToken }),
       service: "s3",
       method,
       url: url.href,
-      // The store compares it with what it receives. Hashed in another thread.
-      headers: { "x-amz-content-sha256": await sha256(body ?? new Uint8Array(0)) },
+      // The store compares these with what it receives. A bucket with Object Lock takes nothing without the second.
+      headers: {
+        ...headers,
+        "x-amz-content-sha256": await sha256(body ?? new Uint8Array(0)),
+        ...(body === undefined ? {} : { "content-md5": await md5(body) }),
+      },
     }).sign();
     return fetch(signed.url, {
       method,
@@ -153,12 +222,21 @@ export class S3Bucket {
   #refusal(answer: string, status: number): S3Error {
     const code = element(answer, "Code") ?? `status ${status}`;
     const message = element(answer, "Message") ?? answer.slice(0, ERROR_BYTES_SHOWN);
-    return new S3Error(
-      `${this.#settings.endpoint} refuses it for the bucket ${this.#bucket}: ${code} (${message})`,
-    );
+    const text = `${this.#settings.endpoint} refuses it for the bucket ${this.#bucket}: ${code} (${message})`;
+    return Object.assign(new S3Error(text), { code });
   }
 }
 
+async function md5(bytes: Uint8Array): Promise<string> {
+  const hash = createHash("md5");
+  for (let at = 0; at < bytes.length; at += HASHED_BYTES) {
+    hash.update(bytes.subarray(at, at + HASHED_BYTES));
+    await setImmediate();
+  }
+  return hash.digest("base64");
+}
+
+/** Hashes in another thread. */
 async function sha256(bytes: Uint8Array<ArrayBuffer>): Promise<string> {
   return Buffer.from(await crypto.subtle.digest("SHA-256", bytes)).toString("hex");
 }
