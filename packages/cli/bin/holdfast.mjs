@@ -50,8 +50,9 @@ function nodePackage() {
   return `node-${platform === "darwin-arm64" ? "bin-" : ""}${platform}@${NODE_MIN.major}`;
 }
 
-/** As a shell takes it. */
+/** As a shell takes it. What may hold a secret is left out, because this ends up in the logs of builds and containers. */
 function quoted(word) {
+  if (/:\/\/.*@|(password|secret|tokens?|headers|authorization|key|cookie)\s*[=:]/is.test(word)) return "…";
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
 

@@ -215,10 +215,12 @@ if (postgresPrograms() === undefined) {
       await until(() => executed.includes("moved 2"));
       await alone.stop();
 
-      const there = await holdfast(["log", "copy", data, shared]);
+      const there = await holdfast(["log", "copy", data, `${shared.replace("@", ":hush@")}&password=hush`]);
       assert.equal(there.code, 0, there.stderr);
+      assert.match(there.stdout, /--log 'postgres:\/\/postgres:\*\*\*@/);
       const refused = await holdfast(["serve", "--data", data]);
       assert.match(refused.stderr, /belongs to the shared log postgres:/);
+      assert.doesNotMatch(there.stdout + refused.stderr, /hush/);
       await using member = await EngineProcess.start({
         data: folder.file("member"),
         settings: { "log.url": shared },

@@ -9,6 +9,7 @@ import {
   isErrorCode,
   reasonOf,
   withCauses,
+  withShownAddresses,
 } from "@holdfast/protocol";
 
 import { CliError } from "./cli-error.ts";
@@ -28,7 +29,18 @@ export type Failure = {
   readonly exitCode: ExitCode;
 };
 
+/** Many messages repeat an argument, which may be an address with a password. */
 export function failureOf(error: unknown): Failure {
+  const failure = ofAnything(error);
+  const { message, hint } = failure;
+  return {
+    ...failure,
+    message: withShownAddresses(message),
+    ...(hint === undefined ? {} : { hint: withShownAddresses(hint) }),
+  };
+}
+
+function ofAnything(error: unknown): Failure {
   if (error instanceof CliError) return ofCommandLine(error);
   if (error instanceof HoldfastClientError) return ofServer(error);
   if (error instanceof HoldfastError) {

@@ -310,3 +310,4 @@ export {
   type StepDifference,
 } from "./run-comparison.ts";
 export { BusyMap } from "./busy-map.ts";
+export { shownAddress, withShownAddresses } from "./shown-address.ts";

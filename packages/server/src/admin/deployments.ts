@@ -10,6 +10,7 @@ import {
   type RegisterDeploymentResponse,
   type ServiceChange,
   type ServiceManifest,
+  shownAddress,
 } from "@holdfast/protocol";
 
 import { isAboutConnection } from "../base/header-names.ts";
@@ -226,7 +227,10 @@ export function readUrl(given: string, field = "url", isQueryAllowed = false): s
 }
 
 function invalidUrl(field: string, url: string, reason: string): HoldfastError {
-  return invalid(`"${field}" cannot be used: ${reason}`, { field, url: url.slice(0, 200) });
+  return invalid(`"${field}" cannot be used: ${reason}`, {
+    field,
+    url: shownAddress(url.slice(0, 2_000)).slice(0, 200),
+  });
 }
 
 /** `field`: name of the field in the request, for the error. */

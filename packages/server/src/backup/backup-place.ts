@@ -4,7 +4,7 @@ import { createReadStream, existsSync, readdirSync } from "node:fs";
 import { open, readdir, rename, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
-import { HoldfastError } from "@holdfast/protocol";
+import { HoldfastError, shownAddress } from "@holdfast/protocol";
 import { requireSpace, SYNCED_BYTES, type PackedBackup } from "@holdfast/storage/backup";
 import { NodeDisk } from "@holdfast/storage/parts";
 import type { SharedFiles } from "@holdfast/storage/shared";
@@ -157,7 +157,10 @@ export function isS3Address(text: string): boolean {
 export function backupPlace(address: string, options: S3Options): BackupPlace {
   if (isS3Address(address)) return backupBucket(address, options);
   if (/^[a-z][\w+.-]*:\/\//i.test(address))
-    throw invalid(`"${address}" is no place for backups`, "Write s3://bucket/prefix, or a directory.");
+    throw invalid(
+      `"${shownAddress(address)}" is no place for backups`,
+      "Write s3://bucket/prefix, or a directory.",
+    );
   return new BackupDirectory(address);
 }
 
@@ -170,7 +173,10 @@ export function backupBucket(address: string, options: S3Options): BackupPlace {
 /** The same place for the checkpoints of a cluster. */
 export function backupFiles(address: string, options: S3Options): SharedFiles {
   if (!isS3Address(address))
-    throw invalid(`"${address}" is no place that all servers can read`, "Write s3://bucket/prefix.");
+    throw invalid(
+      `"${shownAddress(address)}" is no place that all servers can read`,
+      "Write s3://bucket/prefix.",
+    );
   const { bucket, prefix } = openBucket(address, options);
   return {
     list: async () => (await bucket.list(prefix)).map((key) => key.slice(prefix.length)),
@@ -195,18 +201,20 @@ function openBucket(
     names.map((name) => environment[name]?.trim()).find((text) => text !== undefined && text !== "");
   const accessKeyId = value("AWS_ACCESS_KEY_ID");
   const secretAccessKey = value("AWS_SECRET_ACCESS_KEY");
+  const hint = "Set the environment variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.";
+  // They would be sent as the name of the bucket, and be in every message.
+  if (/[:@]/.test(bucket) && address.includes("@"))
+    throw invalid("The address of a bucket takes no credentials", hint);
   if (bucket === "") throw invalid(`"${address}" names no bucket`, "Write it like s3://bucket/prefix.");
-  if (accessKeyId === undefined || secretAccessKey === undefined) {
-    throw invalid(
-      `There are no credentials for ${address}`,
-      "Set the environment variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.",
-    );
-  }
+  if (accessKeyId === undefined || secretAccessKey === undefined)
+    throw invalid(`There are no credentials for ${address}`, hint);
   const region = given.region || value("AWS_REGION", "AWS_DEFAULT_REGION") || "us-east-1";
   const endpoint =
     given.endpoint ||
     value("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL") ||
     `https://s3.${region}.amazonaws.com`;
+  if (endpoint.includes("@"))
+    throw invalid("The address of an S3-compatible store takes no credentials", hint);
   if (!/^https?:$/.test(URL.parse(endpoint)?.protocol ?? ""))
     throw invalid(`"${endpoint}" is no address of an S3-compatible store`, "Write it with https://.");
   const sessionToken = value("AWS_SESSION_TOKEN");

@@ -1,6 +1,6 @@
 /** Errors for deployments that cannot be registered. */
 
-import { HoldfastError, tlsFault } from "@holdfast/protocol";
+import { HoldfastError, shownAddress, tlsFault } from "@holdfast/protocol";
 
 /** Value of `code` for an incomplete response. */
 export const BROKEN = "ECONNABORTED";
@@ -10,7 +10,7 @@ export function unreachable(url: string, reason: string, code = ""): HoldfastErr
   const fault = tlsFault(code);
   return new HoldfastError(
     "deployment-unreachable",
-    { url, reason: fault === undefined ? reason : `${fault.reason} (${reason})` },
+    { url: shownAddress(url), reason: fault === undefined ? reason : `${fault.reason} (${reason})` },
     { cause: code, ...(fault === undefined ? {} : { hint: fault.hint }) },
   );
 }

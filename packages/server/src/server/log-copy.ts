@@ -9,7 +9,7 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { HoldfastError } from "@holdfast/protocol";
+import { HoldfastError, shownAddress } from "@holdfast/protocol";
 import type { CheckpointStore, PartitionLog } from "@holdfast/storage";
 import { beginLog, forgetMoved, noteMoved } from "@holdfast/storage/backup";
 import { openDataDirectory } from "@holdfast/storage/data-directory";
@@ -24,7 +24,7 @@ import { Engine } from "../engine/engine.ts";
 import { identityKeyPath } from "../invoker/identity-key.ts";
 import { LOG_MARK_KEY } from "../partition/checkpointer.ts";
 import { EDITION } from "./cluster-server.ts";
-import { openEntries, shownAddress } from "./shared-log-system.ts";
+import { openEntries } from "./shared-log-system.ts";
 
 const FILE_MODE = 0o600;
 /** The copy may take all of the disk: nobody uses the data meanwhile. */

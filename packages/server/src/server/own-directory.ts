@@ -8,13 +8,12 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 
-import { HoldfastError } from "@holdfast/protocol";
+import { HoldfastError, shownAddress } from "@holdfast/protocol";
 import { hasMoved, noteMoved } from "@holdfast/storage/backup";
 import { DirectoryLockedError, requireNoObstacle } from "@holdfast/storage/data-directory";
 import { lockDirectory, type DirectoryLock, NodeDisk } from "@holdfast/storage/parts";
 
 import type { LoadedConfig } from "./config.ts";
-import { shownAddress } from "./shared-log-system.ts";
 
 /** Servers on one machine that need no directory of their own named. */
 const SERVERS_MAX = 9;

@@ -1,5 +1,6 @@
 /** What a server puts in front of its engine: both APIs, queries, backups, and the watch over problems. */
 
+import { withShownAddresses } from "@holdfast/protocol";
 import type { ConfigEntryInfo, VersionInfo } from "@holdfast/protocol";
 import type { CheckpointStore } from "@holdfast/storage";
 
@@ -201,7 +202,7 @@ export function versionInfo(
 function configEntries({ values, sources }: LoadedConfig): ConfigEntryInfo[] {
   return (Object.entries(settings) as Array<[keyof Config, Setting]>).map(([key, setting]) => ({
     key,
-    value: setting.isSecret === true ? "(secret)" : String(values[key]),
+    value: setting.isSecret === true ? "(secret)" : withShownAddresses(String(values[key])),
     default: String(setting.default),
     ...(setting.type === "number" ? { unit: setting.unit } : {}),
     source: sources[key],

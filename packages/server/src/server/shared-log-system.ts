@@ -90,11 +90,6 @@ export async function openEntries(address: string): Promise<EntryStore> {
   }
 }
 
-/** Without the password. */
-export function shownAddress(address: string): string {
-  return address.trim().replace(/\/\/[^@/]*@/, "//");
-}
-
 function invalid(message: string, hint: string): HoldfastError {
   return new HoldfastError("config-invalid", {}, { message, hint });
 }

@@ -1,5 +1,6 @@
 import { resolve } from "node:path";
 
+import { shownAddress } from "@holdfast/protocol";
 import { copyToDirectory, copyToShared } from "@holdfast/server";
 
 import { shellQuoted } from "../../calling/curl-line.ts";
@@ -44,9 +45,9 @@ export const copy: Command = defineCommand({
     };
     try {
       const { position } = await (isToShared ? copyToShared(options) : copyToDirectory(options));
-      out.result({ from, to, position }, () => {
+      out.result({ from: shownAddress(from), to: shownAddress(to), position }, () => {
         out.print("Everything is there.");
-        const place = isToShared ? `--log ${shellQuoted(to)}` : `--data ${to}`;
+        const place = isToShared ? `--log ${shellQuoted(shownAddress(to))}` : `--data ${to}`;
         out.print(`Go on with: holdfast serve ${shownLine(place)}`);
       });
     } catch (error) {

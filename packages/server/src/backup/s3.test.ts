@@ -1,0 +1,110 @@
+import assert from "node:assert/strict";
+import { hash, randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { buffer } from "node:stream/consumers";
+import { test } from "node:test";
+
+import { backupPlace } from "./backup-place.ts";
+import { S3Bucket } from "./s3.ts";
+
+const LARGE = randomBytes(17 * 1024 * 1024);
+const refusal = (status, code) => (response) =>
+  response.writeHead(status).end(`<Error><Code>${code}</Code><Message>no</Message></Error>`);
+
+/** A bucket with Object Lock, and one object. `faults`: by the kind of a request, what is done instead of the next ones. */
+async function lockedBucket(t, faults = {}) {
+  const store = { object: undefined, parts: undefined, requests: [] };
+  const carryOut = (kind, request, body, response) => {
+    if (kind === "begin") store.parts = [];
+    if (kind === "part") store.parts[Number(/partNumber=(\d+)/.exec(request.url)[1]) - 1] = body;
+    if (kind === "whole") store.object = body;
+    if (kind === "complete") {
+      if (store.parts === undefined) return refusal(404, "NoSuchUpload")(response);
+      [store.object, store.parts] = [Buffer.concat(store.parts), undefined];
+    }
+    if (kind !== "GET" && kind !== "HEAD") return response.end("<UploadId>1</UploadId>");
+    const from = Number(/\d+/.exec(request.headers.range ?? "0")[0]);
+    const { length } = store.object;
+    const range = from === 0 ? {} : { "content-range": `bytes ${from}-${length - 1}/${length}` };
+    response.writeHead(from === 0 ? 200 : 206, { etag: '"1"', "content-length": length - from, ...range });
+    return response.end(store.object.subarray(from));
+  };
+  const server = createServer(async (request, response) => {
+    const { method, url, headers } = request;
+    const body = await buffer(request);
+    const kinds = {
+      PUT: url.includes("?") ? "part" : "whole",
+      POST: url.includes("uploads") ? "begin" : "complete",
+    };
+    const kind = kinds[method] ?? method;
+    store.requests.push(kind);
+    if (method === "PUT" && headers["content-md5"] !== hash("md5", body, "base64"))
+      return refusal(400, "InvalidRequest")(response);
+    const fault = faults[kind]?.shift();
+    if (fault === undefined) carryOut(kind, request, body, response);
+    else fault(response, () => carryOut(kind, request, body, { end: () => response.destroy() }));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close().closeAllConnections());
+  const endpoint = `http://127.0.0.1:${server.address().port}`;
+  const settings = { endpoint, region: "here", accessKeyId: "a", secretAccessKey: "b", firstRetryMs: 1 };
+  const bucket = new S3Bucket(settings, "backups");
+  const put = (bytes) => bucket.put("key", ReadableStream.from([bytes]), bytes.length);
+  return { store, bucket, put };
+}
+
+test("a locked bucket takes an object, also after a connection has stood still", async (t) => {
+  const { store, put } = await lockedBucket(t, { whole: [refusal(400, "RequestTimeout"), refusal(408, "")] });
+  await put(Buffer.from("small"));
+  assert.equal(store.object.toString(), "small");
+});
+
+test("an upload of several parts outlasts what passes, at each of its steps", async (t) => {
+  const { store, put } = await lockedBucket(t, {
+    begin: [(response) => response.writeHead(200).write("<Upl", () => response.destroy())],
+    part: [undefined, refusal(400, "BadDigest"), ...Array(6).fill(refusal(503, "SlowDown"))],
+    complete: [refusal(200, "InternalError"), (_response, withoutAnswer) => withoutAnswer()],
+  });
+  await put(LARGE);
+  assert.ok(store.object.equals(LARGE));
+});
+
+test("what will be refused again is not repeated, and its parts are removed", async (t) => {
+  const { store, put } = await lockedBucket(t, { part: [refusal(403, "AccessDenied")] });
+  await assert.rejects(put(LARGE), /AccessDenied/);
+  assert.deepEqual(store.requests, ["begin", "part", "DELETE"]);
+});
+
+test("a download goes on where it broke off, and never begins again in its middle", async (t) => {
+  const object = LARGE.subarray(0, 100_000);
+  const head = { etag: '"1"', "content-length": object.length };
+  let breakOff;
+  const beginning = (response) => {
+    response.writeHead(200, head).write(object.subarray(0, 1_000));
+    breakOff = () => response.destroy();
+  };
+  const ignoringRange = (response) => response.writeHead(200, head).end(object);
+  const { store, bucket } = await lockedBucket(t, { GET: [beginning, undefined, beginning, ignoringRange] });
+  store.object = object;
+  const download = async () => {
+    const pieces = [];
+    for await (const piece of await bucket.get("key")) if (pieces.push(piece) === 1) breakOff();
+    return Buffer.concat(pieces);
+  };
+  assert.ok((await download()).equals(object));
+  await assert.rejects(download(), /cannot be reached/);
+});
+
+test("credentials in an address are refused, and not repeated", () => {
+  const environment = { AWS_ACCESS_KEY_ID: "a", AWS_SECRET_ACCESS_KEY: "b" };
+  for (const [address, endpoint] of [
+    ["s3://me:hu/sh@bucket", ""],
+    ["s3://bucket", "https://me:hush@store"],
+    ["sftp://me:hush@host/backups", ""],
+  ])
+    assert.throws(
+      () => backupPlace(address, { environment, endpoint }),
+      (error) => error.code === "config-invalid" && !/hu\/?sh/.test(error.message),
+    );
+});
