@@ -131,7 +131,7 @@ export class TestEngine extends LocalClient {
     ref: Ref,
     ...args: [...ArgsOf<Ref>, options?: LocalSendOptions]
   ): Promise<LocalHandle<OutputOfRef<Ref>>> {
-    const handle = await super.send(ref, ...args);
+    const handle = await super.send(ref, ...(args as unknown as ArgsOf<Ref>));
     const kept = this.#keepResult<OutputOfRef<Ref>>(handle.invocationId);
     return { ...handle, ...orKept(handle, kept) };
   }
