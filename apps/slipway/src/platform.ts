@@ -156,6 +156,8 @@ export class Platform {
       dir: join(config.dataDirectory, "engine"),
       services: servablesOf(services),
       limits: { crashesMax: CRASHES_MAX },
+      // Steps may be repeated, and the long ones are builds, which a stop does not wait for.
+      drainTimeout: 0,
       log: ({ service, key, message, invocationId }) => {
         events.onWarning(`${service}/${key}: ${message}`);
         opened.promise

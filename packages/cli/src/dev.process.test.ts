@@ -255,6 +255,28 @@ test("for people, what to call and their own output stand beside each other", TI
   assert.equal((await dev.ended).code, 0);
 });
 
+test("a step that takes longer than a reload waits ends before dev does", TIMEOUT, async () => {
+  using files = project();
+  files.write(
+    "services.ts",
+    `import { service } from "@holdfast/sdk";
+export const bank = service("bank", {
+  pay: (ctx) => ctx.run("transfer", async () => {
+    console.log("transfer began");
+    await new Promise((resolve) => setTimeout(resolve, 1500));
+    console.log("transfer ended");
+  }),
+});`,
+  );
+  await using dev = start(files.path);
+  const { ingressUrl } = await dev.event("server");
+  await dev.event("ready");
+  await call(ingressUrl, "bank/pay/send");
+  await dev.says(/transfer began/);
+  dev.signal("SIGTERM");
+  assert.match((await dev.ended).stdout, /transfer ended/);
+});
+
 test("a file that is not there is exit code 3", TIMEOUT, async () => {
   using directory = new TemporaryDirectory();
   const { code, stderr } = await holdfast(["dev", "nowhere.ts"], { directory: directory.path });

@@ -13,6 +13,7 @@ import {
   type RunAckMessage,
   type RunAttemptFailedMessage,
   type StartMessage,
+  type SuspendRequestMessage,
   type SuspensionMessage,
 } from "./message.ts";
 import type { ProtobufReader } from "./protobuf-reader.ts";
@@ -50,8 +51,9 @@ export function writeControl(writer: ProtobufWriter, message: ControlMessage): v
       writeFailure(writer, 2, message.failure);
       writer.uint32(3, message.failures);
       return writer.uint64(4, message.nextDelayMs);
-    case MessageType.End:
     case MessageType.SuspendRequest:
+      return writer.bool(1, message.drains === true);
+    case MessageType.End:
     case MessageType.AwaitingRequest:
       return;
   }
@@ -74,8 +76,9 @@ export function readControl(reader: ProtobufReader, type: number): ControlMessag
       return readError(reader);
     case MessageType.RunAttemptFailed:
       return readRunAttemptFailed(reader);
-    case MessageType.End:
     case MessageType.SuspendRequest:
+      return readSuspendRequest(reader);
+    case MessageType.End:
     case MessageType.AwaitingRequest:
       while (reader.next() !== 0) reader.skip();
       return { type };
@@ -349,6 +352,15 @@ function readProposal(reader: ProtobufReader): ProposeRunCompletionMessage {
   }
   requireCompletionId(proposal.completionId, "ProposeRunCompletion");
   return proposal;
+}
+
+function readSuspendRequest(reader: ProtobufReader): SuspendRequestMessage {
+  let drains = false;
+  for (let field = reader.next(); field !== 0; field = reader.next()) {
+    if (field === 1) drains = reader.bool();
+    else reader.skip();
+  }
+  return { type: MessageType.SuspendRequest, ...(drains ? { drains } : {}) };
 }
 
 function readRunAck(reader: ProtobufReader): RunAckMessage {

@@ -80,3 +80,5 @@ export interface Servable {
 export const ABORT_TIMEOUT = "abort timeout";
 /** Reason for `SdkEnd.abort` when the invocation was killed. Later steps do not wait for functions that are still running. */
 export const KILLED = "killed";
+/** Reason for `SdkEnd.abort` when the server stops as planned. Running functions go on, and the next attempt takes their results. */
+export const HANDED_OVER = "the server stops, and the next one continues";

@@ -67,6 +67,7 @@ export type {
 export {
   ABORT_TIMEOUT,
   endpointOf,
+  HANDED_OVER,
   KILLED,
   type EndpointClock,
   type EndpointHost,

@@ -209,7 +209,11 @@ export type RunAttemptFailedMessage = {
   readonly nextDelayMs: number;
 };
 
-export type SuspendRequestMessage = { readonly type: typeof MessageType.SuspendRequest };
+export type SuspendRequestMessage = {
+  readonly type: typeof MessageType.SuspendRequest;
+  /** No further step begins in this attempt. Older SDKs ignore it, and suspend only when the handler waits. */
+  readonly drains?: true;
+};
 export type AwaitingRequestMessage = { readonly type: typeof MessageType.AwaitingRequest };
 export type AwaitingMessage = AwaitingSet & { readonly type: typeof MessageType.Awaiting };
 

@@ -39,8 +39,11 @@ export interface ServedEndpoint {
   readonly port: number;
   /** Address to register with the server: `holdfast deployments register <url>`. */
   readonly url: string;
-  /** Refuses new attempts, waits until running ones have finished or suspended, at most `drainTimeout`, and stops listening. */
-  close(): Promise<void>;
+  /**
+   * Refuses new attempts, begins no further step, waits until running steps have ended, at most `drainTimeout`, and stops
+   * listening. A second call waits for the first.
+   */
+  close(options?: Pick<ServeOptions, "drainTimeout">): Promise<void>;
 }
 
 /** Options of `aesGcmCodec`. */

@@ -7,12 +7,9 @@ import { defineCommand, type Command } from "../command.ts";
 import { fileError, missingFile } from "../dev/file-error.ts";
 import { fileStamp } from "../dev/file-stamp.ts";
 import { loadServices, onImport, UsedSdk } from "../dev/load-services.ts";
-import type { FromServices, ToServices } from "../dev/messages.ts";
+import { DRAIN_MS, type FromServices, type ToServices } from "../dev/messages.ts";
 import { ExitCode } from "../exit-code.ts";
 import { readPort } from "../shared/read-option.ts";
-
-/** Steps that are cut off by a reload are executed again, so this can be short. */
-const DRAIN_TIMEOUT = "1s";
 
 /** Started by `dev`, with an IPC channel. Ends when `dev` ends, even if that was killed. */
 export const devServices: Command = defineCommand({
@@ -22,14 +19,13 @@ export const devServices: Command = defineCommand({
   async run({ args, options, environment }) {
     const file = resolve(environment.directory, args[0] ?? "");
     process.on("disconnect", () => process.exit());
-    // A terminal sends Ctrl-C to both processes; `dev` decides when this one ends.
-    process.on("SIGINT", () => {});
+    // A terminal sends Ctrl-C and its hang-up to both processes; `dev` decides when this one ends.
+    for (const signal of ["SIGINT", "SIGHUP"]) process.on(signal, () => {});
     const stopped = untilStopped();
     try {
       const endpoint = await start(file, readPort(options.port, "--port") ?? 0);
       await tell({ kind: "ready", url: endpoint.url, port: endpoint.port });
-      await stopped;
-      await endpoint.close();
+      await endpoint.close({ drainTimeout: `${await stopped}ms` });
     } catch (error) {
       const missing = missingFile(error);
       if (missing !== undefined) await tell({ kind: "imported", file: missing, stamp: "absent" });
@@ -49,18 +45,20 @@ async function start(file: string, port: number): Promise<ServedEndpoint> {
   const services = await loadServices(file);
   const { serve } = await sdk.load();
   const serveAt = (at: number): Promise<ServedEndpoint> =>
-    serve({ services: services as Servable[], port: at, drainTimeout: DRAIN_TIMEOUT });
+    // For older SDKs, whose `close` takes no time limit.
+    serve({ services: services as Servable[], port: at, drainTimeout: `${DRAIN_MS.reload}ms` });
   return serveAt(port).catch((error: NodeJS.ErrnoException) => {
     if (error.code === "EADDRINUSE") return serveAt(0);
     throw error;
   });
 }
 
-function untilStopped(): Promise<void> {
+/** Resolves with the time for running steps, ms. */
+function untilStopped(): Promise<number> {
   return new Promise((resolve) => {
-    process.on("SIGTERM", () => resolve());
+    process.on("SIGTERM", () => resolve(DRAIN_MS.stop));
     process.on("message", (message: ToServices) => {
-      if (message.kind === "stop") resolve();
+      if (message.kind === "stop") resolve(message.drainMs);
     });
   });
 }

@@ -14,7 +14,7 @@ import { stopSignal, untilAborted } from "../server/stop-signal.ts";
 export const serve: Command = defineCommand({
   description:
     "Arguments override environment variables (HOLDFAST_INGRESS_PORT, …), which override the settings file. Ctrl-C and SIGTERM " +
-    "stop the server when everything that it has accepted is durable. Nothing is lost by kill -9 either: started again with the " +
+    "stop the server when running steps have ended (session.drainTimeout) and everything that it has accepted is durable. Nothing is lost by kill -9 either: started again with the " +
     "same directory, it continues.",
   args: [],
   options: {

@@ -10,6 +10,7 @@ import { failureOf } from "../failure.ts";
 import { untilAborted } from "../server/stop-signal.ts";
 import { lastPort, rememberPort } from "./dev-directory.ts";
 import type { DevReporter } from "./dev-reporter.ts";
+import { DRAIN_MS } from "./messages.ts";
 import { ServicesProcess, type ServicesProcessOptions, type StartOutcome } from "./services-process.ts";
 import { WatchedFiles } from "./watched-files.ts";
 
@@ -88,7 +89,7 @@ export class DevSession {
     const isReady = "kind" in outcome && outcome.kind === "ready";
     const exited = services.exited.then((how): Ended => ({ why: "exited", how }));
     const ended = await Promise.race([changed, stopped, ...(isReady ? [exited] : [])]);
-    await services.stop();
+    await services.stop(isReady && ended.why === "stopped" ? DRAIN_MS.stop : DRAIN_MS.reload);
     return ended;
   }
 

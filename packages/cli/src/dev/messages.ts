@@ -15,4 +15,7 @@ export type FromServices =
   | { readonly kind: "ready"; readonly url: string; readonly port: number }
   | { readonly kind: "failed"; readonly error: FileError };
 
-export type ToServices = { readonly kind: "stop" };
+export type ToServices = { readonly kind: "stop"; readonly drainMs: number };
+
+/** Time for running steps, ms. Steps that are cut off are executed again. A reload is short, because somebody waits for it. */
+export const DRAIN_MS = { reload: 1_000, stop: 10_000 } as const;

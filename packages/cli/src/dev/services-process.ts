@@ -6,8 +6,8 @@ import type { Readable } from "node:stream";
 import type { FileError, FromServices, ToServices } from "./messages.ts";
 import { selfCommand } from "./self-command.ts";
 
-/** Time for handlers to finish, ms. Steps that are cut off are executed again. */
-const STOP_MS_MAX = 3_000;
+/** Time for the process to end after its steps have had theirs, ms. */
+const EXIT_MS_MAX = 2_000;
 
 export type ServicesProcessOptions = {
   readonly file: string;
@@ -48,11 +48,11 @@ export class ServicesProcess {
   }
 
   /** Resolves when the process has ended. */
-  async stop(): Promise<void> {
-    const stop: ToServices = { kind: "stop" };
+  async stop(drainMs: number): Promise<void> {
+    const stop: ToServices = { kind: "stop", drainMs };
     if (this.#child.connected) this.#child.send(stop, () => {});
     else this.#child.kill("SIGTERM");
-    const timer = setTimeout(() => this.#child.kill("SIGKILL"), STOP_MS_MAX);
+    const timer = setTimeout(() => this.#child.kill("SIGKILL"), drainMs + EXIT_MS_MAX);
     await this.exited;
     clearTimeout(timer);
   }

@@ -165,14 +165,15 @@ export class NativeConnection {
     this.#whenDrained?.();
   }
 
-  /** Refuses new sessions, asks the open ones to suspend, and resolves when none is left. */
+  /** Refuses new sessions, lets the open ones end their running steps, and resolves when none is left. */
   drain(reason: string): Promise<void> {
     if (this.#isClosed) return Promise.resolve();
     this.#isDraining = true;
     this.#writer.appendGoAway(reason);
     this.#scheduleWrite();
     if (this.#sessions.size === 0) return Promise.resolve();
-    for (const { sdk } of this.#sessions.values()) sdk?.receive({ type: MessageType.SuspendRequest });
+    for (const { sdk } of this.#sessions.values())
+      sdk?.receive({ type: MessageType.SuspendRequest, drains: true });
     return new Promise((resolve) => {
       this.#whenDrained = resolve;
     });

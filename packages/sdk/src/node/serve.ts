@@ -83,6 +83,7 @@ class NodeEndpoint implements ServedEndpoint {
   /** Random id of this process. Engines use it to tell replicas behind one address apart. */
   readonly #instance: string = encodeBase64Url(randomBytes(INSTANCE_BYTES));
   #isClosing = false;
+  #closed: Promise<void> | undefined;
 
   constructor(given: ServeOptions) {
     const definitions = definitionsIn(given.services);
@@ -121,8 +122,14 @@ class NodeEndpoint implements ServedEndpoint {
     });
   }
 
-  async close(): Promise<void> {
-    if (this.#isClosing) return;
+  async close({ drainTimeout }: Pick<ServeOptions, "drainTimeout"> = {}): Promise<void> {
+    this.#closed ??= this.#close(
+      drainTimeout === undefined ? this.#drainMs : milliseconds(drainTimeout, "drainTimeout"),
+    );
+    await this.#closed;
+  }
+
+  async #close(drainMs: number): Promise<void> {
     this.#isClosing = true;
     const closed = new Promise<void>((resolve) => {
       this.#server.close(() => resolve());
@@ -130,7 +137,7 @@ class NodeEndpoint implements ServedEndpoint {
     const drained = Promise.all(
       [...this.#connections.keys()].map((connection) => connection.drain("shutting down")),
     );
-    await withinMs(drained, this.#drainMs);
+    await withinMs(drained, drainMs);
     for (const connection of this.#connections.keys()) connection.close("shutting down");
     this.#server.closeAllConnections();
     for (const { socket } of this.#connections.values())

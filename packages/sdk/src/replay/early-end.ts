@@ -2,6 +2,8 @@
  * Decides when an attempt may end before its handler returns: when all code has run that can, and the handler only waits, or a
  * step has to be retried.
  */
+import { MessageType, type EngineEnd } from "@holdfast/protocol";
+
 import type { Environment } from "./environment.ts";
 import type { Operation } from "./operation.ts";
 import type { RunStep } from "./run-step.ts";
@@ -13,6 +15,7 @@ export interface EarlyEndHost {
   readonly isInMotion: boolean;
   /** The replay is over, and every notification that has arrived was delivered. */
   readonly isUpToDate: boolean;
+  readonly isDraining: boolean;
   /** Operations that the handler waits for. */
   awaited(): readonly Operation[];
   /** Steps that have started and are not settled. */
@@ -78,8 +81,15 @@ export class EarlyEnd {
     const { environment } = this.#host;
     const awaited = this.#host.awaited();
     const active = this.#host.activeSteps();
-    const { round } = this.#host;
-    const decision = decideEnd({ environment, awaited, active, round, isRequested: this.#isRequested });
+    const { round, isDraining } = this.#host;
+    const decision = decideEnd({
+      environment,
+      awaited,
+      active,
+      round,
+      isDraining,
+      isRequested: this.#isRequested,
+    });
     if (decision.kind !== "stay") this.#host.endEarly(decision, awaited);
     else if (decision.lookAgainMs !== undefined) this.#lookAgainIn(decision.lookAgainMs);
   }
@@ -90,4 +100,14 @@ export class EarlyEnd {
       this.#schedule();
     });
   }
+}
+
+/**
+ * Ends an attempt without a failure, so that the next one begins at once. Engines of every version do that after a suspension on
+ * a completion id that is not open. They refuse it if the attempt has added nothing to the journal; such an attempt is given back.
+ */
+export function handOver(engine: EngineEnd, hasAddedEntries: boolean, unusedId: number): void {
+  if (hasAddedEntries)
+    engine.receive({ type: MessageType.Suspension, completions: [unusedId], signals: [], namedSignals: [] });
+  else engine.closed("this process is shutting down");
 }

@@ -5,7 +5,7 @@ import type { RunOptions, StepContext, Undo } from "../context.ts";
 import { PauseError, terminalErrorOf, UnawaitedOperationError, type TerminalError } from "../errors.ts";
 import type { StandardSchema } from "../standard-schema.ts";
 import { failureOf } from "./failure.ts";
-import type { Operation, OperationKind } from "./operation.ts";
+import { describeOperation, type Operation, type OperationKind } from "./operation.ts";
 import type { RunStep } from "./run-step.ts";
 import type { StoredValues } from "./stored-values.ts";
 import { didNothing } from "./unsure-end.ts";
@@ -99,7 +99,7 @@ function forgottenOf(unsettled: readonly Operation[]): Operation | undefined {
 
 function refuseForgotten(forgotten: Operation | undefined): void {
   if (forgotten === undefined) return;
-  const what = `ctx.${forgotten.kind}(${forgotten.name === "" ? "" : JSON.stringify(forgotten.name)})`;
+  const what = describeOperation(forgotten);
   const instead =
     forgotten.kind === "call"
       ? "write `await` before it, or use ctx.send if its result is not needed"

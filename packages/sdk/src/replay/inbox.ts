@@ -5,7 +5,13 @@
  * Notifications of the stored journal ("known") and live ones pass through the same queue by the same rule. That is why a replay
  * has the same outcome as the first run.
  */
-import { CANCEL_SIGNAL, MessageType, type Notification, type RunAckMessage } from "@holdfast/protocol";
+import {
+  CANCEL_SIGNAL,
+  MessageType,
+  type EngineMessage,
+  type Notification,
+  type RunAckMessage,
+} from "@holdfast/protocol";
 
 import type { Turns } from "./turns.ts";
 
@@ -14,6 +20,12 @@ import type { Turns } from "./turns.ts";
  * a replay.
  */
 export type Incoming = Notification | RunAckMessage;
+
+const FIRST_NOTIFICATION = 0x8000;
+
+export function isIncoming(message: EngineMessage): message is Incoming {
+  return message.type === MessageType.RunAck || message.type >= FIRST_NOTIFICATION;
+}
 
 export interface InboxReader {
   deliver(message: Incoming): void;

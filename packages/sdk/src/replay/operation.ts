@@ -96,3 +96,8 @@ export class Operation<Value = unknown> {
     this.#reject(error);
   }
 }
+
+/** E.g. `ctx.run("pay")`. */
+export function describeOperation({ kind, name }: Operation): string {
+  return `ctx.${kind}(${name === "" ? "" : JSON.stringify(name)})`;
+}

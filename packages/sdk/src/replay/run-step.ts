@@ -37,6 +37,8 @@ export interface StepHost {
   readonly invocationId: string;
   /** Group whose executions must not run at the same time, see `LeftExecutions`. */
   readonly group: string;
+  /** No function begins any more in this attempt. */
+  readonly isDraining: boolean;
   send(message: SdkMessage): void;
   readonly values: StoredValues;
   /** Called when the state of a step has changed, because the end of the attempt can depend on it. */
@@ -50,10 +52,19 @@ export interface StepHost {
 /**
  * - held: the replay is not over.
  * - waiting: an earlier execution has to end first.
+ * - put off: the attempt drains, so the next one executes the step.
  * - failed: its error ends the attempt, after other running steps have had time to finish.
  * - proposed: the result is on its way to the journal.
  */
-export type StepState = "held" | "waiting" | "running" | "backing off" | "failed" | "proposed" | "dropped";
+export type StepState =
+  | "held"
+  | "waiting"
+  | "running"
+  | "put off"
+  | "backing off"
+  | "failed"
+  | "proposed"
+  | "dropped";
 
 type StepOptions = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout" | "undo">;
 
@@ -212,6 +223,11 @@ export class RunStep implements ExecutionOwner {
   }
 
   #execute(): void {
+    if (this.#host.isDraining) {
+      this.state = "put off";
+      this.#host.stepChanged(this);
+      return;
+    }
     this.state = "running";
     const { group, invocationId, environment } = this.#host;
     const execution = new Execution({

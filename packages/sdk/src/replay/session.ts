@@ -9,6 +9,7 @@
 import {
   ABORT_TIMEOUT,
   CANCEL_SIGNAL,
+  HANDED_OVER,
   KILLED,
   MessageType,
   type Command,
@@ -30,16 +31,16 @@ import { handlerError, protocolViolation } from "./attempt-error.ts";
 import type { CallSites, Entry } from "./call-site.ts";
 import { CommandStream, type CommandStreamHost, type IssuedCommand } from "./command-stream.ts";
 import { DurablePromise } from "./durable-promise.ts";
-import { EarlyEnd, type EarlyEndHost } from "./early-end.ts";
+import { EarlyEnd, handOver, type EarlyEndHost } from "./early-end.ts";
 import type { Environment } from "./environment.ts";
 import { logFailedAttempt, logFailedStep, logLateCall, logUnhandled, logWarning } from "./failure-log.ts";
 import { FencingTokens } from "./fencing-tokens.ts";
 import { finishHandler, type FinishHost, type Outcome, type Undoable } from "./finish.ts";
-import { Inbox, type Incoming, type InboxReader } from "./inbox.ts";
+import { Inbox, isIncoming, type Incoming, type InboxReader } from "./inbox.ts";
 import { groupOf } from "./left-executions.ts";
 import { queueMicrotask } from "./microtask.ts";
 import { OperationTable } from "./operation-table.ts";
-import { Operation, type Awaited, type OperationKind, type Reader } from "./operation.ts";
+import { describeOperation, Operation, type Awaited, type OperationKind, type Reader } from "./operation.ts";
 import type { RejectionListener } from "./rejection-guard.ts";
 import { RunStep, type StepHost } from "./run-step.ts";
 import { Steps } from "./steps.ts";
@@ -64,6 +65,7 @@ export class Session
   readonly values: StoredValues = new StoredValues(this);
   /** Steps with an undo function, in the order in which they started. */
   readonly undoables: Undoable[] = [];
+  isDraining = false;
   readonly #engine: EngineEnd;
   readonly #program: Program;
   readonly #commands: CommandStream;
@@ -81,6 +83,8 @@ export class Session
   #reportsLateCall = false;
   /** What the handler threw, while steps that it left behind are still running. */
   #failure: ErrorMessage | undefined = undefined;
+  /** A command or the result of a step was sent. */
+  #hasAddedEntries = false;
   #isCancelPending = false;
   #guardDepth = 0;
   #lastCompletionId = 0;
@@ -106,6 +110,7 @@ export class Session
   receive(message: EngineMessage): void {
     if (this.#isOver) return;
     if (message.type === MessageType.SuspendRequest) {
+      this.isDraining ||= message.drains === true;
       this.#earlyEnd.request();
     } else if (message.type === MessageType.AwaitingRequest) {
       this.environment.turns.whenQuiet(() => this.#tellAwaited());
@@ -126,6 +131,7 @@ export class Session
 
   abort(reason: string): void {
     if (this.#isOver) return;
+    if (reason === HANDED_OVER) this.#steps.leave();
     const message = `the attempt was aborted: ${reason}`;
     this.#close(reason === ABORT_TIMEOUT ? new TimeoutError(message) : new Error(message), reason !== KILLED);
   }
@@ -219,11 +225,7 @@ export class Session
   }
 
   describeAwaited(): string {
-    const shown = (name: string): string => (name === "" ? "" : JSON.stringify(name));
-    return this.#operations
-      .awaited()
-      .map(({ kind, name }) => `ctx.${kind}(${shown(name)})`)
-      .join(", ");
+    return this.#operations.awaited().map(describeOperation).join(", ");
   }
 
   // -- the handler's side ----------------------------------------------------------------------------------------------
@@ -290,6 +292,7 @@ export class Session
   issue(command: IssuedCommand, entry?: Entry): Command | undefined {
     if (this.#ignores(entry)) return undefined;
     const wasReplay = this.#commands.remaining > 0;
+    this.#hasAddedEntries ||= !wasReplay;
     const issued = this.#commands.issue(command, entry);
     if (wasReplay && this.#commands.remaining === 0 && this.#inbox.known === 0) {
       this.environment.turns.whenQuiet(() => this.knownDelivered());
@@ -395,7 +398,10 @@ export class Session
       this.#earlyEnd.noteWait(step.retryAt);
       logFailedStep(this, step);
     }
-    if (step.state === "proposed") this.#fencingTokens.proposed(step.completionId);
+    if (step.state === "proposed") {
+      this.#hasAddedEntries = true;
+      this.#fencingTokens.proposed(step.completionId);
+    }
     if (this.#failure !== undefined) {
       this.fail(this.#failure);
       return;
@@ -503,10 +509,10 @@ export class Session
     logFailedAttempt(this, error);
   }
 
-  /** The process may stop with the response, so no running step is left to the next attempt. */
+  /** The process may stop soon, so no running step is left to the next attempt. */
   #mustWaitForSteps(): boolean {
     const isRunning = ({ state }: RunStep): boolean => state === "running" || state === "waiting";
-    return !this.environment.acknowledges && this.#steps.active.some(isRunning);
+    return (this.isDraining || !this.environment.acknowledges) && this.#steps.active.some(isRunning);
   }
 
   #end(error: ErrorMessage): void {
@@ -546,8 +552,10 @@ export class Session
   }
 
   endEarly(decision: Parameters<EarlyEndHost["endEarly"]>[0], awaited: readonly Operation[]): void {
-    if (decision.kind === "suspend") {
-      this.#engine.receive({ type: MessageType.Suspension, ...this.#operations.awaitingSet(awaited) });
+    if (decision.kind !== "end") {
+      const awaiting = this.#operations.awaitingSet(awaited);
+      if (decision.kind === "suspend") this.#engine.receive({ type: MessageType.Suspension, ...awaiting });
+      else handOver(this.#engine, this.#hasAddedEntries, this.#lastCompletionId + 1);
       this.#close(SUSPENDED);
       return;
     }
@@ -574,11 +582,6 @@ export class Session
   }
 }
 
-function isIncoming(message: EngineMessage): message is Incoming {
-  return message.type === MessageType.RunAck || message.type >= FIRST_NOTIFICATION;
-}
-
-const FIRST_NOTIFICATION = 0x8000;
 const USER_ERROR = 500;
 
 // Created once, because recording a stack would cost more than the rest of an attempt.

@@ -19,12 +19,16 @@ export interface Waiting {
   readonly round: number;
   /** The engine has asked for a suspension. */
   readonly isRequested: boolean;
+  /** No further step begins, and the results of running ones must be recorded in this attempt. */
+  readonly isDraining: boolean;
 }
 
 export type EndDecision =
   /** `lookAgainMs`: time after which the decision can change without any event. */
   | { readonly kind: "stay"; readonly lookAgainMs?: number }
   | { readonly kind: "suspend" }
+  /** A step was put off: the next attempt is due at once. */
+  | { readonly kind: "hand over" }
   | {
       /** A step is to be executed again in a later attempt. */
       readonly kind: "end";
@@ -43,7 +47,9 @@ export function decideEnd(waiting: Waiting): EndDecision {
     ({ state }) =>
       state === "running" || state === "waiting" || (state === "proposed" && environment.acknowledges),
   );
+  if (isBusy && waiting.isDraining) return STAY;
   if (failed !== undefined) return whenFailed(failed, isBusy, waiting);
+  if (active.some(({ state }) => state === "put off")) return { kind: "hand over" };
   if (awaited.length === 0 || isBusy) return STAY;
   if (waiting.isRequested) return whenRequested(waiting);
   // If the last delivery led to no new wait, the handler may be busy with something of its own, and all awaited operations may

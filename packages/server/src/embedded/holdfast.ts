@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 
 import { defaultFoldSettings, type FoldSettings } from "@holdfast/engine";
-import { shownLine, type LogSink, type Servable } from "@holdfast/protocol";
+import { parseDuration, shownLine, type LogSink, type Servable } from "@holdfast/protocol";
 import { openDataDirectory, type DataDirectory } from "@holdfast/storage/data-directory";
 
 import { measureProblems, problemsOf } from "../admin/problems.ts";
@@ -23,6 +23,8 @@ export type HoldfastOptions = {
   /** Overrides of the defaults for timeouts, retries, retention, and the size of journals and state. */
   readonly settings?: Partial<FoldSettings>;
   readonly limits?: Partial<EngineLimits>;
+  /** How long `close` waits for running steps, e.g. "30s". A number is milliseconds. Default "10s". */
+  readonly drainTimeout?: string | number;
   /**
    * Called when the engine has failed, because a disk sync failed or an invariant was violated. It acknowledges nothing more.
    * Default: print the reason and exit with status 70, so that a supervisor restarts the process.
@@ -46,6 +48,7 @@ export class Holdfast extends LocalClient {
   readonly #letProcessEnd: () => void;
   readonly #onWarning: (message: string) => void;
   readonly #process = new ProcessMeter();
+  #closed: Promise<void> | undefined;
 
   private constructor(
     engine: Engine,
@@ -96,6 +99,7 @@ export class Holdfast extends LocalClient {
       endpoints: endpointsOf(options.services, options.log === undefined ? {} : { log: options.log }),
       failures: embeddedFailures(options.log),
       wasCrash: directory.wasCrash,
+      drainMs: drainMsOf(options),
       // A server that used this directory before may have registered endpoints that only accept requests signed with its key.
       // Only a key in the directory is found. If the server's key was in another file (`identity.keyFile`), those endpoints
       // refuse this engine.
@@ -118,13 +122,16 @@ export class Holdfast extends LocalClient {
     return writeMetrics([...(await this.engine.measure()), ...problems, ...this.#process.measure()], format);
   }
 
-  /** Stops the engine and releases the directory. A crash instead loses nothing. Results that are awaited do not come any more. */
-  async close(): Promise<void> {
-    if (this.waiting > 0)
-      this.#onWarning(
-        `Results that are awaited while the engine closes, and do not come any more: ${this.waiting}. If an \`await\` is missing, ` +
-          "add it: in a block with `await using`, write `return await`. The work goes on when the directory is opened again",
-      );
+  /**
+   * Begins no further step, waits until running steps have ended, at most `drainTimeout`, and releases the directory. Results that
+   * are still awaited then do not come any more. A second call waits for the first.
+   */
+  close(): Promise<void> {
+    this.#closed ??= this.#close();
+    return this.#closed;
+  }
+
+  async #close(): Promise<void> {
     // Releases the directory and lets the process end, even if closing the engine fails.
     await using opened = new AsyncDisposableStack();
     opened.defer(this.#letProcessEnd);
@@ -132,11 +139,22 @@ export class Holdfast extends LocalClient {
     opened.defer(() => this.#directory.close());
     await this.engine.close();
     this.#directory.noteEnd(this.engine.health());
+    if (this.waiting > 0)
+      this.#onWarning(
+        `Results that are awaited while the engine closes, and do not come any more: ${this.waiting}. If an \`await\` is missing, ` +
+          "add it: in a block with `await using`, write `return await`. The work goes on when the directory is opened again",
+      );
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
   }
+}
+
+function drainMsOf({ drainTimeout = "10s" }: HoldfastOptions): number {
+  const ms = typeof drainTimeout === "string" ? parseDuration(drainTimeout) : drainTimeout;
+  if (typeof ms === "number" && ms >= 0) return ms;
+  throw new TypeError('drainTimeout takes a duration, e.g. "30s", or milliseconds.');
 }
 
 /**

@@ -54,6 +54,8 @@ import { measureDeployments, measureDisk, measureWaiting } from "./measure.ts";
 import { SpareTime } from "./spare-time.ts";
 
 const RETENTION_INTERVAL_MS = 5_000;
+/** How long the leader of a shared log waits for steps that it can hand over, ms. Callers at all servers wait meanwhile. */
+const SHARED_HAND_OVER_MS = 500;
 
 export type EngineLimits = {
   /** A batch is closed early at this size. */
@@ -103,6 +105,8 @@ export type EngineOptions = {
   readonly completions?: Completions;
   /** The previous process on this data crashed. Default: it closed its engine. */
   readonly wasCrash?: boolean;
+  /** How long `close` waits for running steps, ms. Default: it aborts them at once. */
+  readonly drainMs?: number;
   /** Time between two sweeps of retention, ms. */
   readonly retentionIntervalMs?: number;
   /** Called with the recovered tables before anything acts. For checks in tests. */
@@ -522,12 +526,23 @@ export class Engine implements EngineAccess {
     }
   }
 
-  /** Waits until accepted records are durable, then stops. A crash instead loses nothing. */
+  /** Lets running steps end, waits until accepted records are durable, then stops. A crash instead loses nothing. */
   async close(): Promise<void> {
     this.#retention.close();
+    const { drainMs = 0 } = this.#options;
+    if (drainMs > 0 && this.#invoker.runningCount > 0) await this.#drain(drainMs);
     this.#invoker.close();
     for (const { wire } of this.#wires.values()) wire.close();
     await this.#processor.close();
+  }
+
+  #drain(ms: number): Promise<void> {
+    const isShared = this.#options.log.isShared === true;
+    return this.#invoker.drain({ ms, handOverMs: isShared ? Math.min(ms, SHARED_HAND_OVER_MS) : ms }, () => {
+      // Otherwise another server would take over before the results are recorded.
+      if (isShared) this.beat();
+      return this.#processor.failure === undefined && !this.#processor.isFull;
+    });
   }
 
   /** Stops at once, like a crash. For tests of recovery. */

@@ -39,6 +39,8 @@ export class AttemptSession {
   /** Set once the wire has opened the session. */
   session: Session | undefined;
   usesRestateSdk = false;
+  /** See `Wire.handsOver`. */
+  handsOver = false;
   /** A step that is executing may take longer than the abort timeout. */
   stepsMayTakeLonger = false;
   /** Span of this attempt, if tracing is on. */

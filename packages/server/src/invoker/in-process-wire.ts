@@ -54,7 +54,8 @@ export class InProcessWire implements Wire {
     return {
       deliver: (entry) => sdk.receive(decode(entry)),
       ackRun: (completionId) => sdk.receive({ type: MessageType.RunAck, completionId }),
-      requestSuspend: () => sdk.receive({ type: MessageType.SuspendRequest }),
+      requestSuspend: (drains) =>
+        sdk.receive({ type: MessageType.SuspendRequest, ...(drains === true ? { drains } : {}) }),
       askAwaited: () => {
         sdk.receive({ type: MessageType.AwaitingRequest });
         return !isOver;

@@ -16,7 +16,14 @@ import {
   type StartAttemptEffect,
   type Tables,
 } from "@holdfast/engine";
-import { ABORT_TIMEOUT, BusyMap, MessageType, type AwaitingSet, type SdkMessage } from "@holdfast/protocol";
+import {
+  ABORT_TIMEOUT,
+  BusyMap,
+  HANDED_OVER,
+  MessageType,
+  type AwaitingSet,
+  type SdkMessage,
+} from "@holdfast/protocol";
 
 import type { AttemptOutcome, HandlerMeters } from "../metrics/handler-meters.ts";
 import type { EngineClock } from "../partition/engine-clock.ts";
@@ -45,6 +52,18 @@ const SILENT_ASKED_MAX = 1_000;
 
 /** Silence after which a handler with a held cancel is asked to suspend, ms. The fold then sees what it waits for. */
 const HELD_CANCEL_SILENCE_MS = 250;
+
+/** Time between two looks at the attempts that drain, ms. */
+const DRAIN_LOOK_MS = 10;
+/** Silence after which an attempt without a running step is not waited for, ms. Its handler waits for something of its own. */
+const DRAIN_SILENCE_MS = 500;
+
+/** How long a planned stop waits for running steps, ms. */
+export type DrainTimes = {
+  readonly ms: number;
+  /** For steps that can be handed over to the next server. */
+  readonly handOverMs: number;
+};
 
 export type InvokerOptions = {
   readonly clock: EngineClock;
@@ -92,6 +111,7 @@ export class Invoker implements AttemptEffects {
   readonly #waiting = new Map<string, WaitingAttempt>();
   #stopSweeping: (() => void) | undefined;
   #shortestTimeoutMs = Number.POSITIVE_INFINITY;
+  #isDraining = false;
   #closed = false;
   readonly #traces: TraceContexts;
   readonly #awaited: AwaitedAnswers;
@@ -188,6 +208,8 @@ export class Invoker implements AttemptEffects {
   }
 
   #start(effect: StartAttemptEffect): void {
+    // The invocation stays "running", so the next process starts it.
+    if (this.#isDraining) return;
     const { tables, clock, meters } = this.#options;
     const row = tables.invocations.get(effect.id);
     // A later record may have ended the attempt already. Its own effects follow.
@@ -207,6 +229,7 @@ export class Invoker implements AttemptEffects {
     const timeouts = tables.handlerSettings(effect.deployment, row.target.service, row.target.handler);
     const attempt = new AttemptSession(row, meters.of(row.target), timeouts, clock.elapsed());
     attempt.usesRestateSdk = usesRestateSdk(row);
+    attempt.handsOver = wire.handsOver === true;
     attempt.stepsMayTakeLonger = timeouts.isAbortDefault && wire.noticesDeath;
     this.#abort(effect.id, this.#attempts.get(effect.id)?.attempt ?? 0, "a newer attempt began");
     this.#attempts.set(effect.id, attempt);
@@ -237,6 +260,7 @@ export class Invoker implements AttemptEffects {
         this.#count(attempt, "lost");
         attempt.span?.failed(reason);
         this.#remove(attempt);
+        if (this.#isDraining) return;
         const isHopeless = next === undefined && code !== "connection-lost";
         const loss: Loss = {
           code: reached || code !== "connection-lost" ? code : "deployment-unavailable",
@@ -467,13 +491,36 @@ export class Invoker implements AttemptEffects {
     return row !== undefined && holdsCancel(row);
   }
 
+  /**
+   * Starts no further attempt, and lets those under way end their running steps. Call `close` when it has resolved.
+   * `goesOn`: called at every look; false if results cannot be recorded any more.
+   */
+  async drain({ ms, handOverMs }: DrainTimes, goesOn: () => boolean): Promise<void> {
+    const { clock } = this.#options;
+    this.#isDraining = true;
+    const began = clock.elapsed();
+    for (const attempt of this.#attempts.values()) {
+      attempt.noteActivity(began);
+      attempt.session?.requestSuspend(true);
+    }
+    const isAwaited = (attempt: AttemptSession): boolean => {
+      const now = clock.elapsed();
+      if (now - began >= (attempt.handsOver ? handOverMs : ms)) return false;
+      return attempt.silentMs(now) < DRAIN_SILENCE_MS || this.#isExecutingStep(attempt);
+    };
+    while (goesOn() && Array.from(this.#attempts.values()).some(isAwaited))
+      await new Promise<void>((resolve) => void clock.after(DRAIN_LOOK_MS, resolve));
+  }
+
   close(): void {
     this.#closed = true;
     this.#stopSweeping?.();
     for (const attempt of this.#attempts.values()) {
       attempt.end();
       attempt.span?.failed("The engine is shutting down");
-      attempt.session?.abort("The engine is shutting down");
+      attempt.session?.abort(
+        this.#isDraining && attempt.handsOver ? HANDED_OVER : "The engine is shutting down",
+      );
     }
     this.#attempts.clear();
   }

@@ -79,6 +79,7 @@ type OpenSession = {
 };
 
 const NO_BODY = new Uint8Array(0);
+const DRAINS = encodeMessage({ type: MessageType.SuspendRequest, drains: true });
 
 export class NativeConnection {
   readonly #options: NativeConnectionOptions;
@@ -143,7 +144,8 @@ export class NativeConnection {
     return {
       deliver: (entry) => this.#send(session, entry.type, entry.body),
       ackRun: (completionId) => this.#sendAck(session, completionId),
-      requestSuspend: () => this.#send(session, MessageType.SuspendRequest, NO_BODY),
+      requestSuspend: (drains) =>
+        this.#send(session, MessageType.SuspendRequest, drains === true ? DRAINS : NO_BODY),
       askAwaited: () => {
         this.#send(session, MessageType.AwaitingRequest, NO_BODY);
         return !session.isOver && !this.#isClosed;

@@ -62,6 +62,7 @@ type PendingSession = {
 export class NativeWire implements Wire {
   /** Pings detect a dead process. */
   readonly noticesDeath = true;
+  readonly handsOver = true;
   readonly #options: NativeWireOptions;
   /** By process id, the most recently chosen last. */
   readonly #connections = new Map<string, NativeConnection>();
@@ -348,7 +349,7 @@ function deferred(pending: PendingSession, giveUp: () => void): Session {
   return {
     deliver: (entry) => call((session) => session.deliver(entry)),
     ackRun: (completionId, entry) => call((session) => session.ackRun(completionId, entry)),
-    requestSuspend: () => call((session) => session.requestSuspend()),
+    requestSuspend: (drains) => call((session) => session.requestSuspend(drains)),
     askAwaited: () => pending.session?.askAwaited() ?? false,
     consumed: (bytes) => call((session) => session.consumed(bytes)),
     abort: (reason) => {

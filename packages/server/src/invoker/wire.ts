@@ -35,8 +35,8 @@ export interface Session {
   deliver(entry: JournalEntry): void;
   /** A step's result is durable. `entry` is its recorded completion. Must be called in order with `deliver`. */
   ackRun(completionId: number, entry: JournalEntry): void;
-  /** Asks the handler to finish its running steps, then suspend. */
-  requestSuspend(): void;
+  /** Asks the handler to finish its running steps, then suspend. `drains`: it begins no further step before that. */
+  requestSuspend(drains?: boolean): void;
   /** Asks the handler to report what it waits for, in a message `Awaiting`. Returns false if it will not answer. */
   askAwaited(): boolean;
   /** Ends the attempt for the engine. The listener is not called any more. */
@@ -83,6 +83,8 @@ export interface Wire {
   readonly connectionCount?: number;
   /** True if the wire notices soon that a handler's process has died or hangs. */
   readonly noticesDeath: boolean;
+  /** True if functions of steps can go on without this server, and the next one gets their results. */
+  readonly handsOver?: true;
   close(): void;
 }
 

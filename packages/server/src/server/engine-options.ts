@@ -46,6 +46,7 @@ export function engineOptions(
       logBytes: values["checkpoint.logBytes"],
       intervalMs: values["checkpoint.interval"],
     },
+    drainMs: values["session.drainTimeout"],
     idSecret: new IdSecret(values["ids.secret"], values["ids.formerSecret"]),
     networks: {
       allowed: values["deployments.allowedNetworks"],

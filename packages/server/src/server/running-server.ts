@@ -41,7 +41,7 @@ export type RunningServer = {
   readonly adminFetch: typeof fetch;
   /** In a cluster, that of this server, which may only follow. */
   readonly engine: Engine;
-  /** Stops listening, lets what was accepted become durable, and lets go of the directory. */
+  /** Stops listening, lets running steps end and what was accepted become durable, and lets go of the directory. */
   close(): Promise<void>;
 };
 

@@ -421,6 +421,10 @@ export const settings = {
     10 * MINUTE,
     "Time after that until its attempt is aborted. With the default, steps of Holdfast's SDK may take longer",
   ),
+  "session.drainTimeout": duration(
+    5_000,
+    "How long a server that stops waits for running steps. 0: it aborts them",
+  ),
 
   "restate.protocolVersionMax": {
     type: "number",

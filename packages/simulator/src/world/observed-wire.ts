@@ -74,7 +74,7 @@ export class ObservedWire implements Wire {
         this.#emit({ kind: "run-acked", ...of, completionId });
         session.ackRun(completionId, entry);
       },
-      requestSuspend: () => session.requestSuspend(),
+      requestSuspend: (drains) => session.requestSuspend(drains),
       askAwaited: () => session.askAwaited(),
       abort: (reason) => session.abort(reason),
       consumed: (bytes) => session.consumed(bytes),
