@@ -40,6 +40,8 @@ export type AckRunEffect = {
   readonly completionId: number;
   /** The recorded completion. It confirms the result on wires without acknowledgements. */
   readonly entry: JournalEntry;
+  /** The journal is full: the attempt should begin no further step. */
+  readonly drains?: true;
 };
 export type AbortAttemptEffect = {
   readonly kind: "abort-attempt";

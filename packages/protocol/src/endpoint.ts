@@ -82,3 +82,10 @@ export const ABORT_TIMEOUT = "abort timeout";
 export const KILLED = "killed";
 /** Reason for `SdkEnd.abort` when the server stops as planned. Running functions go on, and the next attempt takes their results. */
 export const HANDED_OVER = "the server stops, and the next one continues";
+
+/** The SDK runs the undo of a step as a step whose name begins with this. */
+export const UNDO_PREFIX = "undo ";
+
+export function isUndoName(step: string): boolean {
+  return step.startsWith(UNDO_PREFIX);
+}

@@ -103,6 +103,6 @@ export const executionErrors = {
     status: 500,
     source: "invocation",
     message: "The journal has reached the limit of {limit} entries",
-    hint: "Split the work: let the handler process a batch and send itself the rest.",
+    hint: "Split the work: let the handler process a batch and send itself the rest. Raise the limit and resume this invocation, or cancel it: its clean-up and undo have room.",
   },
 } as const satisfies Readonly<Record<string, ErrorEntry>>;

@@ -4,6 +4,7 @@ import { CANCEL_SIGNAL, MessageType, type Result, type SignalNotification } from
 import type { Outcome } from "../effect.ts";
 import type { Invocation } from "../rows.ts";
 import type { Fold } from "../rules/fold.ts";
+import { limitsOf, mayBeFull } from "../rules/journal-limits.ts";
 import { notify, noteSignal } from "../rules/journal.ts";
 import { notFound, hasCompleted } from "../rules/refusals.ts";
 import { cancelInvocation } from "./cancel.ts";
@@ -49,8 +50,10 @@ function sendsSignalsToNewest({ tables }: Fold, { deployment }: Invocation): boo
  * they are recorded.
  */
 function refuseFullJournal(fold: Fold, row: Readonly<Invocation>): Outcome | undefined {
+  if (!mayBeFull(fold.tables.settings, row)) return undefined;
   const { journalEntriesMax, journalBytesMax } = fold.tables.settings;
-  if (row.journalLength < journalEntriesMax && row.journalBytes < journalBytesMax) return undefined;
+  const { entries, bytes } = limitsOf(fold.tables.settings, row);
+  if (row.journalLength < entries && row.journalBytes < bytes) return undefined;
   return {
     ok: false,
     code: "limit-exceeded",

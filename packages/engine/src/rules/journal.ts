@@ -101,10 +101,17 @@ export function completeOperation(
 }
 
 /** Records the proposed result of a step. The running attempt gets an acknowledgement instead of the completion. */
-export function recordRunResult(fold: Fold, row: Invocation, completionId: number, result: Result): void {
+export function recordRunResult(
+  fold: Fold,
+  row: Invocation,
+  completionId: number,
+  result: Result,
+  drains: boolean,
+): void {
   row.open.delete(completionId);
   const entry = record(fold, row, { type: MessageType.RunCompletion, completionId, result }, "handler");
-  fold.effects.push({ kind: "ack-run", id: row.id, attempt: row.attempt, completionId, entry });
+  const ack = { kind: "ack-run", id: row.id, attempt: row.attempt, completionId, entry } as const;
+  fold.effects.push(drains ? { ...ack, drains } : ack);
 }
 
 /** True if the journal already has something that the handler waits for. Then the invocation must not be suspended. */

@@ -1,5 +1,5 @@
 /** Ends an invocation after its handler: checks and records the result, or undoes the steps and records the failure. */
-import { MessageType, type Failure, type OutputCommand } from "@holdfast/protocol";
+import { MessageType, UNDO_PREFIX, type Failure, type OutputCommand } from "@holdfast/protocol";
 
 import type { RunOptions, StepContext, Undo } from "../context.ts";
 import { PauseError, terminalErrorOf, UnawaitedOperationError, type TerminalError } from "../errors.ts";
@@ -142,7 +142,7 @@ async function undo(
     return (take as Undo<unknown>)(result, execution);
   };
   try {
-    await session.run(`undo ${step.name}`, run, options, undefined, step);
+    await session.run(UNDO_PREFIX + step.name, run, options, undefined, step);
     return undefined;
   } catch (error) {
     const outcome = terminalErrorOf(error);

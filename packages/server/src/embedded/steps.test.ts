@@ -336,6 +336,6 @@ describe("what trying again cannot mend pauses at once, with the reason", () => 
     await engine.settle();
     assert.equal(statusOf(engine, invocationId), "paused");
     assert.match(rowOf(engine, invocationId).events.at(-1)?.message ?? "", /limit journalEntriesMax is 20/);
-    assert.ok(rowOf(engine, invocationId).journalLength <= 22);
+    assert.ok(rowOf(engine, invocationId).journalLength <= 23);
   });
 });

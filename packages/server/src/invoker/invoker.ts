@@ -177,6 +177,7 @@ export class Invoker implements AttemptEffects {
         this.#deliver(effect);
         return;
       case "ack-run":
+        if (effect.drains === true) this.#session(effect.id, effect.attempt)?.requestSuspend(true);
         this.#session(effect.id, effect.attempt)?.ackRun(effect.completionId, effect.entry);
         return;
       case "abort-attempt":

@@ -22,7 +22,8 @@ import {
   type SuspensionMessage,
 } from "@holdfast/protocol";
 
-import { applyCommand } from "./commands.ts";
+import { applyCommand, type RecordFacts } from "./commands.ts";
+import { hasOpenStep, isOverfull } from "./journal-limits.ts";
 import { entryOf, hasSignal, isCompleted, openOf, signalsNamed } from "./journal.ts";
 import { abort, complete, startAttempt, stopRunning, tellHeldCancel } from "./lifecycle.ts";
 import { Refused, Unacceptable, violation, type ModelInvocation, type ModelState } from "./model-state.ts";
@@ -42,9 +43,14 @@ export function attemptMessages(state: ModelState, record: AttemptMessages): voi
   const invocation = runningAttempt(state, record.id, record.attempt);
   const ids = [...record.childIds];
   const takeId = (): string => ids.shift() ?? "";
-  for (const sent of record.messages) {
+  const hasStep = record.messages.some(({ type }) => type === MessageType.Run);
+  const facts = { takeId, hasStep, hasOverfilled: false };
+  const goesOn = (): boolean => invocation.status === "running" && invocation.attempt === record.attempt;
+  for (const [index, sent] of record.messages.entries()) {
     try {
-      applyMessage(state, invocation, read(sent), takeId);
+      applyMessage(state, invocation, read(sent), facts);
+      const isLast = index === record.messages.length - 1;
+      if (isLast && goesOn() && facts.hasOverfilled && !hasOpenStep(invocation)) throw tooLong();
     } catch (error) {
       if (!(error instanceof Unacceptable)) throw error;
       abort(state, invocation);
@@ -52,8 +58,12 @@ export function attemptMessages(state: ModelState, record: AttemptMessages): voi
       const as = error.pause ? "pause" : "counted";
       failAttempt(state, invocation, { code: error.code, failure, as, delayMs: undefined });
     }
-    if (invocation.status !== "running" || invocation.attempt !== record.attempt) return;
+    if (!goesOn()) return;
   }
+}
+
+function tooLong(): Unacceptable {
+  return new Unacceptable("journal-too-long", true);
 }
 
 function read({ type, body }: SessionMessage): Message {
@@ -69,21 +79,23 @@ function applyMessage(
   state: ModelState,
   invocation: ModelInvocation,
   message: Message,
-  takeId: () => string,
+  facts: RecordFacts,
 ): void {
   switch (message.type) {
     case MessageType.ProposeRunCompletion:
+      facts.hasOverfilled ||= openOf(invocation).has(message.completionId) && isOverfull(state, invocation);
       return proposeResult(state, invocation, message);
     case MessageType.RunAttemptFailed:
       return stepFailed(invocation, message);
     case MessageType.Suspension:
+      if (facts.hasOverfilled || (hasOpenStep(invocation) && isOverfull(state, invocation))) throw tooLong();
       return suspend(state, invocation, message);
     case MessageType.Error:
       return failed(state, invocation, message);
     case MessageType.End:
       return complete(state, invocation, outputOf(invocation));
     default:
-      return applyCommand(state, invocation, message, takeId);
+      return applyCommand(state, invocation, message, facts);
   }
 }
 

@@ -15,7 +15,8 @@ import {
 } from "@holdfast/protocol";
 
 import { attach, call, moveStart } from "./calls.ts";
-import { bytesOf, ENTRY_OVERHEAD_BYTES, entryOf, idsOf, openOf } from "./journal.ts";
+import { hasOpenStep, roomOf } from "./journal-limits.ts";
+import { ENTRY_OVERHEAD_BYTES, entryOf, idsOf, openOf } from "./journal.ts";
 import {
   latest,
   Refused,
@@ -31,16 +32,26 @@ import { sendSignal } from "./signals.ts";
 
 type HandlerCommand = Exclude<Command, InputCommand>;
 
-/** All of it, or nothing and an error. `takeId` gives the next of the ids that the record brings along. */
+export type RecordFacts = {
+  /** Gives the next of the ids that the record brings along. */
+  readonly takeId: () => string;
+  readonly hasStep: boolean;
+  /** A result in it went into a journal beyond its limits. The invocation pauses when no step is under way. */
+  hasOverfilled: boolean;
+};
+
+/** All of it, or nothing and an error. */
 export function applyCommand(
   state: ModelState,
   invocation: ModelInvocation,
   message: Message,
-  takeId: () => string,
+  { takeId, hasStep }: RecordFacts,
 ): void {
   if (!isHandlerCommand(message)) throw violation();
   const entry = entryOf(message, invocation.attempt, { deployment: invocation.deployment ?? "" });
-  requireJournalSpace(state, invocation, message, entry.bytes - ENTRY_OVERHEAD_BYTES);
+  const room = roomOf(state, invocation, { next: message, hasMargin: hasStep || hasOpenStep(invocation) });
+  const isFull = room.entries <= 0 || room.bytes < entry.bytes - ENTRY_OVERHEAD_BYTES;
+  if (isFull && message.type !== MessageType.Output) throw new Unacceptable("journal-too-long", true);
   requireState(invocation, message);
   const ids = idsOf(message);
   const open = openOf(invocation);
@@ -60,18 +71,6 @@ export function applyCommand(
 
 function isHandlerCommand(message: Message): message is HandlerCommand {
   return isCommandType(message.type) && message.type !== MessageType.Input;
-}
-
-function requireJournalSpace(
-  { settings }: ModelState,
-  { journal }: ModelInvocation,
-  { type }: Command,
-  bytes: number,
-): void {
-  if (type === MessageType.Output) return;
-  const isFull =
-    journal.length >= settings.journalEntriesMax || bytesOf(journal) + bytes > settings.journalBytesMax;
-  if (isFull) throw new Unacceptable("journal-too-long", true);
 }
 
 function perform(

@@ -7,7 +7,8 @@
 import type { RecordBody } from "@holdfast/engine";
 import { CANCEL_SIGNAL, MessageType, type Result, type SignalNotification } from "@holdfast/protocol";
 
-import { bytesOf, hasSignal } from "./journal.ts";
+import { roomOf } from "./journal-limits.ts";
+import { hasSignal } from "./journal.ts";
 import { cancel, notify } from "./lifecycle.ts";
 import { Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
 
@@ -33,8 +34,9 @@ export function sendSignal(state: ModelState, sender: ModelInvocation, sent: Sen
 }
 
 /** True if the journal is full. It is limited because any caller who knows the invocation's id can send signals without end. */
-function isFull({ settings }: ModelState, { journal }: ModelInvocation): boolean {
-  return journal.length >= settings.journalEntriesMax || bytesOf(journal) >= settings.journalBytesMax;
+function isFull(state: ModelState, invocation: ModelInvocation): boolean {
+  const { entries, bytes } = roomOf(state, invocation);
+  return entries <= 0 || bytes <= 0;
 }
 
 /** A cancelled handler's SDK cancels its callees, which may have been cancelled already. Twice would interrupt their cleaning up. */

@@ -127,9 +127,7 @@ test("a full journal takes no further command, but its handler can still end", (
   const w = new World({ settings: { journalEntriesMax: 3 }, services: [service("mail", ["send"])] });
   const id = w.invoke("mail/send");
   const a = w.attempt(id);
-  a.run("one");
-  a.run("two");
-  a.run("three");
+  for (const ms of [1_000, 2_000, 3_000]) a.sleep(ms);
   const row = w.tables.invocations.get(id) ?? assert.fail();
   assert.deepEqual([row.status, row.lastFailure?.code, row.journalLength], ["paused", "journal-too-long", 3]);
   assert.match(row.lastFailure?.message ?? "", /journalEntriesMax is 3/);
@@ -141,8 +139,24 @@ test("a full journal takes no further command, but its handler can still end", (
 test("a journal with too many bytes takes no further command", () => {
   const w = new World({ settings: { journalBytesMax: 100 }, services: [service("mail", ["send"])] });
   const id = w.invoke("mail/send", { input: "x".repeat(60) });
-  w.attempt(id).run("a name of more than twenty bytes");
+  w.attempt(id).sendTo("mail/send", { input: "more than twenty bytes" });
   const row = w.tables.invocations.get(id) ?? assert.fail();
   assert.deepEqual([row.status, row.lastFailure?.code, row.journalLength], ["paused", "journal-too-long", 1]);
   assert.match(row.lastFailure?.message ?? "", /journalBytesMax is 100/);
+});
+
+test("steps that never end fill a journal only by a margin, and in an earlier edition not at all", () => {
+  for (const [edition, length] of [
+    [4, 3],
+    [5, 1_003],
+  ] as const) {
+    const w = new World({
+      settings: { journalEntriesMax: 3, edition },
+      services: [service("mail", ["send"])],
+    });
+    const a = w.attempt(w.invoke("mail/send"));
+    a.batch(() => Array.from({ length: 1_100 }, () => a.run("step")));
+    const row = w.tables.invocations.get(a.id) ?? assert.fail();
+    assert.deepEqual([row.status, row.journalLength], ["paused", length]);
+  }
 });

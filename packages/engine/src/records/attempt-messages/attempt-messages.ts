@@ -18,11 +18,20 @@ import {
 } from "@holdfast/protocol";
 
 import type { Outcome } from "../../effect.ts";
+import { isFifthEdition } from "../../limits.ts";
 import type { AttemptMessagesRecord, SessionMessage } from "../../record.ts";
 import type { AwaitingSet, Invocation, JournalEntry } from "../../rows.ts";
 import { failAttempt, noteProgress, suspend } from "../../rules/attempt-end.ts";
 import { completeInvocation } from "../../rules/completion.ts";
 import type { Fold, Refusal } from "../../rules/fold.ts";
+import {
+  isOverfull,
+  journalTooLong,
+  limitsOf,
+  mayBeFull,
+  openSteps,
+  withMargin,
+} from "../../rules/journal-limits.ts";
 import { appendEntry, hasArrived, hasNewEntries, recordRunResult } from "../../rules/journal.ts";
 import { attemptIsOver } from "../../rules/refusals.ts";
 import { timeAfter } from "../../rules/timers.ts";
@@ -31,14 +40,21 @@ import type { CommandContext } from "./context.ts";
 
 const OK: Outcome = { ok: true };
 
+type RecordContext = CommandContext & {
+  readonly messages: readonly SessionMessage[];
+  /** The record has added the result of a step to a journal beyond its limits. */
+  hasOverfilled: boolean;
+};
+
 export function applyAttemptMessages(fold: Fold, record: AttemptMessagesRecord): Outcome {
   const known = fold.tables.invocations.get(record.id);
   if (known === undefined || known.status !== "running" || known.attempt !== record.attempt) {
     return attemptIsOver(record.id, record.attempt);
   }
   const row = fold.tables.invocations.edit(record.id);
-  const context: CommandContext = { fold, row, ids: record.childIds, nextId: 0 };
-  for (const sent of record.messages) {
+  const { messages, childIds: ids } = record;
+  const context: RecordContext = { fold, row, ids, nextId: 0, messages, hasOverfilled: false };
+  for (const sent of messages) {
     const refusal = applyMessage(context, sent);
     if (refusal !== undefined) {
       refuse(fold, row, refusal);
@@ -47,16 +63,18 @@ export function applyAttemptMessages(fold: Fold, record: AttemptMessagesRecord):
     // A command can end its own attempt: a cancel of the invocation itself, or a kill that reaches it through its calls.
     if (row.status !== "running" || row.attempt !== record.attempt) return OK;
   }
+  if (context.hasOverfilled && openSteps(row).length === 0)
+    refuse(fold, row, journalTooLong(fold.tables.settings, row));
   return OK;
 }
 
-function applyMessage(context: CommandContext, sent: SessionMessage): Refusal | undefined {
+function applyMessage(context: RecordContext, sent: SessionMessage): Refusal | undefined {
   const { fold, row } = context;
   const message = sent.message ?? decode(sent);
   if ("code" in message && !("type" in message)) return message;
   switch (message.type) {
     case MessageType.ProposeRunCompletion:
-      return proposeRunResult(fold, row, message.completionId, message.result);
+      return proposeRunResult(context, message.completionId, message.result);
     case MessageType.RunAttemptFailed: {
       const operation = row.open.get(message.completionId);
       if (operation === undefined) return undefined;
@@ -68,6 +86,8 @@ function applyMessage(context: CommandContext, sent: SessionMessage): Refusal | 
       return undefined;
     }
     case MessageType.Suspension:
+      if (context.hasOverfilled || (isOverfull(fold.tables.settings, row) && openSteps(row).length > 0))
+        return journalTooLong(fold.tables.settings, row);
       return suspendOn(fold, row, awaitingOf(message));
     case MessageType.Error:
       failAttempt(fold, row, {
@@ -139,9 +159,9 @@ function suspendOn(fold: Fold, row: Invocation, awaiting: AwaitingSet): Refusal 
   return undefined;
 }
 
-function recordCommand(context: CommandContext, sent: SessionMessage, message: Message): Refusal | undefined {
+function recordCommand(context: RecordContext, sent: SessionMessage, message: Message): Refusal | undefined {
   const { fold, row } = context;
-  const tooLong = refuseLongJournal(fold, row, sent);
+  const tooLong = refuseLongJournal(context, sent.body, message);
   if (tooLong !== undefined) return tooLong;
   const entry = {
     type: sent.type,
@@ -166,12 +186,8 @@ function recordCommand(context: CommandContext, sent: SessionMessage, message: M
  * Records the result of a step. A second proposal, from a session that did not see the acknowledgement of the first, changes
  * nothing.
  */
-function proposeRunResult(
-  fold: Fold,
-  row: Invocation,
-  completionId: number,
-  result: Result,
-): Refusal | undefined {
+function proposeRunResult(context: RecordContext, completionId: number, result: Result): Refusal | undefined {
+  const { fold, row } = context;
   const operation = row.open.get(completionId);
   const entry = operation === undefined ? runResult(fold, row, completionId) : undefined;
   if (entry !== undefined) {
@@ -179,7 +195,8 @@ function proposeRunResult(
     return undefined;
   }
   if (operation?.kind !== "run") return refuseUnknownStep(completionId, operation?.kind);
-  recordRunResult(fold, row, completionId, result);
+  context.hasOverfilled ||= isOverfull(fold.tables.settings, row);
+  recordRunResult(fold, row, completionId, result, context.hasOverfilled);
   noteProgress(row);
   return undefined;
 }
@@ -201,22 +218,18 @@ function runResult(fold: Fold, row: Invocation, completionId: number): JournalEn
 }
 
 /** Refuses further commands if the journal has reached its limits. The output is always accepted, so that the handler can end. */
-function refuseLongJournal(fold: Fold, row: Invocation, sent: SessionMessage): Refusal | undefined {
-  if (sent.type === MessageType.Output) return undefined;
-  const { journalEntriesMax, journalBytesMax } = fold.tables.settings;
-  if (row.journalLength >= journalEntriesMax) {
-    return {
-      code: "journal-too-long",
-      message: `The journal has ${row.journalLength} entries; the limit journalEntriesMax is ${journalEntriesMax}`,
-    };
-  }
-  if (row.journalBytes + sent.body.length > journalBytesMax) {
-    return {
-      code: "journal-too-long",
-      message: `The journal would have ${row.journalBytes + sent.body.length} bytes; the limit journalBytesMax is ${journalBytesMax}`,
-    };
-  }
-  return undefined;
+function refuseLongJournal(
+  { fold, row, messages }: RecordContext,
+  { length }: Uint8Array,
+  command: Message,
+): Refusal | undefined {
+  const { settings } = fold.tables;
+  if (command.type === MessageType.Output || !mayBeFull(settings, row, length)) return undefined;
+  const limits = limitsOf(settings, row, command.type === MessageType.Run ? command.name : undefined);
+  const hasSteps = openSteps(row).length > 0 || messages.some(({ type }) => type === MessageType.Run);
+  const { entries, bytes } = hasSteps && isFifthEdition(settings) ? withMargin(limits) : limits;
+  if (row.journalLength < entries && row.journalBytes + length <= bytes) return undefined;
+  return journalTooLong(settings, row, length);
 }
 
 /** Refusals that a retry cannot resolve: the same code would be refused again. */

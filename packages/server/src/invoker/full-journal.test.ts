@@ -1,0 +1,73 @@
+/** A full journal makes no step run twice, and leaves room to undo them. */
+
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { object, TerminalError } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
+
+import { inProcess, overRequests, overSocket, pause, SessionWorld } from "./testing/session-harness.ts";
+
+const WIRES = { "in process": inProcess, "over a socket": overSocket, "by requests": overRequests("2") };
+const LIMITS = { entries: { journalEntriesMax: 20 }, bytes: { journalBytesMax: 2_000 } };
+
+function seats() {
+  const booked: string[] = [];
+  const released: string[] = [];
+  const book = (seat: string) => async () => {
+    booked.push(seat);
+    await pause(seat.startsWith("0") ? 1 : 3);
+    return seat.padEnd(300);
+  };
+  const undo = (seat: string) => ({ undo: () => void released.push(seat) });
+  const hall = object("hall", {
+    fill: (ctx, rows: number) =>
+      Promise.all(
+        Array.from({ length: rows }, async (_, row) => {
+          for (let place = 0; ; place++) {
+            const seat = `${row}/${place}`;
+            ctx.state.set("last", seat);
+            await ctx.run(seat, book(seat), undo(seat));
+          }
+        }),
+      ),
+    giveUp: async (ctx) => {
+      for (const seat of "abcdef") await ctx.run(seat, book(seat), undo(seat));
+      throw new TerminalError("sold out");
+    },
+  });
+  return { hall, booked, released };
+}
+
+for (const [wire, reach] of Object.entries(WIRES)) {
+  for (const [limit, settings] of Object.entries(LIMITS)) {
+    describe(`a journal that is full of ${limit}, ${wire}`, () => {
+      for (const rows of [1, 3]) {
+        it(`repeats no step when it is resumed, and a cancel undoes each once: ${rows} at a time`, async () => {
+          const { hall, booked, released } = seats();
+          await using world = await SessionWorld.open(await reach([hall]), { settings });
+          const handle = await world.client.send(hall.fill, "opera", rows);
+          for (const act of ["resume", "resume", "cancel"] as const) {
+            await until(() => world.status(handle.invocationId) === "paused");
+            assert.match(world.reason(handle.invocationId), /^journal-too-long/);
+            await handle[act]();
+          }
+          await assert.rejects(handle.attach(), { status: 409 });
+          assert.ok(booked.length < 40, `${booked.length} steps`);
+          for (const seats of [booked, released]) assert.deepEqual(seats, [...new Set(seats)]);
+          assert.deepEqual(
+            booked.filter((seat) => !released.includes(seat)),
+            [],
+          );
+        });
+      }
+
+      it("by the undo after a failure lets that run to its end", async () => {
+        const { hall, released } = seats();
+        await using world = await SessionWorld.open(await reach([hall]), { settings });
+        await assert.rejects(world.client.call(hall.giveUp, "opera"), { message: "sold out" });
+        assert.equal(released.join(""), "fedcba");
+      });
+    });
+  }
+}

@@ -1,0 +1,38 @@
+/**
+ * How long a journal may be (docs/errors.md#journal-too-long). Steps under way may add a margin to it. What was cancelled, or
+ * undoes its steps, may have twice the limit with its margin.
+ */
+
+import { isUndoName, MessageType, type JournalMessage } from "@holdfast/protocol";
+
+import { bytesOf, openOf } from "./journal.ts";
+import type { ModelInvocation, ModelState } from "./model-state.ts";
+
+const MARGIN_ENTRIES = 1_000;
+const MARGIN_BYTES = 64 * 1024 * 1024;
+
+export function hasOpenStep(invocation: ModelInvocation): boolean {
+  return [...openOf(invocation).values()].some(({ type }) => type === MessageType.Run);
+}
+
+/** What is left, which is negative beyond the limits. `next`: the command to add. */
+export function roomOf(
+  { settings }: ModelState,
+  invocation: ModelInvocation,
+  { next, hasMargin = false }: { readonly next?: JournalMessage; readonly hasMargin?: boolean } = {},
+): { readonly entries: number; readonly bytes: number } {
+  const isUndoing = [...openOf(invocation).values(), next].some(
+    (command) => command?.type === MessageType.Run && isUndoName(command.name ?? ""),
+  );
+  const allowed = (max: number, margin: number): number =>
+    (isUndoing || invocation.cancel !== "none" ? 2 * (max + margin) : max) + (hasMargin ? margin : 0);
+  return {
+    entries: allowed(settings.journalEntriesMax, MARGIN_ENTRIES) - invocation.journal.length,
+    bytes: allowed(settings.journalBytesMax, MARGIN_BYTES) - bytesOf(invocation.journal),
+  };
+}
+
+export function isOverfull(state: ModelState, invocation: ModelInvocation): boolean {
+  const { entries, bytes } = roomOf(state, invocation);
+  return entries < 0 || bytes < 0;
+}
