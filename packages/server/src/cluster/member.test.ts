@@ -123,3 +123,36 @@ it("a server that is told to stop while it cannot begin to lead ends", async () 
   await member.close();
   assert.ok(isAbandoned);
 });
+
+it("an unfit leader gives way once a minute while nobody takes over, and at once when somebody had", async () => {
+  const memory = new EntryMemory();
+  const clock = hurriedClock();
+  const gaveWayAt: number[] = [];
+  let hasSuccessor = false;
+  const member = new Member({
+    clock,
+    node: { name: "one", host: "10.0.0.1", port: 1 },
+    openLog: () => openLog(memory, "one 10.0.0.1:1"),
+    openStandby: (log) => Promise.resolve(standbyOn(log)),
+    takeOverMs: 1_500,
+    whyUnfit: () => "its disk is full",
+    hasSuccessor: () => hasSuccessor,
+    onRole: () => undefined,
+    onWarning: () => gaveWayAt.push(clock.elapsed()),
+    onFailed: assert.fail,
+  });
+  const reach = async (isThere) => {
+    while (!isThere()) await new Promise(setImmediate);
+  };
+  await member.start();
+  await reach(() => clock.elapsed() > 100_000);
+  assert.deepEqual([member.state.role, member.state.epoch], ["leading", 1]);
+  hasSuccessor = true;
+  await reach(() => gaveWayAt.length === 2 && member.state.role === "following" && member.log.epoch === 0);
+  const other = await openLog(memory, "two 10.0.0.2:1");
+  assert.equal(await other.lead(), true);
+  await reach(() => gaveWayAt.length === 3);
+  await member.close();
+  const [first, second, third] = gaveWayAt;
+  assert.ok(second - first >= 60_000 && third - second < 30_000, gaveWayAt.join());
+});

@@ -17,7 +17,7 @@ const BEAT_MS = 500;
 const REST_MS = 3_000;
 /** An unfit server leaves the others this much time to go first, ms. */
 const UNFIT_MS = 1_500;
-/** A server gives way to a fitter one at most this often, ms. That one may fail to take over. */
+/** A server that gave way in vain, because no other one took over, tries again after this time, ms. */
 const GIVE_WAY_MS = 60_000;
 /** Pause before something is tried again, ms. */
 const RETRY_MS = 500;
@@ -194,6 +194,7 @@ export class Member {
         if (batches.length > 0) {
           seenAt = clock.elapsed();
           this.#become("following");
+          if (this.state.leader !== undefined) this.#gaveWayAt = Number.NEGATIVE_INFINITY;
           // Fewer are what the leader has written since the last look.
           if (batches.length >= APPLIED_PER_TURN) continue;
           this.#started();
