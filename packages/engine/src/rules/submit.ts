@@ -1,7 +1,7 @@
 /** Creates invocations, for callers and for handlers. */
 import { flowOf, flowProblem, MessageType, type FlowControl } from "@holdfast/protocol";
 
-import { isSecondEdition } from "../limits.ts";
+import { isSecondEdition, isFifthEdition } from "../limits.ts";
 import type { Invocation, InvocationSource, JournalEntry, Target } from "../rows.ts";
 import { objectKeyOf, type Tables } from "../tables/tables.ts";
 import { forgetInvocation } from "./completion.ts";
@@ -62,6 +62,11 @@ export function resolveTarget(
   const problem = flowProblem(flow);
   if (problem !== undefined) return { code: "scope-invalid", message: problem };
   return { service, handler, key, kind: manifest.kind, ...flowOf(flow) };
+}
+
+/** True if a handler has named an empty key, or an empty idempotency key. A retry would do the same. */
+export function isEmptyKey({ tables }: Fold, { code }: Refusal): boolean {
+  return (code === "key-missing" || code === "idempotency-key-invalid") && isFifthEdition(tables.settings);
 }
 
 export function isRefusal(value: Target | Refusal): value is Refusal {

@@ -26,7 +26,29 @@ import { engineFailure, failure } from "./texts.ts";
 
 type Calling = CallCommand | OneWayCallCommand;
 
+export function isEmptyKey(error: unknown): error is Refused {
+  return error instanceof Refused && ["key-missing", "idempotency-key-invalid"].includes(error.code);
+}
+
+/** A call with an empty key fails. */
 export function call(
+  state: ModelState,
+  caller: ModelInvocation,
+  command: Calling,
+  id: string,
+  record: () => void,
+): void {
+  try {
+    submitCall(state, caller, command, id, record);
+  } catch (error) {
+    if (!isEmptyKey(error) || command.type !== MessageType.Call) throw error;
+    record();
+    answer(state, caller, command.invocationIdCompletionId, { kind: "invocation-id", id });
+    answer(state, caller, command.completionId, engineFailure(400, error.code));
+  }
+}
+
+function submitCall(
   state: ModelState,
   caller: ModelInvocation,
   command: Calling,

@@ -34,6 +34,7 @@ import {
 } from "../../rules/journal-limits.ts";
 import { appendEntry, hasArrived, hasNewEntries, recordRunResult } from "../../rules/journal.ts";
 import { attemptIsOver } from "../../rules/refusals.ts";
+import { isEmptyKey } from "../../rules/submit.ts";
 import { timeAfter } from "../../rules/timers.ts";
 import { applyCommand } from "./apply-command.ts";
 import type { CommandContext } from "./context.ts";
@@ -255,7 +256,10 @@ function refuse(fold: Fold, row: Invocation, refusal: Refusal): void {
     stacktrace: "",
     relatedCommandIndex: row.commandCount,
     relatedCommandName: "",
-    behavior: PERMANENT_REFUSALS.has(refusal.code) ? ErrorBehavior.Pause : ErrorBehavior.Retry,
+    behavior:
+      PERMANENT_REFUSALS.has(refusal.code) || isEmptyKey(fold, refusal)
+        ? ErrorBehavior.Pause
+        : ErrorBehavior.Retry,
     retryDelayMs: -1,
     counted: true,
   });

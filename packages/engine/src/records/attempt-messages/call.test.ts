@@ -129,17 +129,29 @@ test("the key of a call that was cancelled or killed before it began is free aga
 
 test("what cannot be called fails the attempt, which is tried again, and leaves no trace in the journal", () => {
   const w = world();
-  const codes = (["nothing/x", "mail/nothing", "mail/key/send", "cart/add"] as const).map((address) => {
+  const codes = (["nothing/x", "mail/nothing", "mail/key/send"] as const).map((address) => {
     const a = w.attempt(w.invoke("mail/send"));
     a.call(address);
     const row = w.tables.invocations.get(a.id) ?? assert.fail();
     assert.deepEqual([row.status, row.journalLength], ["backing-off", 1]);
     return row.lastFailure?.code;
   });
-  assert.deepEqual(codes, ["service-not-found", "handler-not-found", "key-invalid", "key-missing"]);
-  const a = w.attempt(w.invoke("mail/send"));
-  a.call("mail/send", { idempotencyKey: "" });
-  assert.equal(w.tables.invocations.get(a.id)?.lastFailure?.code, "idempotency-key-invalid");
+  assert.deepEqual(codes, ["service-not-found", "handler-not-found", "key-invalid"]);
+});
+
+test("an empty key fails a call, and pauses a handler that sends", () => {
+  const w = world();
+  for (const [address, options, code] of [
+    ["cart/add", {}, "key-missing"],
+    ["mail/send", { idempotencyKey: "" }, "idempotency-key-invalid"],
+  ] as const) {
+    const a = w.attempt(w.invoke("mail/send"));
+    a.call(address, options);
+    assert.match(w.journal(a.id).at(-1) ?? "", /CallCompletion .*failure 400 .*empty/);
+    a.sendTo(address, options);
+    const row = w.tables.invocations.get(a.id);
+    assert.deepEqual([row?.status, row?.lastFailure?.code], ["paused", code]);
+  }
 });
 
 test("what cannot be called from outside is refused with the same names", () => {

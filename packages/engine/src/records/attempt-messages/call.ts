@@ -19,7 +19,7 @@ import { findDeadlock } from "../../rules/deadlock.ts";
 import type { Refusal } from "../../rules/fold.ts";
 import { answer } from "../../rules/journal.ts";
 import { isStrict } from "../../rules/restate.ts";
-import { isRefusal, resolveTarget, submit, type Submitted } from "../../rules/submit.ts";
+import { isEmptyKey, isRefusal, resolveTarget, submit, type Submitted } from "../../rules/submit.ts";
 import type { CommandContext } from "./context.ts";
 import { openOperation, refuseReusedId, refuseReusedIds } from "./steps.ts";
 
@@ -75,7 +75,8 @@ export function callHandler(
   const reused = refuseReusedIds(row, command);
   if (reused !== undefined) return reused;
   const submitted = submitCallee(context, command, 0);
-  if ("code" in submitted) return submitted;
+  if ("code" in submitted)
+    return isEmptyKey(fold, submitted) ? failCall(context, command, record, submitted) : submitted;
   record();
   if (submitted.kind === "refused") return submitted.refusal;
   const child = submitted.row;
@@ -91,6 +92,24 @@ export function callHandler(
   }
   waitForCallee(context, command.completionId, child);
   if (submitted.kind === "created") breakDeadlock(context, submitted.row);
+  return undefined;
+}
+
+/** Fails a call that no retry would make possible. The SDK waits for an id too: it gets one that no invocation has. */
+function failCall(
+  { fold, row, ids, nextId }: CommandContext,
+  command: CallCommand,
+  record: () => void,
+  { code, message }: Refusal,
+): undefined {
+  record();
+  const id = must(ids[nextId - 1], "the call has taken an id");
+  answer(fold, row, MessageType.CallInvocationIdCompletion, command.invocationIdCompletionId, {
+    kind: "invocation-id",
+    id,
+  });
+  const failure: Failure = { code: 400, message, metadata: [["holdfast.code", code]] };
+  answer(fold, row, MessageType.CallCompletion, command.completionId, { kind: "failure", failure });
   return undefined;
 }
 
