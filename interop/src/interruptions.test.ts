@@ -153,6 +153,28 @@ describe("a handler of Restate's SDK that waits for long", () => {
     gate.open();
   });
 
+  for (const isCancelled of [false, true]) {
+    it(`in a step is cut off by default ${isCancelled ? "for a cancel that cannot reach it" : "at no time"}`, async () => {
+      const gate = new Gate();
+      const name = fresh("long");
+      const world = await World.open([await serveOverHttp2({ services: [gated(gate, name)] })], {
+        settings: { inactivityTimeoutMs: 0 },
+      });
+      const handle = await world.client.send(ref("gated/go"));
+      await until(() => world.countOf(handle.invocationId, "Run") === 2, "the second step");
+      if (isCancelled) await handle.cancel();
+      for (let hour = 0; hour < 3 && world.failures(handle.invocationId).length === 0; hour++) {
+        world.skippedMs += 3_600_000;
+        await pause(50);
+      }
+      if (isCancelled) await assert.rejects(handle.attach(), { status: 409 });
+      gate.open();
+      if (isCancelled) return;
+      assert.deepEqual(await handle.attach(), THREE);
+      assert.deepEqual(executions(name), [1, 1, 1]);
+    });
+  }
+
   it("is woken by a cancel", async () => {
     const world = await World.open([await serveOverHttp2({ services })], {
       settings: { inactivityTimeoutMs: 20 },
@@ -163,6 +185,37 @@ describe("a handler of Restate's SDK that waits for long", () => {
     await top.cancel();
     await assert.rejects(top.attach(), { status: 409 });
     await until(() => ran.get(`${name}/cleaned`) === 1, "the clean-up of the callee");
+  });
+});
+
+describe("an object of Restate's SDK", () => {
+  for (const kind of ["cancel", "kill"] as const) {
+    it(`begins its next call a moment after a ${kind} that has left a step running`, async () => {
+      const gate = new Gate();
+      const file = restate.object({
+        name: "file",
+        handlers: {
+          write: async (ctx: restate.ObjectContext) => ctx.run("write", () => gate.pass()),
+          time: async (_: restate.ObjectContext) => performance.now(),
+        },
+      });
+      const world = await World.open([await serveOverHttp2({ services: [file] })]);
+      const { invocationId: id } = await world.client.send(keyedRef("file/write"), "a");
+      await until(() => world.countOf(id, "Run") === 1, "the step");
+      const next = await world.client.send(keyedRef<undefined, number>("file/time"), "a");
+      const endedAt = performance.now();
+      await world.propose({ kind, id });
+      assert.ok((await next.attach()) - endedAt > 900);
+      gate.open();
+    });
+  }
+
+  it("that is called with an empty key fails the call at once", async () => {
+    const world = await World.open([await serveOverHttp2({ services })]);
+    await assert.rejects(world.client.call(ref("callers/callObject"), ""), {
+      status: 400,
+      message: /not empty/,
+    });
   });
 });
 

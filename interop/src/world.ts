@@ -63,6 +63,8 @@ type Closable = { readonly url: string; close(): Promise<void> };
 export class World {
   engine!: Engine;
   client!: LocalClient;
+  /** Time that the timeouts of the engine take as passed. */
+  skippedMs = 0;
   readonly troubles: string[] = [];
   readonly #options: WorldOptions;
   readonly #endpoints: Closable[];
@@ -91,7 +93,7 @@ export class World {
   async #start(): Promise<void> {
     const { settings, limits, identity } = this.#options;
     this.engine = await Engine.open({
-      clock: systemClock,
+      clock: { ...systemClock, elapsed: () => systemClock.elapsed() + this.skippedMs },
       log: await MemoryLog.open({ memory: this.#logMemory }),
       store: await MemoryStore.open({ memory: this.#storeMemory }),
       settings: {

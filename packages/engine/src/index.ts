@@ -26,7 +26,8 @@ export { hashBytes, hashText, randomSeedOf } from "./hash.ts";
 export { hashJson, isHashOf } from "./json-hash.ts";
 export { defaultFoldSettings, LIMIT_RULES_MAX, type FoldSettings } from "./limits.ts";
 export { Partition, type Applied } from "./apply.ts";
-export { holdsCancel } from "./rules/cancel-signal.ts";
+export { holdsCancel, isCancel } from "./rules/cancel-signal.ts";
+export { openSteps } from "./rules/journal-limits.ts";
 export { ENGINE_CRASHED, ENGINE_RESTARTED } from "./rules/attempt-end.ts";
 export { declaredPromises } from "./records/complete-promise.ts";
 export {

@@ -36,7 +36,7 @@ export const executionErrors = {
     status: 500,
     source: "invocation",
     message: "The attempt was aborted: it made no progress for {timeout} after it was asked to suspend",
-    hint: "Pass the signal of ctx.run to the calls inside it, or raise abortTimeout.",
+    hint: "Put long work into a step, which may take any time unless abortTimeout is set for the handler, its service or the server (in Go: restate.WithAbortTimeout). If it is set, raise it.",
   },
   "engine-crashed": {
     status: 500,

@@ -6,13 +6,19 @@
  */
 import { CANCEL_SIGNAL, completionIdOf, decodeMessage, isCommandType, MessageType } from "@holdfast/protocol";
 
-import type { Invocation } from "../rows.ts";
+import type { Invocation, JournalEntry } from "../rows.ts";
 import type { Fold } from "./fold.ts";
 import { notify } from "./journal.ts";
 
+const CAUSE = "cancel";
+
 export function deliverCancel(fold: Fold, row: Invocation): void {
   row.cancelledInAttempt = row.attempt;
-  notify(fold, row, { type: MessageType.Signal, index: CANCEL_SIGNAL, result: { kind: "void" } }, "cancel");
+  notify(fold, row, { type: MessageType.Signal, index: CANCEL_SIGNAL, result: { kind: "void" } }, CAUSE);
+}
+
+export function isCancel({ type, cause }: JournalEntry): boolean {
+  return type === MessageType.Signal && cause === CAUSE;
 }
 
 export function holdCancel(fold: Fold, row: Invocation): void {

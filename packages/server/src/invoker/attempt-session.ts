@@ -5,7 +5,13 @@
  * class only makes sure that nothing is proposed after the message that ended it.
  */
 
-import type { Invocation, RecordBody, SessionMessage } from "@holdfast/engine";
+import {
+  usesRestateSdk,
+  type Invocation,
+  type RecordBody,
+  type SessionMessage,
+  type Target,
+} from "@holdfast/engine";
 import {
   endsAttempt,
   MessageType,
@@ -18,7 +24,12 @@ import type { AttemptSpan } from "../tracing/invocation-tracer.ts";
 import type { Sent } from "./bounded-failure.ts";
 import type { Session } from "./wire.ts";
 
-export type AttemptTimeouts = { readonly inactivityTimeoutMs: number; readonly abortTimeoutMs: number };
+export type AttemptTimeouts = {
+  readonly inactivityTimeoutMs: number;
+  readonly abortTimeoutMs: number;
+  /** A step that is executing may take longer than the abort timeout. */
+  readonly isAbortDefault: boolean;
+};
 
 type MessagesRecord = Extract<RecordBody, { readonly kind: "attempt-messages" }>;
 
@@ -38,11 +49,12 @@ export class AttemptSession {
   readonly meter: HandlerMeter;
   /** Set once the wire has opened the session. */
   session: Session | undefined;
-  usesRestateSdk = false;
+  readonly target: Target;
+  readonly usesRestateSdk: boolean;
+  /** With an SDK of Restate: completion ids of the steps that have no result yet. */
+  readonly #openSteps: Set<number> | undefined;
   /** See `Wire.handsOver`. */
   handsOver = false;
-  /** A step that is executing may take longer than the abort timeout. */
-  stepsMayTakeLonger = false;
   /** Span of this attempt, if tracing is on. */
   span: AttemptSpan | undefined;
   readonly #timeouts: AttemptTimeouts;
@@ -56,14 +68,13 @@ export class AttemptSession {
   #suspendRequestedAt: number | undefined;
   #isAskedForSlot = false;
 
-  constructor(
-    { id, attempt }: Pick<Invocation, "id" | "attempt">,
-    meter: HandlerMeter,
-    timeouts: AttemptTimeouts,
-    now: number,
-  ) {
-    this.id = id;
-    this.attempt = attempt;
+  constructor(row: Readonly<Invocation>, meter: HandlerMeter, timeouts: AttemptTimeouts, now: number) {
+    this.id = row.id;
+    this.attempt = row.attempt;
+    this.target = row.target;
+    this.usesRestateSdk = usesRestateSdk(row);
+    if (this.usesRestateSdk)
+      this.#openSteps = new Set([...row.open].flatMap(([id, { kind }]) => (kind === "run" ? [id] : [])));
     this.begun = now;
     this.meter = meter;
     this.#timeouts = timeouts;
@@ -72,6 +83,11 @@ export class AttemptSession {
 
   get isOver(): boolean {
     return this.#isOver;
+  }
+
+  /** True if an SDK of Restate may still be executing the function of a step. */
+  get leavesSteps(): boolean {
+    return (this.#openSteps?.size ?? 0) > 0;
   }
 
   /** Ends the attempt. Later messages are ignored. */
@@ -91,6 +107,8 @@ export class AttemptSession {
     this.#lastActivity = now;
     if (message.type === MessageType.Error || message.type === MessageType.RunAttemptFailed)
       this.#failures = [...this.#failures, message];
+    if (message.type === MessageType.Run) this.#openSteps?.add(message.completionId);
+    if (message.type === MessageType.ProposeRunCompletion) this.#openSteps?.delete(message.completionId);
     if (endsAttempt(message)) this.#isOver = true;
     return isFirst;
   }

@@ -17,7 +17,6 @@ export class InProcessWire implements Wire {
   readonly #endpoint: HandlerEndpoint;
   readonly #messageBytesMax: number;
   readonly isReachable = true;
-  readonly noticesDeath = true;
 
   constructor(endpoint: HandlerEndpoint, messageBytesMax: number) {
     this.#endpoint = endpoint;

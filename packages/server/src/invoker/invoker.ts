@@ -8,6 +8,8 @@
 import {
   holdsCancel,
   isAnyWaitingForSlot,
+  isCancel,
+  openSteps,
   usesRestateSdk,
   type DeliverEffect,
   type Effect,
@@ -20,6 +22,8 @@ import {
   ABORT_TIMEOUT,
   BusyMap,
   HANDED_OVER,
+  isUndoName,
+  KILLED,
   MessageType,
   type AwaitingSet,
   type SdkMessage,
@@ -37,6 +41,7 @@ import { silenceAllowedMs, WAITERS_SEEN_MAX, AWAITED_SLOT_SILENCE_MS } from "./a
 import { AwaitedAnswers } from "./awaited.ts";
 import { boundFailure, type Sent } from "./bounded-failure.ts";
 import { inEngineTime } from "./engine-time.ts";
+import { RestingKeys } from "./resting-keys.ts";
 import type { NoWire, Session, SessionListener, Wire } from "./wire.ts";
 
 /** Shortest time between two checks of timeouts, ms. */
@@ -107,7 +112,7 @@ export class Invoker implements AttemptEffects {
   readonly #attempts = new BusyMap<string, AttemptSession>();
   /** Attempts with messages to propose. */
   #dirty: AttemptSession[] = [];
-  /** Attempts beyond `attemptsMax` that wait, oldest first, by invocation. */
+  /** Attempts that wait, beyond `attemptsMax` or for a resting key, oldest first, by invocation. */
   readonly #waiting = new Map<string, WaitingAttempt>();
   #stopSweeping: (() => void) | undefined;
   #shortestTimeoutMs = Number.POSITIVE_INFINITY;
@@ -115,11 +120,13 @@ export class Invoker implements AttemptEffects {
   #closed = false;
   readonly #traces: TraceContexts;
   readonly #awaited: AwaitedAnswers;
+  readonly #resting: RestingKeys;
 
   constructor(options: InvokerOptions) {
     this.#options = options;
     this.#traces = new TraceContexts(options.tables);
     this.#awaited = new AwaitedAnswers(options.clock);
+    this.#resting = new RestingKeys(options.clock, () => this.#makeRoom());
   }
 
   get runningCount(): number {
@@ -169,7 +176,7 @@ export class Invoker implements AttemptEffects {
     if (this.#closed) return;
     switch (effect.kind) {
       case "start-attempt":
-        if (this.#attempts.size >= this.#options.attemptsMax)
+        if (this.#attempts.size >= this.#options.attemptsMax || this.#isResting(effect.id))
           this.#waiting.set(effect.id, { effect, missed: [] });
         else this.#start(effect);
         return;
@@ -196,9 +203,15 @@ export class Invoker implements AttemptEffects {
 
   #deliver(effect: DeliverEffect): void {
     const waiting = this.#waiting.get(effect.id);
-    if (waiting === undefined) this.#session(effect.id, effect.attempt)?.deliver(effect.entry);
-    // The attempt starts with the journal as of the time when it became due. Later entries are delivered after that.
-    else if (waiting.effect.attempt === effect.attempt) waiting.missed.push(effect);
+    if (waiting !== undefined) {
+      // The attempt starts with the journal as of the time when it became due. Later entries are delivered after that.
+      if (waiting.effect.attempt === effect.attempt) waiting.missed.push(effect);
+      return;
+    }
+    const session = this.#session(effect.id, effect.attempt);
+    session?.deliver(effect.entry);
+    // A cancel does not stop the undo after a failure.
+    if (isCancel(effect.entry) && !this.#openSteps(effect.id).some(isUndoName)) session?.interrupt?.();
   }
 
   #session(id: string, attempt: number): Session | undefined {
@@ -229,9 +242,7 @@ export class Invoker implements AttemptEffects {
     }
     const timeouts = tables.handlerSettings(effect.deployment, row.target.service, row.target.handler);
     const attempt = new AttemptSession(row, meters.of(row.target), timeouts, clock.elapsed());
-    attempt.usesRestateSdk = usesRestateSdk(row);
     attempt.handsOver = wire.handsOver === true;
-    attempt.stepsMayTakeLonger = timeouts.isAbortDefault && wire.noticesDeath;
     this.#abort(effect.id, this.#attempts.get(effect.id)?.attempt ?? 0, "a newer attempt began");
     this.#attempts.set(effect.id, attempt);
     const journal = tables.journal(row, effect.start.knownEntries);
@@ -298,6 +309,7 @@ export class Invoker implements AttemptEffects {
       this.#options.requestTurn();
     }
     if (!attempt.isOver) return;
+    if (message.type === MessageType.End && attempt.leavesSteps) this.#resting.add(attempt.target);
     this.#count(attempt, outcomeOf(message));
     attempt.span?.ended(sent.message);
     this.#remove(attempt);
@@ -372,6 +384,7 @@ export class Invoker implements AttemptEffects {
     if (this.#waiting.get(id)?.effect.attempt === number) this.#waiting.delete(id);
     const attempt = this.#attempts.get(id);
     if (attempt === undefined || attempt.attempt !== number) return;
+    if (reason === KILLED && attempt.leavesSteps) this.#resting.add(attempt.target);
     this.#cutOff(attempt, reason);
   }
 
@@ -429,6 +442,15 @@ export class Invoker implements AttemptEffects {
   #remove(attempt: AttemptSession): void {
     this.#awaited.tell(attempt, undefined);
     if (this.#attempts.get(attempt.id) === attempt) this.#attempts.delete(attempt.id);
+    this.#makeRoom();
+  }
+
+  #isResting(id: string): boolean {
+    const row = this.#resting.isEmpty ? undefined : this.#options.tables.invocations.get(id);
+    return row !== undefined && this.#resting.has(row.target);
+  }
+
+  #makeRoom(): void {
     // What makes room may be the end of a long freeze.
     if (this.#waiting.size > 0) this.#options.whenLeading(() => this.#startWaiting());
   }
@@ -436,6 +458,7 @@ export class Invoker implements AttemptEffects {
   #startWaiting(): void {
     for (const [id, waiting] of this.#waiting) {
       if (this.#attempts.size >= this.#options.attemptsMax) return;
+      if (this.#isResting(id)) continue;
       this.#waiting.delete(id);
       this.#start(waiting.effect);
       for (const missed of waiting.missed) this.#deliver(missed);
@@ -470,9 +493,9 @@ export class Invoker implements AttemptEffects {
           : Number.POSITIVE_INFINITY;
       const action = attempt.checkTimeouts(now, patienceMs);
       if (action === "request-suspend") attempt.session?.requestSuspend();
-      if (action === "abort" && !(attempt.stepsMayTakeLonger && this.#isExecutingStep(attempt))) {
+      if (action === "abort" && !this.#mayTakeLonger(attempt)) {
         this.#abort(attempt.id, attempt.attempt, ABORT_TIMEOUT);
-        const message = `The handler neither made progress nor suspended within the abort timeout (${attempt.timeouts.abortTimeoutMs} ms)`;
+        const message = this.#abortMessage(attempt);
         this.#lose(attempt.id, attempt.attempt, {
           code: "abort-timeout",
           message,
@@ -485,6 +508,29 @@ export class Invoker implements AttemptEffects {
       }
     }
     if (this.#attempts.size > 0) this.#watch(shortest);
+  }
+
+  /** Pings, or the keep-alive of TCP, tell when the process of a step has died. A cancel does not wait for the step's end. */
+  #mayTakeLonger(attempt: AttemptSession): boolean {
+    return (
+      attempt.timeouts.isAbortDefault &&
+      attempt.session?.missesCancel !== true &&
+      this.#isExecutingStep(attempt)
+    );
+  }
+
+  #abortMessage({ id, timeouts }: AttemptSession): string {
+    const [step] = this.#openSteps(id);
+    const what =
+      step === undefined
+        ? "The handler neither made progress nor suspended"
+        : `The step ${JSON.stringify(step)} did not end`;
+    return `${what} within the abort timeout (${timeouts.abortTimeoutMs} ms)`;
+  }
+
+  #openSteps(id: string): readonly string[] {
+    const row = this.#options.tables.invocations.get(id);
+    return row === undefined ? [] : openSteps(row);
   }
 
   #holdsCancel(attempt: AttemptSession): boolean {
@@ -515,6 +561,7 @@ export class Invoker implements AttemptEffects {
 
   close(): void {
     this.#closed = true;
+    this.#resting.close();
     this.#stopSweeping?.();
     for (const attempt of this.#attempts.values()) {
       attempt.end();

@@ -60,8 +60,6 @@ type PendingSession = {
 };
 
 export class NativeWire implements Wire {
-  /** Pings detect a dead process. */
-  readonly noticesDeath = true;
   readonly handsOver = true;
   readonly #options: NativeWireOptions;
   /** By process id, the most recently chosen last. */

@@ -2,7 +2,6 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 
-import type { JournalEntry } from "@holdfast/engine";
 import {
   CANCEL_SIGNAL,
   decodeMessage,
@@ -79,14 +78,14 @@ export class RequestSession implements Session, ExchangeListener {
 
   // -- from the engine, which can only close the request --
 
+  deliver(): void {}
+
   /**
    * A cancel closes the request, so that it need not wait for a long step. This aborts the step's signal, and the next attempt
    * has the cancel in its journal.
    */
-  deliver(entry: JournalEntry): void {
-    if (this.#isOver || entry.type !== MessageType.Signal) return;
-    const signal = decodeMessage(entry.type, entry.body);
-    if (signal.type !== MessageType.Signal || signal.index !== CANCEL_SIGNAL) return;
+  interrupt(): void {
+    if (this.#isOver) return;
     this.abort("cancelled");
     const message = {
       type: MessageType.Suspension,

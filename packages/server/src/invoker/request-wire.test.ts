@@ -3,9 +3,10 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 
-import { fetchHandler, service, toNodeHandler, type Servable } from "@holdfast/sdk";
+import { fetchHandler, service, TerminalError, toNodeHandler, type Servable } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
+import { Gate } from "../embedded/testing/semantics-rig.ts";
 import { sessionContract } from "./session.contract.ts";
 import { overRequests, SessionWorld, type Reach } from "./testing/session-harness.ts";
 
@@ -63,6 +64,23 @@ test("what a handler did before its response was cut off is not done again", asy
   assert.deepEqual(ran, ["quick", "slow", "slow"]);
   const failures = world.row(handle.invocationId).events.filter(({ kind }) => kind === "attempt-failed");
   assert.match(failures[0]?.message ?? "", /^The response was cut off/);
+});
+
+test("a cancel does not close the request of an undo", async () => {
+  const gate = new Gate();
+  const flow = service("flow", {
+    go: async (ctx) => {
+      await ctx.run("charge", () => 1, { undo: (_, { signal }) => gate.pass(signal) });
+      throw new TerminalError("sold out");
+    },
+  });
+  await using world = await SessionWorld.open(await overRequests("2")([flow]));
+  const handle = await world.client.send(flow.go);
+  await until(() => world.row(handle.invocationId).commandCount === 3, "the undo");
+  await handle.cancel();
+  gate.open();
+  await assert.rejects(handle.attach(), { message: "sold out" });
+  assert.equal(gate.arrivals, 1);
 });
 
 test("a journal that the endpoint refuses for its size pauses the invocation, and says what to change", async () => {

@@ -42,8 +42,6 @@ export type RequestWireOptions = {
 const SESSION = 1;
 
 export class RequestWire implements Wire {
-  /** Pings in the response detect a dead process. */
-  readonly noticesDeath = true;
   readonly #options: RequestWireOptions;
   readonly #base: URL;
   readonly #transport: Transport;

@@ -21,7 +21,6 @@ const script = {
 /** Handlers that end at once; one of them with a message whose type is no number that can be written. */
 class LeakyWire implements Wire {
   readonly isReachable = true;
-  readonly noticesDeath = true;
   readonly aborted: string[] = [];
 
   open({ handler }: { readonly handler: string }, _journal: unknown, listener: SessionListener): Session {

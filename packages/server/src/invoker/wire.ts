@@ -37,6 +37,10 @@ export interface Session {
   ackRun(completionId: number, entry: JournalEntry): void;
   /** Asks the handler to finish its running steps, then suspend. `drains`: it begins no further step before that. */
   requestSuspend(drains?: boolean): void;
+  /** True if a cancel has come that cannot reach this attempt. */
+  readonly missesCancel?: boolean;
+  /** Call after a cancel was delivered, if it should stop running steps. For wires that have no other way to tell the handler. */
+  interrupt?(): void;
   /** Asks the handler to report what it waits for, in a message `Awaiting`. Returns false if it will not answer. */
   askAwaited(): boolean;
   /** Ends the attempt for the engine. The listener is not called any more. */
@@ -81,8 +85,6 @@ export interface Wire {
   lookAgain?(): void;
   /** Open connections to processes of the deployment, on wires that keep them between attempts. */
   readonly connectionCount?: number;
-  /** True if the wire notices soon that a handler's process has died or hangs. */
-  readonly noticesDeath: boolean;
   /** True if functions of steps can go on without this server, and the next one gets their results. */
   readonly handsOver?: true;
   close(): void;

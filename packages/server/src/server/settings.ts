@@ -419,7 +419,7 @@ export const settings = {
   ),
   "session.abortTimeout": duration(
     10 * MINUTE,
-    "Time after that until its attempt is aborted. With the default, steps of Holdfast's SDK may take longer",
+    "Time after that until its attempt is aborted. With the default, a running step may take longer",
   ),
   "session.drainTimeout": duration(
     5_000,

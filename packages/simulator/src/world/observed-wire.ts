@@ -89,10 +89,6 @@ export class ObservedWire implements Wire {
     return this.#wire.isReachable;
   }
 
-  get noticesDeath(): boolean {
-    return this.#wire.noticesDeath;
-  }
-
   close(): void {
     this.#wire.close();
   }

@@ -8,7 +8,7 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 
-import type { JournalEntry } from "@holdfast/engine";
+import { isCancel, type JournalEntry } from "@holdfast/engine";
 import {
   encodeMessage,
   encodeRestateStart,
@@ -54,6 +54,7 @@ export type RestateSessionOptions = {
 };
 
 export class RestateSession implements Session, ExchangeListener {
+  missesCancel = false;
   readonly #options: RestateSessionOptions;
   readonly #listener: SessionListener;
   readonly #reader: RestateFrameReader;
@@ -97,6 +98,7 @@ export class RestateSession implements Session, ExchangeListener {
   // -- what the engine says --
 
   deliver(entry: JournalEntry): void {
+    if (this.#isHalfClosed && isCancel(entry)) this.missesCancel = true;
     if (this.#isHalfClosed || this.#isOver) return;
     this.#enqueue(entry);
     this.#schedulePump();

@@ -48,7 +48,6 @@ const NOTHING: Session = {
 };
 
 export class RestateWire implements Wire {
-  readonly noticesDeath = false;
   readonly #options: RestateWireOptions;
   readonly #base: URL;
   readonly #transport: Transport;
