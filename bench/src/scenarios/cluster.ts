@@ -1,12 +1,15 @@
 /** Servers that share a log: what that costs beside a server with its own, and how soon another one goes on. */
 import { setTimeout as wait } from "node:timers/promises";
 
+import { until } from "@holdfast/testkit";
+
 import type { ContenderName, Members, RunningContender } from "../contenders/contender.ts";
 import type { Address } from "../http/connection.ts";
 import { median } from "../report/ratio.ts";
 import type { Cell, Stage } from "./cell.ts";
 import { measureLoad, type LoadOptions } from "./measure-load.ts";
 import type { Measurement } from "./measurement.ts";
+import { post } from "./post.ts";
 
 const GROUP = "cluster";
 const STEPS = 10;
@@ -37,6 +40,10 @@ const CALL_MS_MAX = 5_000;
 const RETRY_MS = 5;
 /** For a server that has come back, until the others rely on it. */
 const SETTLE_MS = 2_000;
+
+/** Calls that wait for their results during a take-over, and for how long their handlers sleep, ms. */
+const WAITING = { callers: 2_000, sleepMs: 20_000 };
+const QUICK_WAITING = { callers: 50, sleepMs: 4_000 };
 
 const SLEEPERS = 1_000_000;
 const QUICK_SLEEPERS = 5_000;
@@ -84,7 +91,17 @@ const cells: readonly Cell[] = [
     better: "lower",
     roundsMax: 1,
     contenders: [...ON_SHARED_LOG, "restate-cluster"],
-    measure: measureTakeOver,
+    measure: (stage) => measureTakeOver(stage),
+  },
+  {
+    scenario: "cluster-take-over-waiting",
+    title: "the same take-over while 2,000 callers wait for their results at that server",
+    connections: 0,
+    unit: "ms",
+    better: "lower",
+    roundsMax: 1,
+    contenders: ["holdfast-postgres", "holdfast-nats"],
+    measure: (stage) => measureTakeOver(stage, stage.quick ? QUICK_WAITING : WAITING),
   },
   {
     scenario: "cluster-join",
@@ -107,11 +124,11 @@ async function measureAtLeader(stage: Stage, options: LoadOptions): Promise<Meas
   return (await measureLoad(stage, options)).measurement;
 }
 
-async function measureTakeOver(stage: Stage): Promise<Measurement> {
+async function measureTakeOver(stage: Stage, waiting?: typeof WAITING): Promise<Measurement> {
   const running = await stage.running();
   const times: number[] = [];
   for (let kill = 0; kill < (stage.quick ? QUICK_KILLS : KILLS); kill++) {
-    times.push(await takeOverMs(running));
+    times.push(await (waiting === undefined ? takeOverMs(running) : takeOverBeside(running, waiting)));
     await running.restartServer();
     await wait(SETTLE_MS);
   }
@@ -145,6 +162,25 @@ async function takeOverMs(running: RunningContender): Promise<number> {
   const killedAt = performance.now();
   await Promise.all(Array.from({ length: CALLS }, () => untilAnswered(another)));
   return performance.now() - killedAt;
+}
+
+/** Fails unless each of the waiting callers gets its result, with its one request. */
+async function takeOverBeside(
+  running: RunningContender,
+  { callers, sleepMs }: typeof WAITING,
+): Promise<number> {
+  const members = membersOf(running);
+  await members.findLeader();
+  const at = { ingress: members.another };
+  const body = JSON.stringify([sleepMs, "waiting"]);
+  const answered = Promise.all(Array.from({ length: callers }, () => post(at, "/bench/sleeper", body)));
+  const allWait = async (): Promise<boolean> => {
+    const metrics = await fetch(`http://${running.admin?.host}:${running.admin?.port}/metrics`);
+    return (await metrics.text()).includes(`\nholdfast_waiting_callers ${callers}\n`);
+  };
+  const measured = until(allWait, `${callers} waiting callers`).then(() => takeOverMs(running));
+  const [ms] = await Promise.all([measured, answered]);
+  return ms;
 }
 
 async function untilAnswered({ host, port }: Address): Promise<void> {
