@@ -85,3 +85,4 @@ export {
   type ServiceRow,
 } from "./tables/tables.ts";
 export { presentReason, reasonOf } from "./tables/wait-reason.ts";
+export { tellOfSchemas } from "./rules/schema-stamp.ts";

@@ -35,7 +35,10 @@ export type JournalEntry = {
   readonly attempt: number;
   /** Deployment that issued the command; "" for notifications and the input. */
   readonly deployment: string;
-  /** Origin of a notification: "timer", "handler", "ingress", "admin", or an invocation id; "" for commands. */
+  /**
+   * Origin of a notification: "timer", "handler", "ingress", "admin", or an invocation id. For the input, the stamp of
+   * `schema-stamp.ts`; "" for other commands.
+   */
   readonly cause: string;
 };
 

@@ -16,6 +16,7 @@ import {
   type SuspendRequestMessage,
   type SuspensionMessage,
 } from "./message.ts";
+import { readNoteProposal, writeNoteProposal } from "./notification-codec.ts";
 import type { ProtobufReader } from "./protobuf-reader.ts";
 import type { ProtobufWriter } from "./protobuf-writer.ts";
 import { ProtocolError } from "./protocol-error.ts";
@@ -37,6 +38,8 @@ export function writeControl(writer: ProtobufWriter, message: ControlMessage): v
   switch (message.type) {
     case MessageType.ProposeRunCompletion:
       return writeProposal(writer, message);
+    case MessageType.ProposeSchemaNote:
+      return writeNoteProposal(writer, message);
     case MessageType.RunAck:
       return writer.uint32(1, message.completionId);
     case MessageType.Start:
@@ -64,6 +67,8 @@ export function readControl(reader: ProtobufReader, type: number): ControlMessag
   switch (type) {
     case MessageType.ProposeRunCompletion:
       return readProposal(reader);
+    case MessageType.ProposeSchemaNote:
+      return readNoteProposal(reader);
     case MessageType.RunAck:
       return readRunAck(reader);
     case MessageType.Start:
@@ -141,6 +146,11 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   writer.string(105, start.recordedOn);
   writer.string(106, start.deployment);
   if (start.fence !== undefined) writer.presentUint64(107, start.fence);
+  writer.bool(120, start.takesSchemaNotes === true);
+  writer.bool(123, start.isCodeReplaced === true);
+  if (start.acceptedBy === undefined) return;
+  writer.presentString(121, start.acceptedBy.input);
+  writer.presentString(122, start.acceptedBy.promises);
 }
 
 function readStart(reader: ProtobufReader): StartMessage {
@@ -186,7 +196,10 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === 106) start.deployment = reader.string();
     else if (field === 107) start.fence = reader.uint64();
     else if (field === 108) start.stepDelays = [...(start.stepDelays ?? []), readStepDelay(reader)];
-    else reader.skip();
+    else if (field === 121) start.acceptedBy = { promises: "", ...start.acceptedBy, input: reader.string() };
+    else if (field === 122) start.acceptedBy = { input: "", ...start.acceptedBy, promises: reader.string() };
+    else if (field !== 120 && field !== 123) reader.skip();
+    else if (reader.bool()) start[field === 120 ? "takesSchemaNotes" : "isCodeReplaced"] = true;
   }
   start.invocationId = invocationIdOf(id, start.invocationId);
   if (start.knownEntries === 0)

@@ -1,7 +1,10 @@
 /** What separately deployed programs must agree on. */
 
 export {
+  awakeableSchemaSubject,
   CANCEL_SIGNAL,
+  INPUT_REFUSED,
+  SCHEMA_SIGNAL,
   ErrorBehavior,
   FIRST_AWAKEABLE_SIGNAL,
   MessageType,
@@ -43,7 +46,10 @@ export {
   type RescheduleCommand,
   type Result,
   type RunAckMessage,
+  type ProposeSchemaNoteMessage,
   type RunAttemptFailedMessage,
+  type SchemaFingerprints,
+  type SchemaNote,
   type RunCommand,
   type SdkMessage,
   type SendSignalCommand,

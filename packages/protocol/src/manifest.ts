@@ -1,5 +1,7 @@
 /** The manifest of an endpoint: its services, and the protocols that it speaks. Served as JSON at GET {base}/discover. */
 
+import type { SchemaFingerprints } from "./message.ts";
+
 /** Media type of the manifest. Versioned by the number in it. */
 export const MANIFEST_MEDIA_TYPE = "application/vnd.holdfast.manifest.v1+json";
 
@@ -86,6 +88,8 @@ export type CertainSchemas = {
   readonly input?: CertainSchema;
   /** By name of the promise. */
   readonly promises?: Readonly<Record<string, CertainSchema>>;
+  /** Present if the handler has a schema for its input or for promises. The engine keeps them with each call that it accepts. */
+  readonly fingerprints?: SchemaFingerprints;
 };
 
 export type HandlerManifest = HandlerOptions & {

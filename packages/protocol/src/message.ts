@@ -26,6 +26,8 @@ export const MessageType = {
   AwaitingRequest: 0x0302,
   /** Ours, from the SDK: the response to AwaitingRequest. It is only shown to operators, and not recorded. */
   Awaiting: 0x0303,
+  /** Ours, from the SDK: record a `SchemaNote`. Sent only if the Start has `takesSchemaNotes`. */
+  ProposeSchemaNote: 0x0310,
 
   // Commands.
   Input: 0x0400,
@@ -70,6 +72,8 @@ export const MessageType = {
 
 /** Signal index that means "cancel". Indexes 1-16 are reserved; awakeables count from `FIRST_AWAKEABLE_SIGNAL`. */
 export const CANCEL_SIGNAL = 1;
+/** Ours: index of the signals that hold a `SchemaNote`. Nothing waits for it in an older SDK, which so ignores them. */
+export const SCHEMA_SIGNAL = 16;
 export const FIRST_AWAKEABLE_SIGNAL = 17;
 
 /** A terminal failure as it is journaled and shown to callers. `code` is an HTTP-like status (500 by default, 409 for cancel). */
@@ -79,6 +83,9 @@ export type Failure = {
   /** Free key/value pairs. The SDK keeps an error's name, stack, cause and own data here under keys that begin with "holdfast.". */
   readonly metadata?: ReadonlyArray<readonly [key: string, value: string]>;
 };
+
+/** Code of the failure, in its metadata "holdfast.code", with which the SDK refuses a handler's input. */
+export const INPUT_REFUSED = "input-invalid";
 
 /** The outcome of something that ends once: bytes, nothing, or a failure. Exactly one of the variants. */
 export type Result =
@@ -144,7 +151,46 @@ export type StartMessage = FlowControl & {
    * ignore `ErrorMessage.awaiting`.
    */
   fence?: number;
+  /** The engine records `ProposeSchemaNote`. Older engines do not. */
+  takesSchemaNotes?: true;
+  /** The schemas that the handler had when the invocation was accepted. */
+  acceptedBy?: SchemaFingerprints;
+  /** The handler has schemas, and its code may have been replaced since the invocation was accepted. */
+  isCodeReplaced?: true;
 };
+
+/** Short texts that change with a handler's schemas; "" where it has none, or where they are not known. */
+export type SchemaFingerprints = { readonly input: string; readonly promises: string };
+
+/**
+ * What a schema made of a value. Notes are no commands, so they change neither the numbers of commands nor completion ids. The
+ * result beside a note is the schema's output, a failure if it refused the value, and void if it left the value as it was.
+ */
+export type SchemaNote = {
+  /** Names the value, e.g. "input". The newest note of a subject counts. */
+  readonly subject: string;
+  /** Fingerprint of the schema. */
+  readonly schema: string;
+  /** The schema answered with a promise. */
+  readonly isAsync?: true;
+  /** The schema accepted the value, but its output cannot be stored. */
+  readonly isUnstorable?: true;
+};
+
+/** Answered by a signal with `SCHEMA_SIGNAL`, the note and the result, when it is durable. */
+export type ProposeSchemaNoteMessage = {
+  readonly type: typeof MessageType.ProposeSchemaNote;
+  readonly note: SchemaNote;
+  readonly result: Result;
+};
+
+/**
+ * Subject of the note that tells which schema an awakeable was created with. Its result is the JSON of a `CertainSchema`, or void
+ * if nothing is certain.
+ */
+export function awakeableSchemaSubject(signalIndex: number): string {
+  return `schema of awakeable ${signalIndex}`;
+}
 
 /** What wakes a handler without an attempt. */
 export type AwaitingSet = {
@@ -427,6 +473,8 @@ export type SignalNotification = {
    * support it, so signals that were recorded without it are delivered as before.
    */
   readonly toNewest?: boolean;
+  /** Ours, with `SCHEMA_SIGNAL`. */
+  readonly note?: SchemaNote;
 };
 
 export type Notification = CompletionNotification | SignalNotification;
@@ -446,6 +494,7 @@ export type EngineMessage =
 export type SdkMessage =
   | Exclude<Command, InputCommand>
   | ProposeRunCompletionMessage
+  | ProposeSchemaNoteMessage
   | RunAttemptFailedMessage
   | AwaitingMessage
   | SuspensionMessage

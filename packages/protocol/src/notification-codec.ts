@@ -8,18 +8,23 @@ import {
   type CompletionType,
   type Notification,
   type NotificationResult,
+  type ProposeSchemaNoteMessage,
+  type SchemaNote,
   type SignalNotification,
 } from "./message.ts";
 import type { ProtobufReader } from "./protobuf-reader.ts";
 import type { ProtobufWriter } from "./protobuf-writer.ts";
 import { ProtocolError } from "./protocol-error.ts";
-import { readResult, requireCompletionId, writeResult } from "./result-codec.ts";
+import { readResult, requireCompletionId, writeResult, type Mutable } from "./result-codec.ts";
+
+const NOTE_FIELD = 101;
 
 export function writeNotification(writer: ProtobufWriter, notification: Notification): void {
   if (notification.type === MessageType.Signal) {
     if (notification.index !== undefined) writer.presentUint32(2, notification.index);
     if (notification.signalName !== undefined) writer.presentString(3, notification.signalName);
     if (notification.toNewest === true) writer.bool(100, true);
+    if (notification.note !== undefined) writeNote(writer, notification.note);
   } else {
     writer.uint32(1, notification.completionId);
   }
@@ -77,6 +82,7 @@ function readSignal(reader: ProtobufReader): SignalNotification {
   let index: number | undefined;
   let signalName: string | undefined;
   let toNewest = false;
+  let note: SchemaNote | undefined;
   let result: SignalNotification["result"] | undefined;
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 2) {
@@ -87,6 +93,8 @@ function readSignal(reader: ProtobufReader): SignalNotification {
       index = undefined;
     } else if (field === 100) {
       toNewest = reader.bool();
+    } else if (field === NOTE_FIELD) {
+      note = readNote(reader);
     } else {
       const read = readResult(reader, SIGNAL_RESULT, field);
       if (read === undefined) reader.skip();
@@ -94,10 +102,53 @@ function readSignal(reader: ProtobufReader): SignalNotification {
     }
   }
   if (result === undefined) throw resultMissing();
-  if (index !== undefined) return { type: MessageType.Signal, index, result };
+  if (index !== undefined)
+    return { type: MessageType.Signal, index, result, ...(note === undefined ? {} : { note }) };
   if (signalName !== undefined)
     return { type: MessageType.Signal, signalName, result, ...(toNewest ? { toNewest } : {}) };
   throw new ProtocolError("field-missing", "The signal has neither index nor name");
+}
+
+/** A proposed note has the fields of the signal that will hold it. */
+export function writeNoteProposal(writer: ProtobufWriter, { note, result }: ProposeSchemaNoteMessage): void {
+  writeNote(writer, note);
+  writeResult(writer, SIGNAL_RESULT, result);
+}
+
+export function readNoteProposal(reader: ProtobufReader): ProposeSchemaNoteMessage {
+  let note: SchemaNote | undefined;
+  let result: SignalNotification["result"] | undefined;
+  for (let field = reader.next(); field !== 0; field = reader.next()) {
+    const read = readResult(reader, SIGNAL_RESULT, field);
+    if (read !== undefined) result = read;
+    else if (field === NOTE_FIELD) note = readNote(reader);
+    else reader.skip();
+  }
+  if (note === undefined || result === undefined)
+    throw new ProtocolError("field-missing", "ProposeSchemaNote lacks its note or its result");
+  return { type: MessageType.ProposeSchemaNote, note, result };
+}
+
+function writeNote(writer: ProtobufWriter, note: SchemaNote): void {
+  const mark = writer.begin(NOTE_FIELD);
+  writer.string(1, note.subject);
+  writer.string(2, note.schema);
+  writer.bool(3, note.isAsync === true);
+  writer.bool(4, note.isUnstorable === true);
+  writer.end(mark);
+}
+
+function readNote(reader: ProtobufReader): SchemaNote {
+  const note: Mutable<SchemaNote> = { subject: "", schema: "" };
+  const outer = reader.enter();
+  for (let field = reader.next(); field !== 0; field = reader.next()) {
+    if (field === 1) note.subject = reader.string();
+    else if (field === 2) note.schema = reader.string();
+    else if (field !== 3 && field !== 4) reader.skip();
+    else if (reader.bool()) note[field === 3 ? "isAsync" : "isUnstorable"] = true;
+  }
+  reader.leave(outer);
+  return note;
 }
 
 function resultMissing(): ProtocolError {

@@ -9,6 +9,7 @@ import { isBlockedBy } from "./deadlock.ts";
 import { enterStatus, type Fold, type Refusal } from "./fold.ts";
 import { appendEntry } from "./journal.ts";
 import { editObject, startOrQueue } from "./locks.ts";
+import { newestSchemaStamp } from "./schema-stamp.ts";
 import { setTimer } from "./timers.ts";
 import { hasBegun } from "./unclaimed-promises.ts";
 
@@ -84,7 +85,7 @@ export function submit(fold: Fold, submission: Submission): Submitted {
   tables.invocations.insert(submission.id, row, !hasDerivedId(submission));
   fold.watcher?.created(row);
   if (row.target.kind === "run") editObject(tables, row.target).runId = row.id;
-  appendEntry(row, inputEntry(fold, submission.input));
+  appendEntry(row, inputEntry(fold, submission));
   row.commandCount = 1;
   begin(fold, row, submission.startAt);
   return { kind: "created", row };
@@ -149,8 +150,9 @@ export function begin(fold: Fold, row: Invocation, startAt: number): void {
   startOrQueue(fold, row);
 }
 
-function inputEntry(fold: Fold, input: Uint8Array): JournalEntry {
-  return { type: MessageType.Input, body: input, at: fold.at, attempt: 0, deployment: "", cause: "" };
+function inputEntry(fold: Fold, { input, target }: Submission): JournalEntry {
+  const cause = newestSchemaStamp(fold.tables, target);
+  return { type: MessageType.Input, body: input, at: fold.at, attempt: 0, deployment: "", cause };
 }
 
 type Identity = Pick<Submission, "id" | "target" | "source" | "idempotencyKey" | "inputHash">;

@@ -230,6 +230,22 @@ const controlArbitraries: Readonly<Record<string, fc.Arbitrary<Message>>> = {
     { type: fc.constant(MessageType.ProposeRunCompletion), completionId: id, result },
     PLAIN,
   ),
+  ProposeSchemaNote: fc.record(
+    {
+      type: fc.constant(MessageType.ProposeSchemaNote),
+      note: fc.record(
+        {
+          subject: text,
+          schema: text,
+          isAsync: fc.constant(true as const),
+          isUnstorable: fc.constant(true as const),
+        },
+        { ...PLAIN, requiredKeys: ["subject", "schema"] },
+      ),
+      result,
+    },
+    PLAIN,
+  ),
   RunAck: fc.record({ type: fc.constant(MessageType.RunAck), completionId: id }, PLAIN),
   RunAttemptFailed: fc.record(
     {

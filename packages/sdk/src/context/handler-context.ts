@@ -44,10 +44,10 @@ import {
   textFrom,
 } from "./arguments.ts";
 import { addressOf, requireFlow, type CallAddress } from "./call-address.ts";
+import { CheckedWaits } from "./checked-waits.ts";
 import { HandlerLog } from "./log.ts";
 import { DurableNamedPromise } from "./named-promise.ts";
 import { SeededRandom } from "./random.ts";
-import { checkedReader } from "./schema-value.ts";
 import { StateOfKey } from "./state.ts";
 import { Waits } from "./waits.ts";
 
@@ -70,6 +70,7 @@ export class HandlerContext implements Context {
   #headers: ReadonlyMap<string, string> | undefined = undefined;
   #state: OpenState | undefined = undefined;
   #log: Log | undefined = undefined;
+  #checked: CheckedWaits | undefined = undefined;
 
   constructor(session: Session, handler: DefinedHandler, input: InputCommand) {
     this.#session = session;
@@ -294,8 +295,11 @@ export class HandlerContext implements Context {
     const index = this.#nextSignal;
     this.#nextSignal += 1;
     const id = formatAwakeableId(this.invocationId, index);
-    const stored = this.#session.values.reader({ kind: "awakeable", id });
-    const read = checkedReader(stored, schema, "the value of the awakeable");
+    const place = { kind: "awakeable", id } as const;
+    const read =
+      schema === undefined
+        ? this.#session.values.reader(place)
+        : this.#checks().awakeable(index, place, schema);
     const operation = this.#session.expect("awakeable", id, { kind: "signal", index }, read);
     return { id, promise: operation.promise as Promise<Value> };
   }
@@ -322,8 +326,10 @@ export class HandlerContext implements Context {
   ): Promise<never> {
     enter(this, "ctx.signal");
     const name = textFrom(given, "ctx.signal");
-    const stored = this.#session.values.reader({ kind: "signal", invocationId: this.invocationId, name });
-    const read = checkedReader(stored, options?.schema ?? undefined, signalOf(name));
+    const place = { kind: "signal", invocationId: this.invocationId, name } as const;
+    const schema = options?.schema ?? undefined;
+    const read =
+      schema === undefined ? this.#session.values.reader(place) : this.#checks().signal(name, place, schema);
     const operation = this.#session.expect("signal", name, { kind: "named signal", name }, read);
     const timeout = options?.timeout ?? undefined;
     return (
@@ -366,10 +372,21 @@ export class HandlerContext implements Context {
         `workflow "${service}" declares no promise "${name}". It declares: ${known === "" ? "none" : known}.`,
       );
     }
-    return new DurableNamedPromise(this.#session, this.#waits, name, schema) as NamedPromise<
+    const checked = this.#checks().promise(
+      name,
+      this.#session.values.promise(name.toWellFormed()),
+      schema,
+      promises,
+    );
+    return new DurableNamedPromise(this.#session, this.#waits, name, checked) as NamedPromise<
       never,
       unknown
     > as NamedPromise<never, never>;
+  }
+
+  #checks(): CheckedWaits {
+    this.#checked ??= new CheckedWaits(this.#session);
+    return this.#checked;
   }
 
   #seeded(): SeededRandom {

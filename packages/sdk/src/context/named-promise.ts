@@ -8,13 +8,14 @@ import {
 } from "@holdfast/protocol";
 
 import type { NamedPromise, Peek, Settled, Wait } from "../context.ts";
-import { TerminalError } from "../errors.ts";
+import { isTerminalError, TerminalError } from "../errors.ts";
+import { AttemptOver } from "../replay/attempt-over.ts";
+import { neverSettles } from "../replay/durable-promise.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { errorOf, failureOf } from "../replay/failure.ts";
-import type { Operation, Reader } from "../replay/operation.ts";
+import type { Operation } from "../replay/operation.ts";
 import type { Session } from "../replay/session.ts";
-import type { StandardSchema } from "../standard-schema.ts";
-import { checkedReader } from "./schema-value.ts";
+import type { CheckedPromise } from "./checked-waits.ts";
 import type { Waits } from "./waits.ts";
 
 export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
@@ -22,16 +23,14 @@ export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
   readonly #waits: Waits;
   readonly #name: string;
   readonly #place: ValuePlace;
-  readonly #readStored: Reader<unknown>;
-  readonly #read: Reader<unknown>;
+  readonly #checked: CheckedPromise;
 
-  constructor(session: Session, waits: Waits, name: string, schema: StandardSchema | undefined) {
+  constructor(session: Session, waits: Waits, name: string, checked: CheckedPromise) {
     this.#session = session;
     this.#waits = waits;
     this.#name = name.toWellFormed();
     this.#place = session.values.promise(this.#name);
-    this.#readStored = session.values.reader(this.#place);
-    this.#read = checkedReader(this.#readStored, schema, `promise ${JSON.stringify(name)}`);
+    this.#checked = checked;
   }
 
   // oxlint-disable-next-line unicorn/no-thenable -- awaiting the promise itself is how one waits without a time limit
@@ -54,7 +53,16 @@ export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
   resolve(value: unknown): Promise<Settled<unknown>> {
     this.#session.assertOutsideStep("ctx.promise().resolve");
     const bytes = this.#session.values.encode(value, `promise ${JSON.stringify(this.#name)}`, this.#place);
-    return this.#complete({ kind: "value", value: bytes }, { ok: true, value });
+    const settle = (output: unknown): Promise<Settled<unknown>> =>
+      this.#complete({ kind: "value", value: bytes }, { ok: true, value: output });
+    const refuse = (error: unknown): Promise<never> =>
+      error instanceof AttemptOver ? neverSettles() : Promise.reject(error);
+    try {
+      const output = this.#checked.offer(bytes, value);
+      return output instanceof Promise ? output.then(settle, refuse) : settle(output);
+    } catch (error) {
+      return refuse(error);
+    }
   }
 
   reject(reason: string): Promise<Settled<unknown>> {
@@ -72,7 +80,7 @@ export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
     const key = this.#name;
     this.#session.assertOutsideStep("ctx.promise");
     const build = (completionId: number) => ({ type: MessageType.GetPromise, key, completionId }) as const;
-    return this.#session.request("promise", key, build, this.#read, entry);
+    return this.#session.request("promise", key, build, this.#checked.read, entry);
   }
 
   #peek(): Promise<Peek<unknown>> {
@@ -81,10 +89,15 @@ export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
     return this.#session.request("peek", key, build, (result) => this.#readPeek(result), this.peek).promise;
   }
 
-  #readPeek(result: NotificationResult): Peek<unknown> {
-    if (result.kind === "void") return { ok: false, reason: "pending" };
+  #readPeek(result: NotificationResult): Peek<unknown> | Promise<Peek<unknown>> {
     if (result.kind === "failure") return { ok: false, reason: "rejected", error: errorOf(result.failure) };
-    return { ok: true, value: this.#readStored(result) };
+    if (result.kind !== "value") return { ok: false, reason: "pending" };
+    try {
+      const value = this.#checked.peek(result.value);
+      return value instanceof Promise ? value.then(peeked, refused) : peeked(value);
+    } catch (error) {
+      return refused(error);
+    }
   }
 
   async #complete(result: Result, own: Peek<unknown>): Promise<Settled<unknown>> {
@@ -95,4 +108,14 @@ export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
     const first = await this.#session.request("settle", key, build, read, this.resolve).promise;
     return { first, outcome: first ? own : await this.#peek() };
   }
+}
+
+function peeked(value: unknown): Peek<unknown> {
+  return { ok: true, value };
+}
+
+/** A value that the schema refuses counts as a rejection, as it does for `get`. */
+function refused(error: unknown): Peek<unknown> {
+  if (!isTerminalError(error)) throw error;
+  return { ok: false, reason: "rejected", error };
 }

@@ -1,26 +1,209 @@
-import { TerminalError } from "../errors.ts";
-import type { Reader } from "../replay/operation.ts";
-import { describeIssues, validate } from "../replay/validate.ts";
-import type { StandardResult, StandardSchema } from "../standard-schema.ts";
-
 /**
- * Reads a value that came from outside, and checks it against `schema`. A value that does not fit throws a TerminalError, because
- * it never will. Returns a promise if the schema does.
+ * Reads a stored value through a schema. The schema runs in the first attempt that reads the value, and later attempts take what
+ * it noted. Only a schema that may have changed sees the value again (docs/schemas.md).
  */
-export function checkedReader(
-  read: Reader<unknown>,
-  schema: StandardSchema | undefined,
-  what: string,
-): Reader<unknown> {
-  if (schema === undefined) return read;
-  return (result) => {
-    const checked = validate(schema, read(result));
-    return checked instanceof Promise ? checked.then((late) => accept(late, what)) : accept(checked, what);
-  };
+import { encodeValue, type Result, type SchemaNote } from "@holdfast/protocol";
+
+import { traitsOf, type SchemaTraits } from "../definition/schema-traits.ts";
+import { PauseError, terminalErrorOf, type TerminalError } from "../errors.ts";
+import { AttemptOver } from "../replay/attempt-over.ts";
+import type { ValuePlace } from "../replay/environment.ts";
+import { errorOf, failureOf, messageOf } from "../replay/failure.ts";
+import type { Noted } from "../replay/schema-notes.ts";
+import type { Session } from "../replay/session.ts";
+import { describeIssues, validate } from "../replay/validate.ts";
+import type { StandardIssue, StandardResult, StandardSchema } from "../standard-schema.ts";
+import { complete, issuesOfForm } from "./schema-change.ts";
+
+export interface StoredValue {
+  readonly schema: StandardSchema;
+  /** Name of the value's note: the same in every attempt. */
+  readonly subject: string;
+  /** For messages, e.g. `signal "paid"`. */
+  readonly what: string;
+  readonly bytes: Uint8Array;
+  readonly place: ValuePlace;
+  /** Returns a new copy each time, because schemas and handlers may change theirs. */
+  decode(): unknown;
+  /** Call if the schema refuses a value without a note. Returns the error for the handler, or the value to go on with. */
+  refused(issues: readonly StandardIssue[]): TerminalError | { readonly value: unknown };
 }
 
-function accept(checked: StandardResult<unknown>, what: string): unknown {
-  if (checked.issues === undefined) return checked.value;
-  const message = `${what} does not fit its schema: ${describeIssues(checked.issues)}`;
-  throw new TerminalError(message, { status: 400, code: "payload-invalid" });
+/** A smaller value is copied into its note without asking whether only its spelling differs, bytes. */
+const COPIED_BYTES_MAX = 256;
+const AS_IT_WAS: Result = { kind: "void" };
+
+/** Schemas whose output could not be stored, and of which the log has told. */
+const warnedOf = new WeakSet<StandardSchema>();
+
+/** Returns the value for the handler, or a promise of it if the schema answers with one. */
+export function readThroughSchema(session: Session, stored: StoredValue): unknown {
+  const noted = session.notes.get(stored.subject);
+  return new Reading(session, stored).read(noted);
+}
+
+/** Pauses the invocation, because a value that was accepted does not fit the schema of the present code. */
+export function waitForPerson(session: Session, what: string, issues: readonly StandardIssue[]): never {
+  session.failWith(new PauseError(misfitText(session, what, issues)));
+  throw new AttemptOver();
+}
+
+export function misfitText(
+  { invocationId }: Session,
+  what: string,
+  issues: readonly StandardIssue[],
+): string {
+  return `${what} was accepted earlier, and does not fit the schema of the present code: ${describeIssues(issues)}. ${waysOut(invocationId)}`;
+}
+
+function waysOut(id: string): string {
+  return (
+    `Let the schema take the old form too, then: holdfast invocations resume ${id} (with --on, on another deployment). ` +
+    `Or give it up: holdfast invocations cancel ${id}.`
+  );
+}
+
+class Reading {
+  readonly #session: Session;
+  readonly #stored: StoredValue;
+  readonly #traits: SchemaTraits;
+  /** A schema that cannot describe itself is known to be the same only in the process that ran it. */
+  readonly #fingerprint: string;
+  #isAsync = false;
+
+  constructor(session: Session, stored: StoredValue) {
+    this.#session = session;
+    this.#stored = stored;
+    this.#traits = traitsOf(stored.schema);
+    const { fingerprint, isDescribed } = this.#traits;
+    this.#fingerprint = isDescribed ? fingerprint : `${fingerprint}@${session.notes.process}`;
+  }
+
+  read(noted: Noted | undefined): unknown {
+    if (noted === undefined)
+      return this.#run(
+        (checked) => this.#judge(checked),
+        (error) => this.#threw(error),
+      );
+    const { note, result } = noted;
+    if (note.isUnstorable === true) return this.#run((checked) => this.#makeAgain(checked), this.#failed);
+    // What a cancel has to clean up was done with the recorded value, whatever the schema is now.
+    if (note.schema !== this.#fingerprint && result.kind !== "failure" && !this.#session.notes.isCancelAhead)
+      return this.#run((checked) => this.#compare(noted, checked), this.#failed);
+    if (note.isAsync !== true) return this.#recorded(result);
+    return this.#session.notes.inTurn(Promise.resolve()).then(() => this.#recorded(result));
+  }
+
+  #run(use: (checked: StandardResult<unknown>) => unknown, threw: (error: unknown) => never): unknown {
+    const value = this.#stored.decode();
+    this.#session.notes.hasJudged = true;
+    let checked: ReturnType<typeof validate>;
+    try {
+      checked = validate(this.#stored.schema, value);
+    } catch (error) {
+      return threw(error);
+    }
+    if (!(checked instanceof Promise)) return use(checked);
+    this.#isAsync = true;
+    return this.#session.notes.inTurn(checked).then(use, threw);
+  }
+
+  #recorded(result: Result): unknown {
+    if (result.kind === "failure") throw errorOf(result.failure);
+    if (result.kind === "void") return this.#stored.decode();
+    return this.#session.values.decode(result.value, this.#stored.place);
+  }
+
+  #judge(checked: StandardResult<unknown>): unknown {
+    if (checked.issues === undefined) return this.#accept(checked.value);
+    const refusal = this.#stored.refused(checked.issues);
+    return refusal instanceof Error ? this.#threw(refusal) : refusal.value;
+  }
+
+  /** A TerminalError is the schema's answer. Any other error says nothing of the value, and the schema runs again. */
+  #threw(error: unknown): never {
+    const terminal = terminalErrorOf(error);
+    if (terminal !== undefined) this.#note({ kind: "failure", failure: failureOf(terminal) }, true);
+    throw error;
+  }
+
+  readonly #failed = (error: unknown): never => {
+    const message = `${this.#stored.what} was accepted earlier, and the schema of the present code throws: ${messageOf(error)}`;
+    this.#session.failWith(new Error(message, { cause: error }));
+    throw new AttemptOver();
+  };
+
+  /** Notes the output, and returns it as later attempts will get it. */
+  #accept(output: unknown): unknown {
+    const { callsUser, hasDefaults } = this.#traits;
+    if (this.#isAsItWas(output)) {
+      this.#note(AS_IT_WAS, callsUser);
+      return output;
+    }
+    const { what, place, schema } = this.#stored;
+    let value: Uint8Array;
+    try {
+      value = this.#session.values.encode(output, `the schema's output for ${what}`, place);
+    } catch (error) {
+      if (!warnedOf.has(schema))
+        this.#session.warn(
+          `the schema runs again in every attempt, because its output is not recorded: ${messageOf(error)}`,
+        );
+      warnedOf.add(schema);
+      this.#note(AS_IT_WAS, true, { isUnstorable: true });
+      return output;
+    }
+    this.#note({ kind: "value", value }, callsUser || hasDefaults);
+    return this.#recorded({ kind: "value", value });
+  }
+
+  #isAsItWas(output: unknown): boolean {
+    const { bytes } = this.#stored;
+    try {
+      const plain = encodeValue(output);
+      if (isSame(plain, bytes)) return true;
+      // The sender may have written it with spaces, or encrypted it.
+      return bytes.length > COPIED_BYTES_MAX && isSame(plain, encodeValue(this.#stored.decode()));
+    } catch {
+      return false; // Only a codec of the user's can store it, if anything can.
+    }
+  }
+
+  #note(result: Result, mayVary: boolean, more?: Pick<SchemaNote, "isUnstorable">): void {
+    const note = { subject: this.#stored.subject, schema: this.#fingerprint, ...more };
+    this.#session.notes.add(this.#isAsync ? { ...note, isAsync: true } : note, result, mayVary);
+  }
+
+  #makeAgain(checked: StandardResult<unknown>): unknown {
+    if (checked.issues === undefined) return checked.value;
+    if (this.#session.notes.isCancelAhead) return this.#stored.decode();
+    return waitForPerson(this.#session, this.#stored.what, checked.issues);
+  }
+
+  /** The schema may have changed: the recorded value stays if it fits, and gets the fields that are new. */
+  #compare({ note, result }: Noted, checked: StandardResult<unknown>): unknown {
+    const session = this.#session;
+    const { what } = this.#stored;
+    const isOtherSchema = note.schema.split("@")[0] !== this.#traits.fingerprint;
+    const recorded = this.#recorded(result);
+    if (checked.issues !== undefined) {
+      const misfits = issuesOfForm(checked.issues, this.#stored.decode(), isOtherSchema);
+      if (misfits.length > 0) return waitForPerson(session, what, misfits);
+      session.warn(
+        `${what} stays as it was accepted, although its schema now says: ${describeIssues(checked.issues)}`,
+      );
+      return this.#accept(recorded);
+    }
+    const { value, added, misfits } = complete(recorded, checked.value);
+    if (misfits.length > 0) return waitForPerson(session, what, misfits);
+    if (added.length > 0)
+      session.notes.suspicion ??= `The schema of the present code adds to ${what}, and what was recorded lacks that: ${describeIssues(added)}. ${waysOut(session.invocationId)}`;
+    return isOtherSchema || added.length > 0 ? this.#accept(value) : value;
+  }
+}
+
+function isSame(a: Uint8Array, b: Uint8Array): boolean {
+  if (a.length !== b.length) return false;
+  for (let at = 0; at < a.length; at++) if (a[at] !== b[at]) return false;
+  return true;
 }

@@ -18,6 +18,7 @@ import { certainSchemaOf } from "./certain-schema.ts";
 import type { AnyHandler, AnySharedHandler } from "./handler.ts";
 import { jsonSchemaOf } from "./json-schema.ts";
 import { manifestOptions, type ExecutionOptions } from "./options.ts";
+import { fingerprintOf, traitsOf } from "./schema-traits.ts";
 
 /** Property in which a definition keeps its run-time form. Not part of the public interface. */
 export const definitionOf: unique symbol = Symbol.for("holdfast.definition") as never;
@@ -209,11 +210,24 @@ function certainSchemas({ kind, input, promises = {} }: DefinedHandler): Certain
     const certain = certainSchemaOf(schema);
     return certain === undefined ? [] : [[name, certain] as const];
   });
-  if (inputSchema === undefined && settled.length === 0) return undefined;
+  const fingerprints = {
+    input: input === undefined ? "" : traitsOf(input).fingerprint,
+    promises: promisesFingerprint(promises),
+  };
+  if (fingerprints.input === "" && fingerprints.promises === "") return undefined;
   return {
+    fingerprints,
     ...(inputSchema === undefined ? {} : { input: inputSchema }),
     ...(settled.length === 0 ? {} : { promises: Object.fromEntries(settled) }),
   };
+}
+
+/** One fingerprint for all promises of a workflow; "" if it has none. */
+export function promisesFingerprint(promises: SchemaRecord): string {
+  const parts = Object.entries(promises).map(
+    ([name, schema]) => `${name} ${schema ? traitsOf(schema).fingerprint : ""}`,
+  );
+  return parts.length === 0 ? "" : fingerprintOf(parts.join());
 }
 
 function promiseSchemas(promises: SchemaRecord): Readonly<Record<string, unknown>> {

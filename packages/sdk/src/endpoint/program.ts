@@ -1,14 +1,17 @@
 /** Connects a defined handler to the replay: makes the program that a session runs. */
-import type { InputCommand } from "@holdfast/protocol";
+import { INPUT_REFUSED, type InputCommand } from "@holdfast/protocol";
 
 import { HandlerContext } from "../context/handler-context.ts";
+import { readThroughSchema, waitForPerson } from "../context/schema-value.ts";
 import type { DefinedHandler } from "../definition/definition.ts";
-import { PauseError, TerminalError } from "../errors.ts";
+import { traitsOf } from "../definition/schema-traits.ts";
+import { CancelledError, PauseError, TerminalError } from "../errors.ts";
 import { CallSites } from "../replay/call-site.ts";
+import type { ValuePlace } from "../replay/environment.ts";
 import type { Program, Session } from "../replay/session.ts";
 import { scopeOf } from "../replay/stored-values.ts";
-import { describeIssues, validate } from "../replay/validate.ts";
-import type { StandardResult } from "../standard-schema.ts";
+import { describeIssues } from "../replay/validate.ts";
+import type { StandardIssue, StandardSchema } from "../standard-schema.ts";
 
 export function programOf(handler: DefinedHandler): Program {
   return {
@@ -16,11 +19,29 @@ export function programOf(handler: DefinedHandler): Program {
     output: handler.output,
     isExclusive: handler.kind === "exclusive",
     invoke(session, input): unknown {
-      const value = decodeInput(session, input);
-      if (handler.input === undefined) return call(session, handler, input, value);
-      const checked = validate(handler.input, value);
-      if (!(checked instanceof Promise)) return call(session, handler, input, accept(handler, checked));
-      return checked.then((result) => call(session, handler, input, accept(handler, result)));
+      const { service, handler: name, key } = session.start;
+      const place = { kind: "input", service, handler: name, key, ...scopeOf(session.start) } as const;
+      const { input: schema } = handler;
+      if (schema === undefined) return call(session, handler, input, decodeInput(session, input, place));
+      const decode = (): unknown => decodeInput(session, input, place);
+      const what = `the input of ${service}/${name}`;
+      const value = readThroughSchema(session, {
+        schema,
+        subject: "input",
+        what,
+        bytes: input.value,
+        place,
+        decode,
+        refused: (issues) => {
+          const hasBegun = session.notes.isReplaying;
+          if (!hasBegun && !mayHaveFitted(session, schema)) return misfit(handler, issues);
+          if (!session.notes.isCancelAhead) waitForPerson(session, what, issues);
+          // An earlier SDK left no note. The bare input is the nearest to what the steps were done with.
+          return hasBegun ? { value: decode() } : new CancelledError();
+        },
+      });
+      if (!(value instanceof Promise)) return call(session, handler, input, value);
+      return value.then((late) => call(session, handler, input, late));
     },
   };
 }
@@ -34,10 +55,19 @@ function call(session: Session, handler: DefinedHandler, input: InputCommand, va
   }
 }
 
-function decodeInput(session: Session, input: InputCommand): unknown {
+/** True if the call waited while the code was replaced, and the schema may have been another one when the call was accepted. */
+function mayHaveFitted({ start, environment, notes }: Session, schema: StandardSchema): boolean {
+  const { fingerprint, isDescribed } = traitsOf(schema);
+  if (notes.isOutputNext || (isDescribed && start.acceptedBy?.input === fingerprint)) return false;
+  // The engine does not learn of a process that starts with other code at the same address.
+  return (
+    start.isCodeReplaced === true ||
+    start.sinceLastEntryMs > environment.elapsed() - environment.process.startedAt
+  );
+}
+
+function decodeInput(session: Session, input: InputCommand, place: ValuePlace): unknown {
   try {
-    const { service, handler, key } = session.start;
-    const place = { kind: "input", service, handler, key, ...scopeOf(session.start) } as const;
     return session.environment.codec.decode(input.value, place);
   } catch (cause) {
     // The key may be missing only for now, so this pauses the invocation instead of failing the caller.
@@ -46,13 +76,12 @@ function decodeInput(session: Session, input: InputCommand): unknown {
   }
 }
 
-function accept(handler: DefinedHandler, checked: StandardResult<unknown>): unknown {
-  if (checked.issues === undefined) return checked.value;
-  throw inputError(
-    `the input does not fit ${handler.service}/${handler.name}: ${describeIssues(checked.issues)}`,
+function misfit(handler: DefinedHandler, issues: readonly StandardIssue[]): TerminalError {
+  return inputError(
+    `the input does not fit ${handler.service}/${handler.name}: ${describeIssues(issues)}`,
     undefined,
     {
-      issues: checked.issues.map(({ message, path }) => ({
+      issues: issues.map(({ message, path }) => ({
         message,
         path: (path ?? []).map((part) => String(typeof part === "object" ? part.key : part)),
       })),
@@ -61,5 +90,5 @@ function accept(handler: DefinedHandler, checked: StandardResult<unknown>): unkn
 }
 
 function inputError(message: string, cause: unknown, data?: object): TerminalError {
-  return new TerminalError(message, { status: 400, code: "input-invalid", cause, data });
+  return new TerminalError(message, { status: 400, code: INPUT_REFUSED, cause, data });
 }

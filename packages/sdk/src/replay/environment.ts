@@ -19,6 +19,8 @@ export interface Environment {
   readonly now: () => number;
   /** Whole milliseconds since some moment of this process. Measures every duration. */
   readonly elapsed: () => number;
+  /** When the endpoint was made, as `elapsed` counts, and what `SchemaNotes.process` keeps for all its attempts. */
+  readonly process: { readonly startedAt: number; firstFence?: number };
   readonly timers: Timers;
   readonly codec: ValueCodec;
   readonly log: LogSink;
@@ -131,10 +133,12 @@ export function systemEnvironment(
   options: SessionOptions = {},
   overrides: Partial<Environment> = {},
 ): Environment {
+  const elapsed = overrides.elapsed ?? (() => Math.floor(performance.now()));
   return {
     turns: systemTurns,
     now: Date.now,
-    elapsed: () => Math.floor(performance.now()),
+    elapsed,
+    process: { startedAt: elapsed() },
     timers: { set: setTimer },
     codec: options.codec === undefined ? OWN_CODEC : withBytesOfItsOwn(options.codec),
     log: options.log ?? logToConsole,

@@ -1,5 +1,5 @@
 /** Ends an invocation after its handler: checks and records the result, or undoes the steps and records the failure. */
-import { MessageType, UNDO_PREFIX, type Failure, type OutputCommand } from "@holdfast/protocol";
+import { MessageType, UNDO_PREFIX, type Command, type Failure, type OutputCommand } from "@holdfast/protocol";
 
 import type { RunOptions, StepContext, Undo } from "../context.ts";
 import { PauseError, terminalErrorOf, UnawaitedOperationError, type TerminalError } from "../errors.ts";
@@ -28,6 +28,8 @@ export interface Undoable {
 export interface FinishHost {
   readonly undoables: readonly Undoable[];
   readonly values: StoredValues;
+  readonly notes: { readonly hasJudged: boolean };
+  peekRecorded(): Command | undefined;
   unsettledOperations(): readonly Operation[];
   /** Drops all waits: the handler has returned, so nothing continues when they end. */
   forgetWaits(): void;
@@ -52,7 +54,12 @@ export async function finishHandler(
   output: StandardSchema | undefined,
 ): Promise<void> {
   try {
-    if (outcome.kind === "returned") await succeed(session, outcome.value, output);
+    // An attempt was lost between its output and its end. Schemas may answer differently now, and the output stays.
+    const recorded = output !== undefined || session.notes.hasJudged ? session.peekRecorded() : undefined;
+    if (recorded?.type === MessageType.Output && outcome.kind !== "threw") {
+      session.issue(recorded);
+      session.complete();
+    } else if (outcome.kind === "returned") await succeed(session, outcome.value, output);
     else if (outcome.kind === "failed") await failTerminally(session, outcome.error);
     else throw outcome.error;
   } catch (error) {

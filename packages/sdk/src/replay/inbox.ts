@@ -34,6 +34,8 @@ export interface InboxReader {
   deliverWanted(): void;
   /** Called when the last known notification has been delivered, and the code that it started has run. */
   knownDelivered(): void;
+  /** Called when deliveries go on after `inTurn`. */
+  resumed(): void;
 }
 
 export class Inbox {
@@ -47,6 +49,10 @@ export class Inbox {
   #isClosed = false;
   #isScheduled = false;
   #round = 0;
+  #cancels = 0;
+  /** Number of promises of `inTurn` that have not had their turn, and the turn of the last one. */
+  #pending = 0;
+  #lastTurn: Promise<unknown> | undefined = undefined;
 
   constructor(turns: Turns, reader: InboxReader) {
     this.#turns = turns;
@@ -62,6 +68,32 @@ export class Inbox {
     return this.#next === this.#queue.length && !this.#reader.hasWanted;
   }
 
+  /** True if a cancel has not been delivered yet. */
+  get hasCancel(): boolean {
+    return this.#cancels > 0;
+  }
+
+  get isHeld(): boolean {
+    return this.#pending > 0;
+  }
+
+  /**
+   * Delivers nothing until `work` has ended, and lets the handler go on with its outcome in a round of its own. So the time that an
+   * asynchronous schema takes decides no race.
+   */
+  async inTurn<Value>(work: Promise<Value>): Promise<Value> {
+    this.#pending += 1;
+    const quiet = (): Promise<void> => new Promise((resolve) => this.#turns.whenQuiet(resolve));
+    const turn = Promise.allSettled([this.#lastTurn, work]).then(quiet);
+    this.#lastTurn = turn;
+    await turn;
+    this.#pending -= 1;
+    this.#round = this.#turns.touch();
+    this.lookAgain();
+    this.#reader.resumed();
+    return await work;
+  }
+
   /** True while code that the last delivery started may still have to run. */
   get isInMotion(): boolean {
     return !this.#turns.isOver(this.#round);
@@ -74,17 +106,22 @@ export class Inbox {
 
   /** Appends a notification of the stored journal. */
   load(message: Incoming): void {
-    this.#queue.push(message);
+    this.#add(message);
     this.#known += 1;
   }
 
   /** Appends a live notification. The engine calls this, so it must not be called back from here. */
   push(message: Incoming): void {
     if (this.#isClosed) return;
-    this.#queue.push(message);
-    if (!this.#isOpen || this.#isScheduled) return;
+    this.#add(message);
+    if (!this.#isOpen || this.#isScheduled || this.isHeld) return;
     if (this.#turns.isOver(this.#round) && !mayAnswer(message)) this.#deliverNext();
     else this.#schedule();
+  }
+
+  #add(message: Incoming): void {
+    this.#queue.push(message);
+    if (isCancel(message)) this.#cancels += 1;
   }
 
   /** Call when the handler has been called: from now on it gets notifications. */
@@ -102,7 +139,7 @@ export class Inbox {
     this.#isScheduled = true;
     this.#turns.whenQuiet(() => {
       this.#isScheduled = false;
-      if (this.#isClosed || this.isEmpty) return;
+      if (this.#isClosed || this.isEmpty || this.isHeld) return;
       this.#deliverNext();
       if (!this.isEmpty) this.#schedule();
     });
@@ -123,6 +160,7 @@ export class Inbox {
       this.#next = 0;
     }
     this.#round = this.#turns.touch();
+    if (isCancel(message)) this.#cancels -= 1;
     this.#reader.deliver(message);
     if (this.#known === 0) return;
     this.#known -= 1;
@@ -132,6 +170,9 @@ export class Inbox {
 
 /** True if delivering the message can make the session send something at once. */
 function mayAnswer(message: Incoming): boolean {
-  if (message.type === MessageType.Signal) return message.index === CANCEL_SIGNAL;
-  return message.type === MessageType.CallInvocationIdCompletion;
+  return isCancel(message) || message.type === MessageType.CallInvocationIdCompletion;
+}
+
+function isCancel(message: Incoming): boolean {
+  return message.type === MessageType.Signal && message.index === CANCEL_SIGNAL;
 }

@@ -8,7 +8,7 @@ const OFFSET_BASIS = 0x811c9dc5;
 const PRIME = 0x01000193;
 
 /** FNV-1a over the bytes, 32 bits. */
-function hash32(bytes: Uint8Array): number {
+export function hash32(bytes: Uint8Array): number {
   let hash = OFFSET_BASIS;
   // Iterating with `of` takes fourteen times as long.
   for (let at = 0; at < bytes.length; at++) hash = Math.imul(hash ^ (bytes[at] ?? 0), PRIME);

@@ -21,8 +21,11 @@ export type OperationKind =
   | "state"
   | "reschedule";
 
-/** Converts the result in a notification to the value of the promise. What it throws rejects the promise. */
-export type Reader<Value> = (result: NotificationResult) => Value;
+/**
+ * Converts the result in a notification to the value of the promise. What it throws rejects the promise. One that returns a promise
+ * has to pass it through `Inbox.inTurn`.
+ */
+export type Reader<Value> = (result: NotificationResult) => Value | Promise<Value>;
 
 /** What an operation waits for, in the form that a suspension lists. */
 export type Awaited =
@@ -65,16 +68,24 @@ export class Operation<Value = unknown> {
   /** Settles with the result in a notification. Later ones are ignored. */
   settle(result: NotificationResult): void {
     if (this.isSettled) return;
-    let value: Value;
+    let value: Value | Promise<Value>;
     try {
       value = this.#read(result);
     } catch (error) {
-      // The attempt has ended: the promise never settles.
-      if (error instanceof AttemptOver) return;
-      this.reject(error);
+      this.#readFailed(error);
       return;
     }
-    this.resolve(value);
+    if (value instanceof Promise)
+      value.then(
+        (late) => this.resolve(late),
+        (error: unknown) => this.#readFailed(error),
+      );
+    else this.resolve(value);
+  }
+
+  #readFailed(error: unknown): void {
+    // The attempt has ended, or a cancel will settle the promise.
+    if (!(error instanceof AttemptOver)) this.reject(error);
   }
 
   resolve(value: Value): void {

@@ -43,6 +43,7 @@ import { OperationTable } from "./operation-table.ts";
 import { describeOperation, Operation, type Awaited, type OperationKind, type Reader } from "./operation.ts";
 import type { RejectionListener } from "./rejection-guard.ts";
 import { RunStep, type StepHost } from "./run-step.ts";
+import { isNote, SchemaNotes } from "./schema-notes.ts";
 import { Steps } from "./steps.ts";
 import { StoredValues } from "./stored-values.ts";
 
@@ -66,12 +67,13 @@ export class Session
   /** Steps with an undo function, in the order in which they started. */
   readonly undoables: Undoable[] = [];
   isDraining = false;
+  readonly notes: SchemaNotes;
   readonly #engine: EngineEnd;
   readonly #program: Program;
   readonly #commands: CommandStream;
   readonly #operations = new OperationTable();
   readonly #inbox: Inbox;
-  readonly #steps = new Steps();
+  readonly #steps = new Steps(() => this.notes.holdsSteps);
   readonly #earlyEnd = new EarlyEnd(this);
   readonly #fencingTokens: FencingTokens;
   #entriesMissing: number;
@@ -95,10 +97,11 @@ export class Session
     this.start = start;
     this.environment = environment;
     this.group = groupOf(start, program.isExclusive);
-    this.#engine = engine;
     this.#program = program;
     this.#inbox = new Inbox(environment.turns, this);
     this.#commands = new CommandStream(this);
+    this.notes = new SchemaNotes(this, engine, this.#commands, this.#inbox);
+    this.#engine = this.notes;
     this.#entriesMissing = start.knownEntries;
     this.#fencingTokens = new FencingTokens(start);
     environment.left.attemptBegins(this);
@@ -119,7 +122,7 @@ export class Session
     } else if (this.#entriesMissing > 0) {
       this.#load(message);
     } else if (isIncoming(message)) {
-      this.#inbox.push(message);
+      if (!this.notes.acknowledge(message)) this.#inbox.push(message);
     } else {
       this.#refuse("a command that is not part of the journal");
     }
@@ -138,7 +141,8 @@ export class Session
 
   #load(message: EngineMessage): void {
     this.#entriesMissing -= 1;
-    if (isIncoming(message)) this.#inbox.load(message);
+    if (isNote(message)) this.notes.load(message);
+    else if (isIncoming(message)) this.#inbox.load(message);
     else if (message.type === MessageType.Input) this.#input = message;
     else this.#commands.load(message as Command);
     if (this.#entriesMissing === 0) queueMicrotask(() => this.#begin());
@@ -219,9 +223,14 @@ export class Session
    * now.
    */
   knownDelivered(): void {
-    if (this.#isOver || !this.#commands.checkComplete()) return;
+    if (this.#isOver || this.#inbox.isHeld || !this.#commands.checkComplete()) return;
+    this.notes.flush();
     this.#steps.release();
     this.#earlyEnd.lookAgain();
+  }
+
+  resumed(): void {
+    if (this.#inbox.known === 0) this.environment.turns.whenQuiet(() => this.knownDelivered());
   }
 
   describeAwaited(): string {
@@ -348,7 +357,7 @@ export class Session
     const read = this.values.reader(place);
     const operation = new Operation("run", name, { kind: "completion", id: completionId }, read);
     if (this.#rejectIfCancelled(operation)) return operation.promise;
-    const mayStartLater = options !== undefined || !this.#steps.mayStart;
+    const mayStartLater = options !== undefined || !this.#steps.mayStart || this.notes.holdsSteps;
     const step = new RunStep(this, operation, {
       run,
       options,
@@ -368,6 +377,7 @@ export class Session
     if (options?.undo !== undefined) this.undoables.push({ step, undo: options.undo });
     if (operation.isSettled) return operation.promise;
     this.#steps.add(step);
+    if (this.notes.holdsSteps) this.#earlyEnd.lookAgain();
     return operation.promise;
   }
 
@@ -505,8 +515,9 @@ export class Session
       this.#failure = error;
       return;
     }
-    this.#end(error);
-    logFailedAttempt(this, error);
+    const explained = this.notes.explain(error);
+    this.#end(explained);
+    logFailedAttempt(this, explained);
   }
 
   /** The process may stop soon, so no running step is left to the next attempt. */
@@ -536,11 +547,11 @@ export class Session
   }
 
   get isUpToDate(): boolean {
-    return this.#steps.mayStart && this.#inbox.isEmpty;
+    return this.#steps.mayStart && this.#inbox.isEmpty && !this.notes.isBusy;
   }
 
   awaited(): readonly Operation[] {
-    return this.#operations.awaited();
+    return this.#steps.withHeld(this.#operations.awaited());
   }
 
   get round(): number {
@@ -574,6 +585,7 @@ export class Session
     this.environment.left.attemptEnds(this);
     this.#inbox.close();
     this.#commands.close();
+    this.notes.close();
     this.#earlyEnd.close();
     this.#steps.close(abortReason ?? RETURNED, blocks);
     if (abortReason === undefined) return;

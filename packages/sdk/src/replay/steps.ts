@@ -1,4 +1,5 @@
 /** Steps of an attempt without a recorded result: held back until the replay is over, or running. */
+import type { Operation } from "./operation.ts";
 import type { RunStep } from "./run-step.ts";
 
 export class Steps {
@@ -7,6 +8,12 @@ export class Steps {
   #held: RunStep[] = [];
   #mayStart = false;
   #isClosed = false;
+  readonly #mustWait: () => boolean;
+
+  /** @param mustWait While it returns true, steps are held back after the replay too. `release` starts them. */
+  constructor(mustWait: () => boolean) {
+    this.#mustWait = mustWait;
+  }
 
   get active(): readonly RunStep[] {
     return [...this.#active];
@@ -19,19 +26,27 @@ export class Steps {
 
   /** Starts a step, but not before the replay is over: a later entry of the journal may hold its result. */
   add(step: RunStep): void {
-    if (this.#mayStart) this.#start(step);
+    if (this.#mayStart && !this.#mustWait()) this.#start(step);
     else this.#held.push(step);
   }
 
   /** Call when the replay is over: starts the steps that were held back. */
   release(): void {
     this.#mayStart = true;
+    if (this.#mustWait()) return;
     const held = this.#held;
     this.#held = [];
     for (const step of held) {
       if (this.#isClosed) return; // A step that was started here has ended the attempt.
       if (!step.operation.isSettled && step.state === "held") this.#start(step);
     }
+  }
+
+  /** Adds the steps that `mustWait` holds back. They count as awaited, because they would be running by now. */
+  withHeld(awaited: readonly Operation[]): readonly Operation[] {
+    if (!this.#mustWait()) return awaited;
+    const held = this.#held.map(({ operation }) => operation).filter(({ isSettled }) => !isSettled);
+    return [...new Set([...awaited, ...held])];
   }
 
   /** Call when the result of a step is recorded. If its function is still running, its result is not needed. */

@@ -66,7 +66,7 @@ export class JournalView {
       at: iso(entry.at),
       attempt: entry.attempt,
       ...(entry.deployment === "" ? {} : { deployment: entry.deployment }),
-      ...(entry.cause === "" ? {} : { cause: entry.cause }),
+      ...(entry.cause === "" || isCommandType(entry.type) ? {} : { cause: entry.cause }),
     };
     this.#views.push(view);
     const message = decodeEntry(entry);
@@ -172,6 +172,7 @@ function showSignal(
   Object.assign(view, showResult(signal.result));
   if (signal.signalName !== undefined) view.name = signal.signalName;
   else if (signal.index === CANCEL_SIGNAL) view.name = "cancel";
+  else if (signal.note !== undefined) Object.assign(view, { name: "schema", detail: signal.note.subject });
   else if (signal.index !== undefined) view.detail = `awakeable ${formatAwakeableId(row.id, signal.index)}`;
 }
 

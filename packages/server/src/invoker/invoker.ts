@@ -10,6 +10,7 @@ import {
   isAnyWaitingForSlot,
   isCancel,
   openSteps,
+  tellOfSchemas,
   usesRestateSdk,
   type DeliverEffect,
   type Effect,
@@ -247,6 +248,7 @@ export class Invoker implements AttemptEffects {
     this.#attempts.set(effect.id, attempt);
     const journal = tables.journal(row, effect.start.knownEntries);
     effect.start.fence = this.#options.position();
+    if (journal[0] !== undefined) tellOfSchemas(tables, effect.start, journal[0]);
     const span = this.#options.tracer?.attempt(row, journal[0]);
     attempt.span = span;
     attempt.session = wire.open(effect.start, journal, this.#listener(attempt), {

@@ -42,6 +42,7 @@ export function sessionContract(name: string, reach: ReachHandlers, traits: Wire
   describe(`sessions ${name}:`, () => {
     checkReplay(check, traits);
     checkAcknowledgement(check);
+    checkSchemas(check, traits);
     checkSuspension(check);
     checkCancellation(check);
     checkPressure(check, traits);
@@ -50,6 +51,41 @@ export function sessionContract(name: string, reach: ReachHandlers, traits: Wire
 }
 
 type CheckSession = (title: string, body: (open: Open) => Promise<void>) => void;
+
+function checkSchemas(check: CheckSession, { endsAtWaits = false }: WireTraits): void {
+  check(
+    "no step uses a schema's default before it is durable, and a handler that only returns records none",
+    async (open) => {
+      let drawn = 0;
+      const validate = () => {
+        drawn += 1;
+        if (drawn === 1) world.log.isHeld = true;
+        return { value: drawn };
+      };
+      const input = { "~standard": { validate } };
+      const used: unknown[] = [];
+      const flow = service("flow", {
+        use: handler({ input }, async (ctx, number) => {
+          for (const name of ["one", "two"]) await ctx.run(name, () => void used.push(number));
+        }),
+        echo: handler({ input }, (_ctx, number) => number),
+      });
+      const world = await open([flow]);
+      const { invocationId } = await world.client.send(flow.use);
+      await until(() => world.row(invocationId).commandCount === 2, "the first step's command");
+      await world.crash();
+      await world.client.handle(invocationId).attach();
+      assert.deepEqual(used, [2, 2]);
+      assert.equal(drawn, 2);
+      if (!endsAtWaits) assert.equal(world.row(invocationId).attempt, 2);
+
+      const echo = await world.client.send(flow.echo);
+      assert.equal(await echo.attach(), 3);
+      assert.equal(world.row(echo.invocationId).attempt, 1);
+      assert.equal(world.row(echo.invocationId).journalLength, 2);
+    },
+  );
+}
 
 function checkReplay(check: CheckSession, { endsAtWaits = false }: WireTraits): void {
   check("a handler goes on after a crash of the engine with the results it already had", async (open) => {

@@ -1,14 +1,11 @@
 /** Waits and notifications: INV-9 (no lost wake-up), INV-10 (delivered in the order of the journal, also in a replay). */
 
-import { CANCEL_SIGNAL, MessageType, type SuspensionMessage } from "@holdfast/protocol";
+import { CANCEL_SIGNAL, MessageType, SCHEMA_SIGNAL, type SuspensionMessage } from "@holdfast/protocol";
 
 import type { Account, DurableFold, Step } from "./durable-fold.ts";
 import { endOf, nameOf, notificationNames, notificationOf } from "./entries.ts";
 import type { Judge, Monitor, RestFacts } from "./monitor.ts";
 import type { EventOf, WorldEvent } from "./world-event.ts";
-
-/** Signals below the first awakeable's are the engine's own: cancel can be there from before. */
-const RESERVED_SIGNALS_MAX = 16;
 
 /** What the newest attempt's handler has seen. */
 type Session = {
@@ -80,7 +77,7 @@ export class NotificationMonitor implements Monitor {
     const { completions = [], signals = [], namedSignals = [] } = awaiting;
     const names = [
       ...completions.map((id) => `completion ${id}`),
-      ...signals.filter((index) => index > RESERVED_SIGNALS_MAX).map((index) => `signal ${index}`),
+      ...signals.filter((index) => index >= SCHEMA_SIGNAL).map((index) => `signal ${index}`),
     ];
     const there = names.filter((name) => counts.has(name));
     for (const [name, consumed] of namedSignals) {

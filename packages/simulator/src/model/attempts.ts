@@ -28,6 +28,7 @@ import { entryOf, hasSignal, isCompleted, openOf, signalsNamed } from "./journal
 import { abort, complete, startAttempt, stopRunning, tellHeldCancel } from "./lifecycle.ts";
 import { Refused, Unacceptable, violation, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { failAttempt, madeProgress } from "./retry.ts";
+import { noteSchema } from "./schemas.ts";
 import { ANY_WORDS } from "./texts.ts";
 
 type AttemptMessages = Extract<RecordBody, { readonly kind: "attempt-messages" }>;
@@ -85,6 +86,8 @@ function applyMessage(
     case MessageType.ProposeRunCompletion:
       facts.hasOverfilled ||= openOf(invocation).has(message.completionId) && isOverfull(state, invocation);
       return proposeResult(state, invocation, message);
+    case MessageType.ProposeSchemaNote:
+      return noteSchema(state, invocation, message);
     case MessageType.RunAttemptFailed:
       return stepFailed(invocation, message);
     case MessageType.Suspension:

@@ -20,7 +20,7 @@ import {
 import { entryOf, openOf } from "./journal.ts";
 import { answer, complete, start } from "./lifecycle.ts";
 import { Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
-import { usesRestateSdk, isStrict } from "./services.ts";
+import { isStrict, schemaStamp, usesRestateSdk } from "./services.ts";
 import { existing, requirePlace, resolve, schedule, submit } from "./submit.ts";
 import { engineFailure, failure } from "./texts.ts";
 
@@ -66,7 +66,9 @@ function submitCall(
   record();
   const inputHash = idempotencyKey === undefined ? hashBytes(parameter) : hashJson(parameter);
   const source = { kind: "invocation", id: caller.id } as const;
-  const journal = [entryOf({ type: MessageType.Input, headers, value: parameter }, 0)];
+  const journal = [
+    entryOf({ type: MessageType.Input, headers, value: parameter }, 0, { cause: schemaStamp(state, target) }),
+  ];
   const callee = known ?? submit(state, { id, target, idempotencyKey, inputHash, startAt, source, journal });
   answer(state, caller, command.invocationIdCompletionId, { kind: "invocation-id", id: callee.id });
   if (command.type === MessageType.OneWayCall) return;

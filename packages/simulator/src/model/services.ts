@@ -38,6 +38,15 @@ export function handlerOf(service: ServiceManifest | undefined, name: string): H
   return service?.handlers.find((handler) => handler.name === name);
 }
 
+/** What the input of a new invocation keeps of the newest code, if the handler has schemas. */
+export function schemaStamp(state: ModelState, target: ModelInvocation["target"]): string {
+  const served = serviceOf(state, target.service);
+  const fingerprints = handlerOf(served?.manifest, target.handler)?.certain?.fingerprints;
+  if (served === undefined || fingerprints === undefined) return "";
+  const isInProcess = state.deployments.get(served.deployment)?.url.startsWith("in-process:") === true;
+  return `${fingerprints.input} ${fingerprints.promises} ${served.revision}.${isInProcess ? state.epoch : 0}`;
+}
+
 /** Pinned or not: invocations that go on and have chosen this deployment. */
 export function liveOn(state: ModelState, deployment: string): number {
   return [...state.invocations.values()].filter(

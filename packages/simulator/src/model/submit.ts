@@ -11,7 +11,7 @@ import type { ObjectAddress } from "../object-name.ts";
 import { entryOf } from "./journal.ts";
 import { forgetInvocation, hasBegun, start } from "./lifecycle.ts";
 import { latest, Refused, type ModelEntry, type ModelInvocation, type ModelState } from "./model-state.ts";
-import { handlerOf, isStrict, serviceOf } from "./services.ts";
+import { handlerOf, isStrict, schemaStamp, serviceOf } from "./services.ts";
 
 type Invoke = Extract<RecordBody, { readonly kind: "invoke" }>;
 type Address = ObjectAddress & { readonly handler: string; readonly limitKey?: string };
@@ -78,7 +78,7 @@ export function invoke(state: ModelState, record: Invoke, input: InputCommand) {
     return { id: known.id, existed: true, result: known.result };
   }
   requirePlace(state, target);
-  const journal = [entryOf(input, 0)];
+  const journal = [entryOf(input, 0, { cause: schemaStamp(state, target) })];
   submit(state, { id, target, idempotencyKey, inputHash, startAt, source, journal });
   return { id, existed: false };
 }

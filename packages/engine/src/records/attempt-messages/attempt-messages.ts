@@ -35,6 +35,7 @@ import {
 import { appendEntry, hasArrived, hasNewEntries, recordRunResult } from "../../rules/journal.ts";
 import { attemptIsOver } from "../../rules/refusals.ts";
 import { isEmptyKey } from "../../rules/submit.ts";
+import { recordSchemaNote } from "../../rules/schemas.ts";
 import { timeAfter } from "../../rules/timers.ts";
 import { applyCommand } from "./apply-command.ts";
 import type { CommandContext } from "./context.ts";
@@ -76,6 +77,8 @@ function applyMessage(context: RecordContext, sent: SessionMessage): Refusal | u
   switch (message.type) {
     case MessageType.ProposeRunCompletion:
       return proposeRunResult(context, message.completionId, message.result);
+    case MessageType.ProposeSchemaNote:
+      return recordSchemaNote(fold, row, message);
     case MessageType.RunAttemptFailed: {
       const operation = row.open.get(message.completionId);
       if (operation === undefined) return undefined;

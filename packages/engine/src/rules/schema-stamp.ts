@@ -1,0 +1,43 @@
+/**
+ * Tells whether a handler's code was replaced while an invocation waited. The input entry of the journal keeps a stamp of the code
+ * that was the newest when the call was accepted: the fingerprints of its schemas, and its revision.
+ */
+import type { SchemaFingerprints, StartMessage } from "@holdfast/protocol";
+
+import { isFifthEdition } from "../limits.ts";
+import { IN_PROCESS_SCHEME, type JournalEntry, type Target } from "../rows.ts";
+import type { Tables } from "../tables/tables.ts";
+
+/** The stamp of the code that a new invocation would run on; "" if the handler has no schemas. */
+export function newestSchemaStamp(tables: Tables, target: Target): string {
+  const service = tables.service(target.service);
+  const fingerprints = service?.handlers.get(target.handler)?.certain?.fingerprints;
+  return stampOf(tables, service?.deployment, target, fingerprints);
+}
+
+/** Adds to the Start of an attempt what the SDK needs for its schemas. `input`: the first entry of the journal. */
+export function tellOfSchemas(tables: Tables, start: StartMessage, { cause: stamp }: JournalEntry): void {
+  if (!isFifthEdition(tables.settings)) return;
+  start.takesSchemaNotes = true;
+  const fingerprints = tables.deployments
+    .get(start.deployment)
+    ?.manifest.services.find(({ name }) => name === start.service)
+    ?.handlers.find(({ name }) => name === start.handler)?.certain?.fingerprints;
+  if (fingerprints === undefined) return;
+  const [input = "", promises = ""] = stamp.split(" ");
+  start.acceptedBy = { input, promises };
+  if (stamp !== stampOf(tables, start.deployment, start, fingerprints)) start.isCodeReplaced = true;
+}
+
+function stampOf(
+  tables: Tables,
+  deployment: string | undefined,
+  { service }: Pick<Target, "service">,
+  fingerprints: SchemaFingerprints | undefined,
+): string {
+  if (fingerprints === undefined || !isFifthEdition(tables.settings)) return "";
+  const row = tables.deployments.get(deployment ?? "");
+  // Handlers in the engine's process may be other code after every start, with the same manifest.
+  const start = row?.url.startsWith(IN_PROCESS_SCHEME) === true ? tables.meta.epoch : 0;
+  return `${fingerprints.input} ${fingerprints.promises} ${row?.revisions[service] ?? 0}.${start}`;
+}

@@ -1,0 +1,25 @@
+/** Records what the schemas of handlers made of values. The schemas themselves run in the SDK. */
+import { MessageType, SCHEMA_SIGNAL, UNDO_PREFIX, type ProposeSchemaNoteMessage } from "@holdfast/protocol";
+
+import type { Invocation } from "../rows.ts";
+import type { Fold, Refusal } from "./fold.ts";
+import { journalTooLong, limitsOf, withMargin } from "./journal-limits.ts";
+import { noteSignal, notify } from "./journal.ts";
+
+/**
+ * The signal also tells the running attempt that the note is durable, and a handler that suspends for it goes on at once. A note
+ * has as much room as an undo, which may follow it.
+ */
+export function recordSchemaNote(
+  fold: Fold,
+  row: Invocation,
+  { note, result }: ProposeSchemaNoteMessage,
+): Refusal | undefined {
+  const { settings } = fold.tables;
+  const { entries, bytes } = withMargin(limitsOf(settings, row, UNDO_PREFIX));
+  if (row.journalLength >= entries || row.journalBytes >= bytes) return journalTooLong(settings, row);
+  const signal = { type: MessageType.Signal, index: SCHEMA_SIGNAL, note, result } as const;
+  noteSignal(row, signal);
+  notify(fold, row, signal, "handler");
+  return undefined;
+}

@@ -1,0 +1,147 @@
+/** Readers for the values of signals, awakeables and promises that have a schema. */
+import { awakeableSchemaSubject, type NotificationResult, type Result } from "@holdfast/protocol";
+
+import { certainSchemaOf } from "../definition/certain-schema.ts";
+import { promisesFingerprint } from "../definition/definition.ts";
+import { traitsOf } from "../definition/schema-traits.ts";
+import { TerminalError } from "../errors.ts";
+import { AttemptOver } from "../replay/attempt-over.ts";
+import type { ValuePlace } from "../replay/environment.ts";
+import { hash32 } from "../replay/input-hash.ts";
+import type { Reader } from "../replay/operation.ts";
+import type { Session } from "../replay/session.ts";
+import { readWithoutValue } from "../replay/stored-values.ts";
+import { describeIssues } from "../replay/validate.ts";
+import type { SchemaRecord, StandardIssue, StandardSchema } from "../standard-schema.ts";
+import { issuesOfForm } from "./schema-change.ts";
+import { misfitText, readThroughSchema, waitForPerson, type StoredValue } from "./schema-value.ts";
+
+interface Source {
+  readonly schema: StandardSchema;
+  readonly what: string;
+  readonly place: ValuePlace;
+  /** Whether the sender was promised another schema: "yes", "maybe" if it cannot describe itself, or "no". */
+  readonly wasOther: () => "yes" | "maybe" | "no";
+}
+
+export class CheckedWaits {
+  readonly #session: Session;
+  readonly #counts = new Map<string, number>();
+
+  constructor(session: Session) {
+    this.#session = session;
+  }
+
+  signal(name: string, place: ValuePlace, schema: StandardSchema): Reader<unknown> {
+    const what = `signal ${JSON.stringify(name)}`;
+    // A signal has no schema before a wait takes it.
+    const source = { schema, what, place, wasOther: never };
+    return (result) => this.#read(source, result, (bytes) => this.#numbered(subjectOf(what, bytes)));
+  }
+
+  /** Also tells the engine what the schema is certain to refuse, so that such a value does not use up the awakeable. */
+  awakeable(index: number, place: ValuePlace, schema: StandardSchema): Reader<unknown> {
+    const { notes } = this.#session;
+    const { fingerprint } = traitsOf(schema);
+    const subject = awakeableSchemaSubject(index);
+    if (notes.get(subject)?.note.schema !== fingerprint)
+      notes.add({ subject, schema: fingerprint }, certainOf(schema), false);
+    const wasOther = () => (notes.get(subject)?.firstSchema === fingerprint ? "no" : "yes");
+    const source = { schema, what: "the value of the awakeable", place, wasOther };
+    return (result) => this.#read(source, result, (bytes) => subjectOf(`awakeable ${index}`, bytes));
+  }
+
+  promise(name: string, place: ValuePlace, schema: StandardSchema, all: SchemaRecord): CheckedPromise {
+    const session = this.#session;
+    const what = `promise ${JSON.stringify(name)}`;
+    const wasOther = () => {
+      const { acceptedBy, isCodeReplaced } = session.start;
+      if (isCodeReplaced !== true) return "no";
+      return (acceptedBy?.promises ?? "") === "" || acceptedBy?.promises === promisesFingerprint(all)
+        ? "maybe"
+        : "yes";
+    };
+    const source = { schema, what, place, wasOther };
+    const read: Reader<unknown> = (result) => this.#read(source, result, (bytes) => subjectOf(what, bytes));
+    return {
+      read,
+      peek: (bytes) =>
+        this.#wasUnchecked(subjectOf(what, bytes))
+          ? session.values.decode(bytes, place)
+          : read({ kind: "value", value: bytes }),
+      offer: (bytes, value) => {
+        const subject = this.#numbered(`value for ${what}`);
+        if (this.#wasUnchecked(subject)) return value;
+        return this.#read({ ...source, wasOther: never }, { kind: "value", value: bytes }, () => subject);
+      },
+    };
+  }
+
+  /** Earlier SDKs ran no schema for `peek` and `resolve`. What they recorded after such a call follows from the bare value. */
+  #wasUnchecked(subject: string): boolean {
+    const { notes, start } = this.#session;
+    return start.takesSchemaNotes !== true || notes.isBehindReplay(subject);
+  }
+
+  /** Tells equal values apart by their order. */
+  #numbered(subject: string): string {
+    const count = (this.#counts.get(subject) ?? 0) + 1;
+    this.#counts.set(subject, count);
+    return count === 1 ? subject : `${subject} #${count}`;
+  }
+
+  #read(source: Source, result: NotificationResult, subject: (bytes: Uint8Array) => string): unknown {
+    const { schema, what, place } = source;
+    if (result.kind !== "value" && result.kind !== "void") return readWithoutValue(result);
+    const bytes = result.kind === "value" ? result.value : new Uint8Array(0);
+    const decode = (): unknown => this.#session.values.reader(place)(result);
+    const refused: StoredValue["refused"] = (issues) => this.#refuse(source, issues, decode());
+    return readThroughSchema(this.#session, {
+      schema,
+      what,
+      place,
+      bytes,
+      decode,
+      refused,
+      subject: subject(bytes),
+    });
+  }
+
+  #refuse({ what, wasOther }: Source, issues: readonly StandardIssue[], value: unknown): TerminalError {
+    const session = this.#session;
+    if (!session.notes.isReplaying || session.notes.isCancelAhead) {
+      const answer = wasOther();
+      const misfits = answer === "no" ? [] : issuesOfForm(issues, value, answer === "yes");
+      // The wait stays open, and the cancel ends it.
+      if (misfits.length > 0 && session.notes.isCancelAhead) throw new AttemptOver();
+      if (misfits.length > 0) waitForPerson(session, what, misfits);
+    }
+    // An earlier SDK left no note. Only the replay tells whether its schema refused the value too.
+    if (session.notes.isReplaying) session.notes.suspicion = misfitText(session, what, issues);
+    const message = `${what} does not fit its schema: ${describeIssues(issues)}`;
+    return new TerminalError(message, { status: 400, code: "payload-invalid" });
+  }
+}
+
+/** Each function returns the schema's output, or a promise of it. */
+export interface CheckedPromise {
+  readonly read: Reader<unknown>;
+  readonly peek: (bytes: Uint8Array) => unknown;
+  /** Checks a value with which the handler is about to settle the promise. */
+  readonly offer: (bytes: Uint8Array, value: unknown) => unknown;
+}
+
+function never(): "no" {
+  return "no";
+}
+
+/** With a hash of the value, because a restart can keep a note and put another value in its place. */
+function subjectOf(what: string, bytes: Uint8Array): string {
+  return `${what} (${hash32(bytes).toString(16)})`;
+}
+
+function certainOf(schema: StandardSchema): Result {
+  const certain = certainSchemaOf(schema);
+  if (certain === undefined) return { kind: "void" };
+  return { kind: "value", value: new TextEncoder().encode(JSON.stringify(certain)) };
+}

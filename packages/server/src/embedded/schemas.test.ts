@@ -1,0 +1,383 @@
+import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
+import { describe, it } from "node:test";
+
+import { isCommandType, MessageType, type HandlerEndpoint, type Servable } from "@holdfast/protocol";
+import {
+  aesGcmCodec,
+  handler,
+  inProcessEndpoint,
+  object,
+  service,
+  workflow,
+  type StandardSchema,
+} from "@holdfast/sdk";
+import { z } from "zod";
+
+import { createTestEngine, TestEngine } from "./test-engine.ts";
+import { CANCELLED, journalOf, rowOf, statusOf } from "./testing/semantics-rig.ts";
+
+const log = () => {};
+const Ticket = z.object({ seat: z.string(), code: z.string().default(() => randomUUID()) });
+
+/** Has nothing but `validate`, whose text is the same for every field. */
+function needs(field: string): StandardSchema<Record<string, string>> {
+  const validate = (value) =>
+    field in value ? { value } : { issues: [{ message: "is required", path: [field] }] };
+  return { "~standard": { validate } };
+}
+
+function reasonOf(engine: TestEngine, id: string): string {
+  assert.equal(statusOf(engine, id), "paused");
+  return rowOf(engine, id).lastFailure?.message ?? "";
+}
+
+/** Uses its input before and after a night. `events` gets what the steps saw. */
+function stay(input: StandardSchema<any>, events: unknown[] = []) {
+  return workflow("stay", { input }, async (ctx, guest) => {
+    await ctx.run("check in", () => void events.push(guest), {
+      undo: () => void events.push(["undone", guest]),
+    });
+    await ctx.sleep("8h");
+    await ctx.run("check out", () => void events.push(guest));
+    return guest;
+  });
+}
+
+/** An engine whose handlers act as earlier SDKs did, until `serve` replaces them: they record no notes. */
+async function withoutNotes(services: readonly Servable[]) {
+  const endpoints = new Map<string, HandlerEndpoint>();
+  let engine = await TestEngine.open({ services: [], log }, { endpoints });
+  const time = {
+    now: () => engine.clock.now(),
+    elapsed: () => engine.clock.elapsed(),
+    timers: { set: (ms, wake) => engine.clock.after(ms, wake) },
+  };
+  const old = inProcessEndpoint(services, { log }, time);
+  const open: HandlerEndpoint["open"] = ({ takesSchemaNotes: _, ...start }, end) => old.open(start, end);
+  endpoints.set("embedded", { manifest: old.manifest, open });
+  engine = await engine.restart();
+  const serve = async (next: readonly Servable[]) => {
+    endpoints.set("embedded", inProcessEndpoint(next, { log }, time));
+    return (engine = await engine.restart());
+  };
+  return { engine, serve };
+}
+
+describe("a schema runs once", () => {
+  for (const kind of ["at once", "later"]) {
+    it(`for the input, signals, awakeables and promises, if it answers ${kind}`, async () => {
+      let runs = 0;
+      const counted = Ticket.refine(
+        () => (runs += 1) > 0 && (kind === "later" ? Promise.resolve(true) : true),
+      );
+      const seen = new Set<string>();
+      let awakeable = "";
+      const show = workflow("show", { input: counted, promises: { extra: counted } }, async (ctx, input) => {
+        const { id, promise } = ctx.awakeable(counted);
+        awakeable = id;
+        for (let count = 0; count < 2; count++) ctx.sendSignal(ctx.invocationId, "more", { seat: "b" });
+        const tickets = [input, await promise, await ctx.promise("extra")];
+        for (let count = 0; count < 2; count++) tickets.push(await ctx.signal("more", { schema: counted }));
+        assert.deepEqual(await ctx.promise("extra").peek(), { ok: true, value: tickets[2] });
+        for (const night of ["1d", "2h", "3h"]) {
+          for (const { code } of tickets) seen.add(code);
+          await ctx.sleep(night);
+        }
+      });
+      const first = await createTestEngine({ services: [show], log });
+      const { invocationId } = await first.send(show, "k", { seat: "a" });
+      await first.settle();
+      await first.resolveAwakeable(awakeable, { seat: "c" });
+      await first.promise(show, "k", "extra").resolve({ seat: "d" });
+      await first.advance("1h");
+      const before = runs;
+      await using engine = await first.restart();
+      await engine.advance("29h");
+      await engine.handle(invocationId).attach();
+      assert.equal(seen.size, 5);
+      assert.equal(runs, before);
+    });
+  }
+
+  it("so a check that the run itself makes false does not stop it, in whatever library", async () => {
+    const booked = new Set<string>();
+    const isFree = (room) => !booked.has(room);
+    const byHand = () => ({
+      "~standard": { validate: (value) => (isFree(value) ? { value } : { issues: [{ message: "booked" }] }) },
+    });
+    for (const [room, before, after] of [
+      ["same", z.string().refine(isFree), z.string().refine(isFree)],
+      ["changed elsewhere", z.string().refine(isFree), z.string().min(1).refine(isFree)],
+      ["by hand", byHand(), byHand()],
+    ] as const) {
+      const first = await createTestEngine({ services: [stay(before)], log });
+      const { invocationId } = await first.send(stay(before), "k", room);
+      await first.settle();
+      booked.add(room);
+      await using engine = await first.restart([stay(after)]);
+      await engine.advance("9h");
+      assert.deepEqual(await engine.handle(invocationId).output(), { value: room });
+    }
+  });
+
+  it("and a refusal stays one", async () => {
+    let isOpen = false;
+    const door = service("door", {
+      knock: async (ctx) => {
+        ctx.sendSignal(ctx.invocationId, "guest", "ada");
+        const guest = await ctx.signal("guest", { schema: z.string().refine(() => isOpen), timeout: "1s" });
+        await ctx.sleep("1h", guest.ok ? "in" : "out");
+        return guest.ok;
+      },
+    });
+    await using engine = await createTestEngine({ services: [door], log });
+    const run = await engine.send(door.knock);
+    await engine.settle();
+    isOpen = true;
+    await engine.advance("2h");
+    assert.deepEqual(await run.output(), { value: false });
+  });
+
+  it("and the time that it takes decides no race", async () => {
+    const slow = z.string().refine(() => new Promise((resolve) => setTimeout(resolve, 5, true)));
+    const race = service("race", {
+      go: async (ctx) => {
+        for (const name of ["slow", "quick"]) ctx.sendSignal(ctx.invocationId, name, name);
+        const winner = await Promise.race([
+          ctx.signal("slow", { schema: slow }),
+          ctx.signal<string>("quick"),
+        ]);
+        await ctx.run(winner, () => {});
+        await ctx.sleep("1h");
+        return winner;
+      },
+    });
+    await using engine = await createTestEngine({ services: [race], log });
+    const run = await engine.send(race.go);
+    while (statusOf(engine, run.invocationId) !== "suspended") await engine.settle();
+    await engine.advance("2h");
+    assert.deepEqual(await run.output(), { value: "slow" });
+  });
+
+  it("unless its output cannot be stored, which the log says", async () => {
+    class Room {
+      number = 7;
+    }
+    const lines: string[] = [];
+    const flow = workflow("flow", { input: z.null().transform(() => new Room()) }, async (ctx, room) => {
+      await ctx.sleep("1h");
+      return room instanceof Room;
+    });
+    await using engine = await createTestEngine({
+      services: [flow],
+      log: ({ message }) => lines.push(message),
+    });
+    const run = await engine.send(flow, "k", null);
+    await engine.advance("2h");
+    assert.deepEqual(await run.output(), { value: true });
+    assert.equal(lines.length, 1);
+    assert.match(lines[0] ?? "", /runs again in every attempt.*an instance of Room/);
+  });
+});
+
+describe("the note of a schema", () => {
+  it("changes no command, and does not copy a value that stayed as it was", async () => {
+    const text = "x".repeat(100_000);
+    const journals = [];
+    for (const options of [{}, { input: z.object({ text: z.string() }) }]) {
+      const flow = workflow("flow", options, (ctx, _input: unknown) => ctx.run("step", () => 1));
+      await using engine = await createTestEngine({ services: [flow] });
+      const run = await engine.send(flow, "k", { text });
+      await run.attach();
+      assert.ok(rowOf(engine, run.invocationId).journalBytes < text.length + 1_000);
+      journals.push(journalOf(engine, run.invocationId).filter(({ type }) => isCommandType(type)));
+    }
+    assert.deepEqual(journals[0], journals[1]);
+  });
+
+  it("is encrypted like the value", async () => {
+    const codec = aesGcmCodec({ keys: { k: new Uint8Array(32) }, current: "k", acceptPlain: ["input"] });
+    const flow = workflow("flow", { input: z.string().default("top secret") }, (ctx) => ctx.sleep("1h"));
+    const endpoints = new Map([["embedded", inProcessEndpoint([flow], { codec })]]);
+    await using engine = await TestEngine.open({ services: [] }, { endpoints });
+    const { invocationId } = await engine.send(flow, "k");
+    await engine.settle();
+    const note = journalOf(engine, invocationId).find(({ type }) => type === MessageType.Signal);
+    assert.match(new TextDecoder().decode(note?.result.value), /^\["\$encrypted"/);
+  });
+});
+
+describe("a changed schema", () => {
+  const RENAMED = [
+    ["zod", z.object({ name: z.string() }), z.object({ surname: z.string() }), /surname: /],
+    ["a schema by hand", needs("name"), needs("surname"), /surname: is required/],
+    [
+      "a conversion",
+      z.object({ name: z.string() }),
+      z.object({ name: z.string().transform((name) => [name]) }),
+      /name: was recorded as string/,
+    ],
+  ] as const;
+
+  for (const [library, before, after, field] of RENAMED) {
+    it(`of ${library} pauses a sleeping run, which goes on when it is mended and cleans up when it is cancelled`, async () => {
+      const events: unknown[] = [];
+      const guest = { name: "Ada" };
+      const first = await createTestEngine({ services: [stay(before, events)], log });
+      const [kept, cancelled] = [
+        await first.send(stay(before), "a", guest),
+        await first.send(stay(before), "b", guest),
+      ];
+      await first.settle();
+      const second = await first.restart([stay(after, events)]);
+      await second.advance("9h");
+      assert.match(reasonOf(second, kept.invocationId), field);
+      assert.equal(events.length, 2);
+
+      await second.handle(cancelled.invocationId).cancel();
+      await assert.rejects(second.handle(cancelled.invocationId).attach(), CANCELLED);
+      assert.deepEqual(events.slice(2), [["undone", guest]]);
+
+      await using engine = await second.restart([stay(before, events)]);
+      await engine.handle(kept.invocationId).resume();
+      assert.deepEqual(await engine.handle(kept.invocationId).attach(), guest);
+    });
+  }
+
+  it("adds its new defaults, and keeps those that were drawn", async () => {
+    const events: any[] = [];
+    const first = await createTestEngine({ services: [stay(Ticket, events)], log });
+    const { invocationId } = await first.send(stay(Ticket), "k", { seat: "a" });
+    await first.settle();
+    await using engine = await first.restart([stay(Ticket.extend({ floor: z.number().default(1) }), events)]);
+    await engine.advance("9h");
+    assert.deepEqual(await engine.handle(invocationId).attach(), { ...events[0], floor: 1 });
+  });
+
+  for (const [library, before, after] of RENAMED.slice(0, 2)) {
+    it(`of ${library} pauses calls that were accepted before it, and refuses later ones`, async () => {
+      const desk = (input: StandardSchema<any>) =>
+        object("desk", { greet: handler({ input }, () => "hello"), rest: (ctx) => ctx.sleep("1h") });
+      const old = desk(before);
+      const clerk = service("clerk", {
+        plan: async (ctx) => (await ctx.send(old.greet, "c", { name: "Ada" }, { delay: "1h" })).invocationId,
+      });
+      const first = await createTestEngine({ services: [old, clerk], log });
+      await first.send(old.rest, "b");
+      const waiting = [
+        (await first.send(old.greet, "a", { name: "Ada" }, { delay: "1h" })).invocationId,
+        (await first.send(old.greet, "b", { name: "Ada" })).invocationId,
+        await first.call(clerk.plan),
+      ];
+      const second = await first.restart([desk(after), clerk]);
+      const later = await second.send(old.greet, "d", { name: "Ada" }, { delay: "1h" });
+      await second.advance("2h");
+      for (const id of waiting) assert.match(reasonOf(second, id), /surname/);
+      await assert.rejects(later.attach(), { status: 400, code: "input-invalid" });
+      const [cancelled = "", ...mended] = waiting;
+      await second.handle(cancelled).cancel();
+      await assert.rejects(second.handle(cancelled).attach(), CANCELLED);
+
+      await using engine = await second.restart([old, clerk]);
+      for (const id of mended) {
+        await engine.handle(id).resume();
+        assert.equal(await engine.handle(id).attach(), "hello");
+      }
+    });
+  }
+
+  it("is not suspected if only the process is new", async () => {
+    const even = () => stay(z.number().refine((number) => number % 2 === 0));
+    const first = await createTestEngine({ services: [even()], log });
+    const { invocationId } = await first.send(even(), "k", 1, { delay: "1h" });
+    await using engine = await first.restart([even()]);
+    await engine.advance("2h");
+    await assert.rejects(engine.handle(invocationId).attach(), { status: 400 });
+  });
+
+  for (const source of ["promise", "awakeable"]) {
+    it(`pauses a run whose ${source} was settled for the earlier one, and a cancel cleans up`, async () => {
+      let id = "";
+      const events: string[] = [];
+      const loan = (answer: StandardSchema<any>) =>
+        workflow("loan", { promises: { answer } }, async (ctx) => {
+          const awakeable = ctx.awakeable(answer);
+          id = awakeable.id;
+          await ctx.run("reserve", () => {}, { undo: () => void events.push("released") });
+          await ctx.sleep("1d");
+          await (source === "promise" ? ctx.promise("answer") : awakeable.promise);
+          events.push("went on");
+        });
+      const old = loan(z.object({ ok: z.boolean() }));
+      const first = await createTestEngine({ services: [old], log });
+      const { invocationId } = await first.send(old, "k");
+      await first.settle();
+      if (source === "promise") await first.promise(old, "k", "answer").resolve({ ok: true });
+      else await first.resolveAwakeable(id, { ok: true });
+      await using engine = await first.restart([loan(z.object({ granted: z.boolean() }))]);
+      await engine.advance("25h");
+      assert.match(reasonOf(engine, invocationId), /granted: /);
+      await engine.handle(invocationId).cancel();
+      await assert.rejects(engine.handle(invocationId).attach(), CANCELLED);
+      assert.deepEqual(events, ["released"]);
+    });
+  }
+});
+
+describe("a journal without notes", () => {
+  const inbox = (schema: StandardSchema<any>) =>
+    workflow("inbox", { input: Ticket, promises: { extra: Ticket } }, async (ctx) => {
+      await ctx.promise("extra").resolve({ seat: "b" });
+      const extra = await ctx.promise("extra").peek();
+      ctx.state.set("extra", extra);
+      for (const letter of [5, { name: "Ada" }]) {
+        ctx.sendSignal(ctx.invocationId, "letter", letter);
+        const got = await ctx.signal("letter", { schema, timeout: "1s" });
+        await ctx.run(got.ok ? "read" : "discard", () => {});
+      }
+      await ctx.sleep("1h");
+      await ctx.sleep("1h");
+      return extra;
+    });
+
+  it("replays, with what was refused and what no schema saw", async () => {
+    const flow = inbox(z.object({ name: z.string() }));
+    const { engine: first, serve } = await withoutNotes([flow]);
+    const { invocationId } = await first.send(flow, "k", { seat: "a" });
+    await first.settle();
+    assert.ok(journalOf(first, invocationId).every((message) => !("note" in message)));
+    await using engine = await serve([flow]);
+    await engine.advance("3h");
+    assert.deepEqual(await engine.handle(invocationId).output(), {
+      value: { ok: true, value: { seat: "b" } },
+    });
+  });
+
+  it("names the field of a signal that no longer fits, and goes on with the earlier code", async () => {
+    const flow = inbox(z.object({ name: z.string() }));
+    const { engine: first, serve } = await withoutNotes([flow]);
+    const { invocationId } = await first.send(flow, "k", { seat: "a" });
+    await first.settle();
+    const second = await serve([inbox(z.object({ surname: z.string() }))]);
+    await second.advance("1h");
+    assert.match(reasonOf(second, invocationId), /signal "letter".*surname: /);
+    await using engine = await serve([flow]);
+    await engine.handle(invocationId).resume();
+    await engine.advance("2h");
+    assert.equal(statusOf(engine, invocationId), "completed");
+  });
+
+  it("names the field of an input that no longer fits, and a cancel cleans up", async () => {
+    const events: unknown[] = [];
+    const { engine: first, serve } = await withoutNotes([stay(needs("name"))]);
+    const { invocationId } = await first.send(stay(needs("name")), "k", { name: "Ada" });
+    await first.settle();
+    await using engine = await serve([stay(needs("surname"), events)]);
+    await engine.advance("9h");
+    assert.match(reasonOf(engine, invocationId), /surname: is required/);
+    await engine.handle(invocationId).cancel();
+    await assert.rejects(engine.handle(invocationId).attach(), CANCELLED);
+    assert.deepEqual(events, [["undone", { name: "Ada" }]]);
+  });
+});

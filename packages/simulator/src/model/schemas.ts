@@ -1,0 +1,18 @@
+/** Rule: what a schema made of a value is a notification of the journal, and no command. It has the room of an undo. */
+
+import { MessageType, SCHEMA_SIGNAL, UNDO_PREFIX, type ProposeSchemaNoteMessage } from "@holdfast/protocol";
+
+import { roomOf } from "./journal-limits.ts";
+import { notify } from "./lifecycle.ts";
+import { Unacceptable, type ModelInvocation, type ModelState } from "./model-state.ts";
+
+export function noteSchema(
+  state: ModelState,
+  invocation: ModelInvocation,
+  { note, result }: ProposeSchemaNoteMessage,
+): void {
+  const undo = { type: MessageType.Run, completionId: 1, name: UNDO_PREFIX } as const;
+  const { entries, bytes } = roomOf(state, invocation, { next: undo, hasMargin: true });
+  if (entries <= 0 || bytes <= 0) throw new Unacceptable("journal-too-long", true);
+  notify(state, invocation, { type: MessageType.Signal, index: SCHEMA_SIGNAL, note, result }, "handler");
+}
