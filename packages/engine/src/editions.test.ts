@@ -114,3 +114,17 @@ test("a key of the fourth edition knows the bytes of its input, also later, and 
   w.attempt(callee).return("sent");
   assert.match(w.journal(next.id).at(-1), /CallCompletion .*"sent"/);
 });
+
+test("input that a Restate SDK cannot decode frees the workflow's key from the fifth edition on", () => {
+  for (const [edition, status] of [
+    [4, "completed"],
+    [5, "running"],
+  ] as const) {
+    const w = new World({ settings: { edition } });
+    w.register([workflow("deploy", [])], { restate: RESTATE });
+    w.attempt(w.invoke("deploy/app/run")).throw(
+      "request could not be decoded into handler input type: json: cannot unmarshal",
+    );
+    assert.equal(w.tables.invocations.get(w.invoke("deploy/app/run"))?.status, status);
+  }
+});

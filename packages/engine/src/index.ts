@@ -86,3 +86,4 @@ export {
 } from "./tables/tables.ts";
 export { presentReason, reasonOf } from "./tables/wait-reason.ts";
 export { tellOfSchemas } from "./rules/schema-stamp.ts";
+export { isInputRefusal } from "./rules/refused-input.ts";

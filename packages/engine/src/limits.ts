@@ -60,6 +60,7 @@ const FOURTH_EDITION = 4;
  * Changes of the fifth edition:
  * - a full journal takes the steps under way, and has room for a clean-up;
  * - a handler's call with an empty key fails, and such a send pauses it;
+ * - the input's entry keeps a stamp of the handler's schemas; a call whose input was refused frees its key;
  * - a second cancel does not interrupt the clean-up after the first;
  * - the fold finds the run that a handler attaches to by a workflow's key; the id of the next run can be reserved;
  * - a handler's call with an idempotency key stores the hash of its input as JSON, not as bytes.

@@ -33,7 +33,7 @@ export function runOf(tables: Tables, workflow: ObjectName): Readonly<Invocation
 /** True if open promises can no longer be settled, because the workflow has completed. */
 function isClosed({ tables }: Fold, workflow: ObjectName): boolean {
   const run = runOf(tables, workflow);
-  return run?.status === "completed" && (hasBegun(run) || !isThirdEdition(tables.settings));
+  return run?.status === "completed" && (hasBegun(tables, run) || !isThirdEdition(tables.settings));
 }
 
 function editPromise(tables: Tables, promise: PromiseName): PromiseRow {

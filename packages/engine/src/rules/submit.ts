@@ -101,11 +101,11 @@ function hasDerivedId({ idempotencyKey, target, source, inputHash }: Submission)
 }
 
 /**
- * True if the invocation was cancelled or killed before its first attempt. Nothing was done, so its key is free: a caller who
- * cancelled "delete this in three days" can send it again.
+ * True if the invocation was cancelled or killed before its first attempt, or if its input was refused. Nothing was done, so its
+ * key is free: a caller who cancelled "delete this in three days" can send it again.
  */
-function isKeyFree({ settings }: Tables, row: Readonly<Invocation>): boolean {
-  return row.status === "completed" && !hasBegun(row) && isSecondEdition(settings);
+function isKeyFree(tables: Tables, row: Readonly<Invocation>): boolean {
+  return row.status === "completed" && !hasBegun(tables, row) && isSecondEdition(tables.settings);
 }
 
 /**

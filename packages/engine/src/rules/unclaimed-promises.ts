@@ -3,11 +3,12 @@
  * the workflow starts in that time, they are kept as long as the workflow itself. Invariant: a workflow without a run that has
  * such promises has a timer for the first one that expires.
  */
-import { isThirdEdition } from "../limits.ts";
+import { isFifthEdition, isThirdEdition } from "../limits.ts";
 import type { Invocation, ObjectRow, PromiseRow } from "../rows.ts";
 import { objectKeyOf, splitObjectKey, type ObjectName, type Tables } from "../tables/tables.ts";
 import type { Fold } from "./fold.ts";
 import { dropEmptyObject, editObject } from "./locks.ts";
+import { isInputRefusal } from "./refused-input.ts";
 import { setTimer, TIMER_DUE_MAX } from "./timers.ts";
 
 const DAY_MS = 24 * 3_600_000;
@@ -15,11 +16,15 @@ const DAY_MS = 24 * 3_600_000;
 const PAGE = 1_000;
 
 /**
- * False for a run that ended before its first attempt. It has used nothing, so its key is free, and promises that are settled later
- * belong to the next run. A restart continues a run that has begun.
+ * False for a run that ended before its first attempt, or whose input was refused. It has used nothing, so its key is free, and
+ * promises that are settled later belong to the next run. A restart continues a run that has begun.
  */
-export function hasBegun({ attempt, source }: Pick<Invocation, "attempt" | "source">): boolean {
-  return attempt > 0 || source.kind === "restart";
+export function hasBegun({ settings }: Tables, row: Readonly<Invocation>): boolean {
+  if (row.source.kind === "restart") return true;
+  // A handler that passes on the refusal of a call has more commands than its input and its output. Once the journal is
+  // gone that cannot be told, and the key stays taken.
+  const isRefused = row.commandCount === 2 && isInputRefusal(row.result, row.restateVersion !== 0);
+  return row.attempt > 0 && !(isRefused && isFifthEdition(settings));
 }
 
 /** True if a promise was settled and the workflow has not been called. */
@@ -58,7 +63,7 @@ export function forgetWorkflow(fold: Fold, run: Readonly<Invocation>): void {
   const known = fold.tables.objects.get(key);
   if (known?.runId !== run.id) return;
   fold.tables.objects.delete(key);
-  if (hasBegun(run) || !isThirdEdition(fold.tables.settings)) return;
+  if (hasBegun(fold.tables, run) || !isThirdEdition(fold.tables.settings)) return;
   const settled = [...known.promises].filter(([, promise]) => isSettled(promise));
   if (settled.length === 0) return;
   const object = editObject(fold.tables, run.target);

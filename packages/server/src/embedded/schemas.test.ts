@@ -381,3 +381,33 @@ describe("a journal without notes", () => {
     assert.deepEqual(events, [["undone", { name: "Ada" }]]);
   });
 });
+
+describe("input that is refused", () => {
+  it("leaves a workflow's key, its promises and an idempotency key free", async () => {
+    const join = workflow("join", { input: needs("name"), promises: { code: z.number() } }, (ctx) =>
+      ctx.promise("code").then((code) => code),
+    );
+    const desk = service("desk", { greet: handler({ input: needs("name") }, (_ctx, { name }) => name) });
+    await using engine = await createTestEngine({ services: [join, desk] });
+    await assert.rejects(engine.call(join, "k", {}), { status: 400 });
+    await engine.promise(join, "k", "code").resolve(7);
+    assert.equal(await engine.call(join, "k", { name: "Ada" }), 7);
+
+    const once = { idempotencyKey: "once" };
+    await assert.rejects(engine.call(desk.greet, {}, once), { status: 400 });
+    assert.equal(await engine.call(desk.greet, { name: "Ada" }, once), "Ada");
+  });
+
+  for (const journalRetentionMs of [0, 1_000]) {
+    it(`frees no key of a caller that passes the refusal on, with journals kept ${journalRetentionMs} ms`, async () => {
+      const desk = service("desk", { greet: handler({ input: needs("name") }, () => {}) });
+      const join = workflow("join", (ctx) => ctx.call(desk.greet, {}));
+      await using engine = await createTestEngine({
+        services: [join, desk],
+        settings: { journalRetentionMs },
+      });
+      await assert.rejects(engine.call(join, "k"), { code: "input-invalid" });
+      await assert.rejects(engine.call(join, "k"), { code: "workflow-already-started" });
+    });
+  }
+});

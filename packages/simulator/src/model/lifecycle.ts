@@ -9,7 +9,7 @@
  * - Cancel and kill also reach awaited callees, but not sends (CAN-1, CAN-2). A kill of a handler with Restate's SDK reaches both.
  */
 
-import type { InvocationStatus } from "@holdfast/engine";
+import { isInputRefusal, type InvocationStatus } from "@holdfast/engine";
 import {
   CANCEL_SIGNAL,
   completionIdOf,
@@ -244,9 +244,11 @@ export function expire(state: ModelState, invocation: ModelInvocation): boolean 
   return true;
 }
 
-/** A restart goes on with what an earlier run has begun. */
-export function hasBegun({ attempt, source }: ModelInvocation): boolean {
-  return attempt > 0 || source.kind === "restart";
+/** A restart goes on with what an earlier run has begun. A handler whose input was refused has begun nothing. */
+export function hasBegun({ attempt, source, journal, result, restateVersion }: ModelInvocation): boolean {
+  const commands = journal.filter(({ message }) => isCommandType(message.type));
+  const isRefused = commands.length === 2 && isInputRefusal(result, restateVersion !== 0);
+  return (attempt > 0 && !isRefused) || source.kind === "restart";
 }
 
 /**

@@ -1,0 +1,13 @@
+/** Recognizes the failure with which an SDK refuses a handler's input, before it calls the handler. */
+import { INPUT_REFUSED, type Result } from "@holdfast/protocol";
+
+/** Restate's SDKs mark it by nothing but its text: those for TypeScript, Go, Python and Rust. */
+const RESTATE_TEXT =
+  /^(?:\[\d+\] )?(?:Failed to deserialize input|request could not be decoded into handler input type|Unable to parse an input argument|Cannot decode input payload)/;
+
+export function isInputRefusal(result: Result | undefined, isRestate: boolean): boolean {
+  if (result?.kind !== "failure") return false;
+  const { code, message, metadata = [] } = result.failure;
+  if (isRestate) return RESTATE_TEXT.test(message);
+  return code === 400 && metadata.some(([key, value]) => key === "holdfast.code" && value === INPUT_REFUSED);
+}
