@@ -4,31 +4,13 @@ import {
   type FlowControl,
   type PromiseState,
   type SettlePromiseResponse,
-  type WorkflowRef,
 } from "@holdfast/protocol";
 
 import { pathWithin } from "./address.ts";
 import { HoldfastClientError, revive } from "./errors.ts";
 import { bodyOf, type RequestOptions, type Transport } from "./transport.ts";
 
-export type AnyWorkflowRef = WorkflowRef<readonly unknown[], unknown, unknown>;
-
-type Declared<Ref extends AnyWorkflowRef> = NonNullable<Ref["~promises"]>;
-
-/** Names of the promises that a workflow declares. */
-export type PromiseNames<Ref extends AnyWorkflowRef> = keyof Declared<Ref> & string;
-
-/**
- * Type of the value that `resolve` takes, and of the one that the promise then holds, from the schema that the workflow declares.
- */
-export type PayloadOf<
-  Ref extends AnyWorkflowRef,
-  Name extends PromiseNames<Ref>,
-> = Declared<Ref>[Name] extends { readonly "~standard": { readonly types?: infer Types } }
-  ? NonNullable<Types> extends { readonly input: infer Input; readonly output: infer Output }
-    ? { readonly input: Input; readonly output: Output }
-    : { readonly input: unknown; readonly output: unknown }
-  : { readonly input: unknown; readonly output: unknown };
+export type { AnyWorkflowRef, PayloadOf, PromiseNames } from "@holdfast/protocol";
 
 /** State of a promise: its value, its failure, or "pending". */
 export type PromisePeek<Value> =

@@ -51,3 +51,22 @@ export interface WorkflowRef<Args extends readonly unknown[], Output, Promises> 
   /** Types only, never present at run time. */
   readonly "~promises"?: Promises;
 }
+
+export type AnyWorkflowRef = WorkflowRef<readonly unknown[], unknown, unknown>;
+
+type Declared<Ref extends AnyWorkflowRef> = NonNullable<Ref["~promises"]>;
+
+/** Names of the promises that a workflow declares. */
+export type PromiseNames<Ref extends AnyWorkflowRef> = keyof Declared<Ref> & string;
+
+/**
+ * Type of the value that `resolve` takes, and of the one that the promise then holds, from the schema that the workflow declares.
+ */
+export type PayloadOf<
+  Ref extends AnyWorkflowRef,
+  Name extends PromiseNames<Ref>,
+> = Declared<Ref>[Name] extends { readonly "~standard": { readonly types?: infer Types } }
+  ? NonNullable<Types> extends { readonly input: infer Input; readonly output: infer Output }
+    ? { readonly input: Input; readonly output: Output }
+    : { readonly input: unknown; readonly output: unknown }
+  : { readonly input: unknown; readonly output: unknown };

@@ -67,6 +67,9 @@ export type {
   ArgsOf,
   HandlerRef,
   OutputOfRef,
+  AnyWorkflowRef,
+  PayloadOf,
+  PromiseNames,
   SubmitArgs,
   WorkflowRef,
 } from "./handler-ref.ts";

@@ -1,6 +1,13 @@
 /** Calls handlers of an engine in the same process. Does the same as the HTTP client, without HTTP. */
 
-import { hashJson, objectKeyOf, runOf, type ObjectName, type RecordBody } from "@holdfast/engine";
+import {
+  declaredPromises,
+  hashJson,
+  objectKeyOf,
+  runOf,
+  type ObjectName,
+  type RecordBody,
+} from "@holdfast/engine";
 import {
   decodeValue,
   encodeMessage,
@@ -13,12 +20,15 @@ import {
   parseDuration,
   reasonText,
   type AnyHandlerRef,
+  type AnyWorkflowRef,
   type ArgsOf,
   type Failure,
   type FlowControl,
   type HandlerKind,
   type Header,
   type OutputOfRef,
+  type PayloadOf,
+  type PromiseNames,
   type Result,
   type SendResponse,
   type SubmitArgs,
@@ -26,6 +36,8 @@ import {
 
 import { TIME_MAX } from "../base/clock.ts";
 import { outcomeError, type Engine } from "../engine/engine.ts";
+import { awakeableInput } from "../ingress/awakeables.ts";
+import { checkEncoded } from "../ingress/input-check.ts";
 import { schemaOfPromise } from "../ingress/promises.ts";
 import { requireFlow, requireScope } from "../ingress/scopes.ts";
 import { workflowNotStarted } from "../ingress/targets.ts";
@@ -85,6 +97,13 @@ export class InvocationFailedError extends Error {
     this.data = data === undefined ? undefined : decodeValue(new TextEncoder().encode(data));
   }
 }
+
+/** What the promise's schema takes. Anything, if the types do not say which promise it is. */
+type PromiseInput<Ref, Name> = Ref extends AnyWorkflowRef
+  ? Name extends PromiseNames<Ref>
+    ? PayloadOf<Ref, Name>["input"]
+    : unknown
+  : unknown;
 
 type Addressed = { readonly key: string; readonly input: unknown; readonly options: LocalSendOptions };
 
@@ -221,7 +240,10 @@ export class LocalClient {
     if (!outcome.ok) throw outcomeError(outcome);
   }
 
-  /** Settles an awakeable with a value. Returns false, and changes nothing, if it was already settled. */
+  /**
+   * Settles an awakeable with a value. Returns false, and changes nothing, if it was already settled. Throws `input-invalid`, and
+   * leaves it open, if its schema is certain to refuse the value.
+   */
   resolveAwakeable(id: string, value?: unknown): Promise<boolean> {
     return this.#settleAwakeable(id, { kind: "value", value: encodeValue(value, "value of the awakeable") });
   }
@@ -240,6 +262,8 @@ export class LocalClient {
     if (address === undefined || address.signalIndex < FIRST_AWAKEABLE_SIGNAL) {
       throw new HoldfastError("awakeable-id-invalid", { awakeableId });
     }
+    if (result.kind === "value")
+      checkEncoded(result.value, awakeableInput(this.#engine.tables, awakeableId, address));
     const { invocationId: id, signalIndex: index } = address;
     const outcome = await this.#engine.propose({
       kind: "signal",
@@ -258,12 +282,12 @@ export class LocalClient {
   }
 
   /** Returns a durable promise of a workflow. `scope`: the scope in which the workflow was started, if any. */
-  promise(
-    workflow: AnyHandlerRef,
+  promise<Ref extends AnyHandlerRef, Name extends string>(
+    workflow: Ref,
     key: string,
-    name: string,
+    name: Name,
     { scope }: Pick<FlowControl, "scope"> = {},
-  ): LocalPromise {
+  ): LocalPromise<PromiseInput<Ref, Name>> {
     requireRef(workflow);
     const run = { service: workflow.service, key: requireKey(workflow, key), ...requireScope(scope) };
     return new LocalPromise(this.#engine, { ...run, key: this.#storedKey(run), name });
@@ -361,7 +385,7 @@ function startTime(now: number, delay: string | number | undefined): number {
 }
 
 /** A durable promise of a workflow, for code outside of handlers. */
-export class LocalPromise {
+export class LocalPromise<Input = unknown> {
   readonly #engine: Engine;
   readonly #address: ObjectName & { readonly name: string };
 
@@ -370,9 +394,16 @@ export class LocalPromise {
     this.#address = promiseAddress;
   }
 
-  /** Returns false, and changes nothing, if the promise was already settled. */
-  async resolve(value?: unknown): Promise<boolean> {
-    return this.#settle({ kind: "value", value: encodeValue(value, "promise") });
+  /**
+   * Returns false, and changes nothing, if the promise was already settled. Throws `input-invalid`, and leaves it open, if its
+   * schema is certain to refuse the value.
+   */
+  async resolve(...[given]: undefined extends Input ? [value?: Input] : [value: Input]): Promise<boolean> {
+    const value = encodeValue(given, "promise");
+    const { service, name } = this.#address;
+    const certain = declaredPromises(this.#engine.tables, this.#address)?.get(name);
+    checkEncoded(value, { what: { service, handler: name, promise: name }, certain });
+    return this.#settle({ kind: "value", value });
   }
 
   async reject(reason: string): Promise<boolean> {

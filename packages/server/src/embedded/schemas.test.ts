@@ -411,3 +411,47 @@ describe("input that is refused", () => {
     });
   }
 });
+
+describe("a value that certainly does not fit", () => {
+  const Vote = z.object({ yes: z.boolean() });
+
+  it("uses up no promise and no awakeable", async () => {
+    let id = "";
+    const poll = workflow("poll", { promises: { vote: Vote } }, (ctx) => {
+      const awakeable = ctx.awakeable(Vote);
+      id = awakeable.id;
+      return Promise.all([ctx.promise("vote"), awakeable.promise]);
+    });
+    await using engine = await createTestEngine({ services: [poll] });
+    const run = await engine.send(poll, "k");
+    await engine.settle();
+    const vote = engine.promise(poll, "k", "vote");
+    const refused = { code: "input-invalid", message: /at \/yes/ };
+    // @ts-expect-error The type of the value comes from the schema.
+    await assert.rejects(vote.resolve({ yes: 1 }), refused);
+    await assert.rejects(engine.resolveAwakeable(id, { yes: 1 }), refused);
+    await assert.rejects(engine.resolveAwakeable(id), { code: "input-invalid" });
+    assert.equal(await vote.resolve({ yes: true }), true);
+    assert.equal(await engine.resolveAwakeable(id, { yes: false }), true);
+    assert.deepEqual(await run.attach(), [{ yes: true }, { yes: false }]);
+  });
+
+  it("uses up no promise when a handler passes it on, in whatever library", async () => {
+    const poll = workflow(
+      "poll",
+      { promises: { vote: needs("yes") } },
+      async (ctx) => await ctx.promise("vote"),
+      {
+        vote: async (ctx, body: any) => (await ctx.promise("vote").resolve(body)).first,
+      },
+    );
+    await using engine = await createTestEngine({ services: [poll] });
+    const run = await engine.send(poll, "k");
+    await assert.rejects(engine.call(poll.handlers.vote, "k", {}), {
+      status: 400,
+      message: /yes: is required/,
+    });
+    assert.equal(await engine.call(poll.handlers.vote, "k", { yes: "sure" }), true);
+    assert.deepEqual(await run.attach(), { yes: "sure" });
+  });
+});

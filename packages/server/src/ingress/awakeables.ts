@@ -1,17 +1,22 @@
 /** Completes awakeables. Any caller who knows the id may. */
-import { usesRestateSdk } from "@holdfast/engine";
+import { usesRestateSdk, type Tables } from "@holdfast/engine";
 import {
+  awakeableSchemaSubject,
+  decodeMessage,
   FIRST_AWAKEABLE_SIGNAL,
   HoldfastError,
+  MessageType,
   parseAwakeableId,
+  SCHEMA_SIGNAL,
   type AwakeableId,
+  type CertainSchema,
   type CompletionResponse,
   type Result,
 } from "@holdfast/protocol";
 
 import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { sendError, sendJson } from "../http/response.ts";
-import { checkInput } from "./input-check.ts";
+import { checkInput, type CheckedInput } from "./input-check.ts";
 import { refusalOf } from "./outcome.ts";
 import type { PromiseContext, Verb } from "./promises.ts";
 import { readRejection } from "./rejection.ts";
@@ -64,10 +69,31 @@ function readResult(
   if (isAsItIs) return { kind: "value", value: body };
   // The body must be JSON whatever its content type, for example curl's default: the handler can read nothing else.
   if (contentType !== BYTES) {
-    const what = { service: "awakeable", handler: awakeable.text };
-    checkInput(body, undefined, { what, certain: undefined }, context.settings.jsonDepthMax);
+    const input = awakeableInput(context.engine.tables, awakeable.text, awakeable.id);
+    checkInput(body, undefined, input, context.settings.jsonDepthMax);
   }
   return { kind: "value", value: body };
+}
+
+/** What a value for the awakeable is checked against: the schema that its handler has noted, while the awakeable is open. */
+export function awakeableInput(tables: Tables, text: string, id: AwakeableId): CheckedInput {
+  return { what: { service: "awakeable", handler: text, awakeable: text }, certain: notedSchema(tables, id) };
+}
+
+function notedSchema(tables: Tables, { invocationId, signalIndex }: AwakeableId): CertainSchema | undefined {
+  const row = tables.invocations.get(invocationId);
+  if (row === undefined || row.status === "completed") return undefined;
+  if (!row.settledSignals.has(SCHEMA_SIGNAL) || row.settledSignals.has(signalIndex)) return undefined;
+  const subject = awakeableSchemaSubject(signalIndex);
+  for (const { type, body } of tables.journalFromEnd(row)) {
+    const signal = type === MessageType.Signal ? decodeMessage(type, body) : undefined;
+    if (signal?.type !== MessageType.Signal || signal.note?.subject !== subject) continue;
+    const { result } = signal;
+    return result.kind === "value"
+      ? (JSON.parse(new TextDecoder().decode(result.value)) as CertainSchema)
+      : undefined;
+  }
+  return undefined;
 }
 
 /** Handlers with Restate's SDKs get the body as it was sent, and decode it themselves. */

@@ -12,7 +12,12 @@ import { isJsonType, parseReason } from "../http/json-request.ts";
 
 export type CheckedInput = {
   /** Handler or promise that the body is for, for messages. */
-  readonly what: { readonly service: string; readonly handler: string; readonly promise?: string };
+  readonly what: {
+    readonly service: string;
+    readonly handler: string;
+    readonly promise?: string;
+    readonly awakeable?: string;
+  };
   /** Undefined: anything goes. */
   readonly certain: CertainSchema | undefined;
 };
@@ -64,8 +69,20 @@ export function checkInput(
   } catch (error) {
     throw new HoldfastError("body-invalid-json", { reason: parseReason(error) });
   }
-  const problems = schemaProblems(schema, value);
+  refuseMisfit(text, value, input);
+}
+
+function refuseMisfit(text: string, value: unknown, input: CheckedInput): void {
+  const problems = schemaProblems(input.certain?.schema, value);
   if (problems.length > 0 && !MAY_MEAN_MORE.test(text)) throw inputInvalid(input, problems);
+}
+
+/** Like `checkInput`, for a value that this process has encoded. Throws `input-invalid`. */
+export function checkEncoded(value: Uint8Array, input: CheckedInput): void {
+  if (input.certain === undefined) return;
+  const text = new TextDecoder().decode(value);
+  if (text === "") checkInput(value, undefined, input, 0);
+  else refuseMisfit(text, JSON.parse(text), input);
 }
 
 function refuseExcess(text: string, depthMax: number): void {
@@ -121,15 +138,17 @@ function inputInvalid(input: CheckedInput, problems: readonly SchemaProblem[]): 
   const place = first === undefined || first.at === "" ? "" : `at ${first.at}: `;
   const more = problems.length > 1 ? ` (and ${problems.length - 1} more)` : "";
   const reason = `${place}${first?.message ?? "it does not match"}${more}`;
-  const { service, promise } = input.what;
+  const { service, promise, awakeable } = input.what;
+  const [kind, name] =
+    awakeable === undefined ? ["promise", `"${promise}" of "${service}"`] : ["awakeable", awakeable];
   return new HoldfastError(
     "input-invalid",
     { ...input.what, reason, problems },
-    promise === undefined
+    promise === undefined && awakeable === undefined
       ? {}
       : {
-          message: `The value for promise "${promise}" of "${service}" does not match its schema: ${reason}`,
-          hint: "The details list every place that does not match. The promise is as it was.",
+          message: `The value for ${kind} ${name} does not match its schema: ${reason}`,
+          hint: `The details list every place that does not match. The ${kind} is as it was.`,
         },
   );
 }
