@@ -1,0 +1,55 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { z } from "zod";
+
+import { jsonSchemaOf } from "./json-schema.ts";
+import { traitsOf } from "./schema-traits.ts";
+
+const order = (itemsMin = 1) =>
+  z.object({
+    items: z.array(z.string()).min(itemsMin),
+    id: z.string().default(() => String(Math.random())),
+    at: z.string().default(() => new Date().toISOString()),
+    currency: z.string().default("EUR"),
+  });
+
+it("a fingerprint changes with the structure, and neither with use nor with what defaults return", () => {
+  const used = order();
+  used.parse({ items: ["pen"] });
+  assert.equal(traitsOf(used).fingerprint, traitsOf(order()).fingerprint);
+  const others = [
+    order(),
+    order(2),
+    order().omit({ id: true }),
+    z.lazy(() => order()),
+    z.lazy(() => order(2)),
+  ];
+  assert.equal(new Set(others.map((schema) => traitsOf(schema).fingerprint)).size, others.length);
+});
+
+it("a schema that makes itself anew without end has a fingerprint", () => {
+  const tree = (): z.ZodType => z.object({ left: z.lazy(tree), right: z.lazy(tree) });
+  assert.equal(traitsOf(tree()).fingerprint, traitsOf(tree()).fingerprint);
+});
+
+it("every way into a function of the user's is seen", () => {
+  assert.equal(traitsOf(z.object({ mail: z.email().max(80) })).callsUser, false);
+  const text = z.string();
+  for (const inner of [
+    text.refine(() => true),
+    text.superRefine(() => {}),
+    text.transform(String),
+    text.catch(String),
+    z.custom(() => true),
+  ])
+    assert.equal(traitsOf(z.object({ inner })).callsUser, true);
+});
+
+it("the JSON Schema has no default that was drawn by chance or from the clock", () => {
+  const { properties } = jsonSchemaOf(order(), "input");
+  assert.deepEqual(
+    [properties.id.default, properties.at.default, properties.currency.default],
+    [undefined, undefined, "EUR"],
+  );
+});
