@@ -20,6 +20,27 @@ export const sdkMutants: readonly Mutant[] = [
     replace: "while (!this.isEmpty) this.#deliverNext();",
   },
   {
+    name: "schema-runs-in-every-attempt",
+    breaks: "A schema runs again in every attempt, so its defaults change in mid-run.",
+    file: "packages/sdk/src/context/schema-value.ts",
+    find: "const noted = session.notes.get(stored.subject);",
+    replace: "const noted = undefined;",
+  },
+  {
+    name: "changed-schema-draws-again",
+    breaks: "A schema that may have changed replaces the recorded value by its own output.",
+    file: "packages/sdk/src/context/schema-value.ts",
+    find: "complete(recorded, checked.value);",
+    replace: "complete(checked.value, recorded);",
+  },
+  {
+    name: "step-before-its-default-is-durable",
+    breaks: "A step acts on a schema's default that a crash can still lose.",
+    file: `${REPLAY}schema-notes.ts`,
+    find: "this.#holdsSteps ||= mayVary;",
+    replace: "",
+  },
+  {
     name: "undo-in-order-of-steps",
     breaks: "Steps are undone in the order in which they started.",
     file: `${REPLAY}finish.ts`,

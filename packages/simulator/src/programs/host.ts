@@ -41,8 +41,12 @@ export interface ProgramHost {
   sleepInStep(ms: number, signal?: AbortSignal): Promise<void>;
   /** Counts a failure of this place and returns true, until it was counted `times` times. */
   fails(invocation: string, place: string, times: number): boolean;
-  /** A handler saw what cannot be: other state than it had written itself, or signals in another order than they were sent. */
-  violated(id: "KEY-3" | "SIG-3", invocation: string, problem: string): void;
+  /** Another text with every call, as from a clock or from chance. */
+  draw(): string;
+  /** What the first execution of this step told the outside. */
+  firstTold(invocation: string, place: string, told: string): string;
+  /** A handler saw what cannot be: other state than it had written itself, signals in another order than they were sent, or another default than before. */
+  violated(id: "KEY-3" | "SIG-3" | "SDK-1", invocation: string, problem: string): void;
   /**
    * Asks an outside client to settle something. A step calls this, so it may be called several times for the same thing: settling
    * it twice is harmless. The client may never do it, so the handler waits with a time limit.

@@ -26,6 +26,7 @@ import {
   type ThrowNode,
   type TryNode,
 } from "./program.ts";
+import { useDefaults } from "./schemas.ts";
 import { cut, duration, ledgerStep, note, type Scope } from "./scope.ts";
 import { verbsOf } from "./verbs.ts";
 
@@ -121,6 +122,8 @@ async function read(scope: Scope, { what }: ReadNode, place: string): Promise<un
       return drawn(scope, ctx.random(), place);
     case "uuid":
       return drawn(scope, ctx.uuid(), place);
+    case "default":
+      return useDefaults(scope, place);
     case "log":
       ctx.log.info(`at ${place}`, { place });
       return "logged";

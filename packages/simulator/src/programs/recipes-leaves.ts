@@ -286,6 +286,7 @@ export const leafRecipes: readonly Recipe[] = [
   constant("reads", { kind: "read", what: "uuid" }),
   constant("reads", { kind: "read", what: "log" }),
   constant("reads", { kind: "read", what: "about" }),
+  constant("reads", { kind: "read", what: "default" }),
   accident("ordinary"),
   accident("retryable"),
   accident("pause"),

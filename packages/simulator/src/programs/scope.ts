@@ -12,6 +12,8 @@ export type Scope = {
   readonly ctx: Context;
   readonly host: ProgramHost;
   readonly given: Given;
+  /** What the schema of the input has drawn, if the handler has one. */
+  readonly drawn?: string | undefined;
   /** Handlers with a key. */
   readonly view?: OpenStateView;
   /** Handlers that may write state. */

@@ -16,6 +16,7 @@ import type { ProgramHost } from "./host.ts";
 import { interpretBody } from "./interpret.ts";
 import { OwnWrites } from "./own-writes.ts";
 import { PROMISE_NAMES, type Program } from "./program.ts";
+import { programSchema, type WithDefault } from "./schemas.ts";
 import type { Scope } from "./scope.ts";
 
 /** Two deployments of the same handlers: one is sent its state, the other asks for it and is soon asked to suspend. */
@@ -45,7 +46,9 @@ const OPTIONS: Readonly<Record<ServicesVersion, ExecutionOptions>> = {
 export function programServices(host: ProgramHost, version: ServicesVersion = 1): readonly Servable[] {
   const options = OPTIONS[version];
   const plain = service("plain", options, {
-    go: (ctx: Context, program: Program) => run({ ctx, host, given: program.given ?? {} }, program),
+    go: handler({ input: programSchema(host, version) }, (ctx: Context, program: WithDefault) =>
+      run({ ctx, host, given: program.given ?? {}, drawn: program.drawn }, program),
+    ),
   });
   const exclusive = (ctx: ObjectContext, program: Program): Promise<unknown> =>
     run(

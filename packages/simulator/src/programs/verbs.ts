@@ -74,6 +74,7 @@ export const VERBS = [
   "uuid",
   "log",
   "about",
+  "default",
   "all",
   "race",
   "any",

@@ -20,6 +20,7 @@ import { VerbCoverage } from "../programs/coverage.ts";
 import type { Outcome } from "../programs/expected-outcome.ts";
 import type { ExecutionObserver, HandedOver, ProgramHost, StepExecution } from "../programs/host.ts";
 import { COUNTER, FRESH_KEY, type Program } from "../programs/program.ts";
+import { DrawnDefaults } from "../programs/drawn-defaults.ts";
 import { programServices, type ServicesVersion } from "../programs/services.ts";
 import type { Verb } from "../programs/verbs.ts";
 
@@ -38,6 +39,7 @@ export class World implements ProgramHost {
   stepsBegun = 0;
   /** Executions of steps that have not ended, by the step's idempotency key. */
   readonly stepsUnderWay = new Map<string, number>();
+  readonly #defaults = new DrawnDefaults();
   readonly #failures = new Map<string, number>();
   readonly #handedOver: HandedOver[] = [];
   readonly #ids: string[] = [];
@@ -128,6 +130,14 @@ export class World implements ProgramHost {
     if (failed >= times) return false;
     this.#failures.set(key, failed + 1);
     return true;
+  }
+
+  draw(): string {
+    return this.#defaults.draw();
+  }
+
+  firstTold(invocation: string, place: string, told: string): string {
+    return this.#defaults.firstTold(invocation, place, told);
   }
 
   violated(id: string, invocation: string, problem: string): void {

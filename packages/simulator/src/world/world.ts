@@ -9,6 +9,7 @@ import { LogCorruptError, parseManifest, StoreMemory } from "@holdfast/server/pa
 
 import { FaultDisk, type InjectedFault } from "../../../storage/src/log/testing/fault-disk.ts";
 import type { WorldEvent } from "../invariants/world-event.ts";
+import { DrawnDefaults } from "../programs/drawn-defaults.ts";
 import type { ProgramHost } from "../programs/host.ts";
 import type { ServicesVersion } from "../programs/services.ts";
 import type { Random } from "../random.ts";
@@ -79,6 +80,7 @@ export class World {
   readonly #storeMemory = new StoreMemory();
   /** Those that are alive, behind one address for each version. What was started last comes last. */
   readonly #handlers: Readonly<Record<ServicesVersion, HandlerProcess[]>> = { 1: [], 2: [] };
+  readonly #defaults = new DrawnDefaults();
   readonly #failures = new Map<string, number>();
   readonly #rot: Rot[] = [];
   #process: EngineProcess | undefined;
@@ -385,6 +387,8 @@ export class World {
         this.#failures.set(key, count + 1);
         return true;
       },
+      draw: () => this.#defaults.draw(),
+      firstTold: (invocation, place, told) => this.#defaults.firstTold(invocation, place, told),
       violated: (id, invocation, problem) => {
         // An operator who changes the state of an object changes what its handlers read.
         if (id === "KEY-3" && this.clients.hasPatchedState) return;
