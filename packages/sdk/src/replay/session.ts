@@ -37,6 +37,7 @@ import { logFailedAttempt, logFailedStep, logLateCall, logUnhandled, logWarning 
 import { FencingTokens } from "./fencing-tokens.ts";
 import { finishHandler, type FinishHost, type Outcome, type Undoable } from "./finish.ts";
 import { Inbox, isIncoming, type Incoming, type InboxReader } from "./inbox.ts";
+import { LazyAbort } from "./lazy-abort.ts";
 import { groupOf } from "./left-executions.ts";
 import { queueMicrotask } from "./microtask.ts";
 import { OperationTable } from "./operation-table.ts";
@@ -44,7 +45,7 @@ import { describeOperation, Operation, type Awaited, type OperationKind, type Re
 import type { RejectionListener } from "./rejection-guard.ts";
 import { RunStep, type StepHost } from "./run-step.ts";
 import { isNote, SchemaNotes } from "./schema-notes.ts";
-import { Steps } from "./steps.ts";
+import { Steps, valueFor } from "./steps.ts";
 import { StoredValues } from "./stored-values.ts";
 
 /** The handler that a session runs. */
@@ -90,8 +91,7 @@ export class Session
   #isCancelPending = false;
   #guardDepth = 0;
   #lastCompletionId = 0;
-  #abortController: AbortController | undefined = undefined;
-  #abortReason: Error | undefined = undefined;
+  readonly #abort = new LazyAbort();
 
   constructor(start: StartMessage, engine: EngineEnd, environment: Environment, program: Program) {
     this.start = start;
@@ -254,11 +254,7 @@ export class Session
 
   /** Aborts when the attempt ends before the handler returns. */
   get abortSignal(): AbortSignal {
-    if (this.#abortController === undefined) {
-      this.#abortController = new AbortController();
-      if (this.#abortReason !== undefined) this.#abortController.abort(this.#abortReason);
-    }
-    return this.#abortController.signal;
+    return this.#abort.signal;
   }
 
   /** Throws a NestedOperationError if `ctx` is used inside a step. Reports the first use after the end of the handler. */
@@ -364,9 +360,9 @@ export class Session
       place,
       completionId,
       commandIndex: this.#commands.nextIndex,
-      failures: valueOf(this.start.stepFailures, completionId),
+      failures: valueFor(this.start.stepFailures, completionId),
       // Where results arrive within the attempt, few attempts begin before the back-off is over. There the step is executed at once.
-      delayMs: this.environment.acknowledges ? 0 : valueOf(this.start.stepDelays ?? [], completionId),
+      delayMs: this.environment.acknowledges ? 0 : valueFor(this.start.stepDelays ?? [], completionId),
       context: undoes?.context ?? (mayStartLater ? this.environment.contexts?.capture() : undefined),
       undoes,
     });
@@ -588,9 +584,7 @@ export class Session
     this.notes.close();
     this.#earlyEnd.close();
     this.#steps.close(abortReason ?? RETURNED, blocks);
-    if (abortReason === undefined) return;
-    this.#abortReason = abortReason;
-    this.#abortController?.abort(abortReason);
+    if (abortReason !== undefined) this.#abort.abort(abortReason);
   }
 }
 
@@ -599,8 +593,3 @@ const USER_ERROR = 500;
 // Created once, because recording a stack would cost more than the rest of an attempt.
 const SUSPENDED = new Error("the attempt was suspended");
 const RETURNED = new Error("the handler has returned");
-
-function valueOf(values: StartMessage["stepFailures"], completionId: number): number {
-  for (const [id, value] of values) if (id === completionId) return value;
-  return 0;
-}

@@ -84,3 +84,9 @@ export class Steps {
 }
 
 const RECORDED = new Error("the result of this step has been recorded already");
+
+/** The number that a list of the Start has for a step; 0 if it has none. */
+export function valueFor(values: ReadonlyArray<readonly [number, number]>, completionId: number): number {
+  for (const [id, value] of values) if (id === completionId) return value;
+  return 0;
+}

@@ -58,7 +58,7 @@ export const sdkMutants: readonly Mutant[] = [
     name: "step-failures-forgotten",
     breaks: "A step's failures are counted anew in each attempt, so it never gives up.",
     file: `${REPLAY}session.ts`,
-    find: "failures: valueOf(this.start.stepFailures, completionId),",
+    find: "failures: valueFor(this.start.stepFailures, completionId),",
     replace: "failures: 0,",
   },
   {
