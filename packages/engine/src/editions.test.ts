@@ -122,9 +122,10 @@ test("input that a Restate SDK cannot decode frees the workflow's key from the f
   ] as const) {
     const w = new World({ settings: { edition } });
     w.register([workflow("deploy", [])], { restate: RESTATE });
-    w.attempt(w.invoke("deploy/app/run")).throw(
-      "request could not be decoded into handler input type: json: cannot unmarshal",
-    );
+    w.attempt(w.invoke("deploy/app/run")).return({
+      code: 400,
+      message: "request could not be decoded into handler input type: no number",
+    });
     assert.equal(w.tables.invocations.get(w.invoke("deploy/app/run"))?.status, status);
   }
 });

@@ -117,7 +117,7 @@ export interface Context {
 
   /**
    * A promise that is settled once, by anyone who has its id: a handler, a program, or an HTTP client. With a schema, a value
-   * that does not fit throws a TerminalError.
+   * that does not fit throws a TerminalError, unless the engine can tell and refuses it to its sender.
    *
    * @example
    * const approval = ctx.awakeable(z.object({ by: z.string() }));

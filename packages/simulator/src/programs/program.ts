@@ -219,7 +219,10 @@ export type StateNode = {
  */
 export type IncrementNode = { readonly kind: "increment" };
 
-export type ReadNode = { readonly kind: "read"; readonly what: "date" | "random" | "uuid" | "log" | "about" | "default" };
+export type ReadNode = {
+  readonly kind: "read";
+  readonly what: "date" | "random" | "uuid" | "log" | "about" | "default";
+};
 
 /** Native combinators. Branches that lose go on beside what follows, until the handler ends. */
 export type BranchesNode = {

@@ -12,7 +12,9 @@ export type WithDefault = Program & { readonly drawn?: string };
 export function programSchema(host: ProgramHost, version: number): StandardSchema<Program, WithDefault> {
   const describe = (): object => ({ type: "object", title: `version ${version}` });
   const standard = {
-    validate: (value: unknown) => ({ value: { ...(value as Program), drawn: host.draw(), [`of ${version}`]: true } }),
+    validate: (value: unknown) => ({
+      value: { ...(value as Program), drawn: host.draw(), [`of ${version}`]: true },
+    }),
     jsonSchema: { input: describe, output: describe },
   };
   return { "~standard": standard };
@@ -41,7 +43,8 @@ async function tell(scope: Scope, name: string, value: string): Promise<void> {
   const { ctx, host } = scope;
   const work = (): void => {
     const first = host.firstTold(ctx.invocationId, name, value);
-    if (first !== value) host.violated("SDK-1", ctx.invocationId, `${name} was ${first}, and is ${value} now`);
+    if (first !== value)
+      host.violated("SDK-1", ctx.invocationId, `${name} was ${first}, and is ${value} now`);
   };
   await ctx.run(name, ledgerStep(scope, name, work));
 }

@@ -17,10 +17,10 @@ import { TestEngine } from "@holdfast/server/testing";
 
 import { CounterLedger } from "../programs/counter-ledger.ts";
 import { VerbCoverage } from "../programs/coverage.ts";
+import { DrawnDefaults } from "../programs/drawn-defaults.ts";
 import type { Outcome } from "../programs/expected-outcome.ts";
 import type { ExecutionObserver, HandedOver, ProgramHost, StepExecution } from "../programs/host.ts";
 import { COUNTER, FRESH_KEY, type Program } from "../programs/program.ts";
-import { DrawnDefaults } from "../programs/drawn-defaults.ts";
 import { programServices, type ServicesVersion } from "../programs/services.ts";
 import type { Verb } from "../programs/verbs.ts";
 
