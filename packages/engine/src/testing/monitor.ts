@@ -10,6 +10,7 @@ import { checkTables } from "../check/check-tables.ts";
 import type { Effect } from "../effect.ts";
 import type { LogRecord } from "../record.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
+import { isInputRefusal } from "../rules/refused-input.ts";
 import { objectKeyOf, type Tables } from "../tables/tables.ts";
 import { describeOutcome, describeResult, describeValue } from "./describe.ts";
 
@@ -19,6 +20,7 @@ const LOCKED = new Set(["ready", "running", "backing-off", "suspended", "paused"
 type Account = {
   status: string;
   attempt: number;
+  isRefused?: boolean;
   result: string | undefined;
   journalLength: number;
   readonly completions: Set<number>;
@@ -147,6 +149,7 @@ export class Monitor {
     this.#followQueue(row, account);
     account.status = row.status;
     account.attempt = row.attempt;
+    account.isRefused = isInputRefusal(row.result, row.restateVersion !== 0);
     account.result = row.result === undefined ? undefined : describeResult(row.result);
     account.journalLength = row.journalLength;
     if (row.status === "suspended") checkAwaiting(row, account);
@@ -156,10 +159,10 @@ export class Monitor {
     assert(entryBytes === row.journalBytes, `${row.id} counts ${row.journalBytes} bytes, has ${entryBytes}`);
   }
 
-  /** An invocation that ended before its start leaves its id to the next call with the same key. */
+  /** An invocation that ended before its start, or whose input was refused, leaves its id to the next call with the same key. */
   #isBegunAnew(row: Readonly<Invocation>, { body }: LogRecord): boolean {
     const account = this.#accounts.get(row.id);
-    if (account?.status !== "completed" || account.attempt > 0) return false;
+    if (account?.status !== "completed" || (account.attempt > 0 && account.isRefused !== true)) return false;
     return row.status !== "completed" && (body.kind === "invoke" || body.kind === "attempt-messages");
   }
 

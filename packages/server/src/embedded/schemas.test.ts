@@ -33,7 +33,7 @@ function reasonOf(engine: TestEngine, id: string): string {
 }
 
 /** Uses its input before and after a night. `events` gets what the steps saw. */
-function stay(input: StandardSchema<any>, events: unknown[] = []) {
+function stay(input: StandardSchema, events: unknown[] = []) {
   return workflow("stay", { input }, async (ctx, guest) => {
     await ctx.run("check in", () => void events.push(guest), {
       undo: () => void events.push(["undone", guest]),
@@ -54,7 +54,10 @@ async function withoutNotes(services: readonly Servable[]) {
     timers: { set: (ms, wake) => engine.clock.after(ms, wake) },
   };
   const old = inProcessEndpoint(services, { log }, time);
-  const open: HandlerEndpoint["open"] = ({ takesSchemaNotes: _, ...start }, end) => old.open(start, end);
+  const open: HandlerEndpoint["open"] = (start, end) => {
+    delete start.takesSchemaNotes;
+    return old.open(start, end);
+  };
   endpoints.set("embedded", { manifest: old.manifest, open });
   engine = await engine.restart();
   const serve = async (next: readonly Servable[]) => {
@@ -246,7 +249,7 @@ describe("a changed schema", () => {
   }
 
   it("adds its new defaults, and keeps those that were drawn", async () => {
-    const events: any[] = [];
+    const events: object[] = [];
     const first = await createTestEngine({ services: [stay(Ticket, events)], log });
     const { invocationId } = await first.send(stay(Ticket), "k", { seat: "a" });
     await first.settle();
@@ -257,7 +260,7 @@ describe("a changed schema", () => {
 
   for (const [library, before, after] of RENAMED.slice(0, 2)) {
     it(`of ${library} pauses calls that were accepted before it, and refuses later ones`, async () => {
-      const desk = (input: StandardSchema<any>) =>
+      const desk = (input: StandardSchema) =>
         object("desk", { greet: handler({ input }, () => "hello"), rest: (ctx) => ctx.sleep("1h") });
       const old = desk(before);
       const clerk = service("clerk", {
@@ -300,7 +303,7 @@ describe("a changed schema", () => {
     it(`pauses a run whose ${source} was settled for the earlier one, and a cancel cleans up`, async () => {
       let id = "";
       const events: string[] = [];
-      const loan = (answer: StandardSchema<any>) =>
+      const loan = (answer: StandardSchema) =>
         workflow("loan", { promises: { answer } }, async (ctx) => {
           const awakeable = ctx.awakeable(answer);
           id = awakeable.id;
@@ -326,7 +329,7 @@ describe("a changed schema", () => {
 });
 
 describe("a journal without notes", () => {
-  const inbox = (schema: StandardSchema<any>) =>
+  const inbox = (schema: StandardSchema) =>
     workflow("inbox", { input: Ticket, promises: { extra: Ticket } }, async (ctx) => {
       await ctx.promise("extra").resolve({ seat: "b" });
       const extra = await ctx.promise("extra").peek();
@@ -442,7 +445,7 @@ describe("a value that certainly does not fit", () => {
       { promises: { vote: needs("yes") } },
       async (ctx) => await ctx.promise("vote"),
       {
-        vote: async (ctx, body: any) => (await ctx.promise("vote").resolve(body)).first,
+        vote: async (ctx, body: Record<string, string>) => (await ctx.promise("vote").resolve(body)).first,
       },
     );
     await using engine = await createTestEngine({ services: [poll] });

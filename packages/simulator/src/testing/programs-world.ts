@@ -88,7 +88,8 @@ export class World implements ProgramHost {
   #serve(version: ServicesVersion): void {
     const environment = {
       now: () => this.#engine.clock.now(),
-      elapsed: () => this.#engine.clock.elapsed(),
+      // The first endpoint is made before the engine.
+      elapsed: () => (this.#engine as TestEngine | undefined)?.clock.elapsed() ?? 0,
       timers: { set: (ms: number, wake: () => void) => this.#engine.clock.after(ms, wake) },
     };
     const log = (): void => {
