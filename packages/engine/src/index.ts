@@ -31,6 +31,7 @@ export { openSteps } from "./rules/journal-limits.ts";
 export { ENGINE_CRASHED, ENGINE_RESTARTED } from "./rules/attempt-end.ts";
 export { declaredPromises } from "./records/complete-promise.ts";
 export {
+  endedByRequest,
   failureGroupOf,
   failureSeen,
   mayHaveFailed,

@@ -27,6 +27,8 @@ export type FailureGroupInfo = {
   readonly where?: string;
   /** Of the newest. */
   readonly message: string;
+  /** They were cancelled or killed, or what they called was. No deployment is to blame for that. */
+  readonly byRequest?: boolean;
   /** Invocations that failed within the time. */
   readonly count: number;
   /** Those of them that are retried or paused. The others have ended. */

@@ -14,12 +14,15 @@ import {
 
 import { hashText } from "../hash.ts";
 import type { Invocation, InvocationEvent, InvocationStatus, JournalEntry } from "../rows.ts";
+import { ENGINE_CRASHED, ENGINE_RESTARTED } from "./attempt-end.ts";
 
 export type FailureSeen = {
   readonly message: string;
   /** The command at which it happened, as "step charge" or "call bank/charge"; "" if it was none. */
   readonly where: string;
   readonly at: number;
+  /** It ended because it, or what it called, was cancelled or killed. */
+  readonly byRequest?: true;
 };
 
 /** Entries from the end of a journal in which the failed command is looked for. */
@@ -27,6 +30,9 @@ const ENTRIES_MAX = 1_000;
 
 /** Characters of a message, and of the name of a command. `withoutValues` reads no more than these. */
 const TEXT_LENGTH_MAX = 1_000;
+
+/** Code of the failures of cancels and kills. */
+const CONFLICT = 409;
 
 /** Statuses in which a failure may be repeated. Waiting for an event is progress. */
 const TRIED: ReadonlySet<string> = new Set<InvocationStatus>(["running", "ready", "backing-off", "paused"]);
@@ -54,6 +60,32 @@ export function newestFailure({
   return events.findLast(({ kind }) => kind === "attempt-failed") ?? lastFailure;
 }
 
+/** The newest failure, unless it was only an interruption: servers and processes of handlers are restarted, and the work goes on. */
+function lastingFailure(row: Readonly<Invocation>): InvocationEvent | undefined {
+  const isRunning = row.status === "running";
+  const isOver = ({ code }: InvocationEvent): boolean =>
+    code === ENGINE_RESTARTED || code === ENGINE_CRASHED || (isRunning && code === "deployment-unavailable");
+  const counted = Math.max(row.retryCount, row.failuresSinceCommand);
+  let failure = newestFailure(row);
+  // These are not counted, so a count says that another failure came before them.
+  if (failure !== undefined && isOver(failure))
+    failure =
+      counted === 0
+        ? undefined
+        : row.events.findLast((event) => event.kind === "attempt-failed" && !isOver(event));
+  // A step that ends its process does so again.
+  return isRunning && failure?.code === "connection-lost" && counted <= 1 ? undefined : failure;
+}
+
+/** True if it has ended with the failure of a cancel or a kill: its own, or that of a callee. */
+export function endedByRequest({ result, cancelledInAttempt }: Readonly<Invocation>): boolean {
+  if (result?.kind !== "failure") return false;
+  const { code, message } = result.failure;
+  // Handlers often add to the message.
+  if (cancelledInAttempt > 0 && (code === CONFLICT || /cancel/i.test(message))) return true;
+  return code === CONFLICT && /^(?:cancell?ed|killed)$/i.test(message);
+}
+
 /** Undefined if the invocation does not fail. `newestFirst` reads its journal from the end. */
 export function failureSeen(
   row: Readonly<Invocation>,
@@ -73,10 +105,15 @@ function wholeFailure(
   if (result !== undefined) {
     if (result.kind !== "failure") return undefined;
     const { message } = result.failure;
-    return { message: bareMessage(message), where: whereItEnded(row, message, newestFirst), at };
+    return {
+      message: bareMessage(message),
+      where: whereItEnded(row, message, newestFirst),
+      at,
+      ...(endedByRequest(row) ? { byRequest: true } : {}),
+    };
   }
   if (!TRIED.has(row.status)) return undefined;
-  const failure = newestFailure(row);
+  const failure = lastingFailure(row);
   if (failure !== undefined)
     return { message: bareMessage(failure.message), where: stepOf(failure), at: failure.at };
   for (const { failures, lastFailure, detail } of row.open.values())

@@ -35,6 +35,33 @@ async function failures(rig: AdminRig, query = ""): Promise<FailureReport> {
 }
 
 describe("failures", () => {
+  it("are not attempts that were interrupted, unless they failed before or it happens again", async () => {
+    const rig = await AdminRig.start();
+    const cases = {
+      restarted: ["engine-restarted"],
+      crashed: ["engine-crashed", "engine-crashed"],
+      redeployed: ["connection-lost", "deployment-unavailable"],
+      failing: ["handler-error", "engine-restarted"],
+      dying: ["connection-lost", "connection-lost"],
+    };
+    for (const [key, codes] of Object.entries(cases)) {
+      const id = await rig.invoke({ service: "Deploy", handler: "run", key });
+      for (const code of codes) {
+        const row = () => rig.engine.tables.invocations.get(id) ?? assert.fail();
+        const counted = code === "connection-lost" || code === "handler-error";
+        const loss = { code, message: `${key}: ${code}`, counted, pause: false, retryDelayMs: 0 };
+        await rig.engine.propose({ kind: "attempt-lost", id, attempt: row().attempt, ...loss });
+        assert.equal(row().status, "running");
+      }
+    }
+    const { items } = await failures(rig);
+    assert.deepEqual(items.map(({ message }) => message).toSorted(), [
+      "dying: connection-lost",
+      "failing: handler-error",
+    ]);
+    await rig.close();
+  });
+
   it("are grouped by what went wrong, and say with which deployment they began", async () => {
     const rig = await AdminRig.start();
     const { engine } = rig;

@@ -84,7 +84,8 @@ class Beginning {
   }
 
   of(group: FailureGroup): Readonly<DeploymentRow> | undefined {
-    const { service, handler, first } = group;
+    const { service, handler, first, byRequest } = group;
+    if (byRequest === true) return undefined;
     const seen = this.#seen.get(messageOf(group)) ?? new Set();
     const serving = this.#deployments.filter(({ revisions }) => Object.hasOwn(revisions, service));
     const index = serving.findLastIndex(({ id }) => seen.has(id));

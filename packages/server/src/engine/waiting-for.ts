@@ -5,6 +5,8 @@
  */
 
 import {
+  ENGINE_CRASHED,
+  ENGINE_RESTARTED,
   fullBucket,
   newestFailure,
   objectKeyOf,
@@ -132,6 +134,7 @@ function retryWait(row: Readonly<Invocation>, now: number): Wait {
   const isOfStep = step !== "" && detail.startsWith(prefix);
   const failures = Math.max(1, row.retryCount, ...(isOfStep ? failuresOf(row, step) : []));
   const failed = `${isOfStep ? `step \`${listed(step)}\` ` : ""}failed ${times(failures)}`;
+  const isInterrupted = failure?.code === ENGINE_CRASHED || failure?.code === ENGINE_RESTARTED;
   const message = short(isOfStep ? detail.slice(prefix.length) : detail);
   return {
     info: {
@@ -140,7 +143,7 @@ function retryWait(row: Readonly<Invocation>, now: number): Wait {
       since: iso(failure?.at ?? row.modifiedAt),
       until: iso(row.nextRetryAt),
     },
-    sentence: `${failed}, next try ${comes(row.nextRetryAt, now)}: ${message}`,
+    sentence: `${isInterrupted ? "was interrupted" : failed}, next try ${comes(row.nextRetryAt, now)}: ${message}`,
   };
 }
 

@@ -14,7 +14,7 @@ import type { FailureGroup, FailureQuery } from "./store.ts";
 const GROUPS_MAX = 500;
 
 /** What the failures of a group have in common. `message` and `at` are those of the newest one that was read. */
-export type FailureCause = Pick<FailureGroup, "id" | "service" | "handler" | "where"> & {
+export type FailureCause = Pick<FailureGroup, "id" | "service" | "handler" | "where" | "byRequest"> & {
   message: string;
   at: number;
 };

@@ -130,6 +130,8 @@ export type FailureGroup = {
   readonly handler: string;
   /** The command that failed, as "step charge"; "" if it was none. */
   readonly where: string;
+  /** They were cancelled or killed. */
+  readonly byRequest?: true;
   /** Of the newest. */
   readonly message: string;
   readonly count: number;
