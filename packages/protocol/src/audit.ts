@@ -18,6 +18,10 @@ export type AuditEntry = {
   readonly action: string;
   /** What it was done to: "deploy/shop@42/run", "cart/ada", or the address of a deployment. */
   readonly target: string;
+  /** What was set, without payloads: "concurrency 5, was concurrency 2". */
+  readonly detail?: string;
+  /** The beginning of the value that was given to a state, a promise or a step. Not for viewers. */
+  readonly value?: string;
   readonly invocationId?: string;
   /** The bulk action that was ordered. */
   readonly jobId?: string;
@@ -31,7 +35,7 @@ export type AuditFilter = {
   /** Name of the token. */
   readonly name?: string;
   readonly action?: string;
-  /** Text in the target, the id of the invocation, or the reason. */
+  /** Text in target, detail, ids or reason. An invocation's id also finds what reached it as one of many, or through a caller. */
   readonly contains?: string;
   readonly after?: string;
   readonly before?: string;

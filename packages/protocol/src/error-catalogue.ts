@@ -322,6 +322,12 @@ export const errorCatalogue = {
     message: 'Deployment "{deploymentId}" does not exist',
     hint: "holdfast deployments list shows all deployments.",
   },
+  "deployment-id-ambiguous": {
+    status: 409,
+    source: "admin",
+    message: 'Several deployment ids begin with "{prefix}"',
+    hint: "Use more characters of the id. holdfast deployments list shows all deployments.",
+  },
   "deployment-id-invalid": {
     status: 400,
     source: "admin",

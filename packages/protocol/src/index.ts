@@ -203,7 +203,14 @@ export { csvOf, queryText, rowsAsObjects } from "./query-text.ts";
 export { CHANGES_ALIVE_MS, type ChangeLine } from "./changes.ts";
 export { causesOf, reasonOf, withCauses } from "./error-causes.ts";
 export { bareMessage, withoutValues } from "./failure-text.ts";
-export { attemptsOf, TIME_WORDS, timeSpent, type TimeKind, type TimeSpent } from "./time-spent.ts";
+export {
+  attemptsOf,
+  TIME_WORDS,
+  TIMED_ENTRIES_MAX,
+  timeSpent,
+  type TimeKind,
+  type TimeSpent,
+} from "./time-spent.ts";
 export { logLine } from "./log-line.ts";
 export { tlsFault } from "./tls-fault.ts";
 export { shownBytes } from "./shown-bytes.ts";

@@ -34,6 +34,9 @@ export const TIME_WORDS: Readonly<Record<TimeKind, string>> = {
   unread: "not read",
 };
 
+/** Of a longer journal, the rest is "not read". */
+export const TIMED_ENTRIES_MAX = 20_000;
+
 export type TimeSpent = {
   readonly totalMs: number;
   /** Those that are not empty, the longest first. Times that overlap count once, and all add up to the total. */

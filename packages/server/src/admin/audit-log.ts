@@ -3,15 +3,16 @@
  * after a crash both are there, or none. What was refused has changed nothing, and is in the server's log only.
  */
 
-import type { AuditEntry, Page } from "@holdfast/protocol";
+import { shortText, type AuditEntry, type Page } from "@holdfast/protocol";
 
 import { iso } from "../base/shown-time.ts";
 import { AUDIT_ROWS, auditEntryIn, auditId, auditRemoval, placeOfTime } from "../engine/audit-entry.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
+import { linkedTo, sweepLinks } from "./audit-links.ts";
 import type { Operator } from "./operators.ts";
 
 /** What was done, and to what. */
-export type Deed = Pick<AuditEntry, "action" | "target" | "invocationId" | "jobId">;
+export type Deed = Pick<AuditEntry, "action" | "target" | "detail" | "value" | "invocationId" | "jobId">;
 
 export type AuditLimits = {
   /** Entries are removed after this time, ms. */
@@ -30,7 +31,7 @@ export type ReadAuditFilter = {
 };
 
 /** Patterns of limit rules, for example, can be many. */
-const TARGET_LENGTH_MAX = 500;
+const TEXT_LENGTH_MAX = 500;
 const ROWS_PER_TURN = 200;
 /** Sorts behind every id. */
 const END = "~";
@@ -46,11 +47,20 @@ export class AuditLog {
   }
 
   /** The entry for a change that is about to be proposed. `auditDocument` makes what has to go with it. */
-  entryOf(operator: Operator, { target, ...deed }: Deed, outcome = "done"): AuditEntry {
+  entryOf(operator: Operator, { target, detail, value, ...deed }: Deed, outcome = "done"): AuditEntry {
     const at = this.#engine.now();
     this.#made += 1;
     const id = auditId(at, this.#made, this.#engine.tables.meta.epoch);
-    return { id, at: iso(at), ...operator, ...deed, target: target.slice(0, TARGET_LENGTH_MAX), outcome };
+    return {
+      id,
+      at: iso(at),
+      ...operator,
+      ...deed,
+      target: shortText(target, TEXT_LENGTH_MAX),
+      ...(detail === undefined ? {} : { detail: shortText(detail, TEXT_LENGTH_MAX) }),
+      ...(value === undefined ? {} : { value: shortText(value, TEXT_LENGTH_MAX) }),
+      outcome,
+    };
   }
 
   /** Newest first. `cursor`: the last id of the page before. */
@@ -67,10 +77,11 @@ export class AuditLog {
           ? ""
           : placeOfTime(Math.max(0, filter.before));
     const items: AuditEntry[] = [];
+    const isLinked = linkedTo(this.#engine.tables, filter.contains ?? "");
     for (;;) {
       const page = this.#read(from, end);
       for (const entry of page) {
-        if (!isMeant(filter, entry)) continue;
+        if (!isMeant(filter, entry, isLinked)) continue;
         if (items.length === limit) return { items, nextCursor: items.at(-1)?.id ?? "" };
         items.push(entry);
       }
@@ -94,7 +105,7 @@ export class AuditLog {
       if (removed.length > 0)
         await this.#engine.propose({ kind: "keep-documents" }, removed.map(auditRemoval));
       const last = page.at(-1);
-      if (last === undefined || page.length < ROWS_PER_TURN) return;
+      if (last === undefined || page.length < ROWS_PER_TURN) return sweepLinks(this.#engine);
       from = behind(last.id);
       await this.#engine.pause();
     }
@@ -111,11 +122,15 @@ function behind(id: string): string {
   return `${id}\u0000`;
 }
 
-function isMeant({ name, action, contains }: ReadAuditFilter, entry: AuditEntry): boolean {
+function isMeant(
+  { name, action, contains }: ReadAuditFilter,
+  entry: AuditEntry,
+  isLinked: (entry: AuditEntry) => boolean,
+): boolean {
   if (name !== undefined && entry.name !== name) return false;
   if (action !== undefined && entry.action !== action) return false;
-  if (contains === undefined) return true;
+  if (contains === undefined || isLinked(entry)) return true;
   const wanted = contains.toLowerCase();
-  const { target, invocationId = "", jobId = "", reason = "" } = entry;
-  return [target, invocationId, jobId, reason].some((text) => text.toLowerCase().includes(wanted));
+  const { target, detail = "", invocationId = "", jobId = "", reason = "" } = entry;
+  return [target, detail, invocationId, jobId, reason].some((text) => text.toLowerCase().includes(wanted));
 }

@@ -3,6 +3,7 @@
 import { isAuditId } from "../engine/audit-entry.ts";
 import { instant, invalid } from "../http/json-request.ts";
 import { queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
+import { seesPayloads } from "./payloads.ts";
 
 const PAGE_DEFAULT = 50;
 const PAGE_MAX = 1_000;
@@ -27,5 +28,6 @@ export async function listAudit(exchange: AdminExchange): Promise<AdminAnswer> {
     },
     { limit: Math.max(1, queryCount(limit, "limit", PAGE_DEFAULT, PAGE_MAX)), cursor },
   );
-  return { body: page };
+  if (seesPayloads(exchange.operator)) return { body: page };
+  return { body: { ...page, items: page.items.map(({ value: _value, ...entry }) => entry) } };
 }

@@ -180,3 +180,54 @@ describe("the record", () => {
     assert.equal((await entries()).length, 1);
   });
 });
+
+describe("the record of a server that keeps it for a month", () => {
+  it("hides values from viewers, and finds an action on many for a week after the invocation is gone", async () => {
+    const viewer = { headers: { authorization: "Bearer of vera" } };
+    const hourly: Array<() => Promise<void>> = [];
+    const own = await AdminRig.start({
+      tokens: readAdminTokens([
+        `ada:admin=${HASH}`,
+        `vera:viewer=${createHash("sha256").update("of vera").digest("hex")}`,
+      ]),
+      audit: { keptMs: 30 * DAY_MS, entriesMax: 100 },
+      hourly: (run) => hourly.push(run),
+    });
+    const found = async (text: string): Promise<AuditEntry[]> =>
+      (await own.get(`/audit?contains=${text}`, viewer)).json.items;
+    await own.send("PUT", "/services/Deploy/state/k", { entries: { pin: "8-1-5" } }, { headers: ADA });
+    assert.deepEqual(
+      (await found("pin")).map(({ detail, value }) => [detail, value]),
+      [["set pin", undefined]],
+    );
+    assert.deepEqual(await found("8-1-5"), []);
+
+    const [kept, purged] = [
+      await own.invoke({ ...order, key: "a" }),
+      await own.invoke({ ...order, key: "b" }),
+    ];
+    await own.send(
+      "POST",
+      "/invocations/bulk",
+      { action: "kill", filter: { service: "Deploy" } },
+      { headers: ADA },
+    );
+    await until(async () => (await found(kept))[0]?.outcome === "2 done");
+    await own.engine.propose({ kind: "purge", id: purged, journalOnly: false });
+    const afterDays = async (days: number): Promise<number[]> => {
+      own.engine.time += days * DAY_MS;
+      await hourly[0]?.();
+      return [(await found(kept)).length, (await found(purged)).length];
+    };
+    assert.deepEqual(
+      [await afterDays(6), await afterDays(2), await afterDays(30)],
+      [
+        [1, 1],
+        [1, 0],
+        [0, 0],
+      ],
+    );
+    assert.deepEqual(own.engine.tables.documents.scan("documents/audit", "documents/audit~", 9), []);
+    await own.close();
+  });
+});

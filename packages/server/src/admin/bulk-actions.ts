@@ -9,6 +9,8 @@ import { HoldfastError, type BulkProgress } from "@holdfast/protocol";
 import { iso } from "../base/shown-time.ts";
 import { auditDocument } from "../engine/audit-entry.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
+import { orderDetail } from "./audit-deeds.ts";
+import { auditLink } from "./audit-links.ts";
 import type { AuditLog } from "./audit-log.ts";
 import {
   filterText,
@@ -30,7 +32,8 @@ import {
 import { planBulk, restartOf } from "./bulk-plan.ts";
 import { performAction, previewAction } from "./invocation-actions.ts";
 import { eachMatch, newestMatchFirst, type Match } from "./invocation-search.ts";
-import { bulkAction, type OperatorAction } from "./operator-actions.ts";
+import { bulkAction, changeAction, type OperatorAction } from "./operator-actions.ts";
+import type { Operator } from "./operators.ts";
 
 /** Number of records proposed at a time. */
 const SLICE = 50;
@@ -71,9 +74,10 @@ export class BulkActions {
     return this.#job(id).progress;
   }
 
+  /** By its id, or by a beginning that no other has. */
   #job(id: string): Job {
-    const job = this.#jobs.get(id);
-    if (job === undefined) throw new HoldfastError("bulk-action-not-found", { id });
+    const [job, other] = [...this.#jobs.values()].filter(({ progress }) => progress.id.startsWith(id));
+    if (job === undefined || other !== undefined) throw new HoldfastError("bulk-action-not-found", { id });
     return job;
   }
 
@@ -107,7 +111,12 @@ export class BulkActions {
     const orderedAt = this.#engine.now();
     // Uses the source of deployment ids, for a random id.
     const id = this.#engine.deploymentId().replace("dp_", "bulk_");
-    const deed = { action: `${request.action} many`, target: filterText(filter), jobId: id };
+    const deed = {
+      action: `${request.action} many`,
+      target: filterText(filter),
+      jobId: id,
+      ...orderDetail(request),
+    };
     return {
       order: { ...order, request: this.#withFixedTime(order) },
       orderedAt,
@@ -142,11 +151,15 @@ export class BulkActions {
   }
 
   /** Stops the action. Completed changes stay. */
-  async stop(id: string): Promise<BulkProgress> {
+  async stop(id: string, operator: Operator): Promise<BulkProgress> {
     const job = this.#job(id);
     if (job.progress.finished) return job.progress;
     job.progress.stopped = "stopped by an operator";
-    if (!job.order.dryRun) await this.#keep([jobDocument(job)]);
+    if (job.order.dryRun) return job.progress;
+    const deed = { action: `stop ${job.audit.action}`, target: job.audit.target, jobId: job.progress.id };
+    const entry = this.#deps.audit.entryOf(operator, deed);
+    await this.#keep([jobDocument(job), auditDocument(entry)]);
+    this.#deps.onAction(changeAction(entry));
     return job.progress;
   }
 
@@ -289,7 +302,7 @@ export class BulkActions {
       const row = this.#rowOf(id);
       if (previewAction(this.#engine, row, order.request).outcome === "unchanged") return;
       const { done, failedCount } = progress;
-      const documents = [placeDocument(progress.id, { next, done, failedCount })];
+      const documents = [placeDocument(progress.id, { next, done, failedCount }), auditLink(job.audit, id)];
       // What was refused so far is kept with the place that is behind it.
       if (job.hasNewLines) documents.push(jobDocument(job));
       const { newInvocationId } = await performAction(this.#engine, row, order.request, documents);

@@ -21,6 +21,8 @@ import { refusalOf } from "../ingress/outcome.ts";
 import { jsonOf, param, queryBoolean, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 import { restateDeployment } from "./restate/deployment-view.ts";
 
+const ID_PREFIX = /^dp_1[0-9A-Za-z]{0,22}$/;
+
 export function listDeployments(exchange: AdminExchange): AdminAnswer {
   readQuery(exchange);
   const rows = allDeployments(exchange.engine.tables);
@@ -140,14 +142,21 @@ function reachability(engine: EngineAccess, id: string): DeploymentReachability 
 
 /** Finds a deployment by id or by a prefix of it. */
 export function requireDeployment(tables: Tables, id: string): Readonly<DeploymentRow> {
-  const exact = tables.deployments.get(id);
-  if (exact !== undefined) return exact;
-  const deploymentId = id.slice(0, 100);
-  if (!/^dp_1[0-9A-Za-z]{0,22}$/.test(id)) throw new HoldfastError("deployment-id-invalid", { deploymentId });
-  const [row, other] = allDeployments(tables).filter((candidate) => candidate.id.startsWith(id));
-  if (row === undefined || other !== undefined)
-    throw new HoldfastError("deployment-not-found", { deploymentId });
-  return row;
+  const row = tables.deployments.get(wholeDeploymentId(tables, id));
+  if (row !== undefined) return row;
+  const code = ID_PREFIX.test(id) ? "deployment-not-found" : "deployment-id-invalid";
+  throw new HoldfastError(code, { deploymentId: id.slice(0, 100) });
+}
+
+/** The id that begins so, or else what was given. `removed`: ids of deployments that invocations still name. */
+export function wholeDeploymentId(tables: Tables, given: string, removed: readonly string[] = []): string {
+  if (!ID_PREFIX.test(given)) return given;
+  const known = new Set([...allDeployments(tables).map(({ id }) => id), ...removed]);
+  if (known.has(given)) return given;
+  const candidates = [...known].filter((id) => id.startsWith(given));
+  if (candidates.length > 1)
+    throw new HoldfastError("deployment-id-ambiguous", { prefix: given, candidates });
+  return candidates[0] ?? given;
 }
 
 /**

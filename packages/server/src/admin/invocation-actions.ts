@@ -30,6 +30,7 @@ import {
   text,
 } from "../http/json-request.ts";
 import { refusalOf } from "../ingress/outcome.ts";
+import { wholeDeploymentId } from "./deployments.ts";
 import { planOf } from "./restart-plan.ts";
 import { firstWithOwnId, restartPointOf } from "./restart-point.ts";
 
@@ -246,7 +247,7 @@ function startOf({ at, delayMs = 0 }: ActionRequest, engine: EngineAccess): numb
 /** Returns undefined to keep the present deployment. */
 function deploymentFor(engine: EngineAccess, row: Readonly<Invocation>, wanted: string): string | undefined {
   if (wanted === "keep") return row.deployment;
-  if (wanted !== "latest") return wanted;
+  if (wanted !== "latest") return wholeDeploymentId(engine.tables, wanted);
   const { service } = row.target;
   const latest = engine.tables.service(service)?.deployment;
   if (latest === undefined) throw new HoldfastError("service-not-found", { service });

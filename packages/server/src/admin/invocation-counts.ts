@@ -10,6 +10,7 @@ import { iso } from "../base/shown-time.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { oneOf } from "../http/json-request.ts";
 import { readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
+import { withWholeIds } from "./invocation-lookup.ts";
 import {
   eachMatch,
   FILTER_NAMES,
@@ -38,7 +39,7 @@ export async function getInvocationCounts(exchange: AdminExchange): Promise<Admi
   const by = oneOf(...COUNTED_BY)(given ?? "status", "by");
   const filter = await withReasons(
     engine,
-    readQueryFilter(query),
+    withWholeIds(engine, readQueryFilter(query)),
     by === "reason" || query.reason !== undefined,
   );
   const groups = new Map<string, Group>();

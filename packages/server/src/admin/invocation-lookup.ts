@@ -1,9 +1,11 @@
-/** Finds an invocation by its id or a prefix of it. */
+/** Finds an invocation by its id or a prefix of it, and completes the ids in filters. */
 
 import type { Invocation } from "@holdfast/engine";
 import { HoldfastError, parseInvocationId } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
+import { wholeDeploymentId } from "./deployments.ts";
+import type { ReadFilter } from "./invocation-search.ts";
 import { targetText } from "./invocation-view.ts";
 
 const ID_LENGTH = 38;
@@ -35,4 +37,26 @@ export function requireInvocation(engine: EngineAccess, given: string): Readonly
       .slice(0, CANDIDATES_SHOWN)
       .map(({ id, target, status }) => ({ id, target: targetText(target), status })),
   });
+}
+
+/** Completes shortened ids. One that nothing begins with stays, and matches nothing. */
+export function withWholeIds(engine: EngineAccess, filter: ReadFilter): ReadFilter {
+  const { ids, caller, deployment } = filter;
+  const used = (): readonly string[] => engine.store.countInvocations().map((group) => group.deployment);
+  return {
+    ...filter,
+    ...(ids === undefined ? {} : { ids: ids.map((id) => wholeInvocationId(engine, id)) }),
+    ...(caller === undefined ? {} : { caller: wholeInvocationId(engine, caller) }),
+    ...(deployment === undefined ? {} : { deployment: wholeDeploymentId(engine.tables, deployment, used()) }),
+  };
+}
+
+function wholeInvocationId(engine: EngineAccess, given: string): string {
+  if (given.length >= ID_LENGTH || !PREFIX.test(given)) return given;
+  try {
+    return requireInvocation(engine, given).id;
+  } catch (error) {
+    if (error instanceof HoldfastError && error.code === "invocation-not-found") return given;
+    throw error;
+  }
 }

@@ -27,7 +27,7 @@ import {
   previewAction,
   readAction,
 } from "./invocation-actions.ts";
-import { requireInvocation } from "./invocation-lookup.ts";
+import { requireInvocation, withWholeIds } from "./invocation-lookup.ts";
 import { FILTER_NAMES, findPage, readFilter, readQueryFilter } from "./invocation-search.ts";
 import { detailOf, summaryOf, waitContextOf } from "./invocation-view.ts";
 import { journalPage, PAGE_ENTRIES_MAX } from "./journal-page.ts";
@@ -48,7 +48,7 @@ export async function listInvocations(exchange: AdminExchange): Promise<AdminAns
     "order",
     ...FILTER_NAMES,
   );
-  const filter = readQueryFilter(query);
+  const filter = withWholeIds(engine, readQueryFilter(query));
   const pageSize = Math.max(1, queryCount(limit, "limit", PAGE_DEFAULT, PAGE_MAX));
   const body: Page<InvocationSummary> = await findPage(
     engine,
@@ -160,7 +160,7 @@ export async function startBulk(exchange: AdminExchange): Promise<AdminAnswer> {
     repeat: boolean,
     ...ACTION_FIELDS[action],
   });
-  const filter = required(given.filter, "filter");
+  const filter = withWholeIds(exchange.engine, required(given.filter, "filter"));
   if (Object.keys(filter).length === 0) {
     throw invalid(
       '"filter" must have at least one condition, so that nothing is done to everything by mistake',
@@ -190,7 +190,7 @@ export function getBulk(exchange: AdminExchange): AdminAnswer {
 }
 
 export async function stopBulk(exchange: AdminExchange): Promise<AdminAnswer> {
-  return { body: await exchange.bulk.stop(param(exchange, "id")) };
+  return { body: await exchange.bulk.stop(param(exchange, "id"), exchange.operator) };
 }
 
 function pick(value: unknown, names: readonly string[]): unknown {

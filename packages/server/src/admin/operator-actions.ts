@@ -8,6 +8,7 @@ export type OperatorAction = Partial<Operator> & {
   /** E.g. "cancel"; of a request that was refused "POST /invocations/inv_1…/cancel". */
   readonly action: string;
   readonly target?: string;
+  readonly detail?: string;
   readonly invocationId?: string;
   /** "done", or the code of the error. */
   readonly outcome: string;
@@ -23,7 +24,8 @@ export function mayChange(method: string, path: readonly string[]): boolean {
   return method !== "GET" && path.at(-1) !== "query";
 }
 
-export function changeAction({ id: _id, at: _at, ...did }: AuditEntry): OperatorAction {
+/** The server's log has no payloads. */
+export function changeAction({ id: _id, at: _at, value: _value, ...did }: AuditEntry): OperatorAction {
   return did;
 }
 

@@ -40,6 +40,14 @@ export const auditView = defineView<AuditEntry>({
       read: ({ outcome }) => outcome,
     },
     { name: "reason", type: "text", meaning: "the reason that was given", read: ({ reason }) => reason },
+    { name: "detail", type: "text", meaning: "what was set, e.g. the limit", read: ({ detail }) => detail },
+    {
+      name: "value",
+      type: "text",
+      meaning: "beginning of the value that was given to a state, a promise or a step",
+      isPayload: true,
+      read: ({ value }) => value,
+    },
   ],
   branches: {
     whole: { from: "main.meta AS m", where: `m.key > '${AUDIT_ROWS}' AND m.key < '${AUDIT_ROWS}~'` },
