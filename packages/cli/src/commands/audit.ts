@@ -12,7 +12,13 @@ const PAGE_MAX = 1_000;
 export const audit: Command = defineCommand({
   description:
     "What was changed through the admin API, the newest first. What was refused has changed nothing, and is in the server's log.",
-  args: [{ name: "text", help: "only with this text in the target, the id or the reason", optional: true }],
+  args: [
+    {
+      name: "text",
+      help: "only with this text in the target, the detail or the reason, or about this invocation",
+      optional: true,
+    },
+  ],
   options: {
     name: { type: "string", value: "NAME", help: "only by the token with this name" },
     action: { type: "string", value: "ACTION", help: "only this, e.g. kill" },
@@ -49,7 +55,8 @@ export const audit: Command = defineCommand({
       cursor = page.nextCursor;
     } while (cursor !== undefined && items.length < limit);
     if (out.isJson) for (const entry of items) out.jsonLine(entry);
-    else if (items.length === 0) out.note("Nothing was changed.");
+    else if (items.length === 0)
+      out.note(Object.keys(filter).length === 0 ? "Nothing was changed." : "No entry matches.");
     else
       out.table(
         [
@@ -57,6 +64,7 @@ export const audit: Command = defineCommand({
           { title: "WHO" },
           { title: "ACTION" },
           { title: "TARGET", shrinks: true },
+          { title: "DETAIL", shrinks: true },
           { title: "OUTCOME", shrinks: true },
           { title: "REASON", shrinks: true },
         ],
@@ -65,6 +73,7 @@ export const audit: Command = defineCommand({
           entry.name ?? entry.from ?? "the server",
           entry.action,
           entry.target,
+          [entry.detail, entry.value].filter((text) => text !== undefined).join(": "),
           entry.outcome,
           entry.reason ?? "",
         ]),

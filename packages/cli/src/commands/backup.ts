@@ -13,7 +13,7 @@ import {
 } from "@holdfast/server/backup";
 
 import { CliError, usageError } from "../cli-error.ts";
-import { connectionOptions, defineCommand, type Command, type ConnectionValues } from "../command.ts";
+import { changeOptions, defineCommand, type Command, type ConnectionValues } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
@@ -38,7 +38,7 @@ export const backup: Command = defineCommand({
   ],
   options: {
     data: { type: "string", value: "DIR", help: "a data directory that no server has open" },
-    ...connectionOptions,
+    ...changeOptions,
   },
   examples: [
     { line: "holdfast backup /backups/", help: "a new file in this directory" },

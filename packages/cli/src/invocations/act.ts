@@ -224,7 +224,7 @@ async function showMatches({ client, out }: Deed, { requests }: Job): Promise<vo
     limit: MATCHES_SHOWN,
   });
   out.table(
-    summaryColumns,
+    summaryColumns(),
     items.map((summary) => summaryRow(summary, out.now)),
   );
   if (items.length === MATCHES_SHOWN) out.print("…");

@@ -2,7 +2,9 @@
 import { HoldfastClientError, type Client } from "@holdfast/client";
 import type { InvocationFilter, ServiceInfo } from "@holdfast/protocol";
 
-import { usageError } from "../cli-error.ts";
+import { CliError, usageError } from "../cli-error.ts";
+import { ExitCode } from "../exit-code.ts";
+import type { Output } from "../output/output.ts";
 import { filterOf, type FilterValues } from "./filter-options.ts";
 
 export type Selection =
@@ -35,6 +37,32 @@ export async function selectionOf(
   }
   if (address === undefined) return { kind: "filter", filter };
   return { kind: "filter", filter: merged(await addressFilter(address, scope.client), filter) };
+}
+
+export const ONE_HELP = `${ADDRESS_HELP}: of several the newest`;
+
+/** The id that is given, or that of the newest invocation at an address. */
+export async function oneInvocation(
+  given: string,
+  { client, out }: { readonly client: Client; readonly out: Output },
+): Promise<string> {
+  if (given.startsWith(ID_PREFIX)) return given;
+  const found: string[] = [];
+  for await (const { id } of client.admin.invocations.each({
+    ...(await addressFilter(given, client)),
+    limit: 2,
+  }))
+    if (found.push(id) === 2) break;
+  const [newest, other] = found;
+  if (newest === undefined) {
+    throw new CliError("invocation-not-found", `There is no invocation of "${given}"`, {
+      exitCode: ExitCode.notFound,
+      hint: `Give an ${ADDRESS_HELP}. holdfast invocations list shows what is kept.`,
+    });
+  }
+  if (other !== undefined)
+    out.note(`${newest} is the newest of several: holdfast invocations list shows the others.`);
+  return newest;
 }
 
 /** The meaning of an address depends on the service: a plain service has no keys, and a key can have the name of a handler. */

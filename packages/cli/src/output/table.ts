@@ -28,7 +28,7 @@ export function formatTable(
   const paint = look.paint ?? plain;
   const cells = rows.map((row) => columns.map((_, index) => cleaned(row[index] ?? "")));
   const widths = columns.map(({ title }, index) =>
-    Math.max(widthOf(title), ...cells.map((row) => widthOf(textOf(row[index] ?? "")))),
+    cells.reduce((widest, row) => Math.max(widest, widthOf(textOf(row[index] ?? ""))), widthOf(title)),
   );
   if (look.width !== undefined) shrink(columns, widths, look.width);
   const titles = columns.map(({ title }): Cell => ({ text: title, style: "dim" }));

@@ -105,6 +105,31 @@ export class InvocationAdmin {
     return this.#transport.json(["invocations", id, "journal"], { query: { ...options } });
   }
 
+  /**
+   * Reads the rest of a long journal, of which `get` has the beginning: all of it, or until there are `entriesMax`.
+   *
+   * @example const { journal } = await admin.invocations.withJournal(await admin.invocations.get(id));
+   */
+  async withJournal(
+    detail: InvocationDetail,
+    entriesMax = Number.POSITIVE_INFINITY,
+  ): Promise<InvocationDetail> {
+    const journal = [...detail.journal];
+    const end = Math.min(detail.journalEntries, entriesMax);
+    while (journal.length < end) {
+      const { items } = await this.journal(detail.id, { from: journal.length });
+      if (items.length === 0) break;
+      journal.push(...items.slice(0, end - journal.length));
+    }
+    return { ...detail, journal };
+  }
+
+  /** The whole value of one entry of a journal as it is stored, or its whole failure as JSON. */
+  async payload(id: string, index: number): Promise<Uint8Array> {
+    const response = await this.#transport.send(["invocations", id, "journal", String(index)]);
+    return new Uint8Array(await response.arrayBuffer());
+  }
+
   /** Cancels an invocation: the next wait of its handler throws, so that it can clean up. */
   cancel(id: string): Promise<InvocationActionResponse> {
     return this.#act(id, "cancel");

@@ -1,4 +1,4 @@
-import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 import { changeRows } from "../../shared/deployment-view.ts";
 
@@ -10,7 +10,7 @@ export const activate: Command = defineCommand({
   options: {
     breaking: { type: "boolean", help: "allow handlers to disappear that only the newer deployment has" },
     "dry-run": { type: "boolean", help: "show what would change, and change nothing" },
-    ...connectionOptions,
+    ...changeOptions,
   },
   examples: [{ line: "holdfast deployments activate dp_1cPQ", help: "back to an earlier version" }],
   async run({ args, options, out, environment }) {

@@ -1,4 +1,4 @@
-import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import { shownLine } from "../../output/shown-text.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 
@@ -12,7 +12,7 @@ export const move: Command = defineCommand({
   ],
   options: {
     "dry-run": { type: "boolean", help: "only check what is served there" },
-    ...connectionOptions,
+    ...changeOptions,
   },
   examples: [{ line: "holdfast deployments move dp_1cPQ http://shop-v42.new:9080", help: "to another host" }],
   async run({ args, options, out, environment }) {

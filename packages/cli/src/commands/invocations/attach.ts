@@ -1,15 +1,16 @@
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { ONE_HELP, oneInvocation } from "../../invocations/selection.ts";
 import { printValue } from "../../output/value.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 
 export const attach: Command = defineCommand({
   description: "Prints the result. If the invocation fails, the exit code is 1.",
-  args: [{ name: "invocation", help: "id, or its first characters" }],
+  args: [{ name: "invocation", help: ONE_HELP }],
   options: connectionOptions,
   examples: [{ line: "holdfast invocations attach inv_1bcDe", help: "wait for the result" }],
   async run({ args, options, out, environment }) {
     const client = connectTo(options, environment);
-    const { id } = await client.admin.invocations.get(args[0] ?? "");
+    const { id } = await client.admin.invocations.get(await oneInvocation(args[0] ?? "", { client, out }));
     printValue(out, await client.invocation(id).attach());
   },
 });

@@ -1,7 +1,14 @@
-import { compareRuns, differenceText, formatDuration, type ComparedSide } from "@holdfast/protocol";
+import {
+  compareRuns,
+  differenceText,
+  formatDuration,
+  type ComparedSide,
+  type InvocationDetail,
+} from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { ONE_HELP, oneInvocation } from "../../invocations/selection.ts";
 import { statusCell } from "../../invocations/summary-table.ts";
 import { shownLine } from "../../output/shown-text.ts";
 import type { Cell } from "../../output/table.ts";
@@ -10,7 +17,7 @@ import { connectTo } from "../../shared/connect-to.ts";
 
 export const compare: Command = defineCommand({
   args: [
-    { name: "invocation", help: "id, or its first characters" },
+    { name: "invocation", help: ONE_HELP },
     {
       name: "other",
       help: "the one to compare it with; default: the one that it was restarted from",
@@ -26,12 +33,15 @@ export const compare: Command = defineCommand({
     { line: "holdfast invocations compare inv_1bcDe inv_1xyZa --all", help: "all steps of two runs" },
   ],
   async run({ args: [id = "", given], options, out, environment }) {
-    const { invocations } = connectTo(options, environment).admin;
-    const named = await invocations.get(id);
+    const client = connectTo(options, environment);
+    const { invocations } = client.admin;
+    const read = async (one: string): Promise<InvocationDetail> =>
+      invocations.withJournal(await invocations.get(await oneInvocation(one, { client, out })));
+    const named = await read(id);
     const before = given ?? named.restartedFrom;
     if (before === undefined)
       throw usageError(`${named.id} is no restart: give a second id to compare it with`);
-    const other = await invocations.get(before);
+    const other = await read(before);
     // The older one comes first.
     const [first, second] = given === undefined ? [other, named] : [named, other];
     const steps = compareRuns(first, second);
@@ -62,9 +72,6 @@ export const compare: Command = defineCommand({
           }),
         );
       }
-      for (const { id: each, journal, journalEntries } of [first, second])
-        if (journal.length < journalEntries)
-          out.note(`Of ${each} the first ${journal.length} of ${journalEntries} entries were compared.`);
     });
   },
 });

@@ -1,7 +1,12 @@
+import { isUtf8 } from "node:buffer";
+
+import { HoldfastClientError, type Client } from "@holdfast/client";
 import {
   formatDuration,
   TIME_WORDS,
+  TIMED_ENTRIES_MAX,
   timeSpent,
+  type AuditEntry,
   type FailureInfo,
   type InvocationDetail,
   type InvocationEvent,
@@ -10,10 +15,12 @@ import {
   type WaitInfo,
 } from "@holdfast/protocol";
 
+import { usageError } from "../../cli-error.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { ONE_HELP, oneInvocation } from "../../invocations/selection.ts";
 import { statusCell } from "../../invocations/summary-table.ts";
 import type { Output } from "../../output/output.ts";
-import { shownLine } from "../../output/shown-text.ts";
+import { shownLine, shownLines } from "../../output/shown-text.ts";
 import type { Cell } from "../../output/table.ts";
 import { fullTime, relativeTime } from "../../output/time.ts";
 import { previewText } from "../../output/value.ts";
@@ -21,38 +28,101 @@ import { showBlockers } from "../../shared/blockers.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 import { showWhile, watchOption } from "../../shared/watch.ts";
 
-const ENTRIES_SHOWN = 60;
+const ENTRIES_AT_END = 30;
+/** A larger journal is not read on, only to say where the time went. */
+const TIMED_BYTES_MAX = 16 * 1024 * 1024;
+const DEEDS_SHOWN = 10;
 const EVENTS_SHOWN = 20;
 /** Most waits that the sentence of a reason names. */
 const NAMED_IN_REASON = 2;
 
 export const describe: Command = defineCommand({
-  args: [{ name: "invocation", help: "id, or its first characters" }],
+  args: [{ name: "invocation", help: ONE_HELP }],
   options: {
     "full-journal": { type: "boolean", help: "show every entry of a long journal" },
+    entry: {
+      type: "string",
+      value: "N",
+      help: "print only the whole value or failure of this entry of the journal",
+    },
     ...watchOption,
     ...connectionOptions,
   },
   examples: [
     { line: "holdfast invocations describe inv_1bcDe", help: "what it waits for, and what it has done" },
+    { line: "holdfast invocations describe deploy/shop@42/run", help: "the newest run of a workflow" },
     { line: "holdfast invocations describe inv_1bcDe --json", help: "for scripts: everything that is known" },
   ],
-  async run({ args, options, out, environment }) {
+  async run({ args: [given = ""], options, out, environment }) {
     const client = connectTo(options, environment);
-    const [invocation = ""] = args;
+    const { invocations } = client.admin;
+    const invocation = await oneInvocation(given, { client, out });
+    if (options.entry !== undefined) {
+      if (!/^\d+$/.test(options.entry)) throw usageError("--entry takes the number of an entry, from 0");
+      printPayload(await invocations.payload(invocation, Number(options.entry)), out);
+      return;
+    }
+    const isFull = options["full-journal"];
     await showWhile(options.watch, { client, out, invocation }, async () => {
-      const detail = await client.admin.invocations.get(invocation);
+      const begun = await invocations.get(invocation);
+      const isTimed = !out.isJson && begun.journalBytes <= TIMED_BYTES_MAX;
+      const detail = await invocations.withJournal(
+        begun,
+        isFull ? Number.POSITIVE_INFINITY : isTimed ? TIMED_ENTRIES_MAX : 0,
+      );
+      const [entries, deeds] = out.isJson
+        ? [[], []]
+        : await Promise.all([isFull ? detail.journal : endsOf(client, detail), deedsOf(client, detail.id)]);
       out.result(detail, () => {
-        show(detail, out);
+        show(detail, deeds, out);
         if (detail.blockedBy !== undefined) showBlockers(detail.blockedBy, out);
-        showJournal(detail, options["full-journal"] ? Number.POSITIVE_INFINITY : ENTRIES_SHOWN, out);
+        showJournal(detail, entries, out);
         showEvents(detail.events, out);
       });
     });
   },
 });
 
-function show(detail: InvocationDetail, out: Output): void {
+/** The beginning and the end of a long journal: how it started, and where it is. */
+async function endsOf(
+  { admin }: Client,
+  { id, journal, journalEntries }: InvocationDetail,
+): Promise<readonly JournalEntryInfo[]> {
+  if (journalEntries <= 2 * ENTRIES_AT_END) return journal;
+  const from = journalEntries - ENTRIES_AT_END;
+  const end =
+    journal.length >= journalEntries
+      ? journal.slice(from)
+      : (await admin.invocations.journal(id, { from, limit: ENTRIES_AT_END })).items;
+  return [...journal.slice(0, ENTRIES_AT_END), ...end];
+}
+
+/** What operators did to it, the oldest first. */
+async function deedsOf({ admin }: Client, id: string): Promise<readonly AuditEntry[]> {
+  try {
+    return (await admin.audit({ contains: id, limit: DEEDS_SHOWN })).items.toReversed();
+  } catch (error) {
+    // Older servers keep no record.
+    if (error instanceof HoldfastClientError && error.code === "not-found") return [];
+    throw error;
+  }
+}
+
+/** Bytes that are no text are printed in base64. */
+function printPayload(bytes: Uint8Array, out: Output): void {
+  const isText = isUtf8(bytes);
+  const text = Buffer.from(bytes).toString(isText ? "utf8" : "base64");
+  if (!isText) out.note("It is no text, and is printed in base64.");
+  out.print(shownLines(text));
+}
+
+function deedText({ action, detail, name, from, at, reason }: AuditEntry, now: number): string {
+  const what = detail === undefined ? action : `${action} (${detail})`;
+  const why = reason === undefined ? "" : `: ${reason}`;
+  return shownLine(`${what} by ${name ?? from ?? "the server"}, ${relativeTime(at, now)}${why}`);
+}
+
+function show(detail: InvocationDetail, deeds: readonly AuditEntry[], out: Output): void {
   const { now } = out;
   const { attempt, retryCount } = detail;
   const retries = retryCount > 0 ? `, ${retryCount} failed since the last progress` : "";
@@ -77,9 +147,11 @@ function show(detail: InvocationDetail, out: Output): void {
     ["Restarted from", detail.restartedFrom],
     ["Restarted as", detail.restartedAs],
     ["Cancel", detail.cancelRequested === true ? "requested" : undefined],
+    ...deeds.map((deed) => ["Operator", deedText(deed, now)] as const),
     ...waitsOf(detail).map((wait) => ["Waits for", waitText(wait, now)] as const),
-    ["Failure", failureCell(detail.failure)],
-    ["Last failure", detail.failure === undefined ? failureCell(detail.lastFailure, now) : undefined],
+    ["Waits", detail.waitingForCount === undefined ? undefined : `${detail.waitingForCount} in all`],
+    ["Failure", failureCell(detail.failure, detail)],
+    ["Last failure", detail.failure === undefined ? failureCell(detail.lastFailure, detail, now) : undefined],
   ]);
 }
 
@@ -117,23 +189,33 @@ function waitText(wait: WaitInfo, now: number): string {
   return `${wait.detail}, since ${since ?? "its start"}${until === undefined ? "" : `, ends ${until}`}`;
 }
 
-function failureCell(failure: FailureInfo | undefined, now?: number): Cell | undefined {
+function failureCell(
+  failure: FailureInfo | undefined,
+  detail: InvocationDetail,
+  now?: number,
+): Cell | undefined {
   if (failure === undefined) return undefined;
   const { message, errorCode, code, hint, at, relatedEntry } = failure;
   const when = now === undefined ? undefined : relativeTime(at, now);
-  const place =
-    relatedEntry === undefined
-      ? []
-      : [`in entry ${relatedEntry.index}: ${relatedEntry.type} ${relatedEntry.name ?? ""}`.trimEnd()];
+  const place = relatedEntry === undefined ? [] : [placeText(relatedEntry, detail)];
   const facts = [errorCode ?? String(code), ...place, ...(when === undefined ? [] : [when])];
   const lines = [message, `[${facts.join(", ")}]`, ...(hint === undefined ? [] : [hint])];
   return { text: lines.join("\n"), style: "red" };
 }
 
-/** Shows the beginning and the end of a long journal: how it started, and where it is. */
+/** With the numbers of the journal's first two columns. Older servers give only that of the command. */
+function placeText(
+  { index, name, entryIndex }: NonNullable<FailureInfo["relatedEntry"]>,
+  { journalEntries }: InvocationDetail,
+): string {
+  const command = `command ${index} ${name ?? ""}`.trimEnd();
+  if (entryIndex === undefined) return `in ${command}`;
+  return `in entry ${entryIndex}${entryIndex < journalEntries ? "" : " (not recorded)"}: ${command}`;
+}
+
 function showJournal(
-  { journal, journalKept, journalEntries }: InvocationDetail,
-  most: number,
+  { journalKept, journalEntries, status }: InvocationDetail,
+  entries: readonly JournalEntryInfo[],
   out: Output,
 ): void {
   if (!journalKept) {
@@ -142,12 +224,10 @@ function showJournal(
     return;
   }
   out.heading(`Journal (${journalEntries} ${journalEntries === 1 ? "entry" : "entries"})`);
-  const head = Math.ceil(most / 2);
-  const isLong = journal.length > most;
-  const rows = journal.map((entry) => journalRow(entry, out.now));
-  const shown = isLong
-    ? [...rows.slice(0, head), ["", "", "…"], ...rows.slice(rows.length - Math.floor(most / 2))]
-    : rows;
+  const shown = entries.flatMap((entry, place) => {
+    const row = journalRow(entry, status === "completed", out.now);
+    return entry.index > (entries[place - 1]?.index ?? 0) + 1 ? [["", "", "…"], row] : [row];
+  });
   out.table(
     [
       { title: "#", align: "right" },
@@ -161,20 +241,22 @@ function showJournal(
   );
 }
 
-function journalRow(entry: JournalEntryInfo, now: number): readonly Cell[] {
+function journalRow(entry: JournalEntryInfo, hasEnded: boolean, now: number): readonly Cell[] {
   const { index, commandIndex, type, name, detail, at } = entry;
   const what = detail ?? name ?? "";
   const number = commandIndex === undefined ? "" : String(commandIndex);
-  return [String(index), number, type, what, relativeTime(at, now) ?? "", resultCell(entry)];
+  return [String(index), number, type, what, relativeTime(at, now) ?? "", resultCell(entry, hasEnded)];
 }
 
-function resultCell(entry: JournalEntryInfo): Cell {
+function resultCell(entry: JournalEntryInfo, hasEnded: boolean): Cell {
   const { failure, value, completed, completedBy, stepFailures, lastStepFailure } = entry;
   if (failure !== undefined) return { text: failure.message, style: "red" };
   if (completed === false) {
     const failures =
       stepFailures === undefined ? "" : `, failed ${stepFailures} times: ${lastStepFailure?.message}`;
-    return { text: `open${failures}`, style: "yellow" };
+    return hasEnded
+      ? { text: `no result${failures}`, style: "dim" }
+      : { text: `open${failures}`, style: "yellow" };
   }
   if (value !== undefined) return previewText(value);
   return completedBy === undefined ? "" : `see ${completedBy}`;

@@ -12,7 +12,7 @@ import {
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import { filterOptions } from "../../invocations/filter-options.ts";
 import { ADDRESS_HELP, selectionOf, type Selection } from "../../invocations/selection.ts";
-import { summaryColumns, summaryRow } from "../../invocations/summary-table.ts";
+import { summaryColumns, summaryRow, type ExtraColumn } from "../../invocations/summary-table.ts";
 import type { Cell } from "../../output/table.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 import { choiceOf, readCount } from "../../shared/read-option.ts";
@@ -58,6 +58,7 @@ export const list: Command = defineCommand({
       ...(sort === undefined ? {} : { sort: choiceOf(INVOCATION_SORTS, sort, "--sort") }),
       ...(order === undefined ? {} : { order: choiceOf(SORT_DIRECTIONS, order, "--order") }),
     };
+    const extras = extrasOf(selection, sorting.sort);
     const rows: Array<readonly Cell[]> = [];
     let shown = 0;
     let isCut = false;
@@ -66,16 +67,25 @@ export const list: Command = defineCommand({
       if (isCut) break;
       shown += 1;
       if (out.isJson) out.jsonLine(summary);
-      else rows.push(summaryRow(summary, out.now));
+      else rows.push(summaryRow(summary, out.now, extras));
     }
     if (out.isJson) return;
     if (shown === 0) out.note(`No invocation matches.${await unknownService(client, selection)}`);
-    else out.table(summaryColumns, rows);
+    else out.table(summaryColumns(extras), rows);
     if (isCut) out.note("There are more: --limit N shows more, --all shows all.");
   },
 });
 
 type Shown = { readonly sort?: InvocationSort; readonly order?: SortDirection; readonly limit: number };
+
+/** A list shows what it is sorted by, and the durations by which it is selected. */
+function extrasOf(selection: Selection, sort: InvocationSort | undefined): readonly ExtraColumn[] {
+  const { longerThan, shorterThan } = selection.kind === "filter" ? selection.filter : {};
+  return [
+    ...(sort === "duration" || (longerThan ?? shorterThan) !== undefined ? (["duration"] as const) : []),
+    ...(sort === "reason" || sort === "deployment" ? [sort] : []),
+  ];
+}
 
 /** A misspelt service matches nothing, and is no mistake to the server: it may have been removed. */
 async function unknownService(client: Client, selection: Selection): Promise<string> {
