@@ -43,13 +43,7 @@ export function AuditPage({ query }: { readonly query: Readonly<Record<string, s
           What operators change here, on the command line or by the API will be in this list.
         </p>
       )}
-      {value !== undefined && value.items.length > 0 && (
-        <ol class="lines audit">
-          {value.items.map((entry) => (
-            <Entry key={entry.id} entry={entry} now={at} />
-          ))}
-        </ol>
-      )}
+      {value !== undefined && value.items.length > 0 && <AuditEntries entries={value.items} now={at} />}
       <p class="pages">
         {cursor !== undefined && <a href={linkTo(PATH, chosen)}>The newest</a>}
         {value?.nextCursor !== undefined && (
@@ -114,8 +108,20 @@ function Filters({ chosen }: { readonly chosen: AuditQuery }): JSX.Element {
   );
 }
 
+type EntriesProps = { readonly entries: readonly AuditEntry[]; readonly now: number };
+
+export function AuditEntries({ entries, now }: EntriesProps): JSX.Element {
+  return (
+    <ol class="lines audit">
+      {entries.map((entry) => (
+        <Entry key={entry.id} entry={entry} now={now} />
+      ))}
+    </ol>
+  );
+}
+
 function Entry({ entry, now }: { readonly entry: AuditEntry; readonly now: number }): JSX.Element {
-  const { at, name, role, from, action, target, invocationId, jobId, outcome, reason } = entry;
+  const { at, name, role, from, action, target, detail, value, invocationId, jobId, outcome, reason } = entry;
   const link =
     invocationId !== undefined
       ? ["invocations", invocationId]
@@ -133,6 +139,9 @@ function Entry({ entry, now }: { readonly entry: AuditEntry; readonly now: numbe
         </strong>{" "}
         {action}{" "}
         {link === undefined ? <Name>{target}</Name> : <a href={linkTo(link)}>{<Name>{target}</Name>}</a>}
+        {(detail ?? value) !== undefined && (
+          <Name>{`: ${[detail, value].filter((text) => text !== undefined).join(": ")}`}</Name>
+        )}
         {reason !== undefined && (
           <span class="reason">
             <Name>{reason}</Name>

@@ -105,6 +105,9 @@ function Title({ of }: { readonly of: InvocationSummary }): JSX.Element {
   );
 }
 
+/** Of each run. The command line compares all. */
+const ENTRIES_MAX = 20_000;
+
 type ComparisonProps = { readonly ids: readonly [string, string]; readonly isWhole: boolean };
 
 function Comparison({ ids, isWhole }: ComparisonProps): JSX.Element {
@@ -114,7 +117,13 @@ function Comparison({ ids, isWhole }: ComparisonProps): JSX.Element {
     error,
     at = 0,
     isSlow,
-  } = useAnswer(() => Promise.all(ids.map((id) => admin.invocations.get(id))), [...ids]);
+  } = useAnswer(
+    () =>
+      Promise.all(
+        ids.map(async (id) => admin.invocations.withJournal(await admin.invocations.get(id), ENTRIES_MAX)),
+      ),
+    [...ids],
+  );
   const [first, second] = value?.toSorted((a, b) => Date.parse(a.createdAt) - Date.parse(b.createdAt)) ?? [];
   if (first === undefined || second === undefined) {
     return (

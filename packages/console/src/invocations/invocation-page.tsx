@@ -3,6 +3,7 @@ import type { InvocationDetail } from "@holdfast/client";
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 
+import { AuditEntries } from "../audit/audit-page.tsx";
 import { InvocationDecisions } from "../decisions/decisions-page.tsx";
 import { PromisesAhead } from "../decisions/promises-ahead.tsx";
 import { Page } from "../frame/page.tsx";
@@ -23,6 +24,7 @@ import { TimeSpent } from "./time-spent.tsx";
 
 /** Quick enough to watch it work. */
 const EVERY_MS = 400;
+const DEEDS_SHOWN = 10;
 
 export function InvocationPage({ id }: { readonly id: string }): JSX.Element {
   const { admin } = useSession();
@@ -71,6 +73,7 @@ export function InvocationPage({ id }: { readonly id: string }): JSX.Element {
       {value.blockedBy !== undefined && <Blockers by={value.blockedBy} />}
       <Facts detail={value} now={at} />
       <Failure detail={value} />
+      <Deeds detail={value} now={at} />
       <TimeSpent detail={value} now={at} />
       <h2>
         Journal{" "}
@@ -103,6 +106,29 @@ function Failure({
     <>
       <h2>{failure === undefined ? "Last failure" : "Failure"}</h2>
       <FailureText failure={shown} />
+    </>
+  );
+}
+
+/** What operators did to it. */
+function Deeds({
+  detail,
+  now,
+}: {
+  readonly detail: InvocationDetail;
+  readonly now: number;
+}): JSX.Element | null {
+  const { admin } = useSession();
+  const { id, status, scheduledAt, restartedAs, cancelRequested } = detail;
+  const { value } = useAnswer(
+    () => admin.audit({ contains: id, limit: DEEDS_SHOWN }),
+    [id, status, scheduledAt, restartedAs, String(cancelRequested)],
+  );
+  if (value === undefined || value.items.length === 0) return null;
+  return (
+    <>
+      <h2>Who did what</h2>
+      <AuditEntries entries={value.items} now={now} />
     </>
   );
 }
@@ -155,10 +181,14 @@ function named(text: string | undefined): JSX.Element | undefined {
   return text === undefined ? undefined : <Name>{text}</Name>;
 }
 
-function Called({ by: { id, callees } }: { readonly by: InvocationDetail }): JSX.Element {
+function Called({
+  by: { id, callees, calleeCount = callees.length },
+}: {
+  readonly by: InvocationDetail;
+}): JSX.Element {
   return (
     <a href={linkTo(["invocations"], { caller: id })}>
-      {shownCount(callees.length)} {callees.length === 1 ? "invocation" : "invocations"}
+      {shownCount(calleeCount)} {calleeCount === 1 ? "invocation" : "invocations"}
     </a>
   );
 }

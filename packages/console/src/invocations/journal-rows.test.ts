@@ -28,3 +28,17 @@ test("the journal marks what has failed", () => {
     ],
   );
 });
+
+test("what has no result goes on only until the invocation ends", () => {
+  const entries = [
+    { index: 1, type: "Sleep", at, attempt: 1, completed: false },
+  ] as unknown as JournalEntryInfo[];
+  const ends = [undefined, "2030-01-01T00:00:02.000Z"].map((completedAt) => {
+    const [row] = journalRows({ events: [], completedAt } as unknown as InvocationDetail, entries);
+    return [row?.to, row?.wasLeft];
+  });
+  assert.deepEqual(ends, [
+    [undefined, undefined],
+    [Date.parse(at) + 2_000, true],
+  ]);
+});

@@ -15,6 +15,8 @@ export type JournalRow = {
   readonly fill: Fill;
   /** Its outcome is a failure. The handler may have caught it. */
   readonly hasFailed?: boolean;
+  /** The invocation ended before it had a result. */
+  readonly wasLeft?: boolean;
   readonly from: number;
   /** Undefined while it goes on. */
   readonly to: number | undefined;
@@ -81,6 +83,9 @@ export function journalRows(
     attempt = Math.max(attempt, entry.attempt);
     rows.push({
       ...entryRow(entry),
+      ...(entry.completed === false && detail.completedAt !== undefined
+        ? { wasLeft: true, to: Date.parse(detail.completedAt) }
+        : {}),
       ...(outcome === undefined ? {} : { outcome }),
       ...((outcome?.failure ?? entry.failure) === undefined ? {} : { hasFailed: true, fill: "stop" }),
       ...(isNewAttempt ? { attempt } : {}),

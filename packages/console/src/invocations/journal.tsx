@@ -13,6 +13,7 @@ import { shownDuration } from "../parts/shown-time.ts";
 import { StoredValue } from "../parts/stored-value.tsx";
 import { journalRows, type JournalRow } from "./journal-rows.ts";
 import type { Restart } from "./run-again.tsx";
+import { useEntries } from "./use-entries.ts";
 
 /** Of the timeline, in milliseconds. */
 export type Scale = { readonly from: number; readonly to: number };
@@ -38,24 +39,12 @@ type JournalProps = {
 type OnRestart = (restart: Restart) => void;
 
 export function Journal({ detail, now, onRestart }: JournalProps): JSX.Element {
-  const { admin } = useSession();
-  const [further, setFurther] = useState<readonly JournalEntryInfo[]>([]);
-  const [problem, setProblem] = useState<string>();
+  const [wanted, setWanted] = useState(0);
+  const { entries, error } = useEntries(detail, wanted);
   const mayAct = useMay("operator");
-  const { id, journal, journalEntries, journalKept, completedAt, createdAt } = detail;
+  const { journalEntries, journalKept, completedAt, createdAt } = detail;
   const from = Date.parse(createdAt);
   const scale = { from, to: Math.max(from + 1, completedAt === undefined ? now : Date.parse(completedAt)) };
-  // The first ones may have got their results since the others were read.
-  const entries = [...journal, ...further.filter(({ index }) => index >= journal.length)];
-  const readOn = async (): Promise<void> => {
-    try {
-      const { items } = await admin.invocations.journal(id, { from: entries.length });
-      setFurther([...further, ...items]);
-      setProblem(undefined);
-    } catch (error) {
-      setProblem(errorText(error));
-    }
-  };
   if (!journalKept) return <p class="empty">The journal is no longer kept.</p>;
   return (
     <>
@@ -73,8 +62,8 @@ export function Journal({ detail, now, onRestart }: JournalProps): JSX.Element {
           <span>
             {shownCount(entries.length)} of {shownCount(journalEntries)} entries
           </span>
-          <button onClick={() => void readOn()}>Show more</button>
-          <span role="alert">{problem}</span>
+          <button onClick={() => setWanted(Math.max(wanted, entries.length) + 1)}>Show more</button>
+          <span role="alert">{error !== undefined && errorText(error)}</span>
         </p>
       )}
     </>
@@ -166,6 +155,7 @@ function Row({ row, scale, now, ...rest }: RowProps): JSX.Element {
         {what} {name !== undefined && <code title={shownLine(name)}>{<Name>{name}</Name>}</code>}
         {failures !== undefined && failures > 0 && <em class="retry">failed {failures} times</em>}
         {hasFailed === true && <em class="stop">failed</em>}
+        {row.wasLeft === true && <em>no result</em>}
         {attempt !== undefined && <em>attempt {attempt}</em>}
       </span>
       <Bar row={row} scale={scale} now={now} />

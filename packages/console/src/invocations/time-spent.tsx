@@ -1,11 +1,10 @@
 /** One bar for the whole time of an invocation. Its parts add up. */
-import type { InvocationDetail, JournalEntryInfo } from "@holdfast/client";
-import { TIME_WORDS, timeSpent, type TimeKind } from "@holdfast/protocol";
+import type { InvocationDetail } from "@holdfast/client";
+import { TIME_WORDS, TIMED_ENTRIES_MAX, timeSpent, type TimeKind } from "@holdfast/protocol";
 import type { JSX } from "preact";
-import { useEffect, useState } from "preact/hooks";
 
-import { useSession } from "../frame/session.ts";
 import { shownDuration } from "../parts/shown-time.ts";
+import { useEntries } from "./use-entries.ts";
 
 const FILLS: Readonly<Record<TimeKind, string>> = {
   steps: "code",
@@ -22,7 +21,8 @@ const FILLS: Readonly<Record<TimeKind, string>> = {
 type TimeSpentProps = { readonly detail: InvocationDetail; readonly now: number };
 
 export function TimeSpent({ detail, now }: TimeSpentProps): JSX.Element | null {
-  const entries = useEntries(detail);
+  // After an error the bar says how much is not read.
+  const { entries } = useEntries(detail, TIMED_ENTRIES_MAX);
   if (detail.breaks === undefined || !detail.journalKept) return null;
   const { totalMs, parts } = timeSpent(detail, entries, now);
   if (parts.length === 0) return null;
@@ -46,33 +46,4 @@ export function TimeSpent({ detail, now }: TimeSpentProps): JSX.Element | null {
       </ul>
     </>
   );
-}
-
-/** Longer journals are not read to their end. */
-const ENTRIES_MAX = 20_000;
-
-/** The journal, of which the details have the beginning. Entries behind it that were open are read again when there are more. */
-function useEntries({ id, journal, journalEntries }: InvocationDetail): readonly JournalEntryInfo[] {
-  const { admin } = useSession();
-  const [further, setFurther] = useState<readonly JournalEntryInfo[]>([]);
-  useEffect(() => {
-    let isLeft = false;
-    const readOn = async (): Promise<void> => {
-      const closed = further.findIndex(({ completed }) => completed === false);
-      let known = closed < 0 ? further : further.slice(0, closed);
-      const end = Math.min(journalEntries, ENTRIES_MAX);
-      while (journal.length + known.length < end) {
-        const { items } = await admin.invocations.journal(id, { from: journal.length + known.length });
-        if (isLeft || items.length === 0) return;
-        known = [...known, ...items];
-        setFurther(known);
-      }
-    };
-    // The bar then says how much is not read, and the journal below has the error.
-    readOn().catch(() => {});
-    return () => {
-      isLeft = true;
-    };
-  }, [id, journalEntries]);
-  return [...journal, ...further];
 }

@@ -43,8 +43,13 @@ const GROUPS: readonly Group[] = [
   {
     title: "Held up, go on by themselves",
     fill: "retry",
+    reasons: [{ reason: "retry", text: "Failed, and will be tried again", offer: TRY_NOW }],
+  },
+  {
+    // Those before them may need someone, so nothing is promised.
+    title: "Wait until others are done",
+    fill: "queue",
     reasons: [
-      { reason: "retry", text: "Failed, and will be tried again", offer: TRY_NOW },
       {
         reason: "key",
         text: "Wait for a key that another invocation holds",
@@ -114,9 +119,9 @@ export function Overview(): JSX.Element {
   }
   const groups = groupsOf(value.byReason);
   const open = value.byReason.total;
-  const [stuck = 0, held = 0] = groups.map(({ count }) => count);
+  const [stuck = 0, held = 0, behind = 0] = groups.map(({ count }) => count);
   return (
-    <Page title="Overview" heading={headingOf(stuck, held, open)} same={same}>
+    <Page title="Overview" heading={headingOf({ stuck, held, behind, open })} same={same}>
       {open > 0 && <Whole groups={groups} open={open} />}
       {open === 0 && (
         <p class="lead">
@@ -222,17 +227,24 @@ function Whole({ groups, open }: WholeProps): JSX.Element {
   );
 }
 
-function headingOf(stuck: number, held: number, open: number): string {
+function headingOf({
+  stuck,
+  held,
+  behind,
+  open,
+}: Readonly<Record<"stuck" | "held" | "behind" | "open", number>>): string {
   if (stuck === 1) return "1 invocation will not go on without someone";
   if (stuck > 0) return `${shownCount(stuck)} invocations will not go on without someone`;
   if (held > 0) return `${shownCount(held)} ${held === 1 ? "is" : "are"} held up, and will go on without you`;
+  if (behind > 0) return `${shownCount(behind)} ${behind === 1 ? "waits" : "wait"} until others are done`;
   return open > 0 ? "Nothing is held up" : "Nothing is open";
 }
 
-/** What has ended with a failure, and was not run again since. */
+/** What has ended with a failure that nobody asked for, and was not run again since. */
 function Failures({ report }: { readonly report: FailureReport }): JSX.Element | null {
   const counts = new Map<string, { readonly service: string; readonly handler: string; count: number }>();
-  for (const { service, handler, count, open, repeated } of report.items) {
+  for (const { service, handler, count, open, repeated, byRequest } of report.items) {
+    if (byRequest === true) continue;
     const name = `${service}/${handler}`;
     const known = counts.get(name) ?? { service, handler, count: 0 };
     counts.set(name, { ...known, count: known.count + count - open - repeated });

@@ -1,9 +1,12 @@
 import type { InvocationSummary } from "@holdfast/client";
-import { inOneLine, invocationNote } from "@holdfast/protocol";
+import { inOneLine, invocationNote, shortText } from "@holdfast/protocol";
+
+/** It stands in headings and rows. The page of the invocation has more of a failure below. */
+const LENGTH_MAX = 500;
 
 /** Why the invocation does not go on, or the failure with which it ended. Empty if there is nothing to say. */
 export function sentenceOf(summary: InvocationSummary): string {
-  const note = inOneLine(invocationNote(summary));
+  const note = inOneLine(shortText(invocationNote(summary), LENGTH_MAX));
   // The message of a failure stays as it was written.
   return summary.status === "completed" ? note : note.charAt(0).toUpperCase() + note.slice(1);
 }

@@ -118,8 +118,15 @@ function Outcome({ sent: { id, isKnown } }: { readonly sent: Sent }): JSX.Elemen
   const { value, error } = useAnswer(
     async () => {
       const detail = await admin.invocations.get(id);
-      if (detail.status === "completed") setIsOver(true);
-      return detail;
+      if (detail.status !== "completed") return detail;
+      setIsOver(true);
+      // The result is at the end of the journal.
+      const { journal, journalEntries } = detail;
+      if (journal.length >= journalEntries) return detail;
+      return {
+        ...detail,
+        journal: (await admin.invocations.journal(id, { from: journalEntries - 1 })).items,
+      };
     },
     [id],
     isOver ? undefined : EVERY_MS,

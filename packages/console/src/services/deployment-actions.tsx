@@ -38,7 +38,7 @@ export function DeploymentActions({
       <div class="actions">
         {replaced.length > 0 && url !== undefined && (
           <button disabled={isBusy} onClick={() => void go(() => leadCallsTo(admin, id, url, replaced))}>
-            Lead new calls here
+            Lead new calls here…
           </button>
         )}
         {url !== undefined && (
@@ -69,12 +69,9 @@ async function leadCallsTo(
   id: string,
   url: string,
   services: readonly string[],
-): Promise<string | Question> {
+): Promise<Question> {
   const said = `New calls of ${services.join(", ")} go to ${id} again.`;
-  const trial = await tryRegistration(admin, { url, force: true });
-  if (trial.objections.length > 0) return { kind: "activate", trial, said };
-  await admin.deployments.activate(id);
-  return said;
+  return { kind: "activate", trial: await tryRegistration(admin, { url, force: true }), said };
 }
 
 async function remove({ deployments }: AdminClient, id: string): Promise<string | Question> {

@@ -1,9 +1,10 @@
 /** What is asked before something is done with a deployment. */
-import type { DeploymentInfo } from "@holdfast/client";
+import type { AdminClient, DeploymentInfo } from "@holdfast/client";
 import type { ComponentChildren, JSX } from "preact";
 
 import { useMay, useSession } from "../frame/session.ts";
 import { fieldOf } from "../parts/form-field.ts";
+import { REASON_FIELD, ReasonField, withReason } from "../parts/reason-field.tsx";
 import { Changes } from "./changes.tsx";
 import type { Trial } from "./trial.ts";
 
@@ -38,15 +39,15 @@ function Activation({
   deployment: { id },
   ...rest
 }: QuestionProps<Extract<Question, { readonly kind: "activate" }>>): JSX.Element {
-  const { admin } = useSession();
-  const activate = async (): Promise<string> => {
-    await admin.deployments.activate(id, { breaking: true });
+  const breaking = trial.objections.length > 0;
+  const activate: Work = async ({ deployments }) => {
+    await deployments.activate(id, { breaking });
     return said;
   };
   return (
-    <Panel title={`Lead new calls to ${id}?`} onLeave={rest.onLeave} more={<Changes trial={trial} />}>
-      <button class="main final" disabled={rest.isBusy} onClick={() => rest.onAnswer(activate)}>
-        Lead them here anyway
+    <Panel title={`Lead new calls to ${id}?`} work={activate} more={<Changes trial={trial} />} {...rest}>
+      <button class={breaking ? "main final" : "main"} disabled={rest.isBusy}>
+        {breaking ? "Lead them here anyway" : "Lead them here"}
       </button>
     </Panel>
   );
@@ -57,15 +58,14 @@ function Removal({
   deployment: { id },
   ...rest
 }: QuestionProps<Extract<Question, { readonly kind: "remove" }>>): JSX.Element {
-  const { admin } = useSession();
-  const remove = async (): Promise<string> => {
-    await admin.deployments.remove(id, { force: true });
+  const remove: Work = async ({ deployments }) => {
+    await deployments.remove(id, { force: true });
     return `${id} is removed.`;
   };
   return (
-    <Panel title={`Remove ${id}?`} onLeave={rest.onLeave} more={<p>{losses}.</p>}>
+    <Panel title={`Remove ${id}?`} work={remove} more={<p>{losses}.</p>} {...rest}>
       {useMay("admin") ? (
-        <button class="main final" disabled={rest.isBusy} onClick={() => rest.onAnswer(remove)}>
+        <button class="main final" disabled={rest.isBusy}>
           Remove it anyway
         </button>
       ) : (
@@ -75,54 +75,59 @@ function Removal({
   );
 }
 
-function Move({ deployment: { id, url }, isBusy, onLeave, onAnswer }: QuestionProps): JSX.Element {
-  const { admin } = useSession();
+function Move({ deployment: { id, url }, ...rest }: QuestionProps): JSX.Element {
+  const move: Work = async ({ deployments }, event) => {
+    const moved = await deployments.move(id, fieldOf(event, "url"));
+    return `${id} is reached at ${moved.url}.`;
+  };
   return (
-    <form
-      onSubmit={(event) => {
-        event.preventDefault();
-        onAnswer(async () => {
-          const moved = await admin.deployments.move(id, fieldOf(event, "url"));
-          return `${id} is reached at ${moved.url}.`;
-        });
-      }}
+    <Panel
+      title={`Where is ${id} served now?`}
+      work={move}
+      more={
+        <label>
+          New address <span>the same handlers have to be served there</span>
+          <input name="url" required defaultValue={url} spellcheck={false} autocomplete="off" />
+        </label>
+      }
+      {...rest}
     >
-      <Panel
-        title={`Where is ${id} served now?`}
-        onLeave={onLeave}
-        more={
-          <label>
-            New address <span>the same handlers have to be served there</span>
-            <input name="url" required defaultValue={url} spellcheck={false} autocomplete="off" />
-          </label>
-        }
-      >
-        <button class="main" disabled={isBusy}>
-          Change it
-        </button>
-      </Panel>
-    </form>
+      <button class="main" disabled={rest.isBusy}>
+        Change it
+      </button>
+    </Panel>
   );
 }
 
-type PanelProps = {
+/** Says what was done. `admin` sends the reason along. */
+type Work = (admin: AdminClient, event: SubmitEvent) => Promise<string>;
+
+type PanelProps = Pick<QuestionProps, "onLeave" | "onAnswer"> & {
   readonly title: string;
+  readonly work: Work;
   readonly more: ComponentChildren;
   readonly children: ComponentChildren;
-  readonly onLeave: () => void;
 };
 
-function Panel({ title, more, children, onLeave }: PanelProps): JSX.Element {
+function Panel({ title, work, more, children, onLeave, onAnswer }: PanelProps): JSX.Element {
+  const { admin } = useSession();
+  const submit = (event: SubmitEvent): void => {
+    event.preventDefault();
+    onAnswer(() => work(withReason(admin, fieldOf(event, REASON_FIELD)), event));
+  };
   return (
-    <section class="panel" aria-label={title}>
-      <h3>{title}</h3>
-      {more}
-      <div class="actions">
-        {children}
-        <button type="button" onClick={onLeave}>
-          Leave it
-        </button>
-      </div>
-    </section>
+    <form onSubmit={submit}>
+      <section class="panel" aria-label={title}>
+        <h3>{title}</h3>
+        {more}
+        <ReasonField />
+        <div class="actions">
+          {children}
+          <button type="button" onClick={onLeave}>
+            Leave it
+          </button>
+        </div>
+      </section>
+    </form>
   );
 }

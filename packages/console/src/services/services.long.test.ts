@@ -62,12 +62,15 @@ describe("services in the console", IN_BROWSER, () => {
     await page.getByRole("button", { name: "Lead new calls here" }).click();
     const question = page.getByRole("region", { name: /^Lead new calls to dp_1/ });
     await question.getByText("no longer has: extra").waitFor();
+    await question.getByLabel("Why").fill("mails bounce");
     await question.getByRole("button", { name: "Lead them here anyway" }).click();
     await page.getByText(/^New calls of mail go to dp_1.* again\.$/).waitFor();
     const { handlers } = await rig.holdfast.admin.services.get("mail");
     assert.ok(!handlers.some(({ name }) => name === "extra"));
-    // The other way there is nothing to lose, so one click is enough.
+    assert.equal((await rig.holdfast.admin.audit()).items[0]?.reason, "mails bounce");
+    // The other way there is nothing to lose.
     await page.getByRole("button", { name: "Lead new calls here" }).click();
+    await question.getByRole("button", { name: "Lead them here", exact: true }).click();
     await until(
       async () =>
         (await rig.holdfast.admin.services.get("mail")).handlers.some(({ name }) => name === "extra"),

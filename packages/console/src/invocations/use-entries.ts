@@ -1,0 +1,35 @@
+/** The journal of an invocation beyond the beginning that its details have. */
+import type { InvocationDetail, JournalEntryInfo } from "@holdfast/client";
+import { useEffect, useState } from "preact/hooks";
+
+import { useSession } from "../frame/session.ts";
+
+type Entries = { readonly entries: readonly JournalEntryInfo[]; readonly error: unknown };
+
+/** Reads until there are `wanted` entries. Those that were open are read again when the journal has grown. */
+export function useEntries({ id, journal, journalEntries }: InvocationDetail, wanted: number): Entries {
+  const { admin } = useSession();
+  const [further, setFurther] = useState<readonly JournalEntryInfo[]>([]);
+  const [error, setError] = useState<unknown>();
+  useEffect(() => {
+    let isLeft = false;
+    const readOn = async (): Promise<void> => {
+      const open = further.findIndex(({ completed }) => completed === false);
+      let known = open < 0 ? further : further.slice(0, open);
+      const end = Math.min(journalEntries, Math.max(wanted, journal.length + further.length));
+      while (journal.length + known.length < end) {
+        const { items } = await admin.invocations.journal(id, { from: journal.length + known.length });
+        if (isLeft || items.length === 0) return;
+        known = [...known, ...items];
+        // What is behind these stays on the page until it is read again.
+        setFurther([...known, ...further.slice(known.length)]);
+      }
+      setError(undefined);
+    };
+    readOn().catch(setError);
+    return () => {
+      isLeft = true;
+    };
+  }, [id, journalEntries, wanted]);
+  return { entries: [...journal, ...further], error };
+}
