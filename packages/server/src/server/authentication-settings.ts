@@ -63,6 +63,7 @@ function keysUrl(text: string): URL {
   const key = "ingress.jwt.jwksUrl";
   const url = URL.parse(text);
   if (url === null) throw invalid(key, "ingress.auth is jwt, so it must be the address of the issuer's keys");
+  if (url.username !== "" || url.password !== "") throw invalid(key, "it takes no user or password");
   if (url.protocol === "https:" || (url.protocol === "http:" && isLoopbackAddress(url.hostname))) return url;
   throw invalid(key, "it must begin with https://");
 }
