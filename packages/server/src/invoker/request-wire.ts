@@ -47,12 +47,12 @@ export class RequestWire implements Wire {
   readonly #transport: Transport;
 
   constructor(options: RequestWireOptions) {
-    const { clock, url, addresses, http } = options;
+    const { clock, url, addresses, http, whenLeading } = options;
     this.#options = options;
     this.#base = new URL(url);
-    const to = { clock, addresses, base: this.#base };
+    const to = { clock, addresses, base: this.#base, whenLeading };
     const transport = http === "2" ? new Http2Transport(to) : new Http1Transport(to);
-    this.#transport = whileLeading(transport, options.whenLeading);
+    this.#transport = whileLeading(transport, whenLeading);
   }
 
   get isReachable(): boolean {

@@ -6,6 +6,7 @@ import type { Socket } from "node:net";
 
 import type { Clock } from "../../base/clock.ts";
 import type { EndpointAddresses } from "../endpoint-address.ts";
+import type { WhenLeading } from "../wire.ts";
 import { connectionTrouble } from "./connection-trouble.ts";
 import type { Exchange, ExchangeListener, ExchangeRequest, Transport } from "./exchange.ts";
 
@@ -17,6 +18,8 @@ export type TransportOptions = {
   readonly clock: Clock;
   readonly base: URL;
   readonly addresses: EndpointAddresses;
+  /** Default: no other server can take over. */
+  readonly whenLeading?: WhenLeading | undefined;
 };
 
 export class Http1Transport implements Transport {

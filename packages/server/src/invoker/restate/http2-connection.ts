@@ -8,6 +8,7 @@ import type { EndpointAddresses } from "../endpoint-address.ts";
 import { connectionTrouble } from "./connection-trouble.ts";
 import type { TransportOptions } from "./http1-transport.ts";
 import type { Http2Exchange } from "./http2-exchange.ts";
+import { leadingSocket } from "./leading-socket.ts";
 
 const CONNECT_TIMEOUT_MS = 10_000;
 const PING_INTERVAL_MS = 40_000;
@@ -50,6 +51,8 @@ export class Http2Connection {
   readonly #options: TransportOptions;
   readonly #watcher: ConnectionWatcher;
   readonly #socket: Socket;
+  /** The same without TLS. */
+  readonly #tcp: Socket;
   readonly #session: ClientHttp2Session;
   /** By the steady clock. */
   readonly #begunAt: number;
@@ -73,10 +76,13 @@ export class Http2Connection {
     this.#options = options;
     this.#watcher = watcher;
     this.#begunAt = options.clock.elapsed();
-    const socket = openSocket(options.base, options.addresses);
+    const { clock, whenLeading } = options;
+    const { socket, tcp } = openSocket(options.base, options.addresses);
     this.#socket = socket;
+    this.#tcp = tcp;
     this.#session = connectHttp2(options.base.origin, {
-      createConnection: () => socket,
+      createConnection: () =>
+        whenLeading === undefined ? socket : leadingSocket({ clock, whenLeading, socket, tcp }),
       maxSessionMemory: SESSION_MEMORY_MB,
       settings: { enablePush: false, initialWindowSize: STREAM_WINDOW_BYTES },
     });
@@ -189,9 +195,11 @@ export class Http2Connection {
       return;
     }
     this.#wasUsed = this.#streams > 0;
-    this.#stopTimer = this.#options.clock.after(PING_TIMEOUT_MS, () =>
-      this.close(`the endpoint did not answer a PING within ${PING_TIMEOUT_MS} ms`),
-    );
+    this.#stopTimer = this.#options.clock.after(PING_TIMEOUT_MS, () => {
+      // The operating system would go on sending what has not arrived, also when newer attempts have run.
+      this.#tcp.resetAndDestroy();
+      this.close(`the endpoint did not answer a PING within ${PING_TIMEOUT_MS} ms`);
+    });
     this.#session.ping((error) => {
       // If the connection has broken, "close" reports it.
       if (error !== null || this.#state !== "open") return;
@@ -223,13 +231,18 @@ export class Http2Connection {
   }
 }
 
-function openSocket(base: URL, addresses: EndpointAddresses): Socket {
+function openSocket(
+  base: URL,
+  addresses: EndpointAddresses,
+): { readonly socket: Socket; readonly tcp: Socket } {
   const { hostname, port, lookup } = addresses.connectOptions(base);
   const isTls = base.protocol === "https:";
   const to = { host: hostname, port: Number(port || (isTls ? 443 : 80)), lookup };
-  if (!isTls) return connectTcp({ ...to, noDelay: true });
+  const tcp = connectTcp({ ...to, noDelay: true });
+  if (!isTls) return { socket: tcp, tcp };
   const socket = connectTls({
-    ...to,
+    socket: tcp,
+    host: hostname,
     // TLS allows no address as a server name.
     ...(isIP(hostname) === 0 ? { servername: hostname } : {}),
     ALPNProtocols: ["h2"],
@@ -238,5 +251,5 @@ function openSocket(base: URL, addresses: EndpointAddresses): Socket {
     if (socket.alpnProtocol !== "h2")
       socket.destroy(new Error("the endpoint does not speak HTTP/2 over TLS"));
   });
-  return socket;
+  return { socket, tcp };
 }

@@ -59,7 +59,12 @@ export class Http2Exchange implements Exchange {
       watcher.answered();
       this.#tell(() => this.#listener.onHead(headers[":status"] ?? 0, headers));
     });
-    stream.on("data", (chunk: Uint8Array) => this.#tell(() => this.#listener.onData(chunk)));
+    stream.on("data", (chunk: Uint8Array) => {
+      const tell = (): void => this.#tell(() => this.#listener.onData(chunk));
+      // On a `leadingSocket`, the event of the head is still in this queue if both came together.
+      if (this.#hasHead) tell();
+      else process.nextTick(tell);
+    });
     stream.on("drain", () => this.#tell(() => this.#listener.onWritable()));
     stream.on("end", () => {
       // A reset also emits "end". "close" tells the difference.

@@ -141,7 +141,12 @@ describe("over HTTP/2", () => {
   it("a connection may be closed at any moment while it comes about", async () => {
     const { peer } = await reach(ROOMY, () => {});
     for (let turns = 0; turns < 100; turns++) {
-      const transport = new Http2Transport({ clock, base: new URL(peer.url), addresses: anyAddress() });
+      const transport = new Http2Transport({
+        clock,
+        base: new URL(peer.url),
+        addresses: anyAddress(),
+        whenLeading: (act) => act(),
+      });
       const events: string[] = [];
       ask(transport, events);
       for (let turn = 0; turn < turns % 25; turn++) {

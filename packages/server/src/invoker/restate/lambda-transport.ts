@@ -5,7 +5,6 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 
-import type { WhenLeading } from "../wire.ts";
 import { connectionTrouble } from "./connection-trouble.ts";
 import type { Exchange, ExchangeListener, ExchangeRequest, Transport } from "./exchange.ts";
 import { Http1Transport, type TransportOptions } from "./http1-transport.ts";
@@ -22,7 +21,6 @@ export type LambdaOptions = TransportOptions & {
   readonly headers: Readonly<Record<string, string>>;
   /** The function accepts bodies compressed with zstd. */
   readonly compresses: boolean;
-  readonly whenLeading?: WhenLeading | undefined;
 };
 
 export class LambdaTransport implements Transport {

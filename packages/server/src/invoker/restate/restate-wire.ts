@@ -60,13 +60,12 @@ export class RestateWire implements Wire {
 
   #makeTransport(): Transport {
     const { clock, addresses, headers, endpoint, whenLeading } = this.#options;
-    const options = { clock, addresses, base: this.#base };
+    const options = { clock, addresses, base: this.#base, whenLeading };
     if (endpoint.lambda !== undefined) {
       const host = authorityOf(this.#base, headers);
       const compresses = endpoint.lambda.compression === "zstd";
       return new LambdaTransport({
         ...options,
-        whenLeading,
         headers: { ...lowerCased(Object.entries(headers)), host },
         compresses,
       });
