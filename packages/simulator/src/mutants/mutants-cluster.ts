@@ -43,6 +43,13 @@ export const clusterMutants: readonly Mutant[] = [
     replace: `.catch(() => "stored" as const);`,
   },
   {
+    name: "ended-session-believed",
+    breaks: "An entry counts as stored although its session was ended while it waited for the standby.",
+    file: "packages/storage/src/shared/memory-entries.ts",
+    find: "      if (memory.isStandbyAway) memory.doubtful = copy;",
+    replace: `      if (memory.isStandbyAway) return ((memory.doubtful = copy), "stored");`,
+  },
+  {
     name: "successor-not-noticed",
     breaks: "A leader takes the entries of its successor for its own.",
     file: LOG,

@@ -10,6 +10,7 @@ export const WORLD_MARKERS = [
   "cluster: a replaced leader still told a handler something",
   "cluster: a server learned that it leads when another one did",
   "cluster: a server went on from a checkpoint of another one",
+  "cluster: a failover lost the entry of a session that was ended",
   "cluster: a server noticed that the log had forgotten entries",
   "cluster: a leader that could not lead well gave way",
   "cluster: a server with another secret did not start",

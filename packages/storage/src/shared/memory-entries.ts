@@ -14,6 +14,10 @@ export class EntryMemory {
   /** Limits the bytes of all entries. */
   capacityBytes: number = Number.POSITIVE_INFINITY;
   usedBytes = 0;
+  /** The standby of the system is away, and an administrator ends each session that waits for it. */
+  isStandbyAway = false;
+  /** The next entry, written by such a session. It is in the way of others, and not durable. */
+  doubtful: Uint8Array | undefined;
 
   constructor(first = 1) {
     this.first = first;
@@ -22,10 +26,27 @@ export class EntryMemory {
   get last(): number {
     return this.first - 1 + this.entries.size;
   }
+
+  add(bytes: Uint8Array): void {
+    this.entries.set(this.last + 1, bytes);
+    this.usedBytes += bytes.length;
+  }
+
+  /** The standby catches up, or is promoted without what it lacks. */
+  standbyReturns(how: "catches up" | "is promoted"): void {
+    if (this.doubtful !== undefined && how === "catches up") this.add(this.doubtful);
+    this.doubtful = undefined;
+    this.isStandbyAway = false;
+  }
+
+  /** Before an answer that has to be durable. */
+  requireStandby(): void {
+    if (this.isStandbyAway) throw new Error("an administrator has ended the session");
+  }
 }
 
 /**
- * Brings a request to the system, and its answer back. It may do so late, twice or never, and rejects if no answer comes.
+ * Brings a request to the system, and its answer back. It may do so late, twice or never, and rejects if no answer comes, or the request throws.
  * Default: at once.
  */
 export type Carry = <T>(request: () => T) => Promise<T>;
@@ -44,7 +65,10 @@ export class MemoryEntries implements EntryStore {
 
   range(): Promise<EntryRange> {
     const memory = this.#memory;
-    return this.#carry(() => ({ first: memory.first, last: memory.last }));
+    return this.#carry(() => {
+      memory.requireStandby();
+      return { first: memory.first, last: memory.last };
+    });
   }
 
   beginAt(position: number): Promise<void> {
@@ -59,10 +83,11 @@ export class MemoryEntries implements EntryStore {
     // `slice` of a Buffer does not copy.
     const copy = new Uint8Array(bytes);
     return this.#carry(() => {
-      if (position !== memory.last + 1) return "refused";
+      if (position !== memory.last + 1 || memory.doubtful !== undefined) return "refused";
       if (memory.usedBytes + copy.length > memory.capacityBytes) return "full";
-      memory.entries.set(position, copy);
-      memory.usedBytes += copy.length;
+      if (memory.isStandbyAway) memory.doubtful = copy;
+      memory.requireStandby();
+      memory.add(copy);
       return "stored";
     });
   }
@@ -75,6 +100,7 @@ export class MemoryEntries implements EntryStore {
         const bytes = memory.entries.get(at);
         if (bytes !== undefined) stored.push({ position: at, bytes: bytes.slice() });
       }
+      if (stored.length > 0 || memory.doubtful !== undefined) memory.requireStandby();
       return stored;
     });
   }

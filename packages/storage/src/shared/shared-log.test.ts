@@ -252,18 +252,21 @@ for (let seed = SEED; seed < SEED + 20; seed++) {
   test(`what was acknowledged is there once and in order, whatever the network does (seed ${seed})`, async () => {
     const random = seededRandom(seed);
     const memory = new EntryMemory();
-    /** Loses requests and answers, delays them, and brings some twice. */
+    /** Loses requests and answers, delays them, and brings some twice. Now and then the standby is away. */
     const carry: Carry = async (request) => {
       const luck = random();
+      if (random() < 0.02) memory.isStandbyAway = true;
+      else if (random() < 0.2) memory.standbyReturns(random() < 0.5 ? "catches up" : "is promoted");
+      const unheard = (): void => void Promise.try(request).catch(() => undefined);
       for (let turns = Math.floor(random() * 4); turns > 0; turns--) await soon();
       if (luck < 0.1) throw new Error("the request was lost");
       if (luck < 0.2) {
-        void soon().then(soon).then(request);
+        void soon().then(soon).then(unheard);
         throw new Error("the request came late, and its answer was lost");
       }
       const answer = request();
       if (luck < 0.3) throw new Error("the answer was lost");
-      if (luck < 0.4) void soon().then(request);
+      if (luck < 0.4) void soon().then(unheard);
       return answer;
     };
     const acknowledged: number[] = [];
@@ -287,11 +290,12 @@ for (let seed = SEED; seed < SEED + 20; seed++) {
           }
         } catch (error) {
           // Lost on the way. The next life begins anew.
-          assert.match(String(error), /was lost|is closed/);
+          assert.match(String(error), /was lost|is closed|ended the session/);
         }
       }
     };
     await Promise.all(["one", "two", "three"].map(server));
+    memory.standbyReturns("is promoted");
     const log = await openLog(memory);
     const stored = (await readAll(log, 1)).flatMap(({ payload }) =>
       payload.length === 0 ? [] : [new Float64Array(payload.slice().buffer)[0] ?? 0],

@@ -42,6 +42,12 @@ export type ClusterFault =
   /** Who stores the next entry of this kind learns of it late: another server may lead by then. */
   | ({ readonly kind: "log-late"; readonly entry: "begin" | "records" } & LateAnswer)
   | { readonly kind: "log-down"; readonly ms: number }
+  /** The log's standby is away, and an administrator ends the sessions that wait for it. A promoted one lacks what they wrote. */
+  | {
+      readonly kind: "log-sessions-ended";
+      readonly ms: number;
+      readonly standby: "catches up" | "is promoted";
+    }
   | { readonly kind: "log-full"; readonly leftBytes: number; readonly ms: number }
   /**
    * The log's system loses the newest entries that it has acknowledged: so many, or from the last one on that the disk of a server

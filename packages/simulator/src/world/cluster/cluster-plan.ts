@@ -21,6 +21,7 @@ const KINDS: readonly Kind[] = [
   "log-trouble",
   "log-late",
   "log-down",
+  "log-sessions-ended",
   "log-full",
 ];
 /** Faults that a plan of a single engine has, and that strike here as well. */
@@ -179,6 +180,8 @@ function drawFault(random: Random, kind: Kind, span: number): ClusterFault {
       };
     case "log-down":
       return { kind, ms };
+    case "log-sessions-ended":
+      return { kind, ms, standby: random.pick(["catches up", "is promoted"] as const) };
     case "log-full":
       return { kind, ms, leftBytes: random.below(5_000) };
   }

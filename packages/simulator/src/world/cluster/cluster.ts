@@ -216,6 +216,13 @@ export class Cluster {
       case "log-down":
         system.isDown = true;
         return this.#for(fault.ms, () => (system.isDown = false));
+      case "log-sessions-ended":
+        memory.isStandbyAway = true;
+        return this.#for(fault.ms, () => {
+          if (memory.doubtful !== undefined && fault.standby === "is promoted")
+            this.#options.seen("cluster: a failover lost the entry of a session that was ended");
+          system.standbyReturns(fault.standby);
+        });
       case "log-full":
         memory.capacityBytes = memory.usedBytes + fault.leftBytes;
         return this.#for(fault.ms, () => (memory.capacityBytes = Number.POSITIVE_INFINITY));
@@ -317,6 +324,7 @@ export class Cluster {
     }
     const { memory } = this.system;
     if (memory.entries.size === 0) return;
+    this.system.standbyReturns("is promoted");
     const count =
       typeof entries === "number"
         ? entries

@@ -80,7 +80,14 @@ export class LogSystem {
             return;
           }
           const { last } = this.memory;
-          const result = request();
+          let result: T;
+          try {
+            result = request();
+          } catch (error) {
+            if (!this.memory.isStandbyAway) throw error;
+            breakOff();
+            return;
+          }
           if (this.memory.last > last) late = this.#takeLate();
           this.#options.onCarriedOut();
           answer(result);
@@ -112,7 +119,13 @@ export class LogSystem {
     return (this.#options.delayMs * (1 + this.#options.random.below(1_000))) / 1_000;
   }
 
+  standbyReturns(how: Parameters<EntryMemory["standbyReturns"]>[0]): void {
+    this.memory.standbyReturns(how);
+    this.#options.onCarriedOut();
+  }
+
   heal(): void {
+    this.standbyReturns("catches up");
     this.isDown = false;
     this.cutOff.clear();
     this.trouble = 0;
