@@ -163,6 +163,8 @@ class ClusterServer implements ClusterAccess {
   readonly #parts: Parts & { readonly logId: string };
   readonly #node: Node;
   readonly #files: SharedFiles;
+  /** Gives up requests to the store of checkpoints, which are repeated for minutes. */
+  readonly #closing = new AbortController();
   readonly #checkpoints: SharedCheckpoints;
   readonly #completions = new Completions();
   readonly roster: Roster = new Roster(systemClock, () => this.#member.state.position);
@@ -211,6 +213,7 @@ class ClusterServer implements ClusterAccess {
     opened.defer(() => made.#fitness.close());
     made.#forward(client);
     opened.defer(() => made.#member.close());
+    opened.defer(() => made.#closing.abort());
     const stopReporting = keepReporting({
       node,
       version: packageJson.version,
@@ -245,6 +248,7 @@ class ClusterServer implements ClusterAccess {
       endpoint: values["backup.endpoint"],
       region: values["backup.region"],
       environment: process.env,
+      signal: this.#closing.signal,
     };
     this.#files = place === "" ? entries.files : backupFiles(place, s3);
     this.#checkpoints = new SharedCheckpoints({
