@@ -12,7 +12,7 @@ import { fileURLToPath } from "node:url";
 import { serve } from "@holdfast/sdk";
 import { EngineProcess, holdfast, TemporaryDirectory, until, type Json } from "@holdfast/testkit";
 
-import { executed, services } from "./testing/work-under-way.ts";
+import { executed, keys, services } from "./testing/work-under-way.ts";
 
 const TIMEOUT = { timeout: 300_000 };
 
@@ -60,6 +60,9 @@ for (const format of [3, 4, 5]) {
           (await run("invocations", "count")).items.every(({ status }: Json) => status === "completed"),
         );
         assert.deepEqual(executed.toSorted(), [...finished, "remind in ten years"].toSorted());
+        // This step was running when the server was killed.
+        const [key, invocationId] = keys.get("half");
+        assert.equal(key, `${invocationId}:2`);
       } finally {
         await handlers.close();
       }

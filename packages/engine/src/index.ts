@@ -21,6 +21,7 @@ export type {
   SetTimerEffect,
   StartAttemptEffect,
 } from "./effect.ts";
+export { fingerprintOf, heirOf, keptKeysOf, restartOf, sameKeysAs } from "./rules/identity.ts";
 export { NEXT_RUN_PROMISE, reservationOf } from "./rules/next-run.ts";
 export { hashBytes, hashText, randomSeedOf } from "./hash.ts";
 export { hashJson, isHashOf } from "./json-hash.ts";
@@ -44,7 +45,15 @@ export { occupiesAwaitedSlot, type SearchBudget } from "./rules/deadlock.ts";
 export { fullBucket, isAnyWaitingForSlot } from "./rules/limit-buckets.ts";
 export { bucketName, ruleFor } from "./rules/limit-rules.ts";
 export { keptUnclaimedUntil } from "./rules/unclaimed-promises.ts";
-export type { DocumentChange, LimitRuleChange, LogRecord, RecordBody, SessionMessage } from "./record.ts";
+export type {
+  CarryOver,
+  DocumentChange,
+  LimitRuleChange,
+  LogRecord,
+  RecordBody,
+  RestartRecord,
+  SessionMessage,
+} from "./record.ts";
 export { deploymentAt } from "./rules/deployments.ts";
 export { previewRecord, type ActionRecord } from "./records/preview.ts";
 export { canWaitAgain } from "./records/restart-waits.ts";
@@ -55,6 +64,8 @@ export type {
   Break,
   DeploymentRow,
   HandlerSettings,
+  Inheritance,
+  InheritedCall,
   Invocation,
   InvocationEvent,
   InvocationSource,

@@ -62,6 +62,7 @@ const FOURTH_EDITION = 4;
  * - a handler's call with an empty key fails, and such a send pauses it;
  * - the input's entry keeps a stamp of the handler's schemas; a call whose input was refused frees its key;
  * - a second cancel does not interrupt the clean-up after the first;
+ * - an invocation with an idempotency key has a seed of its own; the restart of a delayed send that never began keeps its time;
  * - the fold finds the run that a handler attaches to by a workflow's key; the id of the next run can be reserved;
  * - a handler's call with an idempotency key stores the hash of its input as JSON, not as bytes.
  */
@@ -107,6 +108,9 @@ export const defaultFoldSettings: FoldSettings = {
   restateVersionMax: 7,
   edition: FIFTH_EDITION,
 };
+
+/** How much longer an invocation is kept each time that its retention ends while its restart still takes its awakeables. */
+export const KEPT_FOR_HEIR_MS = 24 * 3_600_000;
 
 /** Number of events that are kept with an invocation, for operators. Older ones are dropped. */
 export const EVENTS_MAX = 20;

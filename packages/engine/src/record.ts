@@ -5,7 +5,7 @@
 import type { EndpointManifest, Message, Result } from "@holdfast/protocol";
 
 import type { FoldSettings } from "./limits.ts";
-import type { InvocationSource, LimitRule, ServiceOverrides, Target } from "./rows.ts";
+import type { Inheritance, InvocationSource, LimitRule, ServiceOverrides, Target } from "./rows.ts";
 
 /**
  * A message of a session, as it is stored in a record. `message` is the decoded `body`, and is filled by the first code that
@@ -102,6 +102,16 @@ export type RestartRecord = {
   readonly deployment: string | undefined;
   /** Takes the place of that command's recorded result. */
   readonly result?: Result;
+  readonly carryOver?: CarryOver;
+};
+
+/** How a restart differs from a copy of the journal up to a command. The server works it out. */
+export type CarryOver = {
+  /** Positions in the journal of results and cancels that are left out, so that their commands are carried out again. */
+  readonly dropped: readonly number[];
+  /** Callees of kept calls that were restarted, each with the invocation that the call waits for now. */
+  readonly callees: ReadonlyArray<readonly [old: string, restarted: string]>;
+  readonly inherited: Inheritance;
 };
 export type PurgeRecord = { readonly kind: "purge"; readonly id: string; readonly journalOnly: boolean };
 export type RescheduleRecord = { readonly kind: "reschedule"; readonly id: string; readonly startAt: number };

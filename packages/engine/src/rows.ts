@@ -9,6 +9,7 @@ import type {
   HandlerKind,
   HandlerOptions,
   InvocationStatus,
+  KeptKeys,
   Result,
   RetryPolicy,
 } from "@holdfast/protocol";
@@ -93,6 +94,24 @@ export type Break = {
   readonly to: number;
 };
 
+/** What an invocation takes over from an earlier one whose work it goes on with, so that nothing is done twice. */
+export type Inheritance = {
+  readonly keys: KeptKeys;
+  /** Calls and sends of the earlier one that this one has not made again yet. */
+  readonly calls: readonly InheritedCall[];
+  /** Seed of the earlier one, if the random numbers are to be the same. */
+  readonly seedId?: string;
+  /** Awakeables and signals that are addressed to the earlier one reach this one. */
+  readonly takesSignals?: true;
+};
+
+/** A call or send with this fingerprint joins `callee`. With `again` it creates a new invocation that inherits from that one. */
+export type InheritedCall = {
+  readonly fingerprint: number;
+  readonly callee: string;
+  readonly again?: Inheritance;
+};
+
 export type Invocation = {
   readonly id: string;
   readonly target: Target;
@@ -100,8 +119,12 @@ export type Invocation = {
   readonly idempotencyKey: string | undefined;
   /** Hash of the input's bytes. Two calls with the same idempotency key must have the same hash. */
   readonly inputHash: number;
-  /** Id from which the handler's random seed is derived: its own, or that of the invocation whose journal it continues. */
+  /**
+   * Text from which the handler's random seed is derived: its id, or the seed of the invocation whose work it continues. An id that
+   * can be used again has a suffix: see `rules/identity.ts`.
+   */
   readonly seedId: string;
+  inherited: Inheritance | undefined;
   readonly createdAt: number;
   modifiedAt: number;
   status: InvocationStatus;

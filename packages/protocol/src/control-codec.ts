@@ -1,6 +1,7 @@
 /** Bodies of control messages: those that begin and end an attempt, and those about its steps. */
 
 import { formatInvocationId, parseInvocationId, RAW_INVOCATION_ID_BYTES } from "./ids.ts";
+import { readKeptKeys, writeKeptKeys } from "./kept-keys-codec.ts";
 import {
   ErrorBehavior,
   MessageType,
@@ -143,6 +144,8 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
     writer.end(mark);
   }
   if (start.idempotencyKey !== undefined) writer.presentString(104, start.idempotencyKey);
+  if (start.keptKeys !== undefined) writeKeptKeys(writer, 109, start.keptKeys);
+  writer.uint32(110, start.firstAwakeable ?? 0);
   writer.string(105, start.recordedOn);
   writer.string(106, start.deployment);
   if (start.fence !== undefined) writer.presentUint64(107, start.fence);
@@ -192,6 +195,8 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === 102) start.attempt = reader.uint32();
     else if (field === 103) stepFailures.push(readStepFailure(reader));
     else if (field === 104) start.idempotencyKey = reader.string();
+    else if (field === 109) start.keptKeys = readKeptKeys(reader);
+    else if (field === 110) start.firstAwakeable = reader.uint32();
     else if (field === 105) start.recordedOn = reader.string();
     else if (field === 106) start.deployment = reader.string();
     else if (field === 107) start.fence = reader.uint64();

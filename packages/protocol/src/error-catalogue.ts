@@ -308,6 +308,13 @@ export const errorCatalogue = {
     message: 'Invocation "{invocationId}" cannot be restarted from {from}: {reason}',
     hint: "Choose a command before which every command has its result. 0 repeats everything.",
   },
+  "restart-unsafe": {
+    status: 409,
+    source: "admin",
+    message:
+      'Invocation "{invocationId}" is not restarted from its failed step, because work could be done twice or be left out: {reason}',
+    hint: "Look at its steps, and choose: --from N keeps all up to command N, and does the rest once more. Without --from, everything is done once more.",
+  },
   "restart-unsupported": {
     status: 422,
     source: "admin",

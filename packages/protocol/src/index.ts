@@ -1,5 +1,6 @@
 /** What separately deployed programs must agree on. */
 
+export { ALL_STEPS, stepKey, StepKeys, type KeptKeys } from "./step-keys.ts";
 export {
   awakeableSchemaSubject,
   CANCEL_SIGNAL,
@@ -245,8 +246,6 @@ export {
   type SettlePromiseResponse,
 } from "./ingress.ts";
 export type {
-  BulkProgress,
-  BulkRequest,
   ClusterInfo,
   ClusterServerInfo,
   ConfigEntryInfo,
@@ -255,11 +254,6 @@ export type {
   FailureInfo,
   HandlerInfo,
   HealthInfo,
-  InvocationAction,
-  InvocationActionRequest,
-  InvocationActionResponse,
-  RestartPlan,
-  RestartStep,
   InvocationEvent,
   InvocationReason,
   InvocationSummary,
@@ -298,6 +292,15 @@ export type {
   ObjectList,
   OpenDecision,
 } from "./admin-details.ts";
+export type {
+  BulkProgress,
+  BulkRequest,
+  InvocationAction,
+  InvocationActionRequest,
+  InvocationActionResponse,
+  RestartPlan,
+  RestartStep,
+} from "./admin-actions.ts";
 export {
   COUNTED_BY,
   INVOCATION_FILTERS,

@@ -146,6 +146,8 @@ export type EndpointManifest = {
   readonly signalsToNewest?: true;
   /** Its SDK can tell what a handler waits for. */
   readonly tellsAwaited?: true;
+  /** Its SDK takes `keptKeys` and `firstAwakeable` from a Start. */
+  readonly keepsKeys?: true;
   /** Present if and only if `wires` contains "restate". */
   readonly restate?: RestateEndpoint;
   readonly services: readonly ServiceManifest[];

@@ -8,6 +8,7 @@
  *
  * A command or notification is stored in the journal as its type code and its encoded body, byte for byte as it arrived.
  */
+import type { KeptKeys } from "./step-keys.ts";
 
 /** Numeric type code of every message. Commands are 0x0400-0x7fff, notifications 0x8000-0xfbff, the rest is control. */
 export const MessageType = {
@@ -103,6 +104,11 @@ export type CommandMeta = {
   readonly callSite?: string;
   /** 32-bit hash of what the user passed in (input of a call, value of a state write), for survival checks. */
   readonly inputHash?: number;
+  /**
+   * The handler got no notification between the command before and this one, so it cannot be a reaction to a result that the journal
+   * has between the two. Never part of the replay comparison.
+   */
+  readonly isAlongside?: true;
 };
 
 /** Scope and limit key of an invocation. Both take part in the replay comparison. */
@@ -142,6 +148,10 @@ export type StartMessage = FlowControl & {
   /** Steps whose next execution is not due yet: completion id and the rest of the back-off in milliseconds. */
   readonly stepDelays?: ReadonlyArray<readonly [completionId: number, ms: number]>;
   readonly idempotencyKey?: string;
+  /** Idempotency keys of steps, if they do not all begin with `invocationId`. */
+  keptKeys?: KeptKeys;
+  /** Index of the first awakeable, if it is not `FIRST_AWAKEABLE_SIGNAL`. */
+  firstAwakeable?: number;
   /** Deployment on which the earlier entries were recorded; "" if it is the one of this attempt. For mismatch reports. */
   readonly recordedOn: string;
   /** Deployment of this attempt. */

@@ -104,6 +104,8 @@ async function onOne(deed: Deed, id: string, options: ActionValues): Promise<Exi
 
 function sentence({ name, past, unchanged }: Action, response: InvocationActionResponse): string {
   const { id, outcome, newInvocationId, reason } = response;
+  if (newInvocationId !== undefined && outcome === "unchanged")
+    return `${id} ${unchanged} as ${newInvocationId}`;
   if (newInvocationId !== undefined)
     return `${id} ${past} as ${newInvocationId}${reason === undefined ? "" : `: ${shownLine(reason)}`}`;
   switch (outcome) {

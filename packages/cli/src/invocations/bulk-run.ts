@@ -65,7 +65,9 @@ export function noteRest(
   );
   if (stopped !== undefined) out.note(`Stopped early: ${shownLine(stopped)}`);
   if (leftOutCount > 0) {
-    out.note(`${leftOutCount} skipped, so that nothing is done twice (--repeat includes them):`);
+    out.note(
+      `${leftOutCount} skipped, so that nothing is done twice (--repeat includes those) or after it was called off:`,
+    );
     noteEach(
       leftOut.map(({ id, reason }) => `${id}  ${reason}`),
       out,

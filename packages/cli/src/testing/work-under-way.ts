@@ -21,6 +21,8 @@ const KEPT = "36500d";
 
 /** The steps that were executed in this process. */
 export const executed: string[] = [];
+/** The idempotency keys with which orders were shipped, each with the id of its invocation. */
+export const keys = new Map<string, readonly [key: string, invocationId: string]>();
 const outside = { ship: async (_order: string): Promise<void> => undefined };
 
 async function charge(order: string): Promise<string> {
@@ -35,7 +37,8 @@ const shop = object(
     order: async (ctx, { order, delivery }: { order: string; delivery?: "30s" }) => {
       const receipt = await ctx.run("charge", () => charge(order));
       if (delivery !== undefined) await ctx.sleep(delivery);
-      await ctx.run("ship", async () => {
+      await ctx.run("ship", async ({ idempotencyKey }) => {
+        keys.set(order, [idempotencyKey, ctx.invocationId]);
         executed.push(`ship ${order}`);
         await outside.ship(order);
       });

@@ -113,7 +113,9 @@ function Rest({ plan }: { readonly plan: readonly BulkProgress[] }): JSX.Element
   const refused = sum(plan, ({ failedCount }) => failedCount);
   return (
     <>
-      {leftOut > 0 && <p>{shownCount(leftOut)} are left out, so that nothing is done twice.</p>}
+      {leftOut > 0 && (
+        <p>{shownCount(leftOut)} are left out: they were cancelled or killed, or would be done twice.</p>
+      )}
       {first !== undefined && (
         <p>
           {shownCount(refused)} cannot be tried again: {first.message}

@@ -10,7 +10,7 @@ function partsOf({ matched, done, failedCount, leftOutCount, finished }: BulkPro
   const parts = [
     { title: "Done", fill: "code", count: done },
     { title: "Refused", fill: "stop", count: failedCount },
-    { title: "Left out, so that nothing is done twice", fill: "call", count: leftOutCount },
+    { title: "Left out: cancelled, killed, or would be done twice", fill: "call", count: leftOutCount },
   ];
   const rest = Math.max(0, matched - parts.reduce((sum, { count }) => sum + count, 0));
   const title = finished ? "Not reached" : "To do";

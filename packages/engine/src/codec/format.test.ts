@@ -148,6 +148,7 @@ const invocation: Invocation = {
   retryCount: 1,
   failuresSinceCommand: 0,
   restateVersion: 0,
+  inherited: undefined,
   nextRetryAt: AT + 6,
   timer: "t",
   hasSlot: false,

@@ -1,10 +1,19 @@
 /**
  * Encodes the row of an invocation. Formats: 1 the first; 2 adds the failures since the newest command; 3 the version of
- * Restate's protocol; 4 scope, limit key, and whether the invocation has a slot; 5 the times without an attempt. An unknown format is refused. Each row is
+ * Restate's protocol; 4 scope, limit key, and whether the invocation has a slot; 5 the times without an attempt;
+ * 6 what it has inherited. An unknown format is refused. Each row is
  * written in the oldest format that can represent it, so that an older server can read it.
  */
 import { EVENTS_MAX } from "../limits.ts";
-import type { Break, Invocation, InvocationEvent, InvocationStatus, OpenOperation, Waiter } from "../rows.ts";
+import type {
+  Break,
+  Inheritance,
+  Invocation,
+  InvocationEvent,
+  InvocationStatus,
+  OpenOperation,
+  Waiter,
+} from "../rows.ts";
 import { BinaryReader, BinaryWriter } from "./binary.ts";
 import { readOptionalResult, writeOptionalResult } from "./result-codec.ts";
 import { checkVersion } from "./row-version.ts";
@@ -19,7 +28,7 @@ import {
   writeWord,
 } from "./target-codec.ts";
 
-const NEWEST_VERSION = 5;
+const NEWEST_VERSION = 6;
 
 /** Positions are codes on disk: append only. */
 const STATUSES: readonly InvocationStatus[] = [
@@ -53,7 +62,8 @@ function begin(version: number): void {
   writer.byte(version);
 }
 
-function versionFor({ target, failuresSinceCommand, restateVersion, breaks }: Invocation): number {
+function versionFor({ target, failuresSinceCommand, restateVersion, breaks, inherited }: Invocation): number {
+  if (inherited !== undefined) return 6;
   if (breaks.length > 0) return 5;
   if (target.scope !== undefined) return 4;
   if (restateVersion > 0) return 3;
@@ -117,6 +127,7 @@ export function encodeInvocation(row: Invocation): Uint8Array {
   writeFlow(writer, row.target);
   writer.bool(row.hasSlot);
   if (version >= 5) writeBreaks(row.breaks);
+  if (version >= 6) writer.string(JSON.stringify(row.inherited));
   return writer.takeShared();
 }
 
@@ -212,6 +223,7 @@ export function decodeInvocation(value: Uint8Array): Invocation {
     idempotencyKey: reader.optionalString(),
     inputHash: reader.uint(),
     seedId: reader.optionalString() ?? id,
+    inherited: undefined,
     createdAt: reader.uint(),
     modifiedAt: reader.uint(),
     status: readWord(reader, STATUSES),
@@ -252,7 +264,9 @@ export function decodeInvocation(value: Uint8Array): Invocation {
   };
   if (version < 4) return row;
   const scoped = { ...row, target: { ...row.target, ...readFlow(reader) }, hasSlot: reader.bool() };
-  return version < 5 ? scoped : { ...scoped, breaks: readBreaks(reader) };
+  if (version < 5) return scoped;
+  const breaks = readBreaks(reader);
+  return { ...scoped, breaks, inherited: version < 6 ? undefined : (reader.json() as Inheritance) };
 }
 
 function readAwaiting(reader: BinaryReader): Invocation["awaiting"] {

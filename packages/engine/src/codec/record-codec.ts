@@ -2,7 +2,8 @@
  * Encodes the log's records. The payload of a batch is the concatenation of its records, each `version, kind, at, fields`.
  *
  * Formats: 1 the first; 2 for records with a scope, which follows the other fields; 3 for a restart with a result, which follows
- * them too; 4 for documents, which a record of another format follows. An unknown format or kind stops the recovery: a newer
+ * them too; 4 for documents, which a record of another format follows; 5 for a restart with what it carries over, and
+ * then its result if it has one. An unknown format or kind stops the recovery: a newer
  * program wrote it, and skipping a record would change the history.
  */
 import type { EndpointManifest, FlowControl } from "@holdfast/protocol";
@@ -10,11 +11,13 @@ import type { EndpointManifest, FlowControl } from "@holdfast/protocol";
 import { unreachable } from "../assert.ts";
 import type { FoldSettings } from "../limits.ts";
 import type {
+  CarryOver,
   DocumentChange,
   LimitRuleChange,
   LogRecord,
   PatchStateRecord,
   RecordBody,
+  RestartRecord,
   SessionMessage,
 } from "../record.ts";
 import type { ServiceOverrides } from "../rows.ts";
@@ -22,11 +25,12 @@ import { BinaryReader, type BinaryWriter, DecodeError } from "./binary.ts";
 import { readResult, writeResult } from "./result-codec.ts";
 import { readFlow, readSource, readTarget, writeFlow, writeSource, writeTarget } from "./target-codec.ts";
 
-export const RECORD_FORMAT_VERSION = 4;
+export const RECORD_FORMAT_VERSION = 5;
 const FIRST_FORMAT = 1;
 const WITH_SCOPE = 2;
 const WITH_RESULT = 3;
 const WITH_DOCUMENTS = 4;
+const WITH_CARRY_OVER = 5;
 
 /** Codes on disk. A new kind goes to the end and gets the next number. */
 const KIND_CODES = {
@@ -70,17 +74,35 @@ export function encodeRecord(writer: BinaryWriter, record: LogRecord): void {
       writeDocuments(writer, documents);
     }
     const flow = flowOf(body);
-    const result = body.kind === "restart" ? body.result : undefined;
-    writer.byte(flow !== undefined ? WITH_SCOPE : result !== undefined ? WITH_RESULT : FIRST_FORMAT);
+    writer.byte(flow !== undefined ? WITH_SCOPE : body.kind === "restart" ? formatOf(body) : FIRST_FORMAT);
     writer.byte(KIND_CODES[body.kind]);
     writer.uint(record.at);
     encodeBody(writer, body);
     if (flow !== undefined) writeFlow(writer, flow);
-    if (result !== undefined) writeResult(writer, result);
+    if (body.kind === "restart") writeRestartRest(writer, body);
   } catch (error) {
     writer.truncate(start);
     throw error;
   }
+}
+
+function formatOf({ result, carryOver }: RestartRecord): number {
+  return carryOver !== undefined ? WITH_CARRY_OVER : result !== undefined ? WITH_RESULT : FIRST_FORMAT;
+}
+
+function writeRestartRest(writer: BinaryWriter, { result, carryOver }: RestartRecord): void {
+  if (carryOver !== undefined) {
+    writer.string(JSON.stringify(carryOver));
+    writer.bool(result !== undefined);
+  }
+  if (result !== undefined) writeResult(writer, result);
+}
+
+function withRestartRest(reader: BinaryReader, body: RestartRecord, version: number): RestartRecord {
+  if (version === WITH_RESULT) return { ...body, result: readResult(reader) };
+  if (version !== WITH_CARRY_OVER) return body;
+  const carryOver = reader.json() as CarryOver;
+  return reader.bool() ? { ...body, carryOver, result: readResult(reader) } : { ...body, carryOver };
 }
 
 /** Scope and limit key of a record, if it has them. */
@@ -300,7 +322,7 @@ function decodeRecord(reader: BinaryReader): LogRecord {
 }
 
 function decodePlain(reader: BinaryReader, version: number): LogRecord {
-  if (version < FIRST_FORMAT || version > WITH_RESULT) {
+  if (version < FIRST_FORMAT || version > RECORD_FORMAT_VERSION || version === WITH_DOCUMENTS) {
     throw new RecordVersionError(
       `The log holds a record of format ${version}; this program reads format ${RECORD_FORMAT_VERSION}. Start a newer Holdfast on this directory.`,
     );
@@ -315,9 +337,7 @@ function decodePlain(reader: BinaryReader, version: number): LogRecord {
   const at = reader.uint();
   const body = decodeBody(reader, kind);
   if (version === WITH_SCOPE) return { at, body: withFlow(body, readFlow(reader)) };
-  if (version === WITH_RESULT && body.kind === "restart")
-    return { at, body: { ...body, result: readResult(reader) } };
-  return { at, body };
+  return { at, body: body.kind === "restart" ? withRestartRest(reader, body, version) : body };
 }
 
 function decodeBody(reader: BinaryReader, kind: RecordBody["kind"]): RecordBody {

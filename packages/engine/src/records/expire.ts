@@ -1,9 +1,12 @@
 /** Removes completed invocations when their retention has passed, or to free space. */
 import type { Outcome } from "../effect.ts";
+import { KEPT_FOR_HEIR_MS } from "../limits.ts";
 import type { ExpireRecord } from "../record.ts";
 import type { Invocation } from "../rows.ts";
 import { forgetInvocation } from "../rules/completion.ts";
 import type { Fold } from "../rules/fold.ts";
+import { heirOf } from "../rules/identity.ts";
+import { timeAfter } from "../rules/timers.ts";
 
 export function expireInvocations(fold: Fold, record: ExpireRecord): Outcome {
   let removed = 0;
@@ -17,11 +20,14 @@ export function expireInvocations(fold: Fold, record: ExpireRecord): Outcome {
 
 /**
  * Removes an invocation, or only its journal. An invocation that an idempotency key or a workflow's key still refers to is never
- * removed before its retention has passed.
+ * removed before its retention has passed. One whose awakeables lead to its restart stays as long as that goes on.
  */
-function expire(fold: Fold, row: Readonly<Invocation>, budget: boolean): boolean {
-  const isNeeded = (row.idempotencyKey !== undefined || row.target.kind === "run") && row.keptUntil > fold.at;
-  if (!budget && row.expiresAt > fold.at) return false;
+function expire(fold: Fold, known: Readonly<Invocation>, budget: boolean): boolean {
+  if (!budget && known.expiresAt > fold.at) return false;
+  const hasHeir = heirOf(fold.tables, known) !== undefined;
+  const row = hasHeir && known.keptUntil <= fold.at ? keptLonger(fold, known.id) : known;
+  const isNamed = row.idempotencyKey !== undefined || row.target.kind === "run";
+  const isNeeded = (isNamed || hasHeir) && row.keptUntil > fold.at;
   if (!isNeeded && (budget || row.keptUntil <= fold.at)) {
     forgetInvocation(fold, row);
     return true;
@@ -30,4 +36,11 @@ function expire(fold: Fold, row: Readonly<Invocation>, budget: boolean): boolean
   fold.tables.removeJournal(row.id);
   fold.tables.invocations.edit(row.id).expiresAt = row.keptUntil;
   return true;
+}
+
+function keptLonger(fold: Fold, id: string): Readonly<Invocation> {
+  const row = fold.tables.invocations.edit(id);
+  row.keptUntil = timeAfter(fold, KEPT_FOR_HEIR_MS);
+  row.expiresAt = row.keptUntil;
+  return row;
 }

@@ -1,6 +1,7 @@
 /**
  * Restarts a completed invocation as a new one, from the beginning or after a prefix of its journal. The old one keeps its outcome.
- * For a workflow, the new one takes its place as the run of the key, with the same state and promises.
+ * For a workflow, the new one takes its place as the run of the key, with the same state and promises. Which results are left out of
+ * the prefix, and which keys are kept, is in the record: the server has worked it out (`server/src/admin/restart`).
  */
 import {
   CANCEL_SIGNAL,
@@ -14,6 +15,7 @@ import {
   type AttachInvocationCommand,
   type CallCommand,
   type Command,
+  type CompletionNotification,
   type GetPromiseCommand,
   type Message,
   type RunCommand,
@@ -21,7 +23,7 @@ import {
 
 import { must } from "../assert.ts";
 import type { Outcome } from "../effect.ts";
-import { isFourthEdition, isThirdEdition } from "../limits.ts";
+import { isFifthEdition, isFourthEdition, isThirdEdition } from "../limits.ts";
 import type { RestartRecord } from "../record.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
 import { pin } from "../rules/attempt-start.ts";
@@ -30,11 +32,11 @@ import { addEvent, newEvent } from "../rules/events.ts";
 import type { Fold } from "../rules/fold.ts";
 import { appendEntry } from "../rules/journal.ts";
 import { noteSignal } from "../rules/journal.ts";
-import { editObject, startOrQueue } from "../rules/locks.ts";
+import { editObject } from "../rules/locks.ts";
 import { runOf } from "../rules/promises.ts";
 import { notFound } from "../rules/refusals.ts";
 import { refuseUnseeded, refuseVersion } from "../rules/restate.ts";
-import { newInvocation } from "../rules/submit.ts";
+import { begin, newInvocation } from "../rules/submit.ts";
 import type { Tables } from "../tables/tables.ts";
 import { canWaitAgain, waitAgain, type Unanswered } from "./restart-waits.ts";
 
@@ -57,9 +59,10 @@ export function restartInvocation(fold: Fold, record: RestartRecord): Outcome {
       source: { kind: "restart", id: record.id },
       idempotencyKey: undefined,
       inputHash: known.inputHash,
+      inherited: record.carryOver?.inherited,
     }),
     // Replayed commands can depend on random numbers that were drawn before them.
-    seedId: record.fromCommand === 0 ? record.newId : known.seedId,
+    seedId: record.fromCommand === 0 ? (record.carryOver?.inherited.seedId ?? record.newId) : known.seedId,
     restateVersion: record.fromCommand === 0 ? 0 : known.restateVersion,
   };
   fold.tables.invocations.insert(record.newId, row, true);
@@ -74,7 +77,8 @@ export function restartInvocation(fold: Fold, record: RestartRecord): Outcome {
   if (record.deployment !== undefined) pin(fold, row, record.deployment);
   row.modifiedAt = fold.at;
   for (const command of kept.unanswered.values()) waitAgain(fold, row, command);
-  startOrQueue(fold, row);
+  // A delayed send that was cancelled is not due any sooner for being restarted.
+  begin(fold, row, known.attempt === 0 && isFifthEdition(fold.tables.settings) ? known.scheduledAt : 0);
   if (isThirdEdition(fold.tables.settings)) {
     const old = fold.tables.invocations.edit(known.id);
     addEvent(old, newEvent(fold, old, "restarted", record.newId, `Restarted as ${record.newId}`));
@@ -95,7 +99,7 @@ function keptFor(tables: Tables, known: Readonly<Invocation>, record: RestartRec
   if (refusal !== undefined) return refusal;
   // Only the caller's input is kept. Signals that came before the first command may be the reason for the restart.
   if (fromCommand === 0) return { entries: tables.journal(known, 1), unanswered: new Map() };
-  const copied = copyPrefix(tables.journal(known), fromCommand);
+  const copied = copyPrefix(carriedOver(tables.journal(known), record), fromCommand);
   const kept = "ok" in copied || record.result === undefined ? copied : withResult(copied, record);
   if ("ok" in kept) return kept;
   for (const command of kept.unanswered.values()) {
@@ -168,6 +172,25 @@ function refuseReplacedRun(tables: Tables, known: Readonly<Invocation>): Outcome
     code: "restart-unsupported",
     message: `${known.id} was restarted already: ${newest.id} is the run of ${service}/${key} now`,
   };
+}
+
+/** The journal without the entries that the record drops, and with the restarted callees in the place of the old ones. */
+function carriedOver(
+  journal: readonly JournalEntry[],
+  { carryOver }: RestartRecord,
+): readonly JournalEntry[] {
+  if (carryOver === undefined) return journal;
+  const dropped = new Set(carryOver.dropped);
+  const callees = new Map(carryOver.callees);
+  return journal
+    .filter(({ type }, at) => isCommandType(type) || !dropped.has(at))
+    .map((entry) => {
+      if (entry.type !== MessageType.CallInvocationIdCompletion) return entry;
+      const message = decodeMessage(entry.type, entry.body) as CompletionNotification;
+      const id = message.result.kind === "invocation-id" ? callees.get(message.result.id) : undefined;
+      if (id === undefined) return entry;
+      return { ...entry, body: encodeMessage({ ...message, result: { kind: "invocation-id", id } }) };
+    });
 }
 
 /**

@@ -4,6 +4,7 @@ import { CANCEL_SIGNAL, MessageType, type Result, type SignalNotification } from
 import type { Outcome } from "../effect.ts";
 import type { Invocation } from "../rows.ts";
 import type { Fold } from "../rules/fold.ts";
+import { heirOf } from "../rules/identity.ts";
 import { limitsOf, mayBeFull } from "../rules/journal-limits.ts";
 import { notify, noteSignal } from "../rules/journal.ts";
 import { notFound, hasCompleted } from "../rules/refusals.ts";
@@ -24,7 +25,8 @@ export function sendSignal(fold: Fold, to: SignalAddress, result: Result, cause:
   if (known === undefined) return notFound(to.id);
   if (to.index === CANCEL_SIGNAL) return cancelInvocation(fold, to.id);
   if (known.status === "completed") {
-    return hasCompleted(to.id);
+    const heir = heirOf(fold.tables, known);
+    return heir === undefined ? hasCompleted(to.id) : sendSignal(fold, { ...to, id: heir.id }, result, cause);
   }
   // Checked before the limit, so that a repeated request succeeds like the first, even if the journal is full now.
   if (to.index !== undefined && known.settledSignals.has(to.index))

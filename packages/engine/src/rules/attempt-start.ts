@@ -6,6 +6,7 @@ import { randomSeedOf } from "../hash.ts";
 import type { Invocation } from "../rows.ts";
 import { objectKeyOf } from "../tables/tables.ts";
 import { enterStatus, type Fold } from "./fold.ts";
+import { addIdentity } from "./identity.ts";
 import { returnSlot, joinBucket, leaveBucket, takeSlot } from "./limit-buckets.ts";
 import { restateVersionOf } from "./restate.ts";
 import { clearTimer } from "./timers.ts";
@@ -39,7 +40,7 @@ export function startAttempt(fold: Fold, row: Invocation): void {
     id: row.id,
     attempt: row.attempt,
     deployment: row.deployment,
-    start: startMessage(fold, row),
+    start: addIdentity(startMessage(fold, row), row),
   });
 }
 

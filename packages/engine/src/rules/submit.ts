@@ -2,11 +2,12 @@
 import { flowOf, flowProblem, MessageType, type FlowControl } from "@holdfast/protocol";
 
 import { isSecondEdition, isFifthEdition } from "../limits.ts";
-import type { Invocation, InvocationSource, JournalEntry, Target } from "../rows.ts";
+import type { Inheritance, Invocation, InvocationSource, JournalEntry, Target } from "../rows.ts";
 import { objectKeyOf, type Tables } from "../tables/tables.ts";
 import { forgetInvocation } from "./completion.ts";
 import { isBlockedBy } from "./deadlock.ts";
 import { enterStatus, type Fold, type Refusal } from "./fold.ts";
+import { seedIdOf } from "./identity.ts";
 import { appendEntry } from "./journal.ts";
 import { editObject, startOrQueue } from "./locks.ts";
 import { newestSchemaStamp } from "./schema-stamp.ts";
@@ -22,6 +23,9 @@ export type Submission = {
   readonly idempotencyKey: string | undefined;
   readonly startAt: number;
   readonly source: InvocationSource;
+  /** For a send of a handler: names the command that made it. */
+  readonly sentBy?: string | undefined;
+  readonly inherited?: Inheritance | undefined;
 };
 
 export type Submitted =
@@ -155,7 +159,10 @@ function inputEntry(fold: Fold, { input, target }: Submission): JournalEntry {
   return { type: MessageType.Input, body: input, at: fold.at, attempt: 0, deployment: "", cause };
 }
 
-type Identity = Pick<Submission, "id" | "target" | "source" | "idempotencyKey" | "inputHash">;
+type Identity = Pick<
+  Submission,
+  "id" | "target" | "source" | "idempotencyKey" | "inputHash" | "sentBy" | "inherited"
+>;
 
 export function newInvocation(fold: Fold, identity: Identity): Invocation {
   return {
@@ -164,7 +171,8 @@ export function newInvocation(fold: Fold, identity: Identity): Invocation {
     source: identity.source,
     idempotencyKey: identity.idempotencyKey,
     inputHash: identity.inputHash,
-    seedId: identity.id,
+    seedId: identity.inherited?.seedId ?? seedIdOf(fold.tables, identity),
+    inherited: identity.inherited,
     createdAt: fold.at,
     modifiedAt: fold.at,
     status: "queued",

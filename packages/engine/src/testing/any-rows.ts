@@ -10,6 +10,7 @@ import type {
   DeploymentRow,
   DocumentRow,
   InboxRow,
+  Inheritance,
   Invocation,
   InvocationEvent,
   InvocationSource,
@@ -88,6 +89,21 @@ const source: fc.Arbitrary<InvocationSource> = fc.record(
   { kind: fc.constantFrom("ingress", "invocation", "restart"), id: anyText },
   PLAIN,
 );
+
+const inheritance: fc.Arbitrary<Inheritance> = fc
+  .tuple(anyText, number, anyText)
+  .map(([text, count, callee]) => ({
+    keys: { bases: [[text, count]], steps: [[text, count, callee]] },
+    calls: [
+      { fingerprint: count, callee, again: { keys: { bases: [], steps: [] }, calls: [], seedId: text } },
+    ],
+    takesSignals: true,
+  }));
+const carryOver = fc.record(
+  { dropped: fc.array(number), callees: fc.array(fc.tuple(anyText, anyText)), inherited: inheritance },
+  PLAIN,
+);
+const restart = { id: anyText, newId: anyText, fromCommand: number, deployment: optionalText };
 
 // -- records -----------------------------------------------------------------------------------------------------------
 
@@ -208,8 +224,10 @@ export const anyBody: fc.Arbitrary<RecordBody> = fc.oneof(
   body("kill", { id: anyText }),
   body("pause", { id: anyText }),
   body("resume", { id: anyText, deployment: optionalText }),
-  body("restart", { id: anyText, newId: anyText, fromCommand: number, deployment: optionalText }),
-  body("restart", { id: anyText, newId: anyText, fromCommand: number, deployment: optionalText, result }),
+  body("restart", restart),
+  body("restart", { ...restart, result }),
+  body("restart", { ...restart, carryOver }),
+  body("restart", { ...restart, carryOver, result }),
   body("purge", { id: anyText, journalOnly: fc.boolean() }),
   body("reschedule", { id: anyText, startAt: number }),
   body("expire", { ids: texts, budget: fc.boolean() }),
@@ -328,6 +346,7 @@ export const anyInvocation: fc.Arbitrary<Invocation> = fc.record(
     idempotencyKey: optionalText,
     inputHash: number,
     seedId: anyText,
+    inherited: fc.option(inheritance, { nil: undefined }),
     createdAt: number,
     modifiedAt: number,
     status: fc.constantFrom(...INVOCATION_STATUSES),

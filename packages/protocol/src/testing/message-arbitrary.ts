@@ -64,7 +64,7 @@ const target = fc.oneof(
 const signal = fc.oneof(fc.record({ index: uint32 }, PLAIN), fc.record({ signalName: text }, PLAIN));
 
 const meta: fc.Arbitrary<CommandMeta> = fc.record(
-  { name: someText, callSite: someText, inputHash: uint32 },
+  { name: someText, callSite: someText, inputHash: uint32, isAlongside: fc.constant(true as const) },
   { requiredKeys: [], noNullPrototype: true },
 );
 const withAfter = fc.record({ afterMs: time }, { requiredKeys: [], noNullPrototype: true });
@@ -181,6 +181,14 @@ const start = fc.record(
     stepFailures: fc.array(fc.tuple(uint32, uint32), { maxLength: 3 }),
     stepDelays: fc.array(fc.tuple(uint32, time), { minLength: 1, maxLength: 3 }),
     idempotencyKey: text,
+    keptKeys: fc.record(
+      {
+        bases: fc.array(fc.tuple(text, uint32), { maxLength: 2 }),
+        steps: fc.array(fc.tuple(text, uint32, text), { maxLength: 2 }),
+      },
+      PLAIN,
+    ),
+    firstAwakeable: id,
     recordedOn: text,
     deployment: text,
   },

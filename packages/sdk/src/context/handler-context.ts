@@ -65,7 +65,7 @@ export class HandlerContext implements Context {
   readonly #handler: DefinedHandler;
   readonly #input: InputCommand;
   readonly #waits: Waits;
-  #nextSignal = FIRST_AWAKEABLE_SIGNAL;
+  #nextSignal: number;
   #random: SeededRandom | undefined = undefined;
   #headers: ReadonlyMap<string, string> | undefined = undefined;
   #state: OpenState | undefined = undefined;
@@ -77,6 +77,7 @@ export class HandlerContext implements Context {
     this.#handler = handler;
     this.#input = input;
     this.#waits = new Waits(session);
+    this.#nextSignal = session.start.firstAwakeable ?? FIRST_AWAKEABLE_SIGNAL;
   }
 
   static {

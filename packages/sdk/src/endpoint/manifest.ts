@@ -14,6 +14,7 @@ export function endpointManifest(
     runtime: runtimeName(),
     signalsToNewest: true,
     tellsAwaited: true,
+    keepsKeys: true,
     services: definitions.map(serviceManifest),
   };
 }

@@ -2,7 +2,13 @@
  * The commands of an attempt, in order. Those that earlier attempts recorded come first, and each is compared with what the code
  * issues now. New ones are sent to the engine.
  */
-import type { Command, ErrorMessage, InputCommand, StartMessage } from "@holdfast/protocol";
+import {
+  StepKeys,
+  type Command,
+  type ErrorMessage,
+  type InputCommand,
+  type StartMessage,
+} from "@holdfast/protocol";
 
 import { mismatchError } from "./attempt-error.ts";
 import { callSite, type CallSites, type Entry } from "./call-site.ts";
@@ -17,6 +23,8 @@ export interface CommandStreamHost {
   readonly start: StartMessage;
   readonly environment: Environment;
   readonly callSites: CallSites;
+  /** Grows with each notification that the handler gets. */
+  readonly round: number;
   send(command: IssuedCommand): void;
   /** Ends the attempt. */
   fail(error: ErrorMessage): void;
@@ -29,6 +37,9 @@ export class CommandStream {
   readonly #recorded = new RecordedCommands();
   /** Position of the last command issued; the input is 0. */
   #index = 0;
+  /** Round in which the last command was issued. */
+  #round = -1;
+  #stepKeys: StepKeys | undefined = undefined;
   #stopGrace: (() => void) | undefined = undefined;
 
   constructor(host: CommandStreamHost) {
@@ -50,6 +61,14 @@ export class CommandStream {
     return this.#index + 1;
   }
 
+  /** Call once for each step. Undefined if its idempotency key follows from the invocation's id. */
+  keyOfStep(name: string, completionId: number): string | undefined {
+    const { invocationId, keptKeys } = this.#host.start;
+    if (keptKeys === undefined || completionId === 0) return undefined;
+    this.#stepKeys ??= new StepKeys(invocationId, keptKeys);
+    return this.#stepKeys.next(name, completionId);
+  }
+
   /** The next recorded command. */
   peek(): Command | undefined {
     return this.#recorded.peek();
@@ -58,9 +77,12 @@ export class CommandStream {
   /** Returns the recorded command, the given one when it is new, and `undefined` after a mismatch. */
   issue(command: IssuedCommand, entry: Entry | undefined): Command | undefined {
     const recorded = this.#recorded.take();
-    const { environment, callSites } = this.#host;
+    const { environment, callSites, round } = this.#host;
+    const isAlongside = round === this.#round;
+    this.#round = round;
     if (recorded === undefined) {
       this.#index += 1;
+      if (isAlongside) (command as { isAlongside?: true }).isAlongside = true;
       if (environment.callSites && entry !== undefined) addCallSite(command, callSites, entry);
       addInputHash(command);
       this.#host.send(command);

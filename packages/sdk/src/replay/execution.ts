@@ -1,4 +1,6 @@
 /** One execution of a step's function. It can outlive the attempt that started it, so it does not depend on a session. */
+import { stepKey } from "@holdfast/protocol";
+
 import type { StepContext } from "../context.ts";
 import { readable } from "../errors.ts";
 
@@ -18,6 +20,7 @@ export class Execution implements StepContext {
   readonly group: string;
   readonly invocationId: string;
   readonly completionId: number;
+  readonly #keptKey: string | undefined;
   readonly attempt: number;
   readonly fencingToken: number;
   /** Start, as `Environment.elapsed` counts. */
@@ -42,6 +45,7 @@ export class Execution implements StepContext {
     readonly group: string;
     readonly invocationId: string;
     readonly completionId: number;
+    readonly keptKey?: string | undefined;
     readonly attempt: number;
     readonly fencingToken: number;
     readonly startedAt: number;
@@ -50,6 +54,7 @@ export class Execution implements StepContext {
     this.group = of.group;
     this.invocationId = of.invocationId;
     this.completionId = of.completionId;
+    this.#keptKey = of.keptKey;
     this.attempt = of.attempt;
     this.fencingToken = of.fencingToken;
     this.startedAt = of.startedAt;
@@ -65,7 +70,7 @@ export class Execution implements StepContext {
   }
 
   get idempotencyKey(): string {
-    return `${this.invocationId}:${this.completionId}`;
+    return this.#keptKey ?? stepKey(this.invocationId, this.completionId);
   }
 
   get isAborted(): boolean {

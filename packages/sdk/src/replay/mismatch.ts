@@ -90,7 +90,7 @@ function waysOut({ invocationId, recordedOn, deployment }: StartMessage): readon
   return [
     "Ways out:",
     ...first,
-    `  3. start again with the same input: holdfast invocations restart ${invocationId}, then kill this invocation`,
+    `  3. start again with the same input, which executes the recorded steps once more: holdfast invocations kill ${invocationId} && holdfast invocations restart ${invocationId}`,
   ];
 }
 

@@ -27,7 +27,7 @@ import { describeError, failureOf, messageOf, stackOf } from "./failure.ts";
 import { whenAllAtRest } from "./left-executions.ts";
 import type { Operation } from "./operation.ts";
 import type { StoredValues } from "./stored-values.ts";
-import { markUnsure } from "./unsure-end.ts";
+import { markRetried, markUnsure } from "./unsure-end.ts";
 
 const USER_ERROR = 500;
 
@@ -77,6 +77,8 @@ export interface StepDefinition {
   readonly options: StepOptions | undefined;
   readonly place: ValuePlace;
   readonly completionId: number;
+  /** Its idempotency key, if that does not follow from the invocation's id. */
+  readonly keptKey: string | undefined;
   readonly commandIndex: number;
   readonly failures: number;
   /** Rest of a back-off that began in an earlier attempt. */
@@ -113,6 +115,7 @@ export class RunStep implements ExecutionOwner {
   readonly #stopTimeoutMs: number;
   readonly #retryPolicy: StepRetryPolicy | undefined;
   readonly #undoes: RunStep | undefined;
+  readonly #keptKey: string | undefined;
   #execution: Execution | undefined = undefined;
   #stopTimer: (() => void) | undefined = undefined;
   #proposal: Result | undefined = undefined;
@@ -138,6 +141,7 @@ export class RunStep implements ExecutionOwner {
       (options?.undo === undefined ? STOP_TIMEOUT_MS : STOP_TIMEOUT_BEFORE_UNDO_MS);
     this.#retryPolicy = options?.retry === undefined ? undefined : stepRetryPolicy(options.retry);
     this.#undoes = step.undoes;
+    this.#keptKey = step.keptKey;
   }
 
   /** The result proposed in this attempt. */
@@ -234,6 +238,7 @@ export class RunStep implements ExecutionOwner {
       group,
       invocationId,
       completionId: this.completionId,
+      keptKey: this.#keptKey,
       attempt: this.failures + 1,
       fencingToken: this.#host.nextFencingToken(),
       startedAt: environment.elapsed(),
@@ -339,7 +344,7 @@ export class RunStep implements ExecutionOwner {
 
   #proposeFailure(error: TerminalError): void {
     try {
-      const failure = failureOf(error);
+      const failure = this.failures > 0 ? markRetried(failureOf(error)) : failureOf(error);
       this.#propose({ kind: "failure", failure: this.#hasTimedOut ? markUnsure(failure) : failure });
     } catch (unstorable) {
       this.#endAttempt(unstorable, ErrorBehavior.Pause);

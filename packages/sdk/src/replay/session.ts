@@ -359,6 +359,7 @@ export class Session
       options,
       place,
       completionId,
+      keptKey: this.#commands.keyOfStep(name, completionId),
       commandIndex: this.#commands.nextIndex,
       failures: valueFor(this.start.stepFailures, completionId),
       // Where results arrive within the attempt, few attempts begin before the back-off is over. There the step is executed at once.

@@ -292,7 +292,12 @@ describe("bulk actions", () => {
     assert.deepEqual(progress.failed[0].code, "invocation-completed");
     assert.equal((await own.get("/invocations/bulk")).json.items[0].id, json.id);
 
-    const restart = await own.send("POST", "/invocations/bulk", { action: "restart", filter, limit: 10 });
+    const restart = await own.send("POST", "/invocations/bulk", {
+      action: "restart",
+      filter,
+      limit: 10,
+      includeCancelled: true,
+    });
     await until(() => finished(restart.json.id));
     assert.equal((await own.get(`/invocations/bulk/${restart.json.id}`)).json.done, 10);
     assert.equal((await own.get("/invocations?status=running&limit=1000")).json.items.length, 10);

@@ -209,6 +209,8 @@ export class BulkActions {
       tables,
       action: order.request.action,
       repeat: order.repeat,
+      includeCancelled: order.includeCancelled === true || order.filter.ids !== undefined,
+      keepsSends: order.request.fromCommand === "failed",
       isRefused: (id) => {
         const hasGoneOn = found.get(id) !== "completed" && this.#hasGoneOn(job, id);
         return !hasGoneOn && this.#isRefused(job, id, reasons);

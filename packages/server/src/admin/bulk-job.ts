@@ -28,6 +28,8 @@ export type BulkOrder = {
   readonly limit: number;
   /** Also restarts invocations whose work would then be done twice. */
   readonly repeat: boolean;
+  /** Also restarts what was cancelled or killed. Absent in the orders of older servers. */
+  readonly includeCancelled?: boolean;
   readonly operator: Operator;
 };
 

@@ -3,12 +3,14 @@
  * one invocation can start another, which was not to be paused.
  *
  * Some invocations are reached through others. A cancel or kill of a caller also reaches its callees, which must not get it
- * twice. A restarted caller calls its callees again, but not a workflow: it joins the newest run of that, which has to be restarted
+ * twice. A restarted caller sees to its callees, but not to a workflow: it joins the newest run of that, which has to be restarted
  * before it.
  */
 
-import { usesRestateSdk, type Invocation, type Tables } from "@holdfast/engine";
+import { restartOf as restartOfRow, usesRestateSdk, type Invocation, type Tables } from "@holdfast/engine";
 import type { InvocationAction } from "@holdfast/protocol";
+
+import { Sends, whyCalledOff } from "./restart/left-out.ts";
 
 export type BulkPlan = {
   readonly alone: string[];
@@ -22,6 +24,10 @@ export type PlanOptions = {
   readonly action: InvocationAction;
   /** For "restart": also restarts invocations whose work would then be done twice. */
   readonly repeat: boolean;
+  /** For "restart": also restarts what was cancelled or killed. */
+  readonly includeCancelled: boolean;
+  /** For "restart": what a restarted invocation has sent is not sent again. */
+  readonly keepsSends: boolean;
   /** True if the action would be refused. Records the reason. */
   readonly isRefused: (id: string) => boolean;
   /** Called after each invocation, to let other work run. */
@@ -30,14 +36,15 @@ export type PlanOptions = {
 
 /** `ids`: the oldest first. */
 export async function planBulk(ids: ReadonlySet<string>, options: PlanOptions): Promise<BulkPlan> {
-  const { tables, action, repeat, isRefused, pause } = options;
+  const { tables, action, isRefused, pause } = options;
+  const sends = options.keepsSends ? new Sends(tables) : undefined;
   const plan: BulkPlan = { alone: [], through: [], leftOut: [] };
   const joined: string[] = [];
   const reached = await reachedThrough(ids, options);
   for (const id of ids) {
     await pause();
     const top = reached.get(id);
-    const reason = action === "restart" && !repeat ? whyLeftOut(tables, ids, id) : undefined;
+    const reason = action === "restart" ? whyLeftOut(options, ids, id, sends) : undefined;
     if (reason !== undefined) plan.leftOut.push({ id, reason });
     else if (isRefused(id)) continue;
     else if (top !== undefined) plan.through.push({ id, top });
@@ -67,13 +74,32 @@ export async function followPlan(
 
 // -- restarting ------------------------------------------------------------------------------------------------------
 
+function whyLeftOut(
+  { tables, repeat, includeCancelled }: PlanOptions,
+  ids: ReadonlySet<string>,
+  id: string,
+  sends: Sends | undefined,
+): string | undefined {
+  const row = tables.invocations.get(id);
+  const calledOff = includeCancelled || row === undefined ? undefined : whyCalledOff(tables, row);
+  if (calledOff !== undefined)
+    return `${calledOff}: give its id, or --include-cancelled, to do it all the same`;
+  return repeat ? undefined : whyRepeated(tables, ids, id, sends);
+}
+
 /** Returns the reason if restarting an invocation together with the others would repeat work, otherwise undefined. */
-function whyLeftOut(tables: Tables, ids: ReadonlySet<string>, id: string): string | undefined {
+function whyRepeated(
+  tables: Tables,
+  ids: ReadonlySet<string>,
+  id: string,
+  sends: Sends | undefined,
+): string | undefined {
   const restart = restartOf(tables, id);
   if (restart !== undefined) return `it was restarted as ${restart}`;
   if (tables.invocations.get(id)?.target.kind === "run") return undefined;
   const isDoneAgain = (each: string): boolean => ids.has(each) || restartOf(tables, each) !== undefined;
-  const caller = search(tables, id, (row) => callerOf(tables, row), isDoneAgain);
+  const above: Above = (row) => callerOf(tables, row).filter((each) => sends?.has(each, row.id) !== true);
+  const caller = search(tables, id, above, isDoneAgain);
   if (caller === undefined) return undefined;
   const callersRestart = restartOf(tables, caller);
   const does =
@@ -81,7 +107,7 @@ function whyLeftOut(tables: Tables, ids: ReadonlySet<string>, id: string): strin
       ? "is to be restarted as well: when that runs again, it does this again"
       : `was restarted as ${callersRestart}`;
   const reason = `${caller}, which led to it, ${does}`;
-  if (tables.invocations.get(id)?.idempotencyKey === undefined) return reason;
+  if (sends !== undefined || tables.invocations.get(id)?.idempotencyKey === undefined) return reason;
   return `${reason}. With the same idempotency key it gets the old outcome, until this one is purged`;
 }
 
@@ -100,7 +126,8 @@ function isJoined(tables: Tables, ids: ReadonlySet<string>, id: string): boolean
 
 /** Newest invocation that replaced this one in a restart. */
 export function restartOf(tables: Tables, id: string): string | undefined {
-  return tables.invocations.get(id)?.events.findLast(({ kind }) => kind === "restarted")?.code;
+  const row = tables.invocations.get(id);
+  return row === undefined ? undefined : restartOfRow(row);
 }
 
 /** The invocation that called or sent this one, or from which it was restarted. */

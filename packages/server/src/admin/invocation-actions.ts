@@ -31,8 +31,9 @@ import {
 } from "../http/json-request.ts";
 import { refusalOf } from "../ingress/outcome.ts";
 import { wholeDeploymentId } from "./deployments.ts";
-import { planOf } from "./restart-plan.ts";
-import { firstWithOwnId, restartPointOf } from "./restart-point.ts";
+import { failureOf, newestOf } from "./restart/history.ts";
+import { planOf } from "./restart/plan-view.ts";
+import { restartFrom, restartFromFailure } from "./restart/restart-records.ts";
 
 /** An action with its checked options. */
 export type ActionRequest = {
@@ -41,6 +42,8 @@ export type ActionRequest = {
   readonly fromCommand?: number | "failed";
   readonly result?: { readonly command: number; readonly value: unknown };
   readonly dryRun?: boolean;
+  /** Restarts it from the failed step although it was restarted before. */
+  readonly repeat?: boolean;
   readonly journalOnly?: boolean;
   readonly at?: number;
   readonly delayMs?: number;
@@ -122,10 +125,13 @@ export async function performAction(
   request: ActionRequest,
   documents?: readonly DocumentChange[],
 ): Promise<InvocationActionResponse> {
-  const { record, reason, joined } = prepare(engine, row, request);
-  // Both are proposed now, in this order, so that the repeated call finds the new run of the workflow.
-  const before = joined === undefined ? undefined : performAction(engine, joined, JOINED);
-  const [outcome] = await Promise.all([engine.propose(record, documents), before]);
+  const done = restartedBefore(engine, row, request);
+  if (done !== undefined) return done;
+  const { record, reason, callees = [] } = prepare(engine, row, request);
+  if (callees.length > 0) preview(engine, row, request, { record, callees });
+  // All are proposed now, in this order, so that the kept calls find the restarts of their callees.
+  const before = callees.map((callee) => engine.propose(callee));
+  const [outcome] = await Promise.all([engine.propose(record, documents), ...before]);
   return answerOf(row, request, outcome, reason);
 }
 
@@ -135,53 +141,81 @@ export function previewAction(
   row: Readonly<Invocation>,
   request: ActionRequest,
 ): InvocationActionResponse {
-  const { record, reason } = prepare(engine, row, request);
-  const answer = answerOf(row, request, previewRecord(engine.tables, record), reason);
+  const done = restartedBefore(engine, row, request);
+  if (done !== undefined) return done;
+  const prepared = prepare(engine, row, request);
+  const { record } = prepared;
+  const answer = preview(engine, row, request, prepared);
   if (request.dryRun !== true || record.kind !== "restart") return answer;
   const { newInvocationId: _, ...rest } = answer;
-  return {
-    ...rest,
-    outcome: "unchanged",
-    dryRun: true,
-    plan: planOf(engine.tables, row, record.fromCommand),
-  };
+  const plan = planOf(engine.tables, engine.tables.invocations.get(record.id) ?? row, record);
+  return { ...rest, outcome: "unchanged", dryRun: true, plan };
 }
-
-const JOINED: ActionRequest = { action: "restart", fromCommand: "failed" };
 
 type Prepared = {
   readonly record: ActionRecord;
   readonly reason?: string;
-  /** Failed workflow that the restarted invocation joins, and which is restarted before it. */
-  readonly joined?: Readonly<Invocation>;
+  /** Restarts of callees, which go first. */
+  readonly callees?: readonly ActionRecord[];
 };
 
-function prepare(engine: EngineAccess, row: Readonly<Invocation>, request: ActionRequest): Prepared {
-  if (request.result !== undefined) refuseOwnId(engine, row, request.result.command);
-  if (request.fromCommand !== "failed")
-    return { record: recordOf(engine, row, request, request.fromCommand) };
-  // Without a failure or a journal there is no failed step. The fold says why it cannot be restarted at all.
-  if (row.status !== "completed" || row.journalLength === 0)
-    return { record: recordOf(engine, row, request, 0) };
-  if (row.result?.kind !== "failure") {
-    throw new HoldfastError("restart-point-invalid", {
-      invocationId: row.id,
-      from: "its failed step",
-      reason: "it did not fail",
-    });
-  }
-  const { fromCommand, ...point } = restartPointOf(engine.tables, row);
-  if (point.joined !== undefined) previewAction(engine, point.joined, JOINED);
-  return { record: recordOf(engine, row, request, fromCommand), ...point };
+function preview(
+  { tables }: EngineAccess,
+  row: Readonly<Invocation>,
+  request: ActionRequest,
+  { record, reason, callees = [] }: Prepared,
+): InvocationActionResponse {
+  // The restarts of callees do not exist yet, so each record is tried with the old callees.
+  const tried = (each: ActionRecord): Outcome =>
+    previewRecord(
+      tables,
+      each.kind === "restart" && each.carryOver !== undefined
+        ? { ...each, carryOver: { ...each.carryOver, callees: [] } }
+        : each,
+    );
+  return answerOf(row, request, callees.map(tried).find(({ ok }) => !ok) ?? tried(record), reason);
 }
 
-function refuseOwnId({ tables }: EngineAccess, row: Readonly<Invocation>, command: number): void {
-  const own = firstWithOwnId(row, tables.journal(row));
-  if (own === undefined || own > command) return;
+/** What a restart from the failed step applies to: asking twice must not do the rest of the work twice. */
+function toContinue(
+  { tables }: EngineAccess,
+  row: Readonly<Invocation>,
+  request: ActionRequest,
+): Readonly<Invocation> {
+  return request.repeat === true || row.target.kind === "run" ? row : newestOf(tables, row);
+}
+
+/** The answer if an earlier restart is doing the work, or has done it. */
+function restartedBefore(
+  engine: EngineAccess,
+  row: Readonly<Invocation>,
+  request: ActionRequest,
+): InvocationActionResponse | undefined {
+  if (request.fromCommand !== "failed") return undefined;
+  const newest = toContinue(engine, row, request);
+  if (newest === row || failureOf(newest) !== undefined) return undefined;
+  const reason = "that was asked for before";
+  return { id: row.id, action: "restart", outcome: "unchanged", newInvocationId: newest.id, reason };
+}
+
+function prepare(engine: EngineAccess, given: Readonly<Invocation>, request: ActionRequest): Prepared {
+  const { action, fromCommand = 0, result } = request;
+  if (action !== "restart") return { record: recordOf(engine, given, { ...request, action }) };
+  const deployment = deploymentFor(engine, given, request.deployment ?? "latest");
+  if (result !== undefined) {
+    const edited = { kind: "value", value: utf8.encode(JSON.stringify(result.value)) } as const;
+    return restartFrom(engine, given, { deployment, fromCommand: result.command, result: edited });
+  }
+  if (fromCommand !== "failed") return restartFrom(engine, given, { deployment, fromCommand });
+  const row = toContinue(engine, given, request);
+  // Without a failure or a journal there is no failed step. The fold says why it cannot be restarted at all.
+  if (row.status !== "completed" || row.journalLength === 0)
+    return restartFrom(engine, row, { deployment, fromCommand: 0 });
+  if (failureOf(row) !== undefined) return restartFromFailure(engine, row, deployment);
   throw new HoldfastError("restart-point-invalid", {
     invocationId: row.id,
-    from: `command ${command}`,
-    reason: `command ${own} passes the invocation's own id on, and a new one has another`,
+    from: "its failed step",
+    reason: "it did not fail",
   });
 }
 
@@ -206,10 +240,9 @@ function answerOf(
 function recordOf(
   engine: EngineAccess,
   row: Readonly<Invocation>,
-  request: ActionRequest,
-  fromCommand = 0,
+  request: ActionRequest & { readonly action: Exclude<InvocationAction, "restart"> },
 ): ActionRecord {
-  const { id, target } = row;
+  const { id } = row;
   switch (request.action) {
     case "cancel":
     case "kill":
@@ -217,15 +250,6 @@ function recordOf(
       return { kind: request.action, id };
     case "resume":
       return { kind: "resume", id, deployment: deploymentFor(engine, row, request.deployment ?? "keep") };
-    case "restart": {
-      const newId = engine.invocationIdFor({ ...target, isRun: false });
-      const deployment = deploymentFor(engine, row, request.deployment ?? "latest");
-      const { result } = request;
-      if (result === undefined) return { kind: "restart", id, newId, fromCommand, deployment };
-      const value = utf8.encode(JSON.stringify(result.value));
-      const edited = { kind: "value", value } as const;
-      return { kind: "restart", id, newId, fromCommand: result.command, deployment, result: edited };
-    }
     case "purge":
       return { kind: "purge", id, journalOnly: request.journalOnly ?? false };
     case "reschedule":

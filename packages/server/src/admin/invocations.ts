@@ -151,13 +151,14 @@ export async function startBulk(exchange: AdminExchange): Promise<AdminAnswer> {
   const value = jsonOf(exchange);
   const actionOf = readFields(pick(value, ["action"]), { action: oneOf(...ACTIONS) });
   const action = required(actionOf.action, "action");
-  const own = ["action", "filter", "dryRun", "limit", "repeat"] as const;
+  const own = ["action", "filter", "dryRun", "limit", "repeat", "includeCancelled"] as const;
   const given = readFields(value, {
     action: oneOf(...ACTIONS),
     filter: (filter: unknown, path: string) => readFilter(filter, path),
     dryRun: boolean,
     limit: count,
     repeat: boolean,
+    includeCancelled: boolean,
     ...ACTION_FIELDS[action],
   });
   const filter = withWholeIds(exchange.engine, required(given.filter, "filter"));
@@ -166,16 +167,19 @@ export async function startBulk(exchange: AdminExchange): Promise<AdminAnswer> {
       '"filter" must have at least one condition, so that nothing is done to everything by mistake',
     );
   }
-  if (given.repeat !== undefined && action !== "restart")
-    throw invalid('"repeat" belongs to restarts', { field: "repeat" });
+  for (const field of ["repeat", "includeCancelled"] as const) {
+    if (given[field] !== undefined && action !== "restart")
+      throw invalid(`"${field}" belongs to restarts`, { field });
+  }
   const request = readAction(action, omit(value, own));
-  const { dryRun = false, limit = BULK_LIMIT_DEFAULT, repeat = false } = given;
+  const { dryRun = false, limit = BULK_LIMIT_DEFAULT, repeat = false, includeCancelled = false } = given;
   const progress = await exchange.bulk.start({
-    request,
+    request: repeat ? { ...request, repeat } : request,
     filter,
     dryRun,
     limit,
     repeat,
+    includeCancelled,
     operator: exchange.operator,
   });
   return { status: 202, body: progress, headers: ["location", `/invocations/bulk/${progress.id}`] };

@@ -82,7 +82,7 @@ describe("running again from the failed step", () => {
         return step("one").catch(() => step("other"));
       },
       again: ["one"],
-      reason: /^step `one` failed$/,
+      reason: /^step `one` and 1 more failed$/,
     },
     {
       name: "begins before what was undone",
@@ -97,7 +97,7 @@ describe("running again from the failed step", () => {
       reason: /^step `charge` failed, and step `reserve` was undone$/,
     },
     {
-      name: "begins at the input after a clean-up by hand",
+      name: "does again what a clean-up by hand took back",
       broken: ["charge"],
       body: async (_ctx, step) => {
         await step("reserve");
@@ -109,8 +109,7 @@ describe("running again from the failed step", () => {
         }
       },
       again: ["reserve", "charge"],
-      reason:
-        /^after step `charge` had failed, the handler went on with step `release`, so it begins at the input$/,
+      reason: /^step `charge` failed, and step `reserve` was undone$/,
     },
     {
       name: "keeps a state that only others read",
@@ -126,7 +125,7 @@ describe("running again from the failed step", () => {
       reason: /^step `charge` failed$/,
     },
     {
-      name: "begins at the input when the handler took state back",
+      name: "writes state again that the handler took back",
       broken: ["charge"],
       body: async (ctx, step) => {
         ctx.state.set("reservation", await step("reserve"));
@@ -135,8 +134,8 @@ describe("running again from the failed step", () => {
           throw error;
         });
       },
-      again: ["reserve", "charge"],
-      reason: /changed state that it uses, so it begins at the input$/,
+      again: ["charge"],
+      reason: /^step `charge` failed, and command 2 uses state that has changed$/,
     },
     {
       name: "keeps a wait that lost a race",
@@ -160,7 +159,7 @@ describe("running again from the failed step", () => {
     });
   }
 
-  it("begins at the input when the handler itself ended it, and refuses what did not fail", async () => {
+  it("executes the last step again when the handler itself ended it, and refuses what did not fail", async () => {
     let isOpen = false;
     const steps: string[] = [];
     const shop = service("shop", {
@@ -176,7 +175,10 @@ describe("running again from the failed step", () => {
     const { newInvocationId = "", reason = "" } = await again(engine, first.invocationId);
     await engine.handle(newInvocationId).attach();
     assert.deepEqual(steps, ["look", "look"]);
-    assert.match(reason, /^the handler itself ended it, not a failed step, so it begins at the input$/);
+    assert.match(
+      reason,
+      /^the handler itself ended it, not a failed step, so it executes step `look` again$/,
+    );
     await assert.rejects(again(engine, newInvocationId), {
       code: "restart-point-invalid",
       message: /did not fail/,
@@ -257,7 +259,7 @@ describe("running again from the failed step", () => {
     await assert.rejects(engine.call(team.ask), /switch is broken/);
     site.broken.clear();
     const { newInvocationId = "", reason = "" } = await again(engine, first.invocationId);
-    assert.match(reason, /^the call of flow\/k\/run failed, and the workflow is restarted as well$/);
+    assert.match(reason, /^the call of flow\/k\/run failed, and what it called goes on as well$/);
     const result = ["build", "switch"];
     assert.deepEqual(await engine.handle(newInvocationId).attach(), result);
     assert.deepEqual(await engine.call(team.ask), result);

@@ -287,7 +287,7 @@ export const settings = {
     default: "",
     isSecret: true,
     meaning:
-      "Makes ids that are derived from idempotency and workflow keys unguessable. A server with another one than its data does not start",
+      "Makes ids that are derived from idempotency keys unguessable. A server with another one than its data does not start",
   },
   "ids.formerSecret": {
     type: "text",

@@ -22,6 +22,7 @@ import { OutcomeMonitor } from "./outcomes.ts";
 import { OutsideMonitor } from "./outside.ts";
 import { RecoveryMonitor } from "./recovery.ts";
 import { RetryMonitor } from "./retries.ts";
+import { StepKeyMonitor } from "./step-keys.ts";
 import { StepMonitor } from "./steps.ts";
 import { SignalMonitor, TimerMonitor } from "./timers-signals.ts";
 import type { WorldEvent } from "./world-event.ts";
@@ -68,6 +69,7 @@ export class Invariants {
       new RecoveryMonitor(judge, this.#fold),
       new AgreementMonitor(judge, this.#fold, impossible, accidents),
       new OperatorMonitor(judge, this.#fold),
+      new StepKeyMonitor(judge, this.#fold),
       ...(further?.(this.#fold, judge) ?? []),
     ];
     for (const { ids } of [this.#log, ...this.#monitors]) this.#tally.add(ids);

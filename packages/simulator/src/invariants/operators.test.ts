@@ -26,7 +26,20 @@ function restartFrom(w: WatchedWorld, fromCommand: number): void {
   w.world.must({ kind: "restart", id: "order", newId: "again", fromCommand, deployment: undefined });
 }
 
+function killedAndRestarted(w: WatchedWorld, id: string): void {
+  family(w);
+  w.world.must({ kind: "kill", id: "parent" });
+  restarted(w, id);
+}
+
 testInvariants([
+  {
+    id: "OPS-4",
+    holds: { "another one is restarted": (w) => killedAndRestarted(w, "other") },
+    broken: {
+      "a callee that was killed with its caller is restarted": (w) => killedAndRestarted(w, "callee"),
+    },
+  },
   {
     id: "OPS-2",
     holds: { "it begins before what was undone": (w) => restartFrom(w, 1) },

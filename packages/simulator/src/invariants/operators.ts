@@ -1,6 +1,7 @@
 /**
  * Restarts: OPS-1 (a callee is not restarted beside a caller whose restart calls it again; a workflow is, because its caller joins the
- * newest run), OPS-2 (a restart from the failed step keeps neither the failure that ended the run, nor a step that was undone).
+ * newest run), OPS-2 (a restart from the failed step keeps neither the failure that ended the run, nor a step that was undone), OPS-4
+ * (a restart of many leaves out what was cancelled or killed).
  */
 
 import type { JournalEntry } from "@holdfast/engine";
@@ -12,7 +13,7 @@ import type { Judge, Monitor } from "./monitor.ts";
 import type { WorldEvent } from "./world-event.ts";
 
 export class OperatorMonitor implements Monitor {
-  readonly ids = ["OPS-1", "OPS-2"];
+  readonly ids = ["OPS-1", "OPS-2", "OPS-4"];
   readonly #judge: Judge;
   readonly #fold: DurableFold;
   /** Operations that ask for a bulk action, or how far it is. */
@@ -30,19 +31,22 @@ export class OperatorMonitor implements Monitor {
     const ended = account?.outcome?.result;
     if (account === undefined || ended?.kind !== "failure") return;
     const steps = stepsOf(account.entries);
-    const [kept, others] = [steps.slice(0, body.fromCommand), steps.slice(body.fromCommand)];
-    const last = steps.findLast(({ name }) => !name.startsWith("undo "));
+    const kept = stepsOf(this.#fold.account(body.newId)?.entries ?? []);
+    const last = steps.findLastIndex(({ name }) => !name.startsWith("undo "));
     this.#judge.holds(
       "OPS-2",
-      last?.failure?.message !== ended.failure.message || !kept.includes(last),
-      () => `${body.newId} keeps the failure of ${last?.name} that ended ${body.id}`,
+      kept[last]?.failure?.message !== ended.failure.message,
+      () => `${body.newId} keeps the failure of ${steps[last]?.name} that ended ${body.id}`,
     );
-    for (const { name } of others) {
-      const isOf = (each: RunStep): boolean => `undo ${each.name}` === name && each.failure === undefined;
-      const undone = others.filter((each) => each.name === name).length;
+    const undos = steps
+      .slice(kept.length)
+      .filter(({ name, hasSucceeded }) => name.startsWith("undo ") && hasSucceeded);
+    for (const { name } of undos) {
+      const isOf = (each: RunStep): boolean => `undo ${each.name}` === name && each.hasSucceeded;
+      const undone = undos.filter((each) => each.name === name).length;
       this.#judge.holds(
         "OPS-2",
-        !name.startsWith("undo ") || kept.filter(isOf).length + undone <= steps.filter(isOf).length,
+        kept.filter(isOf).length <= Math.max(0, steps.filter(isOf).length - undone),
         () => `${body.newId} keeps a result of ${body.id} for which it ran "${name}"`,
       );
     }
@@ -55,30 +59,56 @@ export class OperatorMonitor implements Monitor {
     const { restarted = [] } = JSON.parse(event.body) as BulkProgress;
     const ids = new Set(restarted.map(({ id }) => id));
     for (const id of ids) {
-      const { source, target } = this.#fold.account(id) ?? {};
+      const { source, target, outcome } = this.#fold.account(id) ?? {};
+      const ending = outcome?.result.kind === "failure" ? outcome.result.failure.message : "";
+      this.#judge.holds(
+        "OPS-4",
+        !["cancelled", "killed"].includes(ending),
+        () => `${id} was ${ending}, and restarted with many`,
+      );
       const caller = source?.kind === "invocation" && target?.kind !== "run" ? source.id : undefined;
       this.#judge.holds(
         "OPS-1",
-        caller === undefined || !ids.has(caller),
+        caller === undefined || !ids.has(caller) || wasSent(this.#fold.account(caller)?.entries ?? [], id),
         () => `${id} was restarted together with ${caller}, which calls it again`,
       );
     }
   }
 }
 
-type RunStep = { readonly name: string; readonly failure: Failure | undefined };
+/** A restart from the failed step does not send again. */
+function wasSent(entries: readonly JournalEntry[], id: string): boolean {
+  const messages = entries.map(messageOf);
+  const sends = messages
+    .filter((each) => each.type === MessageType.OneWayCall)
+    .map((each) => each.invocationIdCompletionId);
+  return messages.some(
+    (each) =>
+      each.type === MessageType.CallInvocationIdCompletion &&
+      each.result.kind === "invocation-id" &&
+      each.result.id === id &&
+      sends.includes(each.completionId),
+  );
+}
+
+type RunStep = {
+  readonly name: string;
+  readonly failure: Failure | undefined;
+  readonly hasSucceeded: boolean;
+};
 
 /** Commands behind the input; those that are no steps have no name. A failure with no effect is one that needs no undo. */
 function stepsOf(entries: readonly JournalEntry[]): readonly RunStep[] {
   const messages = entries.map(messageOf);
   return messages.slice(1).flatMap((message) => {
     if (!isCommandType(message.type) || message.type === MessageType.Output) return [];
-    if (message.type !== MessageType.Run) return [{ name: "", failure: undefined }];
+    if (message.type !== MessageType.Run) return [{ name: "", failure: undefined, hasSucceeded: false }];
     const { completionId, name = "" } = message;
     const told = messages.find(
       (each) => each.type === MessageType.RunCompletion && each.completionId === completionId,
     );
     const result = told !== undefined && "result" in told ? told.result : undefined;
-    return [{ name, failure: result?.kind === "failure" ? result.failure : undefined }];
+    const failure = result?.kind === "failure" ? result.failure : undefined;
+    return [{ name, failure, hasSucceeded: result !== undefined && failure === undefined }];
   });
 }

@@ -1,6 +1,6 @@
 /**
- * Steps and their external effects: INV-4, INV-5, EXT-1. A step's key, which its function passes on to the outside, is
- * "<invocation>:<completion id>", the same in every attempt.
+ * Steps and their external effects: INV-4, INV-5, EXT-1. A step's key is here "<invocation>:<completion id>". `step-keys.ts`
+ * judges the idempotency key that its function passes on to the outside.
  */
 
 import type { JournalEntry } from "@holdfast/engine";
@@ -80,8 +80,7 @@ export class StepMonitor implements Monitor {
   }
 
   /**
-   * Ids made from an idempotency key or a workflow's key come again once retention has removed their invocation. The keys of its
-   * steps come again with them.
+   * Ids made from an idempotency key come again once retention has removed their invocation.
    */
   #beginAnew({ id }: Account): void {
     this.#known.delete(id);

@@ -82,11 +82,12 @@ export type WorldEvent =
       readonly message: SdkMessage;
     }
   /**
-   * A step's closure began in a process of handlers (ledger of the outside). `execution` tells it from all others, `key` is the
-   * idempotencyKey that it was given, `elapsed` is in ms and never goes back.
+   * A step's closure began in a process of handlers (ledger of the outside). `execution` tells it from all others, `key` names
+   * the step as "<invocation>:<completion id>", `elapsed` is in ms and never goes back.
    */
   | (StepExecution & {
       readonly kind: "step-began";
+      readonly idempotencyKey: string;
       readonly execution: number;
       readonly process: number;
       readonly elapsed: number;

@@ -7,7 +7,7 @@
  *   itself has created ends with that failure. An invocation that existed before continues.
  */
 
-import { hashBytes, hashJson, isHashOf } from "@holdfast/engine";
+import { hashBytes, hashJson, isHashOf, sameKeysAs } from "@holdfast/engine";
 import {
   MessageType,
   type AttachInvocationCommand,
@@ -17,6 +17,7 @@ import {
   type RescheduleCommand,
 } from "@holdfast/protocol";
 
+import { inheritedCall, useUp } from "./inheritance.ts";
 import { entryOf, openOf } from "./journal.ts";
 import { answer, complete, start } from "./lifecycle.ts";
 import { Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
@@ -61,7 +62,9 @@ function submitCall(
   const target = { service, handler, key, kind, ...flow };
   if (idempotencyKey === "") throw new Refused("idempotency-key-invalid");
   const startAt = command.type === MessageType.OneWayCall ? command.invokeAt : 0;
-  const known = existing(state, id, target);
+  const earlier = inheritedCall(caller, command);
+  const joined = earlier?.again === undefined ? state.invocations.get(earlier?.callee ?? "") : undefined;
+  const known = joined ?? existing(state, id, target);
   if (known === undefined) requirePlace(state, target, (holder) => closesCircle(state, caller, holder));
   record();
   const inputHash = idempotencyKey === undefined ? hashBytes(parameter) : hashJson(parameter);
@@ -69,7 +72,13 @@ function submitCall(
   const journal = [
     entryOf({ type: MessageType.Input, headers, value: parameter }, 0, { cause: schemaStamp(state, target) }),
   ];
-  const callee = known ?? submit(state, { id, target, idempotencyKey, inputHash, startAt, source, journal });
+  useUp(caller, earlier);
+  const isNamedSend = command.type === MessageType.OneWayCall && idempotencyKey !== undefined;
+  const sentBy = isNamedSend ? `${caller.seedId}:${command.invocationIdCompletionId}` : undefined;
+  const inherited = earlier === undefined ? undefined : (earlier.again ?? sameKeysAs(earlier.callee));
+  const callee =
+    known ??
+    submit(state, { id, target, idempotencyKey, inputHash, startAt, source, journal, sentBy, inherited });
   answer(state, caller, command.invocationIdCompletionId, { kind: "invocation-id", id: callee.id });
   if (command.type === MessageType.OneWayCall) return;
   const { completionId } = command;
@@ -77,6 +86,8 @@ function submitCall(
     waitFor(state, caller, completionId, callee);
     if (callee.status === "queued" && closesCircle(state, caller, callee))
       complete(state, callee, engineFailure(409, "deadlock"));
+  } else if (joined !== undefined) {
+    waitFor(state, caller, completionId, joined);
   } else if (target.kind === "run" && !repeats(state, caller, known)) {
     const text = `The workflow ${service}/${key} was already started`;
     answer(state, caller, completionId, failure(409, text));
@@ -175,6 +186,7 @@ function usesHoldfastSdk(invocation: ModelInvocation): boolean {
 export function reschedule(state: ModelState, invocation: ModelInvocation, startAt: number): void {
   if (invocation.status !== "scheduled") throw new Refused("invocation-not-scheduled");
   state.clearTimers(({ id }) => id === invocation.id);
+  invocation.dueAt = state.now;
   if (startAt <= state.now) start(state, invocation);
   else schedule(state, invocation, startAt);
 }

@@ -7,6 +7,7 @@ import {
   defaultFoldSettings,
   type AwaitingSet,
   type FoldSettings,
+  type Inheritance,
   type InvocationSource,
   type InvocationStatus,
   type LimitRule,
@@ -39,6 +40,11 @@ export type ModelInvocation = {
   readonly idempotencyKey: string | undefined;
   readonly inputHash: number;
   readonly seedId: string;
+  inherited: Inheritance | undefined;
+  /** Its newest restart. */
+  restartedAs?: string;
+  /** When it was last due to start; 0 without a delay. */
+  dueAt: number;
   status: InvocationStatus;
   /** While it is ready: its position in the order of arrival. */
   readySince: number;

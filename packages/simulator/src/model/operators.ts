@@ -4,6 +4,7 @@ import type { RecordBody } from "@holdfast/engine";
 import { MessageType, type JournalMessage } from "@holdfast/protocol";
 
 import { waitFor } from "./calls.ts";
+import { carriedOver, heirOf } from "./inheritance.ts";
 import { calleeOf, isNotification, prefixOf, withResult } from "./journal.ts";
 import { abort, expire, forgetInvocation, startAttempt } from "./lifecycle.ts";
 import { latest, Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
@@ -13,6 +14,8 @@ import { deploymentServing, requireVersion, serviceOf } from "./services.ts";
 import { submit } from "./submit.ts";
 
 type RecordOf<Kind extends RecordBody["kind"]> = Extract<RecordBody, { readonly kind: Kind }>;
+
+const DAY_MS = 24 * 3_600_000;
 
 /** One that has begun and has no outcome. */
 function begun(state: ModelState, id: string): ModelInvocation {
@@ -53,7 +56,7 @@ export function resume(state: ModelState, { id, deployment }: RecordOf<"resume">
  * the run of its key from now on. What was asked in the prefix and not answered is asked again.
  */
 export function restart(state: ModelState, record: RecordOf<"restart">) {
-  const { newId, fromCommand } = record;
+  const { newId, fromCommand, carryOver } = record;
   const old = state.invocation(record.id);
   if (old.status === "scheduled" || old.status === "queued") throw new Refused("invocation-not-started");
   if (old.status !== "completed") throw new Refused("invocation-not-completed");
@@ -68,7 +71,7 @@ export function restart(state: ModelState, record: RecordOf<"restart">) {
   const deployment =
     record.deployment === undefined ? undefined : deploymentServing(state, record.deployment, old.target);
   requireVersion(state, deployment ?? serviceOf(state, old.target.service)?.deployment, restateVersion);
-  const recorded = prefixOf(old.journal, fromCommand);
+  const recorded = prefixOf(carriedOver(old.journal, carryOver), fromCommand);
   const prefix =
     recorded === undefined || record.result === undefined ? recorded : withResult(recorded, record.result);
   if (prefix === undefined) throw new Refused("restart-point-invalid");
@@ -84,8 +87,9 @@ export function restart(state: ModelState, record: RecordOf<"restart">) {
     source: { kind: "restart", id: old.id },
     idempotencyKey: undefined,
     inputHash: old.inputHash,
-    seedId: fromCommand === 0 ? newId : old.seedId,
-    startAt: 0,
+    seedId: fromCommand === 0 ? (carryOver?.inherited.seedId ?? newId) : old.seedId,
+    inherited: carryOver?.inherited,
+    startAt: old.attempt === 0 ? old.dueAt : 0,
     journal: entries.map((entry) => ({ ...entry, attempt: 0 })),
     prepare: (invocation) => {
       for (const [completionId, command] of unanswered) askAgain(state, invocation, completionId, command);
@@ -93,6 +97,7 @@ export function restart(state: ModelState, record: RecordOf<"restart">) {
     deployment,
     restateVersion,
   });
+  old.restartedAs = newId;
   return { id: newId };
 }
 
@@ -139,9 +144,17 @@ export function expireAll(state: ModelState, { ids, budget }: RecordOf<"expire">
 }
 
 function removes(state: ModelState, invocation: ModelInvocation, budget: boolean): boolean {
+  const hasHeir = heirOf(state, invocation) !== undefined;
+  if (hasHeir && invocation.keptUntil <= state.now) {
+    invocation.keptUntil = latest(state.now + DAY_MS);
+    invocation.journalUntil = invocation.keptUntil;
+    const hadJournal = invocation.journal.length > 0;
+    invocation.journal = [];
+    return hadJournal;
+  }
   if (expire(state, invocation)) return true;
   if (!budget) return false;
-  const isStoodFor = invocation.idempotencyKey !== undefined || invocation.target.kind === "run";
+  const isStoodFor = hasHeir || invocation.idempotencyKey !== undefined || invocation.target.kind === "run";
   if (!isStoodFor) forgetInvocation(state, invocation);
   else if (invocation.journal.length === 0) return false;
   invocation.journal = [];

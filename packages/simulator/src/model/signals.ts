@@ -7,6 +7,7 @@
 import type { RecordBody } from "@holdfast/engine";
 import { CANCEL_SIGNAL, MessageType, type Result, type SignalNotification } from "@holdfast/protocol";
 
+import { heirOf } from "./inheritance.ts";
 import { roomOf } from "./journal-limits.ts";
 import { hasSignal } from "./journal.ts";
 import { cancel, notify } from "./lifecycle.ts";
@@ -23,7 +24,9 @@ type Sent = {
 
 /** A handler's signal to another invocation, or to itself. */
 export function sendSignal(state: ModelState, sender: ModelInvocation, sent: Sent): void {
-  const target = state.invocations.get(sent.target);
+  const target = state.invocations.get(
+    sent.index === CANCEL_SIGNAL ? sent.target : receiverOf(state, sent.target),
+  );
   if (target === undefined || target.status === "completed") return;
   if (sent.index === CANCEL_SIGNAL) {
     if (!isPassedOn(sender, target)) cancel(state, target);
@@ -31,6 +34,11 @@ export function sendSignal(state: ModelState, sender: ModelInvocation, sent: Sen
   }
   if (!isFull(state, target))
     deliverSignal(state, target, sent.index, sent.signalName, sent.result, sender.id);
+}
+
+function receiverOf(state: ModelState, id: string): string {
+  const addressed = state.invocations.get(id);
+  return addressed === undefined ? id : (heirOf(state, addressed)?.id ?? id);
 }
 
 /** True if the journal is full. It is limited because any caller who knows the invocation's id can send signals without end. */
@@ -77,7 +85,7 @@ export function signal(state: ModelState, record: SignalRecord) {
   const { id, index, name, result, cause } = record;
   if (index === CANCEL_SIGNAL) return cancelOne(state, id);
   if (index === 0) throw new Refused("awakeable-id-invalid");
-  const target = state.live(id);
+  const target = state.live(receiverOf(state, id));
   if (index !== undefined && hasSignal(target, index)) return { unchanged: true };
   if (isFull(state, target)) throw new Refused("limit-exceeded");
   deliverSignal(state, target, index, name, result, cause);

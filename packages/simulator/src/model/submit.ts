@@ -4,10 +4,11 @@
  * `workflow.test.ts` and `locks.test.ts` in `rules/`.
  */
 
-import { isHashOf, type InvocationSource, type RecordBody } from "@holdfast/engine";
+import { isHashOf, type Inheritance, type InvocationSource, type RecordBody } from "@holdfast/engine";
 import type { InputCommand } from "@holdfast/protocol";
 
 import type { ObjectAddress } from "../object-name.ts";
+import { seedOf } from "./inheritance.ts";
 import { entryOf } from "./journal.ts";
 import { forgetInvocation, hasBegun, start } from "./lifecycle.ts";
 import { latest, Refused, type ModelEntry, type ModelInvocation, type ModelState } from "./model-state.ts";
@@ -28,6 +29,8 @@ export type Submission = {
   readonly source: InvocationSource;
   readonly journal: ModelEntry[];
   readonly seedId?: string;
+  readonly sentBy?: string | undefined;
+  readonly inherited?: Inheritance | undefined;
   readonly restateVersion?: number;
   readonly deployment?: string | undefined;
   /** Called before the invocation starts. */
@@ -93,7 +96,9 @@ export function submit(state: ModelState, submission: Submission): ModelInvocati
     source,
     idempotencyKey,
     inputHash,
-    seedId: submission.seedId ?? id,
+    seedId: submission.seedId ?? submission.inherited?.seedId ?? seedOf(state, submission),
+    inherited: submission.inherited,
+    dueAt: 0,
     status: "scheduled",
     readySince: 0,
     attempt: 0,
@@ -125,8 +130,10 @@ export function submit(state: ModelState, submission: Submission): ModelInvocati
   return invocation;
 }
 
-export function schedule(state: ModelState, { id }: ModelInvocation, startAt: number): void {
+export function schedule(state: ModelState, invocation: ModelInvocation, startAt: number): void {
+  const { id } = invocation;
   const due = latest(startAt);
+  invocation.dueAt = startAt;
   state.setTimer({ kind: "start", id, completionId: 0, due: [due, due] });
 }
 

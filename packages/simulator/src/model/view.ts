@@ -76,6 +76,7 @@ export function viewInvocation(state: ModelState, invocation: ModelInvocation): 
   return fields({
     ...invocationParts({ ...invocation, isLive }),
     "restart seed": seedId,
+    inherited: JSON.stringify(invocation.inherited),
     result: result === undefined ? undefined : resultText(result),
     "waits for timer": timers[0] === undefined ? undefined : timers[0].due,
     open: sorted(open),
@@ -107,6 +108,7 @@ export function viewRow(tables: Tables, row: Readonly<Invocation>): Fields {
   return fields({
     ...invocationParts({ ...row, isLive, lastFailure: row.lastFailure?.code }),
     "restart seed": row.seedId,
+    inherited: JSON.stringify(row.inherited),
     result: row.result === undefined ? undefined : resultText(row.result),
     "waits for timer": due === undefined ? undefined : [due, due],
     open: sorted(open),

@@ -51,7 +51,7 @@ export const sdkMutants: readonly Mutant[] = [
     name: "step-key-of-the-attempt",
     breaks: "A repeated step has another idempotency key.",
     file: `${REPLAY}execution.ts`,
-    find: "return `${this.invocationId}:${this.completionId}`;",
+    find: "return this.#keptKey ?? stepKey(this.invocationId, this.completionId);",
     replace: "return `${this.invocationId}:${this.completionId * 1_000 + this.attempt}`;",
   },
   {

@@ -2,6 +2,7 @@
 
 import type { Mutant } from "./mutant.ts";
 
+const RESTART = "packages/server/src/admin/restart/";
 const PARTITION = "packages/server/src/partition/";
 const PROCESSOR = `${PARTITION}processor.ts`;
 const INVOKER = "packages/server/src/invoker/invoker.ts";
@@ -85,16 +86,37 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "failed-step-kept",
     breaks: "A restart from the failed step keeps its failure, and fails again.",
-    file: "packages/server/src/admin/restart-point.ts",
-    find: "return { before: first.index, reason:",
-    replace: "return { before: first.index + 1, reason:",
+    file: `${RESTART}restart-point.ts`,
+    find: "dropped: [...results, ...stale, ...cancels],",
+    replace: "dropped: [...stale, ...cancels],",
   },
   {
     name: "undone-step-kept",
     breaks: "A restart from the failed step keeps the results of steps that were undone.",
-    file: "packages/server/src/admin/restart-point.ts",
-    find: '{ step: firstUndone, why: "was undone" },',
-    replace: "",
+    file: `${RESTART}taken-back.ts`,
+    find: "if (hasSucceeded(undo)) undone.add(step);",
+    replace: "if (hasSucceeded(undo)) continue;",
+  },
+  {
+    name: "unknown-outcome-gets-a-new-key",
+    breaks: "A restart gives a new key to a step that has used up its attempts.",
+    file: `${RESTART}inheritance.ts`,
+    find: "(failed.has(step) && wasRefused(step))",
+    replace: "failed.has(step)",
+  },
+  {
+    name: "cancelled-restarted-with-many",
+    breaks: "Restarting all that failed carries out what was cancelled.",
+    file: `${RESTART}left-out.ts`,
+    find: "if (wasStopped(each)) {",
+    replace: "if (wasStopped(each) && each !== row) {",
+  },
+  {
+    name: "next-run-has-the-old-id",
+    breaks: "The next run of a workflow's key has the id, and so the keys, of the last one.",
+    file: `${PARTITION}invocation-ids.ts`,
+    find: "if (reserved !== undefined)",
+    replace: "if (isRun)",
   },
   {
     name: "retention-never-looks",
@@ -107,7 +129,7 @@ export const serverMutants: readonly Mutant[] = [
     name: "idempotency-key-ignored",
     breaks: "The id of an invocation does not depend on its idempotency key.",
     file: `${PARTITION}invocation-ids.ts`,
-    find: "if (idempotencyKey !== undefined) {",
+    find: "if (idempotencyKey !== undefined && !isRun) {",
     replace: 'if (idempotencyKey === "") {',
   },
   {

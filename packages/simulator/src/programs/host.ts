@@ -10,6 +10,7 @@ export type StepExecution = StepLimits & {
   readonly name: string;
   /** The idempotency key that the SDK gave it. */
   readonly key: string;
+  readonly idempotencyKey: string;
   readonly fencingToken: number;
 };
 

@@ -62,8 +62,18 @@ export function ledgerStep<Result>(
   { stopTimeoutMs = STOP_TIMEOUT_MS, timeoutMs }: Partial<StepLimits> = {},
 ): (step: StepContext) => Promise<Result> {
   const { invocationId: invocation, attempt } = ctx;
-  return async ({ signal, idempotencyKey: key, fencingToken }) => {
-    const identity = { invocation, attempt, name, key, fencingToken };
+  return async (step) => {
+    const { signal, idempotencyKey, fencingToken } = step;
+    // Not a part of the SDK's types. The ledger has to know the step whatever key it is given.
+    const { completionId } = step as StepContext & { readonly completionId: number };
+    const identity = {
+      invocation,
+      attempt,
+      name,
+      key: `${invocation}:${completionId}`,
+      idempotencyKey,
+      fencingToken,
+    };
     const observer = host.stepBegan({ ...identity, stopTimeoutMs, timeoutMs });
     signal.addEventListener("abort", () => observer.stopped(signal.reason));
     let ok = false;

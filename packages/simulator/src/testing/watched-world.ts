@@ -123,7 +123,16 @@ export class Watch implements WorldWatcher {
     else if (kind === "step-ended") this.see({ kind, ...step, ok: true });
     else {
       const limits = { stopTimeoutMs: 1_000, timeoutMs: undefined };
-      this.see({ kind, process: 1, elapsed, fencingToken: execution, ...limits, ...step, ...change });
+      this.see({
+        kind,
+        process: 1,
+        elapsed,
+        fencingToken: execution,
+        idempotencyKey: key,
+        ...limits,
+        ...step,
+        ...change,
+      });
     }
   }
 

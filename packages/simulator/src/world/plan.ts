@@ -9,6 +9,7 @@ import { FRESH_KEY, PROMISE_NAMES, THING_KEYS, type Program, type Target } from 
 import type { ServicesVersion } from "../programs/services.ts";
 import type { Random } from "../random.ts";
 import type { ClusterFault } from "./cluster/cluster-fault.ts";
+import { drawAgain } from "./plan-again.ts";
 import { drawTuning, type Tuning } from "./tuning.ts";
 
 /** What a client or operator does. `of` is the id of the submission it is about; without that one nothing happens. */
@@ -204,6 +205,7 @@ function drawOperations(random: Random, span: number, drawProgram: ProgramSource
   drawCells(random, span, add);
   drawFailures(random.fork("failures"), span, add);
   drawEnds(random.fork("ends"), span, add);
+  drawAgain(random.fork("again"), span, add);
   if (random.chance(0.2)) add(random.below(span), { kind: "stray", bytes: [...random.bytes(RAW_ID_BYTES)] });
   drawBounces(random.fork("bounces"), span, add);
   return operations.sort((a, b) => a.at - b.at || a.id - b.id);

@@ -11,13 +11,13 @@ export const restart: Command = defineCommand({
   description:
     "Starts a new invocation with the same input; the old one keeps its outcome. The new one does everything again, or with --from " +
     "only a part. Of a workflow it is the next run, with the same state and promises. If you restart several, those are skipped " +
-    "that another one of them calls again, and those that were restarted before.",
+    "that another one of them calls again, those that were restarted before, and those that were cancelled or killed.",
   args: [{ name: "invocation", help: ADDRESS_HELP, optional: true, many: true }],
   options: {
     from: {
       type: "string",
       value: "N|failed",
-      help: "keep the journal up to command N, as numbered by describe; failed: keep what succeeded before the step that failed",
+      help: "keep the journal up to command N, as numbered by describe; failed: keep what has succeeded, and do what is missing",
     },
     edit: {
       type: "string",
@@ -29,7 +29,8 @@ export const restart: Command = defineCommand({
       value: "DEPLOYMENT",
       help: "deployment to run on: latest (default), keep (the old one), or an id",
     },
-    repeat: { type: "boolean", help: "do not skip any, even if some work is done twice" },
+    repeat: { type: "boolean", help: "do not skip those whose work would then be done twice" },
+    "include-cancelled": { type: "boolean", help: "do not skip those that were cancelled or killed" },
     ...actionOptions,
   },
   examples: [
@@ -44,7 +45,7 @@ export const restart: Command = defineCommand({
     },
   ],
   run: (context) => {
-    const { on, from, repeat } = context.options;
+    const { on, from, repeat, "include-cancelled": includeCancelled } = context.options;
     const fromCommand = from === "failed" ? ("failed" as const) : readIndex(from, "--from");
     const result = readEdit(context.options.edit, context);
     if (fromCommand !== undefined && result !== undefined)
@@ -60,7 +61,11 @@ export const restart: Command = defineCommand({
         past: "restarted",
         unchanged: "was already restarted",
         appliesTo: ["completed"],
-        request: { ...request, ...(repeat ? { repeat } : {}) },
+        request: {
+          ...request,
+          ...(repeat ? { repeat } : {}),
+          ...(includeCancelled ? { includeCancelled } : {}),
+        },
         perform: (invocations, id) => invocations.restart(id, one),
         caution: async (invocations, id, isDryRun) =>
           planText(await invocations.restart(id, { ...one, dryRun: true }), isDryRun),

@@ -4,8 +4,6 @@ import {
   MessageType,
   type CallCommand,
   type Failure,
-  type FlowControl,
-  type Header,
   type OneWayCallCommand,
 } from "@holdfast/protocol";
 
@@ -13,24 +11,16 @@ import { must } from "../../assert.ts";
 import { hashBytes } from "../../hash.ts";
 import { hashJson, isHashOf } from "../../json-hash.ts";
 import { isFifthEdition, isFourthEdition } from "../../limits.ts";
-import type { Invocation } from "../../rows.ts";
+import type { InheritedCall, Invocation } from "../../rows.ts";
 import { completeInvocation } from "../../rules/completion.ts";
 import { findDeadlock } from "../../rules/deadlock.ts";
 import type { Refusal } from "../../rules/fold.ts";
+import { inheritedCallOf, sameKeysAs } from "../../rules/identity.ts";
 import { answer } from "../../rules/journal.ts";
 import { isStrict } from "../../rules/restate.ts";
 import { isEmptyKey, isRefusal, resolveTarget, submit, type Submitted } from "../../rules/submit.ts";
 import type { CommandContext } from "./context.ts";
 import { openOperation, refuseReusedId, refuseReusedIds } from "./steps.ts";
-
-type Callee = FlowControl & {
-  readonly service: string;
-  readonly handler: string;
-  readonly key: string;
-  readonly parameter: Uint8Array;
-  readonly headers: readonly Header[];
-  readonly idempotencyKey?: string;
-};
 
 /** Takes the next id that the proposer provided. */
 export function takeId(context: CommandContext): string {
@@ -42,18 +32,31 @@ export function takeId(context: CommandContext): string {
   return id;
 }
 
-/**
- * Creates the called invocation, or finds the existing one. The caller's row is not changed, so that a refusal leaves no trace.
- */
-function submitCallee(context: CommandContext, callee: Callee, startAt: number): Submitted | Refusal {
+/** `inherited`: the invocation that this one continues made the same call, and this is its callee. */
+type Called = Submitted | { readonly kind: "inherited"; readonly row: Readonly<Invocation> };
+
+/** Creates the called invocation, or finds the existing one. A refusal leaves no trace in the caller's row. */
+function submitCallee(
+  context: CommandContext,
+  callee: CallCommand | OneWayCallCommand,
+  startAt: number,
+): Called | Refusal {
   const { fold, row } = context;
   const id = takeId(context);
   const target = resolveTarget(fold, callee.service, callee.handler, callee.key, callee);
   if (isRefusal(target)) return target;
   if (callee.idempotencyKey === "")
     return { code: "idempotency-key-invalid", message: "The idempotency key is empty" };
+  const earlier = inheritedCallOf(row, callee);
+  const joined =
+    earlier === undefined || "again" in earlier ? undefined : fold.tables.invocations.get(earlier.callee);
+  if (joined !== undefined) {
+    useUp(row, earlier);
+    return { kind: "inherited", row: joined };
+  }
   const input = encodeMessage({ type: MessageType.Input, headers: callee.headers, value: callee.parameter });
   const isCompared = callee.idempotencyKey !== undefined && isFifthEdition(fold.tables.settings);
+  const isNamedSend = callee.idempotencyKey !== undefined && callee.type === MessageType.OneWayCall;
   const submitted = submit(fold, {
     id,
     target,
@@ -62,8 +65,18 @@ function submitCallee(context: CommandContext, callee: Callee, startAt: number):
     idempotencyKey: callee.idempotencyKey,
     startAt,
     source: { kind: "invocation", id: row.id },
+    sentBy: isNamedSend ? `${row.seedId}:${callee.invocationIdCompletionId}` : undefined,
+    inherited: earlier === undefined ? undefined : (earlier.again ?? sameKeysAs(earlier.callee)),
   });
-  return submitted.kind === "refused" ? submitted.refusal : submitted;
+  if (submitted.kind === "refused") return submitted.refusal;
+  useUp(row, earlier);
+  return submitted;
+}
+
+/** Each call of the earlier invocation stands for one call of this one. */
+function useUp(row: Invocation, call: InheritedCall | undefined): void {
+  if (call === undefined || row.inherited === undefined) return;
+  row.inherited = { ...row.inherited, calls: row.inherited.calls.filter((each) => each !== call) };
 }
 
 export function callHandler(

@@ -102,6 +102,9 @@ async function changeAll(
     tables: engine.tables,
     action: actionOf(change),
     repeat: false,
+    // The request names each invocation.
+    includeCancelled: true,
+    keepsSends: false,
     // Refusals are handled for each invocation when it is changed.
     isRefused: () => false,
     pause: () => (++looked % SLICE === 0 ? nextTurn() : undefined),

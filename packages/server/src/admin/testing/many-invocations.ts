@@ -60,6 +60,7 @@ export function manyth(index: number, at: number): Invocation {
     retryCount: 0,
     failuresSinceCommand: 0,
     restateVersion: 0,
+    inherited: undefined,
     nextRetryAt: 0,
     timer: "",
     hasSlot: false,

@@ -1,9 +1,9 @@
 /** Tells what a restart would keep, and what it would do again. */
-import type { Invocation, Tables } from "@holdfast/engine";
+import type { Invocation, RestartRecord, Tables } from "@holdfast/engine";
 import type { JournalEntryInfo, RestartPlan, RestartStep } from "@holdfast/protocol";
 
-import { journalView } from "./journal-view.ts";
-import { undoneBy } from "./restart-point.ts";
+import { journalView } from "../journal-view.ts";
+import { undoneBy } from "./taken-back.ts";
 
 const SHOWN_MAX = 100;
 
@@ -21,7 +21,9 @@ const SHOWN: ReadonlySet<string> = new Set([
   "Reschedule",
 ]);
 
-export function planOf(tables: Tables, row: Readonly<Invocation>, fromCommand: number): RestartPlan {
+export function planOf(tables: Tables, row: Readonly<Invocation>, record: RestartRecord): RestartPlan {
+  const { fromCommand, carryOver } = record;
+  const dropped = new Set(carryOver?.dropped);
   const journal = journalView(row, tables.journal(row));
   const kept: RestartStep[] = [];
   const again: RestartStep[] = [];
@@ -31,7 +33,8 @@ export function planOf(tables: Tables, row: Readonly<Invocation>, fromCommand: n
     // The undo steps of the old run are not a part of the work.
     if (commandIndex > fromCommand && type === "Run" && undoneBy(entry.name) !== undefined) continue;
     // What is kept without a result is executed or waited for again.
-    const isKept = commandIndex <= fromCommand && entry.completed !== false;
+    const isKept =
+      commandIndex <= fromCommand && entry.completed !== false && !dropped.has(entry.completedBy ?? -1);
     (isKept ? kept : again).push(stepOf(journal, { ...entry, commandIndex }));
   }
   return {

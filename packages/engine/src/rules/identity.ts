@@ -1,0 +1,100 @@
+/**
+ * What the outside world knows an invocation by: the keys of its steps, its random numbers, the ids of its awakeables. As a rule all
+ * follow from its id. This file has the exceptions; docs/identities.md describes them for users.
+ *
+ * An id that is derived from an idempotency key comes back when the key is used again after its retention. So such an invocation has
+ * the seed "ID.SUFFIX", where the suffix stands for what was asked: the input of a call, or the command that made a send.
+ */
+import {
+  ALL_STEPS,
+  FIRST_AWAKEABLE_SIGNAL,
+  type CallCommand,
+  type KeptKeys,
+  type OneWayCallCommand,
+  type StartMessage,
+} from "@holdfast/protocol";
+
+import { hashBytes, hashText } from "../hash.ts";
+import { isFifthEdition } from "../limits.ts";
+import type { Inheritance, InheritedCall, Invocation, Target } from "../rows.ts";
+import type { Tables } from "../tables/tables.ts";
+
+const SUFFIX_MARK = ".";
+/** Number of places at which the awakeables of an invocation with a suffix may begin. SDKs take indexes as 31 bits. */
+const AWAKEABLE_PLACES = 2 ** 30;
+
+type Asked = {
+  readonly id: string;
+  readonly target: Target;
+  readonly idempotencyKey: string | undefined;
+  readonly inputHash: number;
+  /** For a send: names the command that made it. */
+  readonly sentBy?: string | undefined;
+};
+
+/**
+ * An older SDK of ours gets no suffix: it would ignore it, and the keys would change in the middle of a step when the SDK is
+ * upgraded. With Restate's SDKs an idempotency key names a call whatever its input.
+ */
+export function seedIdOf(tables: Tables, { id, target, idempotencyKey, inputHash, sentBy }: Asked): string {
+  if (idempotencyKey === undefined || target.kind === "run" || !isFifthEdition(tables.settings)) return id;
+  const service = tables.service(target.service);
+  const keepsKeys = tables.deployments.get(service?.deployment ?? "")?.manifest.keepsKeys === true;
+  if (!keepsKeys && (sentBy === undefined || service?.usesRestateSdk !== true)) return id;
+  return id + SUFFIX_MARK + (sentBy === undefined ? inputHash : hashText(sentBy)).toString(36);
+}
+
+/** Undefined if the keys of all steps begin with the invocation's id. */
+export function keptKeysOf({ id, seedId, inherited }: Readonly<Invocation>): KeptKeys | undefined {
+  if (inherited !== undefined) return inherited.keys;
+  return seedId.length > id.length && seedId.startsWith(id) ? keysOfBase(seedId) : undefined;
+}
+
+function keysOfBase(base: string): KeptKeys {
+  return { bases: [[base, ALL_STEPS]], steps: [] };
+}
+
+export function addIdentity(start: StartMessage, row: Readonly<Invocation>): StartMessage {
+  const keptKeys = keptKeysOf(row);
+  if (keptKeys !== undefined) start.keptKeys = keptKeys;
+  if (row.seedId.includes(SUFFIX_MARK))
+    start.firstAwakeable = FIRST_AWAKEABLE_SIGNAL + (hashText(row.seedId) % AWAKEABLE_PLACES);
+  return start;
+}
+
+/** For an invocation that repeats one whose journal is gone: the same steps in the same order get the same keys. */
+export function sameKeysAs(id: string): Inheritance {
+  return { keys: keysOfBase(id), calls: [], seedId: id };
+}
+
+/** Equal for calls, or sends, of the same handler and key with the same input. */
+export function fingerprintOf(command: CallCommand | OneWayCallCommand): number {
+  const { type, scope = "", service, key, handler, parameter } = command;
+  return hashText(JSON.stringify([type, scope, service, key, handler, hashBytes(parameter)]));
+}
+
+/** The call of an earlier invocation that this command makes again. */
+export function inheritedCallOf(
+  { inherited }: Readonly<Invocation>,
+  command: CallCommand | OneWayCallCommand,
+): InheritedCall | undefined {
+  if (inherited === undefined || inherited.calls.length === 0) return undefined;
+  const wanted = fingerprintOf(command);
+  return inherited.calls.find(({ fingerprint }) => fingerprint === wanted);
+}
+
+/** The restart that gets the awakeables and signals of a completed invocation, if there is one that has not completed. */
+export function heirOf(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> | undefined {
+  let heir: Readonly<Invocation> | undefined = row;
+  while (heir?.status === "completed") {
+    const restart: string | undefined = restartOf(heir);
+    heir = restart === undefined ? undefined : tables.invocations.get(restart);
+    if (heir?.inherited?.takesSignals !== true || heir.source.kind !== "restart") return undefined;
+  }
+  return heir;
+}
+
+/** Id of the newest invocation that this one was restarted as. */
+export function restartOf({ events }: Readonly<Invocation>): string | undefined {
+  return events.findLast(({ kind }) => kind === "restarted")?.code;
+}

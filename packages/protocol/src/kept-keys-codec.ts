@@ -1,0 +1,47 @@
+/** `KeptKeys` in a Start. Bases (field 1) and keys of steps (field 2) are both a text, a number, and for steps a second text. */
+import type { ProtobufReader } from "./protobuf-reader.ts";
+import type { ProtobufWriter } from "./protobuf-writer.ts";
+import type { KeptKeys } from "./step-keys.ts";
+
+export function writeKeptKeys(writer: ProtobufWriter, field: number, { bases, steps }: KeptKeys): void {
+  const mark = writer.begin(field);
+  for (const [base, last] of bases) writeItem(writer, 1, [base, last, ""]);
+  for (const step of steps) writeItem(writer, 2, step);
+  writer.end(mark);
+}
+
+type Item = KeptKeys["steps"][number];
+
+function writeItem(writer: ProtobufWriter, field: number, [text, number, key]: Item): void {
+  const mark = writer.begin(field);
+  writer.string(1, text);
+  writer.uint32(2, number);
+  writer.string(3, key);
+  writer.end(mark);
+}
+
+export function readKeptKeys(reader: ProtobufReader): KeptKeys {
+  const bases: Item[] = [];
+  const steps: Item[] = [];
+  const outer = reader.enter();
+  for (let field = reader.next(); field !== 0; field = reader.next()) {
+    if (field === 1) bases.push(readItem(reader));
+    else if (field === 2) steps.push(readItem(reader));
+    else reader.skip();
+  }
+  reader.leave(outer);
+  return { bases: bases.map(([base, last]) => [base, last]), steps };
+}
+
+function readItem(reader: ProtobufReader): Item {
+  const item: [string, number, string] = ["", 0, ""];
+  const outer = reader.enter();
+  for (let field = reader.next(); field !== 0; field = reader.next()) {
+    if (field === 1) item[0] = reader.string();
+    else if (field === 2) item[1] = reader.uint32();
+    else if (field === 3) item[2] = reader.string();
+    else reader.skip();
+  }
+  reader.leave(outer);
+  return item;
+}

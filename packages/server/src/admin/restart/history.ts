@@ -1,0 +1,183 @@
+/** Reads the journal of a completed invocation as its commands, each with what came of it. */
+import { keptKeysOf, restartOf, type Invocation, type JournalEntry, type Tables } from "@holdfast/engine";
+import {
+  CANCEL_SIGNAL,
+  decodeJournalMessage,
+  isCommandType,
+  MessageType,
+  StepKeys,
+  type Command,
+  type Failure,
+} from "@holdfast/protocol";
+
+/** Positions are those of entries in the journal. */
+export type Step = {
+  /** Number of the command; the input is 0. */
+  readonly index: number;
+  readonly command: Command;
+  readonly body: Uint8Array;
+  /** The handler issued it without knowing anything from this position on. */
+  readonly issuedAt: number;
+  /** Position of its result; Infinity without one. */
+  doneAt: number;
+  failure: Failure | undefined;
+  /** The value that a read of state got. */
+  value: Uint8Array | undefined;
+  callee: string | undefined;
+  /** Attempt that recorded it, and whether its result came in a later one. */
+  readonly attempt: number;
+  isLate: boolean;
+  /** For `ctx.run`: its idempotency key, and how many steps with its name came before it. */
+  readonly key: string;
+  readonly occurrence: number;
+};
+
+export type History = {
+  readonly row: Readonly<Invocation>;
+  /** All commands but the output. */
+  readonly steps: readonly Step[];
+  /** False if it was killed, or its retry policy gave up. */
+  readonly isEndedByHandler: boolean;
+  readonly cancels: readonly number[];
+  /** Positions of all other signals. */
+  readonly signals: readonly number[];
+  /** Number of `ctx.run` by name. */
+  readonly counts: ReadonlyMap<string, number>;
+  /** The commands with which the handler has cancelled other invocations, by their ids. */
+  readonly cancelled: ReadonlyMap<string, Step>;
+};
+
+export function readHistory(tables: Tables, row: Readonly<Invocation>): History {
+  const steps: Step[] = [];
+  const cancels: number[] = [];
+  const signals: number[] = [];
+  const counts = new Map<string, number>();
+  const cancelled = new Map<string, Step>();
+  const keys = new StepKeys(row.id, keptKeysOf(row) ?? { bases: [], steps: [] });
+  const waiting = new Map<number, Step>();
+  const add = (command: Command, { body, attempt }: JournalEntry, at: number): void => {
+    const name = command.name ?? "";
+    const occurrence = counts.get(name) ?? 0;
+    if (command.type === MessageType.Run) counts.set(name, occurrence + 1);
+    const step: Step = {
+      index: steps.length,
+      command,
+      body,
+      issuedAt: command.isAlongside === true ? (steps.at(-1)?.issuedAt ?? at) : at,
+      doneAt: "completionId" in command ? Infinity : at,
+      failure: undefined,
+      value: command.type === MessageType.GetEagerState ? command.value : undefined,
+      callee: undefined,
+      attempt,
+      isLate: false,
+      key: command.type === MessageType.Run ? keys.next(name, command.completionId) : "",
+      occurrence,
+    };
+    steps.push(step);
+    for (const id of completionIdsOf(command)) waiting.set(id, step);
+    if (command.type === MessageType.SendSignal && command.index === CANCEL_SIGNAL)
+      cancelled.set(command.target, step);
+  };
+  for (const [at, entry] of tables.journal(row).entries()) {
+    const message = decodeJournalMessage(entry.type, entry.body);
+    if (isCommandType(entry.type)) add(message as Command, entry, at);
+    else if (message.type === MessageType.Signal)
+      (message.index === CANCEL_SIGNAL ? cancels : signals).push(at);
+    else if ("completionId" in message && "result" in message) {
+      const step = waiting.get(message.completionId);
+      const { result } = message;
+      if (step === undefined) continue;
+      if (result.kind === "invocation-id") step.callee = result.id;
+      else step.doneAt = at;
+      // What a restart has copied is of attempt 0.
+      step.isLate = entry.attempt > Math.max(1, step.attempt);
+      if (result.kind === "failure") step.failure = result.failure;
+      if (result.kind === "value") step.value = result.value;
+    }
+  }
+  const isEndedByHandler = steps.at(-1)?.command.type === MessageType.Output;
+  if (isEndedByHandler) steps.pop();
+  return { row, steps, isEndedByHandler, cancels, signals, counts, cancelled };
+}
+
+export function completionIdsOf(command: Command): readonly number[] {
+  return [
+    ...("invocationIdCompletionId" in command ? [command.invocationIdCompletionId] : []),
+    ...("completionId" in command ? [command.completionId] : []),
+  ];
+}
+
+/** Commands that change nothing outside of the handler and its state. */
+const HARMLESS: ReadonlySet<number> = new Set([
+  MessageType.Input,
+  MessageType.Sleep,
+  MessageType.GetLazyState,
+  MessageType.GetLazyStateKeys,
+  MessageType.GetEagerState,
+  MessageType.GetEagerStateKeys,
+  MessageType.PeekPromise,
+  MessageType.GetInvocationOutput,
+  MessageType.SetState,
+  MessageType.ClearState,
+  MessageType.ClearAllState,
+]);
+
+/** `ctx.date.now()` is a step with this name. */
+const CLOCK_STEP = "now";
+
+export function hasEffect({ command }: Step): boolean {
+  return !HARMLESS.has(command.type) && !(command.type === MessageType.Run && command.name === CLOCK_STEP);
+}
+
+export function hasSucceeded({ doneAt, failure }: Step): boolean {
+  return doneAt < Infinity && failure === undefined;
+}
+
+/**
+ * True if the only execution of a step ended with a TerminalError: its function has said that it did nothing. After any other failure
+ * the work may have been done, if only by an earlier execution. Restate's SDKs do not tell these apart.
+ */
+export function wasRefused({ command, failure, isLate }: Step): boolean {
+  const metadata = new Map(failure?.metadata);
+  const name = metadata.get("holdfast.name");
+  if (command.type !== MessageType.Run || name === undefined || isLate) return false;
+  return (
+    name !== "StepExhaustedError" &&
+    !metadata.has("holdfast.may-have-happened") &&
+    !metadata.has("holdfast.retried")
+  );
+}
+
+/** The invocation that does the work of this one now: its newest restart, or itself. */
+export function newestOf(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
+  let newest = row;
+  for (;;) {
+    const next = tables.invocations.get(restartOf(newest) ?? "");
+    if (next === undefined) return newest;
+    newest = next;
+  }
+}
+
+export function failureOf({ result }: Readonly<Invocation>): Failure | undefined {
+  return result?.kind === "failure" ? result.failure : undefined;
+}
+
+/** A command as people know it: "step `migrate`". */
+export function nameOf({ command, index }: Step): string {
+  switch (command.type) {
+    case MessageType.Run:
+      return command.name === undefined ? `step ${index}` : `step \`${command.name}\``;
+    case MessageType.Call:
+    case MessageType.OneWayCall:
+      return `the call of ${[command.service, ...(command.key === "" ? [] : [command.key]), command.handler].join("/")}`;
+    case MessageType.GetPromise:
+      return `promise \`${command.key}\``;
+    default:
+      return `command ${index}`;
+  }
+}
+
+/** A restart from the failed step could do something twice, or leave something out. */
+export class UnsafeRestart extends Error {
+  override readonly name = "UnsafeRestart";
+}

@@ -1,0 +1,209 @@
+/**
+ * Finds how much of a failed invocation's journal its restart can keep: every command that the handler issued before it learned
+ * something that no longer holds. Commands among these that failed or were undone are kept without their results, so what ran beside
+ * them is not repeated.
+ */
+import { canWaitAgain, objectKeyOf, type Invocation, type Tables } from "@holdfast/engine";
+import { FIRST_AWAKEABLE_SIGNAL, formatAwakeableId, MessageType, type Command } from "@holdfast/protocol";
+
+import { causeOf, type Cause } from "./cause.ts";
+import {
+  failureOf,
+  hasEffect,
+  hasSucceeded,
+  nameOf,
+  UnsafeRestart,
+  type History,
+  type Step,
+} from "./history.ts";
+import { cleanUpsOf, withoutUndo } from "./taken-back.ts";
+
+/** What has become of the commands of a failed invocation. */
+export type Diagnosis = {
+  readonly history: History;
+  readonly cause: Cause;
+  /** The commands before the undo steps. */
+  readonly work: readonly Step[];
+  /** Steps and calls whose effects were taken back. */
+  readonly takenBack: ReadonlySet<Step>;
+  /** What took them back by hand. */
+  readonly cleanUps: ReadonlySet<Step>;
+};
+
+export type RestartPoint = {
+  /** Index of the first command that is not kept. */
+  readonly before: number;
+  /** Positions of the results and signals that are left out. */
+  readonly dropped: readonly number[];
+  /** Kept calls whose callees have failed, and go on from their own failed steps. */
+  readonly calls: readonly Step[];
+  readonly reason: string;
+};
+
+/** Throws UnsafeRestart. */
+export function diagnose(history: History): Diagnosis {
+  const found = withoutUndo(history.steps);
+  const { work, undone, unsure } = found;
+  if (unsure !== undefined) throw new UnsafeRestart(`it is not known whether ${nameOf(unsure)} took effect`);
+  const cause = causeOf(history, work);
+  const byHand = cleanUpsOf(found, cause);
+  const calledOff = work.filter(
+    ({ command, callee = "" }) =>
+      command.type === MessageType.OneWayCall && (history.cancelled.get(callee)?.issuedAt ?? 0) > cause.since,
+  );
+  const takenBack = new Set([...undone, ...byHand.values(), ...calledOff]);
+  return { history, cause, work, takenBack, cleanUps: new Set(byHand.keys()) };
+}
+
+export function restartPointOf(tables: Tables, diagnosis: Diagnosis): RestartPoint {
+  const { history, cause, work, takenBack } = diagnosis;
+  const judged = takenBack.size === 0 ? judgedStep(diagnosis) : undefined;
+  const again = new Set([...cause.failed, ...takenBack, ...(judged === undefined ? [] : [judged])]);
+  const results = [...again].map(({ doneAt }) => doneAt).filter((at) => at < Infinity);
+  const horizon = results.reduce((least, at) => Math.min(least, at), cause.since);
+  const reached = work.find(({ issuedAt }) => issuedAt > horizon)?.index ?? work.length;
+  const kept = work.slice(0, reached);
+  const calls = new Set(kept.filter((step) => hasFailedCallee(tables, history, step, again.has(step))));
+  const limits = [
+    {
+      step: kept.find((step) => takenBack.has(step) && step.command.type !== MessageType.Run),
+      why: "was undone",
+    },
+    {
+      step: kept.find((step) => isLost(tables, history.row, step, again, calls)),
+      why: "has to be done again",
+    },
+    { step: firstWithId(kept, idsOf(history.row, calls)), why: "passes on an id that a restart changes" },
+    { step: firstWithOtherState(tables, diagnosis), why: "uses state that has changed" },
+  ];
+  const first = [...takenBack].toSorted((a, b) => a.index - b.index)[0];
+  let reason = first === undefined ? cause.reason : `${cause.reason}, and ${nameOf(first)} was undone`;
+  if (judged !== undefined) reason = `${reason}, so it executes ${nameOf(judged)} again`;
+  let before = reached;
+  let limit = "";
+  for (const { step, why } of limits) {
+    if (step === undefined || step.index >= before) continue;
+    before = step.index;
+    limit = step === first ? "" : `, and ${nameOf(step)} ${why}`;
+  }
+  // What answered a step that was undone does not answer its next execution.
+  const stale = takenBack.size === 0 ? [] : history.signals.filter((at) => at > horizon);
+  const cancels = cause.kind === "cancelled" ? history.cancels : [];
+  return {
+    before,
+    dropped: [...results, ...stale, ...cancels],
+    calls: [...calls].filter(({ index }) => index < before),
+    reason: reason + limit,
+  };
+}
+
+/** A handler that gives up by itself has as a rule judged the last thing that it learned. If that came from one step, it asks again. */
+function judgedStep({ history: { signals }, cause, work }: Diagnosis): Step | undefined {
+  const last = work.findLast(hasEffect);
+  if (cause.kind !== "threw" || last?.command.type !== MessageType.Run || !hasSucceeded(last))
+    return undefined;
+  const isAlone = work.every(
+    (step) => step === last || !("completionId" in step.command) || step.doneAt < last.issuedAt,
+  );
+  return isAlone && signals.every((at) => at < last.doneAt) ? last : undefined;
+}
+
+/** True for a call that has failed with its callee, or that had no result when its callee failed. */
+function hasFailedCallee(tables: Tables, { cancelled }: History, step: Step, isAgain: boolean): boolean {
+  const { command, callee = "", doneAt, failure } = step;
+  const row = tables.invocations.get(callee);
+  const ended = row === undefined ? undefined : failureOf(row);
+  if (command.type !== MessageType.Call || ended === undefined) return false;
+  if (doneAt === Infinity) return !cancelled.has(callee) || isAgain || row?.cancelledInAttempt === 0;
+  return isAgain && ended.message === failure?.message;
+}
+
+/** True if a command needs a new result, and can only get one by being issued again. */
+function isLost(
+  tables: Tables,
+  caller: Readonly<Invocation>,
+  step: Step,
+  again: ReadonlySet<Step>,
+  calls: ReadonlySet<Step>,
+): boolean {
+  const { index, command, callee, doneAt } = step;
+  if (doneAt < Infinity && !again.has(step)) return false;
+  if (!canWaitAgain(tables, { index, command, callee, completionId: 0 })) return true;
+  const row = tables.invocations.get(callee ?? "");
+  if (row === undefined) return false;
+  if (!calls.has(step)) return again.has(step);
+  const isDeadlock = failureOf(row)?.metadata?.some(([, value]) => value === "deadlock") === true;
+  // A callee that is restarted now would run while its caller still waits for the lock of its key.
+  const isQueued =
+    caller.target.kind === "exclusive" &&
+    tables.objects.get(objectKeyOf(caller.target))?.holder !== undefined;
+  const isNamed = row.idempotencyKey !== undefined || row.target.kind === "run";
+  return isDeadlock || row.journalLength === 0 || (isQueued && !isNamed);
+}
+
+/** Characters that the index takes at the end of an awakeable's id. */
+const INDEX_LENGTH = 6;
+const IDS = /inv_1[0-9A-Za-z]{33}|sign_1[\w-]{32}/g;
+
+/** The ids that are other ones in a restart: its own, those of its awakeables, and those of callees that are restarted with it. */
+export function idsOf({ id }: Readonly<Invocation>, calls: Iterable<Step> = []): ReadonlySet<string> {
+  const awakeables = formatAwakeableId(id, FIRST_AWAKEABLE_SIGNAL).slice(0, -INDEX_LENGTH);
+  return new Set([id, awakeables, ...[...calls].map(({ callee = "" }) => callee)]);
+}
+
+/** A replay would not match this command, because it would have the other id. */
+export function firstWithId(steps: readonly Step[], ids: ReadonlySet<string>): Step | undefined {
+  return steps.find(({ index, body }) => {
+    const text = Buffer.from(body.buffer, body.byteOffset, body.byteLength).toString("latin1");
+    return index > 0 && (text.match(IDS) ?? []).some((id) => ids.has(id));
+  });
+}
+
+/**
+ * The first use of state that is no longer what the journal says. Either the handler has taken it back after the failure, or it gave up
+ * by itself, perhaps because of a value that has been changed since.
+ */
+function firstWithOtherState(tables: Tables, { history, cause, work }: Diagnosis): Step | undefined {
+  const reads = work.filter(({ command }) => isRead(command));
+  const read = new Set(reads.map(({ command }) => keyOf(command)));
+  const writes = work.filter(({ command }) => isWrite(command));
+  const changed = new Set(
+    writes
+      .filter(
+        ({ issuedAt, command }) =>
+          issuedAt > cause.since && (command.type !== MessageType.SetState || read.has(command.key)),
+      )
+      .map(({ command }) => keyOf(command)),
+  );
+  if (cause.kind === "threw") {
+    const state = tables.objects.get(objectKeyOf(history.row.target))?.state;
+    const written = new Set(writes.map(({ command }) => keyOf(command)));
+    for (const { command, value } of reads) {
+      const key = keyOf(command) ?? "";
+      if (!written.has(key) && !written.has(undefined) && !isSame(value, state?.get(key))) changed.add(key);
+    }
+  }
+  return work.find(
+    ({ command }) =>
+      (isRead(command) || isWrite(command)) && (changed.has(undefined) || changed.has(keyOf(command))),
+  );
+}
+
+function isRead({ type }: Command): boolean {
+  return type === MessageType.GetEagerState || type === MessageType.GetLazyState;
+}
+
+function isWrite({ type }: Command): boolean {
+  return (
+    type === MessageType.SetState || type === MessageType.ClearState || type === MessageType.ClearAllState
+  );
+}
+
+/** Undefined: all keys. */
+function keyOf(command: Command): string | undefined {
+  return "key" in command ? command.key : undefined;
+}
+
+function isSame(one: Uint8Array | undefined, other: Uint8Array | undefined): boolean {
+  return one === undefined || other === undefined ? one === other : Buffer.compare(one, other) === 0;
+}

@@ -1,0 +1,135 @@
+/** Makes the records of a restart: that of the invocation, and before it those of the callees that go on with it. */
+import { refuseUnseeded, type Invocation, type RestartRecord } from "@holdfast/engine";
+import { HoldfastError, MessageType, type Result } from "@holdfast/protocol";
+
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import { failureOf, hasEffect, nameOf, newestOf, readHistory, UnsafeRestart, wasRefused } from "./history.ts";
+import { DEPTH_MAX, inheritanceOf, unknownOutcomesOf } from "./inheritance.ts";
+import { diagnose, firstWithId, idsOf, restartPointOf, type Diagnosis } from "./restart-point.ts";
+
+export type Restart = {
+  readonly record: RestartRecord;
+  /** To be proposed first, in this order. */
+  readonly callees: readonly RestartRecord[];
+  /** Why it begins where it does. */
+  readonly reason?: string;
+};
+
+type Engine = Pick<EngineAccess, "tables" | "invocationIdFor">;
+
+function fromInput(engine: Engine, { id, target }: Readonly<Invocation>, deployment?: string): RestartRecord {
+  const newId = engine.invocationIdFor({ ...target, isRun: false });
+  return { kind: "restart", id, newId, fromCommand: 0, deployment };
+}
+
+/** A restart that keeps the journal up to a command that a person has chosen, perhaps with another result for it. */
+export function restartFrom(
+  engine: Engine,
+  row: Readonly<Invocation>,
+  {
+    deployment,
+    fromCommand,
+    result,
+  }: Pick<RestartRecord, "deployment" | "fromCommand"> & { readonly result?: Result },
+): Restart {
+  const { tables } = engine;
+  const record = {
+    ...fromInput(engine, row, deployment),
+    fromCommand,
+    ...(result === undefined ? {} : { result }),
+  };
+  // The fold says why such an invocation cannot be restarted.
+  if (row.status !== "completed" || row.journalLength === 0) return { record, callees: [] };
+  const history = readHistory(tables, row);
+  const own =
+    result === undefined ? undefined : firstWithId(history.steps.slice(0, fromCommand + 1), idsOf(row));
+  if (own !== undefined) {
+    const reason = `command ${own.index} passes the invocation's own id on, and a new one has another`;
+    throw new HoldfastError("restart-point-invalid", {
+      invocationId: row.id,
+      from: `command ${fromCommand}`,
+      reason,
+    });
+  }
+  const inherited = unknownOutcomesOf(tables, history, {
+    before: fromCommand + 1,
+    newId: record.newId,
+    depth: 0,
+  });
+  if (inherited === undefined) return { record, callees: [] };
+  return { record: { ...record, carryOver: { dropped: [], callees: [], inherited } }, callees: [] };
+}
+
+/** A restart that does what is missing. `row` has ended with a failure, and its journal is kept. */
+export function restartFromFailure(
+  engine: Engine,
+  row: Readonly<Invocation>,
+  deployment: string | undefined,
+): Restart {
+  const restarted = new Map<string, RestartRecord>();
+  try {
+    const { record, reason } = continuationOf(engine, row, restarted, 0);
+    return { record: { ...record, deployment }, callees: [...restarted.values()], reason };
+  } catch (error) {
+    if (!(error instanceof UnsafeRestart)) throw error;
+    throw new HoldfastError("restart-unsafe", { invocationId: row.id, reason: error.message });
+  }
+}
+
+/** `restarted` collects the records of callees by their ids, the innermost first. */
+function continuationOf(
+  engine: Engine,
+  row: Readonly<Invocation>,
+  restarted: Map<string, RestartRecord>,
+  depth: number,
+): { readonly record: RestartRecord; readonly reason: string } {
+  const { tables } = engine;
+  const record = fromInput(engine, row);
+  if (row.attempt === 0 && row.inherited === undefined && row.commandCount === 1)
+    return { record, reason: "it had not begun" };
+  if (refuseUnseeded(row.id, row.restateVersion) !== undefined)
+    return {
+      record,
+      reason: "its SDK draws other random numbers for a new invocation, so it begins at the input",
+    };
+  const diagnosis = diagnose(readHistory(tables, row));
+  const { before, dropped, calls, reason } = restartPointOf(tables, diagnosis);
+  if (hasLeftNothing(diagnosis)) return { record, reason };
+  const callees = new Map<string, string>();
+  for (const step of calls) {
+    const { callee = "" } = step;
+    const called = tables.invocations.get(callee);
+    if (called === undefined) continue;
+    const newest = newestOf(tables, called);
+    if (failureOf(newest) !== undefined && !restarted.has(newest.id)) {
+      if (depth >= DEPTH_MAX) throw new UnsafeRestart(`its failed calls are nested deeper than ${DEPTH_MAX}`);
+      try {
+        restarted.set(newest.id, continuationOf(engine, newest, restarted, depth + 1).record);
+      } catch (error) {
+        if (!(error instanceof UnsafeRestart) || depth > 0) throw error;
+        throw new UnsafeRestart(`in ${nameOf(step)} (${newest.id}), ${error.message}`);
+      }
+    }
+    callees.set(callee, restarted.get(newest.id)?.newId ?? newest.id);
+  }
+  const inherited = inheritanceOf(tables, diagnosis, { before, newId: record.newId, depth });
+  return {
+    record: { ...record, fromCommand: before - 1, carryOver: { dropped, callees: [...callees], inherited } },
+    reason: callees.size === 0 ? reason : `${reason}, and what it called goes on as well`,
+  };
+}
+
+/**
+ * True if all that the invocation did was refused or undone, from its first command on. Then it begins anew, with new random numbers
+ * too: a key that the handler makes of them is a new one.
+ */
+function hasLeftNothing({ history, cause, work, takenBack, cleanUps }: Diagnosis): boolean {
+  const [, first] = work;
+  if (first?.command.type !== MessageType.Run || !hasEffect(first)) return false;
+  if (history.signals.length > 0 || history.row.inherited !== undefined || cause.kind === "stopped")
+    return false;
+  const failed = new Set(cause.failed);
+  return work
+    .filter(hasEffect)
+    .every((step) => takenBack.has(step) || cleanUps.has(step) || (failed.has(step) && wasRefused(step)));
+}

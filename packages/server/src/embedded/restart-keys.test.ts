@@ -1,0 +1,343 @@
+/** What a restart from the failed step asks of a bank, for handlers of many shapes. */
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { object, service, TerminalError } from "@holdfast/sdk";
+
+import { createTestEngine } from "./test-engine.ts";
+import { Bank, restart, restartFailures } from "./testing/bank.ts";
+import { Gate, request, statusOf } from "./testing/semantics-rig.ts";
+
+const ALL = ["a", "b", "c", "d"];
+const undo = () => {};
+
+async function open(body) {
+  const bank = new Bank();
+  const payments = service("payments", {
+    charge: (ctx, account: string) => bank.charge(ctx, account),
+    twice: (ctx, account: string) => bank.charge(ctx, "fee").then(() => bank.charge(ctx, account)),
+  });
+  const shop = object("shop", {
+    run: (ctx) =>
+      body({
+        ctx,
+        bank,
+        payments,
+        pay: (...rest) => bank.charge(ctx, ...rest),
+        note: (name) => ctx.run(name, () => {}),
+      }),
+    hold: (ctx) => ctx.sleep("1h"),
+  });
+  const engine = await createTestEngine({ services: [payments, shop], log: () => {} });
+  const start = async () => {
+    const { invocationId } = await engine.send(shop.run, "k");
+    await engine.advance("1m");
+    return invocationId;
+  };
+  return { bank, engine, shop, start };
+}
+
+function giveUpOn(results) {
+  const count = results.filter(({ status }) => status === "rejected").length;
+  if (count > 0) throw new TerminalError(`${count} are not paid`);
+}
+
+/** `asked` is what the bank is asked after the restart, `charged` what it has charged in all. */
+const CASES = {
+  "steps side by side, of which two are refused": {
+    body: async ({ pay }) => giveUpOn(await Promise.allSettled(ALL.map((each) => pay(each, {}, "charge")))),
+    refused: "bc",
+    asked: "bc",
+    charged: "abcd",
+  },
+  "the same with a report before the end": {
+    body: async ({ pay, note }) => {
+      const results = await Promise.allSettled(ALL.map((each) => pay(each)));
+      await note("report");
+      giveUpOn(results);
+    },
+    refused: "b",
+    silent: "d",
+    asked: "bd",
+    charged: "abcd",
+  },
+  "calls side by side, whose callees had done a part": {
+    body: ({ ctx, payments }) => Promise.all(ALL.map((each) => ctx.call(payments.twice, each))),
+    refused: "b",
+    silent: "c",
+    asked: "bc",
+    charged: "abcdfeefeefeefee",
+  },
+  "a call with an idempotency key": {
+    body: ({ ctx, payments }) => ctx.call(payments.twice, "a", { idempotencyKey: "order-7" }),
+    silent: "a",
+    asked: "a",
+    charged: "afee",
+  },
+  "a loop that goes on after failures": {
+    body: async ({ pay }) => {
+      const results = [];
+      for (const each of [...ALL, "e"]) results.push(...(await Promise.allSettled([pay(each)])));
+      giveUpOn(results);
+    },
+    refused: "bd",
+    asked: "bcde",
+    charged: "abcde",
+  },
+  "a refusal that another card made up for": {
+    body: async ({ pay }) => {
+      await pay("a").catch(() => pay("b"));
+      await pay("c");
+    },
+    refused: "ac",
+    asked: "c",
+    charged: "bc",
+  },
+  "the same behind a step that is undone": {
+    body: async ({ pay }) => {
+      await pay("d", { undo });
+      await pay("a").catch(() => pay("b"));
+      await pay("c");
+    },
+    refused: "ac",
+    asked: "abcd",
+    charged: "bcdd",
+  },
+  "a step beside one that is undone": {
+    body: ({ pay }) => Promise.all([pay("a", { undo }), pay("b")]).then(() => pay("c")),
+    refused: "c",
+    asked: "ac",
+    charged: "aabc",
+  },
+  "a step whose undo is refused": {
+    body: async ({ pay }) => {
+      await pay("a", { undo: () => Promise.reject(new TerminalError("no refunds")) });
+      await pay("b");
+    },
+    refused: "b",
+    asked: "b",
+    charged: "ab",
+  },
+  "calls and sends behind a step that is undone": {
+    body: async ({ ctx, pay, payments }) => {
+      await pay("a", { undo });
+      await ctx.call(payments.charge, "b");
+      await ctx.send(payments.charge, "c");
+      await ctx.call(payments.twice, "d");
+    },
+    silent: "d",
+    asked: "adfee",
+    charged: "aabcdfee",
+  },
+  "a message to the customer after the failure": {
+    body: async ({ pay, note }) => {
+      await pay("a");
+      await pay("b").catch(async (cause) => {
+        await note("tell the customer");
+        throw new TerminalError("no order", { cause });
+      });
+    },
+    refused: "b",
+    asked: "b",
+    charged: "ab",
+  },
+  "a refund by hand": {
+    body: async ({ pay, note }) => {
+      await pay("a");
+      await pay("b");
+      await pay("c").catch((error) => note("refund b").then(() => Promise.reject(error)));
+    },
+    refused: "c",
+    asked: "bc",
+    charged: "abbc",
+  },
+  "a lock that is released in the end": {
+    body: async ({ pay, note }) => {
+      await note("acquire lock");
+      try {
+        await pay("a");
+        await pay("b");
+      } finally {
+        await note("release lock");
+      }
+    },
+    refused: "b",
+    asked: "ab",
+    charged: "ab",
+  },
+  "a handler that throws by itself after its payments": {
+    body: async ({ bank, pay }) => {
+      await pay("a");
+      await pay("b");
+      if (bank.refused.size > 0) throw new TerminalError("a mistake in the code");
+    },
+    refused: "x",
+    asked: "b",
+    charged: "ab",
+  },
+  "a step that gives up by itself after a lost answer": {
+    body: ({ ctx, bank }) =>
+      ctx.run(
+        "charge",
+        ({ idempotencyKey, attempt }) => {
+          if (attempt > 1) throw new TerminalError("the bank does not answer");
+          bank.request("a", idempotencyKey);
+        },
+        { retry: { initial: 0 } },
+      ),
+    silent: "a",
+    asked: "a",
+    charged: "a",
+  },
+  "a key that the handler has made itself": {
+    body: ({ ctx, bank }) => {
+      const key = ctx.uuid();
+      return ctx.run("charge", () => bank.request("a", key), { retry: { attempts: 1 } });
+    },
+    silent: "a",
+    asked: "a",
+    charged: "a",
+  },
+};
+
+const UNSAFE = {
+  "step `cancel order` may have taken back an earlier step": async ({ pay, note }) => {
+    await pay("a");
+    await pay("b").catch((error) => note("cancel order").then(() => Promise.reject(error)));
+  },
+  "it is not known whether step `undo charge a` took effect": async ({ pay }) => {
+    await pay("a", { undo: { run: () => Promise.reject(new Error("timeout")), retry: { attempts: 1 } } });
+    await pay("b");
+  },
+  "step `charge` would be executed again, and cannot be told from other steps with this name": async ({
+    pay,
+  }) => {
+    const results = [];
+    for (const each of ALL) results.push(...(await Promise.allSettled([pay(each, {}, "charge")])));
+    giveUpOn(results);
+  },
+};
+
+const sorted = (accounts) => accounts.toSorted().join("");
+
+describe("a restart from the failed step", () => {
+  for (const [name, { body, refused = "", silent = "", asked, charged }] of Object.entries(CASES)) {
+    // A restart that fails in the same way must hand on what it has inherited.
+    for (const inVain of [0, 2]) {
+      it(`of ${name}, after ${inVain} restarts in vain`, async () => {
+        const { bank, engine, start } = await open(body);
+        await using _ = engine;
+        for (const account of refused) bank.refused.add(account);
+        for (const account of silent) bank.silent.add(account);
+        let id = await start();
+        const first = [...bank.charged];
+        for (let round = 0; round < inVain; round++) id = await restart(engine, id);
+        await assert.rejects(engine.handle(id).attach());
+        // Only what is refunded after each failure has been charged again meanwhile.
+        const refunded = bank.charged.splice(first.length);
+        assert.deepEqual(
+          refunded.filter((each) => !charged.includes(each + each) || each === "fee"),
+          [],
+        );
+        bank.mend();
+        bank.asked.length = 0;
+        await engine.handle(await restart(engine, id)).attach();
+        assert.deepEqual([sorted(bank.asked), sorted(bank.charged)], [asked, charged]);
+      });
+    }
+  }
+
+  for (const [reason, body] of Object.entries(UNSAFE)) {
+    it(`is refused because ${reason}`, async () => {
+      const { bank, engine, start } = await open(body);
+      await using _ = engine;
+      bank.refused.add("b");
+      await assert.rejects(
+        restart(engine, await start()),
+        (error) => error.code === "restart-unsafe" && error.message.endsWith(reason),
+      );
+    });
+  }
+
+  for (const kind of ["cancel", "kill"]) {
+    it(`keeps the key of a step that a ${kind} interrupted, and so does a restart from the input`, async () => {
+      for (const fromCommand of ["failed", 0]) {
+        const gate = new Gate();
+        const { bank, engine, shop } = await open(({ ctx, bank }) =>
+          ctx.run("charge", ({ idempotencyKey, signal }) => {
+            bank.request("a", idempotencyKey);
+            return gate.pass(signal);
+          }),
+        );
+        await using _ = engine;
+        const { invocationId: id, attach } = await engine.send(shop.run, "k");
+        await engine.settle();
+        await request(engine, { kind, id });
+        await assert.rejects(attach());
+        gate.open();
+        await engine.handle(await restart(engine, id, { action: "restart", fromCommand })).attach();
+        assert.deepEqual([bank.asked, bank.charged], [["a", "a"], ["a"]]);
+      }
+    });
+  }
+
+  it("takes the answer to an awakeable of the old run, also after the retention of that", async () => {
+    let link;
+    const { bank, engine, start } = await open(async ({ ctx, pay }) => {
+      const { id, promise } = ctx.awakeable();
+      await ctx.run("ask", () => void (link = id));
+      await pay("a");
+      return promise;
+    });
+    await using _ = engine;
+    bank.refused.add("a");
+    const first = await start();
+    bank.mend();
+    const id = await restart(engine, first);
+    await engine.advance("10d");
+    assert.equal(await engine.resolveAwakeable(link, "yes"), true);
+    assert.equal(await engine.handle(id).attach(), "yes");
+    await engine.advance("3d");
+    assert.equal(statusOf(engine, first), "gone");
+  });
+
+  it("lets no callee go on while its caller waits for the lock of its key", async () => {
+    const { bank, engine, shop, start } = await open(({ ctx, payments }) => ctx.call(payments.twice, "a"));
+    await using _ = engine;
+    bank.refused.add("a");
+    const first = await start();
+    bank.mend();
+    await engine.send(shop.hold, "k");
+    await restart(engine, first);
+    assert.deepEqual(bank.charged, ["fee"]);
+    await engine.advance("2h");
+    assert.deepEqual(bank.charged, ["fee", "a"]);
+  });
+
+  it("reads state anew that the handler gave up on", async () => {
+    const wallet = object("wallet", {
+      fill: async (ctx) => ctx.state.set("cents", 5),
+      spend: async (ctx) => (await ctx.state.get("cents")) ?? Promise.reject(new TerminalError("empty")),
+    });
+    await using engine = await createTestEngine({ services: [wallet] });
+    const { invocationId, attach } = await engine.send(wallet.spend, "k");
+    await assert.rejects(attach());
+    await engine.call(wallet.fill, "k");
+    assert.equal(await engine.handle(await restart(engine, invocationId)).attach(), 5);
+  });
+
+  it("of many mends callers, their callees and what they have sent, each once", async () => {
+    const { bank, engine, start } = await open(async ({ ctx, payments }) => {
+      await ctx.send(payments.twice, "a");
+      await Promise.all(["b", "c"].map((each) => ctx.call(payments.twice, each)));
+    });
+    await using _ = engine;
+    bank.silent.add("a").add("b");
+    await start();
+    bank.mend();
+    bank.asked.length = 0;
+    const { done, leftOutCount } = await restartFailures(engine);
+    assert.deepEqual([done, leftOutCount, sorted(bank.asked), bank.charged.length], [2, 1, "ab", 6]);
+    assert.equal((await restartFailures(engine)).done, 0);
+  });
+});

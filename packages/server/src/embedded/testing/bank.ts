@@ -1,0 +1,82 @@
+/** A bank that honours idempotency keys, and an operator who restarts, for tests of what is done twice. */
+import { TerminalError, type Context, type RunOptions } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
+
+import { AuditLog } from "../../admin/audit-log.ts";
+import { BulkActions } from "../../admin/bulk-actions.ts";
+import type { BulkOrder } from "../../admin/bulk-job.ts";
+import { performAction, type ActionRequest } from "../../admin/invocation-actions.ts";
+import type { TestEngine } from "../test-engine.ts";
+import { rowOf } from "./semantics-rig.ts";
+
+export const FROM_FAILED: ActionRequest = { action: "restart", fromCommand: "failed" };
+
+export class Bank {
+  /** Accounts in the order of their charges. */
+  readonly charged: string[] = [];
+  /** Accounts of all requests, repetitions too. */
+  readonly asked: string[] = [];
+  readonly refused = new Set<string>();
+  /** Accounts that are charged without an answer. */
+  readonly silent = new Set<string>();
+  readonly #wasRefused = new Map<string, boolean>();
+
+  charge(
+    ctx: Context,
+    account = "ada",
+    options: RunOptions<void> = {},
+    name = `charge ${account}`,
+  ): Promise<void> {
+    const retry = { attempts: 2, initial: 0 };
+    return ctx.run(name, ({ idempotencyKey }) => this.request(account, idempotencyKey), {
+      retry,
+      ...options,
+    });
+  }
+
+  request(account: string, key: string): void {
+    this.asked.push(account);
+    if (!this.#wasRefused.has(key)) {
+      this.#wasRefused.set(key, this.refused.has(account));
+      if (!this.refused.has(account)) this.charged.push(account);
+    }
+    if (this.#wasRefused.get(key) === true) throw new TerminalError(`the card of ${account} is refused`);
+    if (this.silent.has(account)) throw new Error("socket hang up");
+  }
+
+  mend(): void {
+    this.refused.clear();
+    this.silent.clear();
+  }
+}
+
+/** Restarts an invocation, lets a minute pass, and returns the id of the restart. */
+export async function restart(engine: TestEngine, id: string, request = FROM_FAILED): Promise<string> {
+  const { newInvocationId = "" } = await performAction(engine.engine, rowOf(engine, id), request);
+  await engine.advance("1m");
+  return newInvocationId;
+}
+
+/** Restarts all that has failed from its failed step, and lets a minute pass. */
+export async function restartFailures(engine: TestEngine, more: Partial<BulkOrder> = {}) {
+  const audit = new AuditLog(engine.engine, { keptMs: 1_000, entriesMax: 10 });
+  const bulk = new BulkActions({ engine: engine.engine, audit, onDefect: rethrow, onAction: () => {} });
+  const order = {
+    request: FROM_FAILED,
+    filter: { result: "failure" },
+    dryRun: false,
+    limit: 100,
+    repeat: false,
+  } as const;
+  const progress = await bulk.start({ ...order, operator: { role: "admin" }, ...more });
+  await until(async () => {
+    await engine.advance("1s");
+    return progress.finished;
+  });
+  await engine.advance("1m");
+  return progress;
+}
+
+function rethrow(error: unknown): never {
+  throw error;
+}

@@ -1,0 +1,96 @@
+/**
+ * The idempotency keys that steps pass on (docs/identities.md). EXT-1: a step has the same key in every execution. EXT-4: a key comes again
+ * in another invocation only if that continues the first one, or answers the same request. OPS-3: a restart gives no new key to a step
+ * whose outcome is unknown, and a restart from the failed step none to a step that succeeded, unless the step was undone.
+ */
+import { MessageType, type NotificationResult } from "@holdfast/protocol";
+
+import type { Account, DurableFold, Step } from "./durable-fold.ts";
+import { messageOf } from "./entries.ts";
+import type { Judge, Monitor } from "./monitor.ts";
+import type { WorldEvent } from "./world-event.ts";
+
+/** The keys that an invocation has to give to the first step of each name. */
+type Owed = Map<string, string>;
+
+export class StepKeyMonitor implements Monitor {
+  readonly ids = ["EXT-1", "EXT-4", "OPS-3"];
+  readonly #judge: Judge;
+  readonly #fold: DurableFold;
+  /** Idempotency keys by invocation and step. */
+  readonly #given = new Map<Account, Map<string, string>>();
+  readonly #owners = new Map<string, Account>();
+  readonly #heirs = new Set<Account>();
+  readonly #owed = new Map<Account, Owed>();
+
+  constructor(judge: Judge, fold: DurableFold) {
+    this.#judge = judge;
+    this.#fold = fold;
+  }
+
+  follow({ record: { body }, outcome, created }: Step): void {
+    for (const account of created)
+      if (this.#fold.tables.invocations.get(account.id)?.inherited !== undefined) this.#heirs.add(account);
+    if (body.kind !== "restart" || !outcome.ok) return;
+    const [old, restart] = [this.#fold.account(body.id), this.#fold.account(body.newId)];
+    const isFromFailed = body.fromCommand > 0 && body.result === undefined;
+    if (old !== undefined && restart !== undefined)
+      this.#owed.set(restart, this.#owedAfter(old, isFromFailed));
+  }
+
+  #owedAfter(old: Account, isFromFailed: boolean): Owed {
+    const messages = old.entries.map(messageOf);
+    const steps = messages.filter((message) => message.type === MessageType.Run);
+    const results = new Map<number, NotificationResult>();
+    for (const message of messages)
+      if (message.type === MessageType.RunCompletion) results.set(message.completionId, message.result);
+    const byName = Map.groupBy(steps, ({ name = "" }) => name);
+    const owed: Owed = new Map();
+    for (const [name, [step, twin]] of byName) {
+      if (step === undefined || twin !== undefined || name.startsWith("undo ") || byName.has(`undo ${name}`))
+        continue;
+      const result = results.get(step.completionId);
+      const key = this.#given.get(old)?.get(`${old.id}:${step.completionId}`);
+      const isExhausted =
+        result?.kind === "failure" &&
+        result.failure.metadata?.some(([, value]) => value === "StepExhaustedError");
+      const isKept =
+        result === undefined || isExhausted === true || (isFromFailed && result.kind !== "failure");
+      if (key !== undefined && isKept) owed.set(name, key);
+    }
+    return owed;
+  }
+
+  observe(event: WorldEvent): void {
+    const account = event.kind === "step-began" ? this.#fold.account(event.invocation) : undefined;
+    // An execution of an invocation that is gone may begin when its id has come again.
+    if (event.kind !== "step-began" || account === undefined || event.attempt > account.attempt) return;
+    const { key: step, name, idempotencyKey: key } = event;
+    const given = this.#given.get(account) ?? new Map<string, string>();
+    const known = given.get(step);
+    this.#judge.holds(
+      "EXT-1",
+      known === undefined || known === key,
+      () => `step ${step} had the key ${known}, and now ${key}`,
+    );
+    this.#given.set(account, given.set(step, key));
+    const owner = this.#owners.get(key) ?? account;
+    this.#owners.set(key, owner);
+    this.#judge.holds(
+      "EXT-4",
+      owner === account ||
+        this.#heirs.has(account) ||
+        (owner.id === account.id && account.idempotencyKey !== undefined),
+      () =>
+        `the key ${key} was given to a step of ${owner.id}, and now to one of the later invocation ${account.id}`,
+    );
+    const owed = this.#owed.get(account);
+    const wanted = known === undefined ? owed?.get(name) : undefined;
+    owed?.delete(name);
+    this.#judge.holds(
+      "OPS-3",
+      wanted === undefined || wanted === key,
+      () => `step "${name}" had the key ${wanted}, and has ${key} in the restart ${account.id}`,
+    );
+  }
+}

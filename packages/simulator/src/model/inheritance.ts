@@ -1,0 +1,58 @@
+/**
+ * What a restart takes over (docs/identities.md). Rules: an invocation with an idempotency key has a seed for what was asked of it; a
+ * call that the earlier invocation had made is made once; signals for the earlier one reach the restart that goes on with its work.
+ */
+import { fingerprintOf, hashText, type CarryOver, type InheritedCall } from "@holdfast/engine";
+import { completionIdOf, MessageType, type CallCommand, type OneWayCallCommand } from "@holdfast/protocol";
+
+import { entryOf, isNotification } from "./journal.ts";
+import type { ModelEntry, ModelInvocation, ModelState } from "./model-state.ts";
+import { serviceOf } from "./services.ts";
+
+type Asked = Pick<ModelInvocation, "id" | "target" | "idempotencyKey" | "inputHash"> & {
+  readonly sentBy?: string | undefined;
+};
+
+export function seedOf(state: ModelState, { id, target, idempotencyKey, inputHash, sentBy }: Asked): string {
+  const manifest = state.deployments.get(serviceOf(state, target.service)?.deployment ?? "")?.manifest;
+  if (idempotencyKey === undefined || target.kind === "run") return id;
+  if (sentBy !== undefined && (manifest?.keepsKeys === true || manifest?.restate !== undefined))
+    return `${id}.${hashText(sentBy).toString(36)}`;
+  return manifest?.keepsKeys === true ? `${id}.${inputHash.toString(36)}` : id;
+}
+
+export function carriedOver(journal: readonly ModelEntry[], carryOver: CarryOver | undefined): ModelEntry[] {
+  return journal.flatMap((entry, at) => {
+    const { message } = entry;
+    if (isNotification(entry) && carryOver?.dropped.includes(at) === true) return [];
+    if (message.type !== MessageType.CallInvocationIdCompletion || message.result.kind !== "invocation-id")
+      return [entry];
+    const old = message.result.id;
+    const [, id = old] = carryOver?.callees.findLast(([callee]) => callee === old) ?? [];
+    const completionId = completionIdOf(message) ?? 0;
+    return [entryOf({ type: message.type, completionId, result: { kind: "invocation-id", id } }, 0, entry)];
+  });
+}
+
+export function inheritedCall(
+  { inherited }: ModelInvocation,
+  command: CallCommand | OneWayCallCommand,
+): InheritedCall | undefined {
+  return inherited?.calls.find(({ fingerprint }) => fingerprint === fingerprintOf(command));
+}
+
+export function useUp(caller: ModelInvocation, call: InheritedCall | undefined): void {
+  const { inherited } = caller;
+  if (inherited !== undefined)
+    caller.inherited = { ...inherited, calls: inherited.calls.filter((each) => each !== call) };
+}
+
+/** The restart of a completed invocation that takes its signals and has not completed. */
+export function heirOf(
+  state: ModelState,
+  { status, restartedAs = "" }: ModelInvocation,
+): ModelInvocation | undefined {
+  const next = state.invocations.get(restartedAs);
+  if (status !== "completed" || next?.inherited?.takesSignals !== true) return undefined;
+  return next.status === "completed" ? heirOf(state, next) : next;
+}

@@ -1,0 +1,45 @@
+/** Work that is done again: a key that is used once more when it is free, and operators who mend a failure in several tries. */
+import type { Program } from "../programs/program.ts";
+import type { Random } from "../random.ts";
+import type { OperationBody } from "./plan.ts";
+
+type Add = (at: number, body: OperationBody) => number;
+
+const STEP = { kind: "run", plan: "value", times: 1, ms: 1 } as const;
+const PLAIN = { service: "plain" } as const;
+
+/** In a third of the runs. */
+export function drawAgain(random: Random, span: number, add: Add): void {
+  if (random.chance(2 / 3)) return;
+  const at = random.below(span);
+  const send = (program: Program, delayMs = 0): number =>
+    add(at, { kind: "submit", mode: "send", program, delayMs });
+  // A purge frees the key as the end of its retention does.
+  const monthly = send({ target: { service: "flow", key: "monthly", handler: "run" }, body: [STEP] });
+  add(at + 2_000, { kind: "purge", of: monthly });
+  add(at + 3_000, { kind: "again", of: monthly });
+  const failing = { ...STEP, plan: random.pick(["exhausted", "terminal"] as const), times: 2 };
+  const call = (body: Program["body"]): Program["body"][number] => ({
+    kind: "call",
+    program: { target: PLAIN, body },
+    headers: false,
+    askId: false,
+    cancel: false,
+  });
+  const slow = { ...STEP, plan: "slow", ms: 1_500 } as const;
+  const beside = random.pick([[failing], [call([STEP, failing])]]);
+  const payments = send({
+    target: PLAIN,
+    body: [STEP, { kind: "branches", join: "all", branches: [[STEP], beside, [call([STEP])], [slow]] }],
+  });
+  add(at + 1_000, { kind: "cancel", of: send({ target: PLAIN, body: [STEP] }, 3_600_000) });
+  for (let turn = 1; turn <= 4; turn++) {
+    const action = random.pick<OperationBody>([
+      { kind: "restart", of: payments, how: "from the failed step" },
+      { kind: "restart", of: payments },
+      { kind: "restart-failed", fromFailed: true },
+      { kind: "kill", of: payments },
+    ]);
+    add(at + 2_000 * turn + random.below(1_000), action);
+  }
+}
