@@ -108,6 +108,9 @@ export class BinaryWriter {
         return;
       }
     }
+    // Programs in JavaScript can pass anything, and what is written here has to be readable for ever.
+    if (typeof value !== "string")
+      throw new TypeError(`A text is expected, not a value of type ${typeof value}`);
     this.bytes(
       units > SHORT_TEXT_BYTES && value.isWellFormed() ? utf8Encoder.encode(value) : encodeText(value),
     );
