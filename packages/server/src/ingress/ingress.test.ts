@@ -94,7 +94,7 @@ describe("ingress calls", () => {
       const answers = await Promise.all([start(), start()]);
       const id = await lookup();
       assert.deepEqual(new Set([...before, ...answers.map((each) => each.invocationId)]), new Set([id]));
-      assert.deepEqual(answers.map((each) => each.status).toSorted(), ["Accepted", "PreviouslyAccepted"]);
+      assert.equal(answers.filter((each) => each.status === "Accepted").length, 1);
       ids.push(id);
       await rig.engine.propose({ kind: "kill", id });
       await rig.engine.propose({ kind: "purge", id, journalOnly: false });

@@ -1,9 +1,19 @@
 /** Work that is done again: a key that is used once more when it is free, and operators who mend a failure in several tries. */
 import type { Program } from "../programs/program.ts";
 import type { Random } from "../random.ts";
-import type { OperationBody } from "./plan.ts";
 
-type Add = (at: number, body: OperationBody) => number;
+/** The operations of a plan that are drawn here. */
+type Again =
+  | { readonly kind: "submit"; readonly mode: "send"; readonly program: Program; readonly delayMs: number }
+  | { readonly kind: "again"; readonly of: number }
+  | {
+      readonly kind: "purge" | "cancel" | "kill" | "restart";
+      readonly of: number;
+      readonly how?: "from the failed step";
+    }
+  | { readonly kind: "restart-failed"; readonly fromFailed: true };
+
+type Add = (at: number, body: Again) => number;
 
 const STEP = { kind: "run", plan: "value", times: 1, ms: 1 } as const;
 const PLAIN = { service: "plain" } as const;
@@ -34,7 +44,7 @@ export function drawAgain(random: Random, span: number, add: Add): void {
   });
   add(at + 1_000, { kind: "cancel", of: send({ target: PLAIN, body: [STEP] }, 3_600_000) });
   for (let turn = 1; turn <= 4; turn++) {
-    const action = random.pick<OperationBody>([
+    const action = random.pick<Again>([
       { kind: "restart", of: payments, how: "from the failed step" },
       { kind: "restart", of: payments },
       { kind: "restart-failed", fromFailed: true },
