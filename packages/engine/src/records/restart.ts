@@ -97,8 +97,10 @@ function keptFor(tables: Tables, known: Readonly<Invocation>, record: RestartRec
   const { fromCommand } = record;
   const refusal = refuseRestart(tables, known, record);
   if (refusal !== undefined) return refusal;
-  // Only the caller's input is kept. Signals that came before the first command may be the reason for the restart.
-  if (fromCommand === 0) return { entries: tables.journal(known, 1), unanswered: new Map() };
+  // Only the caller's input is kept. Signals that came before the first command may be the reason for the restart. One that goes on
+  // with the same seed needs them, and what a schema made of the input.
+  if (fromCommand === 0 && record.carryOver?.inherited.seedId === undefined)
+    return { entries: tables.journal(known, 1), unanswered: new Map() };
   const copied = copyPrefix(carriedOver(tables.journal(known), record), fromCommand);
   const kept = "ok" in copied || record.result === undefined ? copied : withResult(copied, record);
   if ("ok" in kept) return kept;

@@ -83,7 +83,7 @@ export function inheritedCallOf(
   return inherited.calls.find(({ fingerprint }) => fingerprint === wanted);
 }
 
-/** The restart that gets the awakeables and signals of a completed invocation, if there is one that has not completed. */
+/** The open invocation that gets awakeables and signals for this one: itself, or once it has completed the restart that goes on with it. */
 export function heirOf(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> | undefined {
   let heir: Readonly<Invocation> | undefined = row;
   while (heir?.status === "completed") {

@@ -1,8 +1,10 @@
 /** What a restart from the failed step asks of a bank, for handlers of many shapes. */
 import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
 import { describe, it } from "node:test";
 
-import { object, service, TerminalError } from "@holdfast/sdk";
+import { handler, object, service, TerminalError } from "@holdfast/sdk";
+import { z } from "zod";
 
 import { createTestEngine } from "./test-engine.ts";
 import { Bank, restart, restartFailures } from "./testing/bank.ts";
@@ -312,6 +314,25 @@ describe("a restart from the failed step", () => {
     assert.deepEqual(bank.charged, ["fee"]);
     await engine.advance("2h");
     assert.deepEqual(bank.charged, ["fee", "a"]);
+  });
+
+  it("keeps what a schema made of the input, also if it keeps no command", async () => {
+    const seen = new Set();
+    const Order = z.object({ id: z.string().default(() => randomUUID()) });
+    const cart = object("cart", {
+      pay: handler({ input: Order }, async (ctx, { id }) => {
+        ctx.state.set("paying", true);
+        await ctx
+          .run("charge", () => Promise.reject(new Error(String(seen.add(id).size))), {
+            retry: { attempts: 1 },
+          })
+          .finally(() => ctx.state.clear("paying"));
+      }),
+    });
+    await using engine = await createTestEngine({ services: [cart], log: () => {} });
+    const { invocationId, attach } = await engine.send(cart.pay, "k", {});
+    await assert.rejects(attach());
+    await assert.rejects(engine.handle(await restart(engine, invocationId)).attach(), /Error: 1$/);
   });
 
   it("reads state anew that the handler gave up on", async () => {

@@ -1,5 +1,5 @@
 /** Completes awakeables. Any caller who knows the id may. */
-import { usesRestateSdk, type Tables } from "@holdfast/engine";
+import { heirOf, usesRestateSdk, type Tables } from "@holdfast/engine";
 import {
   awakeableSchemaSubject,
   decodeMessage,
@@ -81,8 +81,9 @@ export function awakeableInput(tables: Tables, text: string, id: AwakeableId): C
 }
 
 function notedSchema(tables: Tables, { invocationId, signalIndex }: AwakeableId): CertainSchema | undefined {
-  const row = tables.invocations.get(invocationId);
-  if (row === undefined || row.status === "completed") return undefined;
+  const addressed = tables.invocations.get(invocationId);
+  const row = addressed === undefined ? undefined : heirOf(tables, addressed);
+  if (row === undefined) return undefined;
   if (!row.settledSignals.has(SCHEMA_SIGNAL) || row.settledSignals.has(signalIndex)) return undefined;
   const subject = awakeableSchemaSubject(signalIndex);
   for (const { type, body } of tables.journalFromEnd(row)) {

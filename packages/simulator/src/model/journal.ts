@@ -139,9 +139,13 @@ export type Prefix = {
  * signals in between. A cancel is repeated if a kept command came after it. `undefined` when the prefix cannot be kept: it holds the
  * output, or ends behind the end.
  */
-export function prefixOf(journal: readonly ModelEntry[], fromCommand: number): Prefix | undefined {
+export function prefixOf(
+  journal: readonly ModelEntry[],
+  fromCommand: number,
+  goesOn = false,
+): Prefix | undefined {
   const commands = journal.filter((entry) => !isNotification(entry));
-  if (fromCommand === 0) return { entries: commands.slice(0, 1), unanswered: new Map() };
+  if (fromCommand === 0 && !goesOn) return { entries: commands.slice(0, 1), unanswered: new Map() };
   const kept = new Set(commands.slice(0, fromCommand + 1));
   if (commands[fromCommand] === undefined) return undefined;
   if ([...kept].some(({ message }) => message.type === MessageType.Output)) return undefined;

@@ -71,7 +71,11 @@ export function restart(state: ModelState, record: RecordOf<"restart">) {
   const deployment =
     record.deployment === undefined ? undefined : deploymentServing(state, record.deployment, old.target);
   requireVersion(state, deployment ?? serviceOf(state, old.target.service)?.deployment, restateVersion);
-  const recorded = prefixOf(carriedOver(old.journal, carryOver), fromCommand);
+  const recorded = prefixOf(
+    carriedOver(old.journal, carryOver),
+    fromCommand,
+    carryOver?.inherited.seedId !== undefined,
+  );
   const prefix =
     recorded === undefined || record.result === undefined ? recorded : withResult(recorded, record.result);
   if (prefix === undefined) throw new Refused("restart-point-invalid");

@@ -37,6 +37,7 @@ export const DEPTH_MAX = 100;
 /** Where the restart begins. `before`: index of the first command that it does not keep. */
 type Cut = {
   readonly before: number;
+  /** "" for a callee that is created when its call is issued again. */
   readonly newId: string;
   readonly depth: number;
   /** Also the steps that follow get the keys that they would have had. */
@@ -72,7 +73,7 @@ export function inheritanceOf(tables: Tables, diagnosis: Diagnosis, cut: Cut): I
     keys,
     calls: [...calls, ...(history.row.inherited?.calls ?? [])],
     seedId: history.row.seedId,
-    ...(isWhole && cut.before > 1 ? { takesSignals: true } : {}),
+    ...(isWhole && cut.newId !== "" ? { takesSignals: true } : {}),
   };
 }
 

@@ -125,6 +125,8 @@ function continuationOf(
  */
 function hasLeftNothing({ history, cause, work, takenBack, cleanUps }: Diagnosis): boolean {
   const [, first] = work;
+  // Its input was refused, or it gave up before it did anything.
+  if (first === undefined && cause.kind === "threw") return history.row.inherited === undefined;
   if (first?.command.type !== MessageType.Run || !hasEffect(first)) return false;
   if (history.signals.length > 0 || history.row.inherited !== undefined || cause.kind === "stopped")
     return false;
