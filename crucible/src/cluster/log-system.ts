@@ -17,22 +17,25 @@ export type LogSystem = {
 export const LOG_SYSTEMS = { postgres: startPostgres, nats: startNats };
 
 const PORT = 5432;
+const SETTINGS = [
+  "synchronous_standby_names='*'",
+  "wal_receiver_timeout=3s",
+  "wal_sender_timeout=3s",
+  "max_wal_size=128MB",
+];
 
 /** A server with a standby that has everything which was acknowledged. */
 async function startPostgres(network: Network): Promise<LogSystem> {
-  const settings = [
-    "synchronous_standby_names='*'",
-    "wal_receiver_timeout=3s",
-    "wal_sender_timeout=3s",
-    "max_wal_size=128MB",
-  ];
   const start = async (
     name: string,
     make: (options: PostgresOptions) => Promise<PostgresServer>,
   ): Promise<DatabaseServer> => {
     const machine = network.machine(name, ["log"]);
     const { wrapper } = machine;
-    return { machine, server: await make({ host: machine.addressOn("log"), port: PORT, wrapper, settings }) };
+    return {
+      machine,
+      server: await make({ host: machine.addressOn("log"), port: PORT, wrapper, settings: SETTINGS }),
+    };
   };
   let primary = await start("db1", (options) => PostgresServer.start(options));
   let standby = await start("db2", (options) => PostgresServer.startStandby(primary.server, options));

@@ -30,7 +30,7 @@ async function lockedBucket(t, faults = {}) {
     response.writeHead(from === 0 ? 200 : 206, { etag: '"1"', "content-length": length - from, ...range });
     return response.end(store.object.subarray(from));
   };
-  const server = createServer(async (request, response) => {
+  const answer = async (request, response) => {
     const { method, url, headers } = request;
     const body = await buffer(request);
     const kinds = {
@@ -44,7 +44,8 @@ async function lockedBucket(t, faults = {}) {
     const fault = faults[kind]?.shift();
     if (fault === undefined) carryOut(kind, request, body, response);
     else fault(response, () => carryOut(kind, request, body, { end: () => response.destroy() }));
-  });
+  };
+  const server = createServer((request, response) => void answer(request, response));
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => server.close().closeAllConnections());
   const endpoint = `http://127.0.0.1:${server.address().port}`;

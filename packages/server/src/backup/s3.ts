@@ -123,7 +123,7 @@ export class S3Bucket {
     const etag = first.headers.get("etag");
     for (let response = first, at = 0, fruitless = 1; ; fruitless++) {
       try {
-        for await (const piece of response.body ?? []) {
+        for await (const piece of (response.body ?? []) as AsyncIterable<Uint8Array>) {
           at += piece.length;
           fruitless = 0;
           yield piece;
