@@ -124,6 +124,23 @@ describe("a schema runs once", () => {
     }
   });
 
+  it("also for an output whose attempt is lost before its end", async () => {
+    const desk = service("desk", { sell: handler({ output: Ticket }, () => ({ seat: "a" })) });
+    const served = inProcessEndpoint([desk], { log });
+    const open: HandlerEndpoint["open"] = (start, end) =>
+      served.open(start, {
+        closed: (reason) => end.closed(reason),
+        receive: (message) =>
+          start.attempt === 1 && message.type === MessageType.End ? end.closed("lost") : end.receive(message),
+      });
+    const endpoints = new Map([["embedded", { manifest: served.manifest, open }]]);
+    await using engine = await TestEngine.open({ services: [], log }, { endpoints });
+    const run = await engine.send(desk.sell);
+    await engine.advance("1m");
+    assert.equal(statusOf(engine, run.invocationId), "completed");
+    assert.equal(rowOf(engine, run.invocationId).attempt, 2);
+  });
+
   it("and a refusal stays one", async () => {
     let isOpen = false;
     const door = service("door", {
@@ -289,6 +306,26 @@ describe("a changed schema", () => {
       }
     });
   }
+
+  it("pauses a delayed call also if the engine does not learn of the new process", async () => {
+    let now = 0;
+    const serve = (field: string) => inProcessEndpoint([stay(needs(field))], { log }, { elapsed: () => now });
+    let process = serve("name");
+    const endpoint: HandlerEndpoint = {
+      manifest: process.manifest,
+      open: (start, end) => process.open(start, end),
+    };
+    await using engine = await TestEngine.open(
+      { services: [], log },
+      { endpoints: new Map([["embedded", endpoint]]) },
+    );
+    const { invocationId } = await engine.send(stay(needs("name")), "k", { name: "Ada" }, { delay: 1_000 });
+    now = 500;
+    process = serve("surname");
+    now = 1_000;
+    await engine.advance(1_000);
+    assert.match(reasonOf(engine, invocationId), /surname/);
+  });
 
   it("is not suspected if only the process is new", async () => {
     const even = () => stay(z.number().refine((number) => number % 2 === 0));

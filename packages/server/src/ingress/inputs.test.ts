@@ -55,7 +55,13 @@ const samples: Readonly<Record<string, readonly [schema: z.ZodType, given: unkno
   sparse: [z.array(z.string().optional()), ["a", { $undefined: true }], ["a", { $undefined: true }]],
   union: [z.union([z.object({ a: z.string() }), z.string().transform(Number)]), "7", 7],
 };
+const question = Promise.withResolvers<string>();
 const checks = service("Checks", {
+  ask: async (ctx) => {
+    const { id, promise } = ctx.awakeable(z.object({ yes: z.boolean() }));
+    await ctx.run("ask", () => question.resolve(id));
+    return promise;
+  },
   ...Object.fromEntries(
     Object.entries(samples).map(([name, [input]]) => [
       name,
@@ -124,6 +130,16 @@ describe("an input that the schema refuses", () => {
     // Only the handler could read it.
     const encrypted = await call("/Checks/refined", { json: ["$encrypted", "v1", "key", "AAAA"] });
     assertProblem(encrypted, 400, "input-invalid", "invocation");
+  });
+
+  it("leaves an awakeable open where it is certainly wrong", async () => {
+    const answer = call("/Checks/ask");
+    const path = `/restate/awakeables/${await question.promise}/resolve`;
+    // The step has run, but the record that holds the awakeable's schema may not have been applied yet.
+    await call("/Checks/refined", { json: { to: "nobody" } });
+    assertProblem(await call(path, { json: { yes: "no" } }), 400, "input-invalid");
+    assert.equal((await call(path, { json: { yes: true } })).json.status, "accepted");
+    assert.deepEqual((await answer).json, { yes: true });
   });
 
   it("starts nothing where it is certainly wrong: a send is refused, and a workflow keeps its key", async () => {

@@ -53,6 +53,23 @@ export function sessionContract(name: string, reach: ReachHandlers, traits: Wire
 type CheckSession = (title: string, body: (open: Open) => Promise<void>) => void;
 
 function checkSchemas(check: CheckSession, { endsAtWaits = false }: WireTraits): void {
+  check("a schema that answers later runs once for each value", async (open) => {
+    let drawn = 0;
+    const schema = { "~standard": { validate: () => pause(2).then(() => ({ value: ++drawn })) } };
+    const flow = service("flow", {
+      go: handler({ input: schema }, async (ctx, input) => {
+        ctx.sendSignal(ctx.invocationId, "next");
+        const signal = await ctx.signal("next", { schema });
+        const inStep = await ctx.run("use", () => [input, signal]);
+        await ctx.sleep("1ms");
+        return [inStep, [input, signal]].join(" ");
+      }),
+    });
+    const world = await open([flow]);
+    assert.equal(await world.client.call(flow.go), "1,2 1,2");
+    assert.equal(drawn, 2);
+  });
+
   check(
     "no step uses a schema's default before it is durable, and a handler that only returns records none",
     async (open) => {
