@@ -34,8 +34,8 @@ import {
 } from "../../rules/journal-limits.ts";
 import { appendEntry, hasArrived, hasNewEntries, recordRunResult } from "../../rules/journal.ts";
 import { attemptIsOver } from "../../rules/refusals.ts";
-import { isEmptyKey } from "../../rules/submit.ts";
 import { recordSchemaNote } from "../../rules/schemas.ts";
+import { isEmptyKey } from "../../rules/submit.ts";
 import { timeAfter } from "../../rules/timers.ts";
 import { applyCommand } from "./apply-command.ts";
 import type { CommandContext } from "./context.ts";
