@@ -1,4 +1,5 @@
 /** Run Holdfast: inside a program of your own, or as a server. */
+export { RecordVersionError } from "@holdfast/engine";
 export { HoldfastError, type ErrorCode } from "@holdfast/protocol";
 export {
   LogCorruptError,

@@ -24,6 +24,7 @@ import { crc32 } from "node:zlib";
 import {
   checkTables,
   decodeRecords,
+  RecordVersionError,
   Partition,
   Tables,
   type RowSource,
@@ -224,6 +225,7 @@ function attempt<T>(problems: string[], what: string, run: () => T): T | undefin
   try {
     return run();
   } catch (error) {
+    if (error instanceof RecordVersionError) throw error;
     problems.push(`${what}: ${messageOf(error)}`);
     return undefined;
   }

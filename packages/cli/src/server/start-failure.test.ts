@@ -4,7 +4,14 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 import { service } from "@holdfast/sdk";
-import { Holdfast, LogCorruptError, LogMovedError, SHARED_LOG, StoreUpgradeError } from "@holdfast/server";
+import {
+  Holdfast,
+  LogCorruptError,
+  LogMovedError,
+  RecordVersionError,
+  SHARED_LOG,
+  StoreUpgradeError,
+} from "@holdfast/server";
 import { temporaryDirectory } from "@holdfast/testkit";
 
 import { CliError } from "../cli-error.ts";
@@ -102,4 +109,10 @@ test("an error of the system in the log's thread is no defect of the program", (
   const cause = Object.assign(new Error("EMFILE: too many open files"), { code: "EMFILE" });
   const { error, hint } = failureOf(startFailure(cause, "/data"));
   assert.deepEqual([error, hint], ["EMFILE", undefined]);
+});
+
+test("records of a newer version end a server as other data does that it does not know", () => {
+  const failure = startFailure(new RecordVersionError("edition 1000"), "/data");
+  assert.ok(failure instanceof CliError);
+  assert.deepEqual([failure.code, failure.options.exitCode], ["data-unsupported", 13]);
 });

@@ -7,6 +7,7 @@ import {
   LogMovedError,
   LogUnreachableError,
   LogVersionError,
+  RecordVersionError,
   SHARED_LOG,
   StoreCorruptError,
   StoreFormatError,
@@ -49,7 +50,11 @@ export function startFailure(cause: unknown, directory: string): unknown {
       cause,
     });
   }
-  if (cause instanceof LogVersionError || cause instanceof StoreFormatError) {
+  if (
+    cause instanceof LogVersionError ||
+    cause instanceof StoreFormatError ||
+    cause instanceof RecordVersionError
+  ) {
     return new CliError("data-unsupported", cause.message, {
       exitCode: ExitCode.dataUnsupported,
       hint:

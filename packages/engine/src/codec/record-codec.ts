@@ -9,7 +9,7 @@
 import type { EndpointManifest, FlowControl } from "@holdfast/protocol";
 
 import { unreachable } from "../assert.ts";
-import type { FoldSettings } from "../limits.ts";
+import { defaultFoldSettings, type FoldSettings } from "../limits.ts";
 import type {
   CarryOver,
   DocumentChange,
@@ -62,6 +62,17 @@ export const RECORD_KINDS = Object.keys(KIND_CODES) as ReadonlyArray<RecordBody[
 
 export class RecordVersionError extends Error {
   override readonly name = "RecordVersionError";
+}
+
+/** Returns stored settings. Throws if they are of a newer edition: this program would come to other tables than the one that wrote them. */
+export function knownSettings(settings: FoldSettings): FoldSettings {
+  const known = defaultFoldSettings.edition;
+  if (settings.edition > known) {
+    throw new RecordVersionError(
+      `The data follows the rules of edition ${settings.edition}; this program knows edition ${known}. Start a newer Holdfast on this directory.`,
+    );
+  }
+  return settings;
 }
 
 /** Appends a record to a batch. Throws if it cannot be encoded, and leaves the batch unchanged. */
@@ -343,7 +354,7 @@ function decodePlain(reader: BinaryReader, version: number): LogRecord {
 function decodeBody(reader: BinaryReader, kind: RecordBody["kind"]): RecordBody {
   switch (kind) {
     case "engine-started":
-      return { kind, epoch: reader.uint(), settings: reader.json() as FoldSettings };
+      return { kind, epoch: reader.uint(), settings: knownSettings(reader.json() as FoldSettings) };
     case "invoke":
       return {
         kind,

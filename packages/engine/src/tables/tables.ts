@@ -9,6 +9,7 @@ import {
 import { must } from "../assert.ts";
 import { decodeInvocation, encodeInvocation } from "../codec/invocation-codec.ts";
 import { chunkKey, decodeChunk, encodeChunk, entriesFromEnd } from "../codec/journal-codec.ts";
+import { knownSettings } from "../codec/record-codec.ts";
 import {
   decodeDeployment,
   decodeDocument,
@@ -159,7 +160,7 @@ export class Tables {
       this.#meta.insert(META_KEY, { now: 0, nextTimerSeq: 1, epoch: 0, settingsJson: "" });
     }
     const { settingsJson } = must(this.#meta.get(META_KEY), "meta row");
-    if (settingsJson !== "") this.#settings = JSON.parse(settingsJson) as FoldSettings;
+    if (settingsJson !== "") this.#settings = knownSettings(JSON.parse(settingsJson) as FoldSettings);
     for (const [key] of this.#source.scan("deployments", "", AFTER_PREFIX, 100_000))
       this.deployments.get(key);
     this.refreshServices();
