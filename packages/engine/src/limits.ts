@@ -31,7 +31,8 @@ export type FoldSettings = {
   readonly restateVersionMax: number;
   /**
    * Raised whenever the fold's result for some record changes. Absent in the records of servers of the first edition. Their
-   * records are applied by the old rules, because the later records in their logs depend on the old result.
+   * records are applied by the old rules, because the later records in their logs depend on the old result. The format of the store
+   * and the edition of shared logs are raised with it, so that older programs refuse the data before they touch it.
    */
   readonly edition: number;
 };

@@ -14,6 +14,7 @@ import { DatabaseSync } from "node:sqlite";
 import { before, test, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 
+import { defaultFoldSettings, Tables } from "@holdfast/engine";
 import { object, service, workflow, type Servable } from "@holdfast/sdk";
 import { Holdfast, LocalClient, Engine } from "@holdfast/server";
 import { systemClock, endpointsOf } from "@holdfast/server/parts";
@@ -22,11 +23,12 @@ import { z } from "zod";
 
 import { openDataDirectory } from "./data-directory.ts";
 import { inspectDataDirectory } from "./doctor.ts";
+import { rowSource } from "./store/row-source.ts";
 import { STORE_VERSION } from "./store/store-tables.ts";
 import { StoreCorruptError } from "./store/store.ts";
 
 /** Every format that was ever released. */
-const FORMATS = [3, 4, 5];
+const FORMATS = [3, 4, 5, 6];
 const SEGMENT_BYTES = 16 * 1024;
 
 // The commands of these handlers are recorded in the fixture: they must stay as they are.
@@ -89,14 +91,16 @@ function fixture(name: string): string {
 }
 
 async function withEngine(
-  name: string,
+  path: string,
   work: (engine: Engine, client: LocalClient) => Promise<void>,
+  settings = defaultFoldSettings,
 ): Promise<void> {
-  const directory = await openDataDirectory(fixture(name), { segmentBytes: SEGMENT_BYTES });
+  const directory = await openDataDirectory(path, { segmentBytes: SEGMENT_BYTES });
   const engine = await Engine.open({
     clock: systemClock,
     log: directory.log,
     store: directory.store,
+    settings,
     endpoints: endpointsOf(services),
     onFailed: (reason) => {
       throw reason;
@@ -108,22 +112,22 @@ async function withEngine(
   await directory.close();
 }
 
-async function makeFixture(name: string): Promise<void> {
-  await withEngine(name, async (engine, client) => {
+async function makeFixture(path: string): Promise<void> {
+  await withEngine(path, async (engine, client) => {
     await client.call(greeter.greet, "Ada", { idempotencyKey: "first" });
     await client.call(counter.add, "visits", 3);
     await client.send(approval, "contract", { what: "contract" });
     await client.send(greeter.greet, "later", { delay: "3650d" });
     await engine.checkpoint();
   });
-  await withEngine(name, async (_engine, client) => {
+  await withEngine(path, async (_engine, client) => {
     await client.call(counter.add, "visits", 4);
     await client.call(greeter.greet, "Grace");
   });
 }
 
-async function makeBusyFixture(name: string): Promise<void> {
-  await withEngine(name, async (engine, client) => {
+async function makeBusyFixture(path: string): Promise<void> {
+  await withEngine(path, async (engine, client) => {
     const statuses = (): string => [...engine.tables.invocations.all()].map(([, row]) => row.status).join();
     await client.send(gate.pass, "north", "Ada");
     await client.send(gate.pass, "north", "Grace");
@@ -140,7 +144,7 @@ async function makeBusyFixture(name: string): Promise<void> {
     await until(() => statuses().split("suspended").length === 3);
     await engine.checkpoint();
   });
-  await withEngine(name, async (_engine, client) => {
+  await withEngine(path, async (_engine, client) => {
     await client.send(gate.pass, "north", "Edsger");
   });
 }
@@ -152,7 +156,7 @@ before(async () => {
     [`${STORE_VERSION}-busy`, makeBusyFixture],
   ] as const) {
     rmSync(fixture(name), { recursive: true, force: true });
-    await make(name);
+    await make(fixture(name));
     const leftovers = ["lock.db", "lock.json", "checkpoint.db-shm", "checkpoint.db-wal", "running"];
     for (const leftover of leftovers) rmSync(join(fixture(name), leftover), { force: true });
   }
@@ -283,3 +287,25 @@ test("a store of a newer version is called that by the doctor, and not damaged",
     message: /format 1000.*newer/,
   });
 });
+
+test("the newest directory has the newest edition, so no edition comes without a format", async (t) => {
+  const directory = await openDataDirectory(copyOfFixture(t, STORE_VERSION));
+  const { edition } = new Tables(rowSource(directory.store)).settings;
+  await directory.close();
+  assert.equal(edition, defaultFoldSettings.edition);
+});
+
+for (const place of ["log", "checkpoint"]) {
+  test(`a newer edition in the ${place} is refused by an engine and by the doctor`, async (t) => {
+    const dir = copyOfFixture(t, STORE_VERSION);
+    const newer = { ...defaultFoldSettings, edition: defaultFoldSettings.edition + 1 };
+    await withEngine(
+      dir,
+      async (engine) => (place === "checkpoint" ? engine.checkpoint() : undefined),
+      newer,
+    );
+    const refusal = { name: "RecordVersionError", message: new RegExp(`edition ${newer.edition};.*newer`) };
+    await assert.rejects(Holdfast.open({ dir, services }), refusal);
+    await assert.rejects(inspectDataDirectory(dir), refusal);
+  });
+}

@@ -127,7 +127,7 @@ function checkpointText({ exists, appliedPosition, damage }: DataDirectoryReport
 
 function formatText({ format, isOlder }: DataDirectoryReport["store"]): string | undefined {
   if (!isOlder) return undefined;
-  return `${format}, an older one: the next start copies the checkpoint into the present format, which older versions cannot open`;
+  return `${format}, an older one: the next start brings the checkpoint to the present format, which older versions cannot open`;
 }
 
 function logText(log: DataDirectoryReport["log"]): string {

@@ -39,6 +39,9 @@ export const PRESENT_FORMAT: StoreFormat = {
   summaryOf: stateOf,
 };
 
+/** Has the tables of the present one, so a store only gets the new number. */
+export const FORMAT_5: StoreFormat = { ...PRESENT_FORMAT, version: 5 };
+
 /** The texts of a group were columns of each invocation, the result was only in its value, and counts were a table of their own. */
 export const FORMAT_3: OldFormat = {
   version: 3,
@@ -111,7 +114,7 @@ export const FORMAT_3: OldFormat = {
   },
 };
 
-/** Like the present one, without the reason in groups. */
+/** Like format 5, without the reason in groups. */
 const FORMAT_4: OldFormat = {
   version: 4,
   schema: SCHEMA.replace(/ +reason TEXT NOT NULL,\n/, ""),

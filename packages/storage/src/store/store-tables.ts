@@ -3,8 +3,11 @@
 import { stateChecksum } from "./store-state.ts";
 import type { StoreTable } from "./store.ts";
 
-/** Raised with every change of the tables. `docs/decisions/store-sqlite.md` has what each format is. */
-export const STORE_VERSION = 5;
+/**
+ * Raised with every change of the tables, of the encoding of rows or records, and of the fold's edition: it is the first thing that an older
+ * program looks at in a directory. `docs/decisions/store-sqlite.md` has what each format is.
+ */
+export const STORE_VERSION = 6;
 
 /** Marks the file as ours: "HFST". */
 export const APPLICATION_ID = 0x48465354;

@@ -94,7 +94,11 @@ export async function upgradeStore(
   } finally {
     if (old.isOpen) old.close();
   }
-  onNotice(`${path} is of format ${STORE_VERSION} now. Older versions of Holdfast cannot open it`);
+  onNotice(upgradedNotice(path));
+}
+
+export function upgradedNotice(path: string): string {
+  return `${path} is of format ${STORE_VERSION} now. Older versions of Holdfast cannot open it`;
 }
 
 /**
