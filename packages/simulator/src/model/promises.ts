@@ -34,7 +34,9 @@ export function accessPromise(
   record();
   const { key: name, completionId } = command;
   const result = state.object(target).promises.get(name)?.result;
-  const isClosed = hasCompleted(state, target);
+  const run = state.invocations.get(state.object(target).runId ?? "");
+  // One that was cancelled before it began has given its key back.
+  const isClosed = run?.status === "completed" && hasBegun(run);
   if (command.type === MessageType.CompletePromise) {
     if (result !== undefined)
       return answer(state, invocation, completionId, engineFailure(409, "promise-already-completed"));
