@@ -138,6 +138,8 @@ async function settle(world: World, observers: readonly Observer[], plan: Plan):
     const tables = world.engine?.engine?.tables;
     if (tables === undefined) continue;
     const unfinished = unfinishedIn(tables);
+    // A full journal takes no signal either, so the invocation may wait for ever.
+    for (const id of unfinished.full) world.clients.act(id, "cancel");
     for (const id of unfinished.paused) {
       const count = (resumes.get(id) ?? 0) + 1;
       resumes.set(id, count);
@@ -200,14 +202,23 @@ function requireNoLostSession(world: World): void {
     throw new Error(`SDK-3: ${runningAttempts} attempts are under way, and handlers are still at ${open}`);
 }
 
-function unfinishedIn(tables: Tables): { readonly count: number; readonly paused: readonly string[] } {
+type Unfinished = {
+  readonly count: number;
+  readonly paused: readonly string[];
+  readonly full: readonly string[];
+};
+
+function unfinishedIn(tables: Tables): Unfinished {
   let count = 0;
   const paused: string[] = [];
+  const full: string[] = [];
   for (const [id, row] of tables.invocations.all()) {
-    if (row.status !== "completed") count += 1;
-    if (row.status === "paused") paused.push(id);
+    if (row.status === "completed") continue;
+    count += 1;
+    if (row.journalLength >= tables.settings.journalEntriesMax && row.cancelledInAttempt === 0) full.push(id);
+    else if (row.status === "paused") paused.push(id);
   }
-  return { count, paused };
+  return { count, paused, full };
 }
 
 function describeUnfinished(tables: Tables): string {

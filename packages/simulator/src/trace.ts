@@ -64,6 +64,7 @@ function factsOf(event: WorldEvent): string {
       return `${event.execution}: ${event.reason}`;
     case "step-ended":
       return `${event.execution} ${event.invocation}#${event.attempt} ${event.name} ${event.ok ? "ok" : "failed"}`;
+    case "handlers-stopping":
     case "handlers-died":
       return `process ${event.process}`;
     case "divided":

@@ -89,6 +89,22 @@ testInvariants([
     },
   },
   {
+    id: "SDK-6",
+    holds: {
+      "a step ends while its process stops": (w) => {
+        w.step("step-began", "mail:1", 1);
+        w.see({ kind: "handlers-stopping", process: 1 });
+        w.step("step-ended", "mail:1", 1, { execution: 1 });
+      },
+    },
+    broken: {
+      "a step begins while its process stops": (w) => {
+        w.see({ kind: "handlers-stopping", process: 1 });
+        w.step("step-began", "mail:1", 1);
+      },
+    },
+  },
+  {
     id: "SDK-5",
     holds: {
       "an attempt that was given up goes on with its own tokens": (w) => {

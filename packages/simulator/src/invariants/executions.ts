@@ -2,7 +2,7 @@
  * Executions of steps, some of which continue after they were aborted. INV-5: no step is executed twice at the same time, neither
  * in one process nor in two behind one address that the engine can reach. EXT-1: a step is not executed again without a reason.
  * SDK-4: an undo waits for the end of the step that it undoes, and steps of an object's next call wait for those of a failed one.
- * SDK-5: fencing tokens increase. Only an undo may wait longer than a step allows.
+ * SDK-5: fencing tokens increase. Only an undo may wait longer than a step allows. SDK-6: a process that stops begins no step.
  */
 
 import { MessageType } from "@holdfast/protocol";
@@ -35,7 +35,7 @@ type Execution = {
 };
 
 export class ExecutionMonitor implements Monitor {
-  readonly ids = ["INV-5", "EXT-1", "SDK-4", "SDK-5"];
+  readonly ids = ["INV-5", "EXT-1", "SDK-4", "SDK-5", "SDK-6"];
   readonly #judge: Judge;
   readonly #fold: DurableFold;
   readonly #tokens = new TokenOrder();
@@ -45,6 +45,7 @@ export class ExecutionMonitor implements Monitor {
   readonly #newest = new Map<string, Execution>();
   /** From here on two processes may not have been reached at the same time. */
   #isDivided = false;
+  readonly #stopping = new Set<number>();
   /** Executing now. */
   readonly #open = new Set<Execution>();
   /** Attempts that ended because something in them failed, by invocation. */
@@ -94,6 +95,9 @@ export class ExecutionMonitor implements Monitor {
       case "divided":
         this.#isDivided = true;
         return;
+      case "handlers-stopping":
+        this.#stopping.add(event.process);
+        return;
       case "handlers-died":
         this.#forget(event.process);
         return;
@@ -106,6 +110,11 @@ export class ExecutionMonitor implements Monitor {
     const execution: Execution = { begun, account, stopped: undefined, end: "open" };
     const place = `${begun.process} ${begun.key}`;
     const last = this.#newest.get(place);
+    this.#judge.holds(
+      "SDK-6",
+      !this.#stopping.has(begun.process),
+      () => `a process that stops began ${describe(begun)}`,
+    );
     this.#checkBeside(execution, { elapsed: begun.elapsed, at });
     if (last !== undefined && last.account === account) this.#checkReason(execution, last);
     const wrong = this.#tokens.note(this.#rowOf(begun.invocation), begun);

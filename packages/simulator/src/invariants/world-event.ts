@@ -111,6 +111,8 @@ export type WorldEvent =
       readonly key: string;
       readonly ok: boolean;
     }
+  /** A process of handlers has closed its endpoint. */
+  | { readonly kind: "handlers-stopping"; readonly process: number }
   /** A process of handlers died, and what it was executing with it: that has a beginning without an end. */
   | { readonly kind: "handlers-died"; readonly process: number }
   /** A fault begins that may keep the engine and handlers that live from hearing of each other. */

@@ -104,6 +104,27 @@ export const foldMutants: readonly Mutant[] = [
     replace: "",
   },
   {
+    name: "second-cancel-delivered",
+    breaks: "A second cancel interrupts the clean-up after the first.",
+    file: `${RECORDS}cancel.ts`,
+    find: "if (!isRepeated) deliverCancel(fold, row);",
+    replace: "if (row.attempt > 0) deliverCancel(fold, row);",
+  },
+  {
+    name: "full-journal-drops-a-step",
+    breaks: "A full journal refuses a step that has begun, so every resume executes it again.",
+    file: `${RULES}journal-limits.ts`,
+    find: "{ entries: 1_000,",
+    replace: "{ entries: 0,",
+  },
+  {
+    name: "full-journal-stops-the-undo",
+    breaks: "A full journal has no room to undo its steps.",
+    file: `${RULES}journal-limits.ts`,
+    find: "return { entries: 2 * entries, bytes: 2 * bytes };",
+    replace: "return limits;",
+  },
+  {
     name: "cancel-passed-to-the-attached",
     breaks: "A cancel also reaches invocations of other callers that the handler is only attached to.",
     file: `${RULES}call-tree.ts`,

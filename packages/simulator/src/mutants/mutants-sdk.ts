@@ -163,10 +163,17 @@ export const sdkMutants: readonly Mutant[] = [
   },
   {
     name: "cleaning-up-interrupted",
-    breaks: "A second cancel interrupts the undo of steps.",
+    breaks: "A cancel interrupts the undo of steps after a failure.",
     file: `${REPLAY}session.ts`,
     find: "if (this.#isFinishing) return; // Undo functions and the like are not interrupted.",
     replace: "",
+  },
+  {
+    name: "drain-begins-steps",
+    breaks: "A process that stops begins further steps, until it cuts one off.",
+    file: `${REPLAY}run-step.ts`,
+    find: "if (this.#host.isDraining) {",
+    replace: "if (false) {",
   },
   {
     name: "replayed-state-remembered",

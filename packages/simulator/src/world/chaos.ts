@@ -66,6 +66,10 @@ export class Chaos {
         return this.#crash(fault);
       case "engine-freeze":
         return this.#freeze(world.engine?.lifetime, fault.ms);
+      case "engine-stop":
+        return world.stopEngine(fault.downMs);
+      case "handlers-stop":
+        return world.stopHandlers(fault.version, fault.downMs);
       case "handlers-crash":
         return world.crashHandlers(fault.version, fault.downMs);
       case "handlers-freeze":

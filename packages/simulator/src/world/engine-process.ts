@@ -14,6 +14,7 @@ import { Lane, Lifetime } from "./lifetime.ts";
 import { batchesOf, ObservedLog } from "./observed-log.ts";
 import { processClock } from "./process-clock.ts";
 import type { SimSocket } from "./sim-socket.ts";
+import { DRAIN_MS } from "./tuning.ts";
 
 export const INGRESS = "engine:8080";
 export const ADMIN = "engine:9070";
@@ -114,6 +115,7 @@ export class EngineProcess {
         () => this.#tables,
       ),
       log,
+      drainMs: DRAIN_MS,
       store: this.#observedStore(store),
       onRecovered: (tables) => {
         this.#tables = tables;

@@ -18,6 +18,7 @@ import type { Network } from "./network.ts";
 import { processClock, type WallClock } from "./process-clock.ts";
 import type { Scheduler } from "./scheduler.ts";
 import type { SimSocket } from "./sim-socket.ts";
+import { DRAIN_MS } from "./tuning.ts";
 
 /** As `serve` of the SDK has it: silence after which an engine counts as gone, ms. */
 const SILENCE_MS_MAX = 60_000;
@@ -29,7 +30,7 @@ export type HandlerMachine = {
   readonly wall: WallClock;
   readonly address: string;
   /** Tells it from the others at that address, and from those before it. */
-  readonly name: string;
+  readonly number: number;
   readonly services: readonly Servable[];
   readonly sessionsMax: number;
   readonly creditBytes: number;
@@ -41,15 +42,18 @@ type Peer = { readonly engine: Lifetime; readonly term: string; readonly socket:
 
 export class HandlerProcess {
   readonly lifetime: Lifetime;
+  readonly number: number;
   readonly manifest: EndpointManifest;
   readonly #machine: HandlerMachine;
   readonly #programs: ProgramTable;
   readonly #connections = new Map<NativeConnection, Peer>();
+  #isStopping = false;
   readonly #terms = new Terms();
   readonly #environment: ReturnType<typeof systemEnvironment>;
 
   constructor(machine: HandlerMachine) {
-    const { scheduler, network, wall, address, name, services } = machine;
+    const { scheduler, network, wall, address, number, services } = machine;
+    this.number = number;
     this.#machine = machine;
     this.lifetime = machine.lifetime;
     const definitions = definitionsIn(services);
@@ -67,7 +71,13 @@ export class HandlerProcess {
         left: new LeftExecutions(),
       },
     );
-    network.listen(address, this.lifetime, (socket, from, term) => this.#accept(socket, from, term), name);
+    network.listen(
+      address,
+      this.lifetime,
+      (socket, from, term) => this.#accept(socket, from, term),
+      `process-${number}`,
+      () => !this.#isStopping,
+    );
   }
 
   /** Attempts that it has in memory. */
@@ -77,9 +87,23 @@ export class HandlerProcess {
     return count;
   }
 
+  /** As `close` of `serve` does it. `ended`: called when the process may end. */
+  stop(ended: () => void): void {
+    this.#isStopping = true;
+    const connections = [...this.#connections.keys()];
+    const close = (): void => {
+      cancel();
+      for (const connection of connections) connection.close("shutting down");
+      ended();
+    };
+    const cancel = this.lifetime.after(DRAIN_MS, close);
+    const drained = Promise.all(connections.map((connection) => connection.drain("shutting down")));
+    void drained.then(() => this.lifetime.after(0, close));
+  }
+
   /** As `serve` of the SDK does it. */
   #accept(socket: SimSocket, engine: Lifetime, term: string): void {
-    if (this.#terms.isOver(term)) {
+    if (this.#isStopping || this.#terms.isOver(term)) {
       socket.destroy();
       return;
     }

@@ -7,6 +7,8 @@ import type { RestateAttempt, Session, SessionListener, Wire } from "@holdfast/s
 import type { Effect } from "../invariants/world-event.ts";
 
 export class ObservedWire implements Wire {
+  /** Only the native wire is simulated. */
+  readonly handsOver = true;
   readonly #wire: Wire;
   readonly #deployment: string;
   readonly #life: number;

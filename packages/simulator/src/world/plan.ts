@@ -10,7 +10,7 @@ import type { ServicesVersion } from "../programs/services.ts";
 import type { Random } from "../random.ts";
 import type { ClusterFault } from "./cluster/cluster-fault.ts";
 import { drawAgain } from "./plan-again.ts";
-import { drawTuning, type Tuning } from "./tuning.ts";
+import { drawTuning, SMALL_JOURNAL_ENTRIES, type Tuning } from "./tuning.ts";
 
 /** What a client or operator does. `of` is the id of the submission it is about; without that one nothing happens. */
 export type Operation = { readonly id: number; readonly at: number } & OperationBody;
@@ -67,6 +67,9 @@ type EngineFault =
       readonly downMs: number;
     }
   | { readonly kind: "engine-freeze"; readonly ms: number }
+  /** Planned stops, in which running steps may end. */
+  | { readonly kind: "engine-stop"; readonly downMs: number }
+  | { readonly kind: "handlers-stop"; readonly version: ServicesVersion; readonly downMs: number }
   | { readonly kind: "handlers-crash"; readonly version: ServicesVersion; readonly downMs: number }
   | { readonly kind: "handlers-freeze"; readonly version: ServicesVersion; readonly ms: number }
   | { readonly kind: "net-reset"; readonly to: Link }
@@ -130,6 +133,8 @@ const FAULT_KINDS: ReadonlyArray<EngineFault["kind"]> = [
   "commits-fail",
   "clock-jump",
   "rot",
+  "engine-stop",
+  "handlers-stop",
 ];
 
 /** Of an invocation's id. */
@@ -148,6 +153,7 @@ const CLEANING_UP_MS = 5_000;
 const AT_ONCE_MS = 25;
 
 const BOUNCED_STEPS = 60;
+const SAGA_STEPS_MAX = SMALL_JOURNAL_ENTRIES / 2 + 2;
 
 const CRASHES: ReadonlyArray<EngineFault["kind"]> = Array.from({ length: 6 }, () => "engine-crash");
 
@@ -208,6 +214,7 @@ function drawOperations(random: Random, span: number, drawProgram: ProgramSource
   drawAgain(random.fork("again"), span, add);
   if (random.chance(0.2)) add(random.below(span), { kind: "stray", bytes: [...random.bytes(RAW_ID_BYTES)] });
   drawBounces(random.fork("bounces"), span, add);
+  drawSagas(random.fork("sagas"), span, add);
   return operations.sort((a, b) => a.at - b.at || a.id - b.id);
 }
 
@@ -326,6 +333,34 @@ function drawBounces(random: Random, span: number, add: (at: number, body: Opera
   }
 }
 
+/**
+ * In a quarter of the runs: a handler has so many steps to undo that they fill a small journal. It fails or waits, and is
+ * cancelled more than once.
+ */
+function drawSagas(random: Random, span: number, add: (at: number, body: OperationBody) => number): void {
+  if (random.chance(0.75)) return;
+  const steps = Array.from(
+    { length: random.pick([3, SAGA_STEPS_MAX]) },
+    () =>
+      ({
+        kind: "run",
+        plan: "value",
+        times: 1,
+        ms: 1,
+        undo: random.pick(["done", "done", "slow"] as const),
+      }) as const,
+  );
+  const end = random.pick([
+    { kind: "throw", error: "terminal", times: 1 },
+    { kind: "sleep", ms: 3_600_000, named: false },
+  ] as const);
+  const at = random.below(span);
+  const program: Program = { target: { service: "plain" }, body: [...steps, end] };
+  const of = add(at, { kind: "submit", mode: "send", program, delayMs: 0 });
+  for (const kind of ["resume", "cancel", "cancel"] as const)
+    add(at + random.below(CLEANING_UP_MS), { kind, of });
+}
+
 function isWorkflow(target: Target): boolean {
   return target.service === "flow" && target.handler === "run";
 }
@@ -406,7 +441,20 @@ function drawFaults(random: Random, span: number, operations: readonly Operation
       { id: count + 2, at: at + 20, ...crash },
     );
   }
+  if (count > 0) drawStops(random.fork("stops"), operations, faults);
   return faults.sort((a, b) => a.at - b.at || a.id - b.id);
+}
+
+/** In a third of the runs: planned stops that come while handlers go from step to step. */
+function drawStops(random: Random, operations: readonly Operation[], faults: Fault[]): void {
+  if (random.chance(2 / 3)) return;
+  for (const operation of operations) {
+    if (operation.kind !== "submit" || operation.program.body.filter(({ kind }) => kind === "run").length < 2)
+      continue;
+    const at = operation.at + random.below(random.pick(SOON_MS));
+    const stop = random.pick([{ kind: "engine-stop" }, { kind: "handlers-stop", version: 1 }] as const);
+    faults.push({ id: faults.length, at, downMs: random.pick([1, 100]), ...stop });
+  }
 }
 
 function drawFault(random: Random, kind: EngineFault["kind"], span: number): FaultBody {
@@ -424,6 +472,9 @@ function drawFault(random: Random, kind: EngineFault["kind"], span: number): Fau
       };
     case "engine-freeze":
       return { kind, ms };
+    case "engine-stop":
+      return { kind, downMs };
+    case "handlers-stop":
     case "handlers-crash":
       return { kind, version, downMs };
     case "handlers-freeze":

@@ -48,6 +48,10 @@ export type ClusterTuning = {
   readonly checkpointEntries: number;
 };
 
+export const SMALL_JOURNAL_ENTRIES = 40;
+/** How long a planned stop waits for steps, ms. Some take longer. */
+export const DRAIN_MS = 2_000;
+
 const KIB = 1024;
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
@@ -76,6 +80,9 @@ export function drawTuning(random: Random): Tuning {
       journalRetentionMs: random.pick([0, HOUR, DAY]),
       idempotencyRetentionMs: random.pick([HOUR, DAY, 30 * DAY]),
       workflowRetentionMs: random.pick([HOUR, DAY, 30 * DAY]),
+      journalEntriesMax: random.fork("journal").chance(0.15)
+        ? SMALL_JOURNAL_ENTRIES
+        : defaultFoldSettings.journalEntriesMax,
       inboxMax: rarely(defaultFoldSettings.inboxMax, random.between(1, 3), 0.3),
     },
     limits: {

@@ -24,7 +24,7 @@ import { patchState, setLimit } from "./operator.ts";
 import type { Fault } from "./plan.ts";
 import { WallClock } from "./process-clock.ts";
 import { Scheduler } from "./scheduler.ts";
-import type { ClusterTuning, Tuning } from "./tuning.ts";
+import { DRAIN_MS, type ClusterTuning, type Tuning } from "./tuning.ts";
 import type { WorldMarker } from "./world-markers.ts";
 
 /** A process that could not start tries again after at least so long, ms. */
@@ -266,6 +266,18 @@ export class World {
     });
   }
 
+  /** Closes the engine as on SIGTERM. A supervisor kills the process if that takes too long. */
+  stopEngine(downMs: number): boolean {
+    const process = this.#process;
+    if (process?.engine === undefined || process.lifetime.isFrozen) return false;
+    const end = (): void => {
+      if (this.#process === process) this.crashEngine("kill", downMs);
+    };
+    this.scheduler.after(2 * DRAIN_MS, end);
+    void process.engine.close().then(() => process.lifetime.after(0, end));
+    return true;
+  }
+
   /** Changes a part of a log segment for which something vouches: others follow it, or a seal is in it. False when there is none. */
   rot(where: number, what: (Fault & { readonly kind: "rot" })["what"]): boolean {
     if (this.#process === undefined || this.#rot.length > 0) return false;
@@ -324,7 +336,7 @@ export class World {
       network: this.network,
       wall: this.wall,
       address: `handlers-${version}:9080`,
-      name: `process-${number}`,
+      number,
       services: services(this.#host(lifetime, number), version),
       sessionsMax: tuning.sessionsMax,
       creditBytes: tuning.creditBytes,
@@ -337,10 +349,23 @@ export class World {
   crashHandlers(version: ServicesVersion, downMs: number): boolean {
     const process = this.#handlers[version].shift();
     if (process === undefined) return false;
-    process.lifetime.end();
-    this.network.processEnded(process.lifetime, false);
-    this.scheduler.after(downMs, () => this.#startHandlers(version));
+    this.#endHandlers(process, version, downMs);
     return true;
+  }
+
+  stopHandlers(version: ServicesVersion, downMs: number): boolean {
+    const [process] = this.#handlers[version];
+    if (process === undefined || process.lifetime.isFrozen) return false;
+    this.#handlers[version].shift();
+    this.emit({ kind: "handlers-stopping", process: process.number });
+    process.stop(() => this.#endHandlers(process, version, downMs));
+    return true;
+  }
+
+  #endHandlers({ lifetime }: HandlerProcess, version: ServicesVersion, downMs: number): void {
+    lifetime.end();
+    this.network.processEnded(lifetime, false);
+    this.scheduler.after(downMs, () => this.#startHandlers(version));
   }
 
   #discover(url: string): Promise<EndpointManifest> {
