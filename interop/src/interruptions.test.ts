@@ -70,6 +70,20 @@ describe("a handler of Restate's SDK goes on with the results it had", () => {
       assert.deepEqual(executions(name), [1, 2, 1], "the attempt of the crashed engine does not go on");
     });
 
+    it(`after a planned stop of the engine, which waits for the running step, over ${mode}`, async () => {
+      const gate = new Gate();
+      const name = fresh("stop");
+      const world = await World.open([await serve({ services: [gated(gate, name)] })], { drainMs: 60_000 });
+      const { invocationId } = await world.client.send(ref("gated/go"));
+      await until(() => world.countOf(invocationId, "Run") === 2, "the second step");
+      const restarted = world.restart();
+      await pause(50);
+      gate.open();
+      await restarted;
+      assert.deepEqual(await world.client.handle(invocationId).attach(), THREE);
+      assert.deepEqual(executions(name), [1, 1, 1]);
+    });
+
     it(`after its connection was cut, over ${mode}`, async () => {
       const gate = new Gate();
       const name = fresh("cut");

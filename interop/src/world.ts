@@ -37,6 +37,7 @@ export type WorldOptions = {
   readonly settings?: Partial<FoldSettings>;
   readonly limits?: Partial<EngineLimits>;
   readonly identity?: KeyObject;
+  readonly drainMs?: number;
   readonly http11Only?: boolean;
   readonly isLambda?: boolean;
 };
@@ -91,7 +92,7 @@ export class World {
   }
 
   async #start(): Promise<void> {
-    const { settings, limits, identity } = this.#options;
+    const { settings, limits, identity, drainMs = 0 } = this.#options;
     this.engine = await Engine.open({
       clock: { ...systemClock, elapsed: () => systemClock.elapsed() + this.skippedMs },
       log: await MemoryLog.open({ memory: this.#logMemory }),
@@ -104,6 +105,7 @@ export class World {
       },
       ...(limits === undefined ? {} : { limits }),
       ...(identity === undefined ? {} : { identity }),
+      drainMs,
       onFailed: (reason) => this.troubles.push(String(reason)),
       onWarning: (message) => this.troubles.push(message),
     });
@@ -128,6 +130,12 @@ export class World {
   async propose(body: RecordBody): Promise<void> {
     const outcome = await this.engine.propose(body);
     assert.ok(outcome.ok, JSON.stringify(outcome));
+  }
+
+  /** Closes the engine as planned, and starts the next one. */
+  async restart(): Promise<void> {
+    await this.engine.close();
+    await this.#start();
   }
 
   /** Ends the engine as a crash would, and starts the next one on what is durable. */
