@@ -3,7 +3,7 @@
  * asks the host within steps, and in nodes that end the attempt by throwing.
  */
 
-import { PauseError, RetryableError, TerminalError } from "@holdfast/sdk";
+import { CancelledError, PauseError, RetryableError, TerminalError } from "@holdfast/sdk";
 
 import { interpretCall, interpretDeadlock, interpretForeign, interpretSend } from "./interpret-calls.ts";
 import { increment, touchState } from "./interpret-state.ts";
@@ -107,9 +107,13 @@ async function sleep({ ctx }: Scope, { ms, named, until, isCut }: SleepNode, pla
   return SLEPT;
 }
 
-async function cancelSelf({ ctx }: Scope): Promise<string> {
+/** Only the first cancel interrupts a wait. After a later one the program throws by itself, so that each ends alike. */
+async function cancelSelf(scope: Scope): Promise<string> {
+  const { ctx, hasCancelledItself = false } = scope;
+  scope.hasCancelledItself = true;
   ctx.cancel(ctx.invocationId);
-  await ctx.sleep(CANCELLED_WAIT);
+  await ctx.sleep(hasCancelledItself ? "1s" : CANCELLED_WAIT);
+  if (hasCancelledItself) throw new CancelledError();
   return SLEPT;
 }
 

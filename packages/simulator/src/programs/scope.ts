@@ -14,6 +14,7 @@ export type Scope = {
   readonly given: Given;
   /** What the schema of the input has drawn, if the handler has one. */
   readonly drawn?: string | undefined;
+  hasCancelledItself?: boolean;
   /** Handlers with a key. */
   readonly view?: OpenStateView;
   /** Handlers that may write state. */
