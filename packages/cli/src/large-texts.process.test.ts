@@ -20,12 +20,14 @@ const videos = service("videos", {
     ctx.run(TEXT, () => {
       throw new TerminalError("no stream", { data: { output: TEXT } });
     }),
+  file: (ctx) => ctx.call(index.note, TEXT.slice(0, 500_000)),
   frames: async (ctx) => {
     for (let frame = 0; frame < 200; frame++) await ctx.run("frame", () => "f".repeat(60_000));
     return TEXT;
   },
 });
 const index = object("index", {
+  note: async (ctx) => ctx.state.set(TEXT, 1),
   // Parsed, these five megabytes are more than the server has.
   fill: async (ctx) =>
     ctx.state.set(
@@ -88,6 +90,19 @@ test("names and data are shortened, and one entry can be had whole", TIMEOUT, as
   assert.ok((await whole.text()).includes(TEXT));
 });
 
+test("keys and names of state that a handler makes are shortened", TIMEOUT, async () => {
+  await client.call(videos.file);
+  const answers = await Promise.all([
+    client.admin.invocations.list({ service: "index" }),
+    client.admin.query({ query: "SELECT * FROM sys_invocation WHERE target_service_name = 'index'" }),
+    client.admin.query({ query: "SELECT * FROM state" }),
+  ]);
+  for (const answer of answers) {
+    const text = JSON.stringify(answer);
+    assert.ok(text.length < 100_000 && text.includes("… (500000 characters)"));
+  }
+});
+
 test("a page of a journal ends when it is large, and the next one goes on there", TIMEOUT, async () => {
   const { invocations } = client.admin;
   await client.call(videos.frames);
@@ -104,5 +119,5 @@ test("state is sent whole without being parsed", TIMEOUT, async () => {
   await client.call(index.fill, "en");
   const { entries } = await client.admin.state.get("index", "en");
   assert.equal((entries["words"] as unknown[]).length, 1_700_000);
-  assert.equal((await client.admin.state.list("index")).items[0]?.entries, 1);
+  assert.equal((await client.admin.state.list("index")).items[0]?.key, "en");
 });

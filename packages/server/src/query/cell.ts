@@ -1,6 +1,6 @@
 /** Values of rows as SQLite stores them, and the types of view columns. */
 
-import { detailed } from "../base/shown-length.ts";
+import { detailed, DETAILED_LENGTH_MAX } from "../base/shown-length.ts";
 
 /** Integers are bigints, so that SQLite stores them as integers. */
 export type Cell = null | string | number | bigint | Uint8Array;
@@ -49,4 +49,10 @@ export function instantSql(column: string): string {
 /** JSON in which long texts are shortened. */
 export function shortJson(value: unknown): string {
   return JSON.stringify(value, (_name, part: unknown) => (typeof part === "string" ? detailed(part) : part));
+}
+
+/** SQL that shortens a text as `detailed` does. */
+export function detailedSql(column: string): string {
+  const short = `substr(${column}, 1, ${DETAILED_LENGTH_MAX}) || '… (' || length(${column}) || ' characters)'`;
+  return `CASE WHEN length(${column}) > ${DETAILED_LENGTH_MAX} THEN ${short} ELSE ${column} END`;
 }

@@ -10,7 +10,14 @@ import {
 import type { HandlerKind } from "@holdfast/protocol";
 
 import { reasonFor } from "../../engine/waiting-for.ts";
-import { durationCell, instantCell, instantSql, type ColumnType, type Readable } from "../cell.ts";
+import {
+  detailedSql,
+  durationCell,
+  instantCell,
+  instantSql,
+  type ColumnType,
+  type Readable,
+} from "../cell.ts";
 import { entryKind } from "../entry-json.ts";
 import type { SnapshotRows } from "../snapshot-rows.ts";
 import type { ColumnOf } from "../view.ts";
@@ -58,15 +65,18 @@ export const partitionKey: Column = read(
 
 export const id: Column = sql("id", "text", "id of the invocation", "i.id");
 
+/** The ingress limits keys, but a handler can call with any. */
+const KEY = detailedSql("i.key");
+
 const target: readonly Column[] = [
   sql(
     "target",
     "text",
     "service/handler, or service/key/handler",
-    "CASE i.key WHEN '' THEN g.service || '/' || g.handler ELSE g.service || '/' || i.key || '/' || g.handler END",
+    `CASE i.key WHEN '' THEN g.service || '/' || g.handler ELSE g.service || '/' || ${KEY} || '/' || g.handler END`,
   ),
   sql("target_service_name", "text", "service", "g.service"),
-  sql("target_service_key", "text", "key of the object or workflow", "NULLIF(i.key, '')"),
+  sql("target_service_key", "text", "key of the object or workflow", `NULLIF(${KEY}, '')`),
   sql("target_handler_name", "text", "handler", "g.handler"),
   read(
     "target_service_ty",

@@ -2,6 +2,8 @@
 
 import { splitObjectKey, type ObjectName, type ObjectRow, type PromiseRow } from "@holdfast/engine";
 
+import { detailed } from "../../base/shown-length.ts";
+import { detailedSql } from "../cell.ts";
 import type { SnapshotRows } from "../snapshot-rows.ts";
 import { defineView, type ColumnOf } from "../view.ts";
 import { failureText } from "./failure-columns.ts";
@@ -51,7 +53,7 @@ export const stateView = defineView<StateEntry>({
   columns: [
     ...address<StateEntry>(),
     scope(),
-    { name: "key", type: "text", meaning: "name of the entry", sql: "e.value" },
+    { name: "key", type: "text", meaning: "name of the entry", sql: detailedSql("e.value") },
     { name: "key_length", type: "integer", meaning: "its length in bytes", sql: "octet_length(e.value)" },
     {
       name: "value_utf8",
@@ -88,7 +90,7 @@ export const promiseView = defineView<NamedPromise>({
   columns: [
     ...address<NamedPromise>(),
     scope(),
-    { name: "key", type: "text", meaning: "name of the promise", sql: "e.value" },
+    { name: "key", type: "text", meaning: "name of the promise", sql: detailedSql("e.value") },
     {
       name: "completed",
       type: "boolean",
@@ -135,7 +137,7 @@ function keyedRow({ tables }: SnapshotRows, key: string | number | undefined): K
 /** Reads the service, key or scope from the key of an object's row. */
 export function addressOf(part: string, rowKey: string): string | undefined {
   const { service, key, scope } = splitObjectKey(rowKey);
-  return part === "scope" ? scope : part === "service" ? service : key;
+  return part === "scope" ? scope : part === "service" ? service : detailed(key);
 }
 
 /** Names of a row's elements as JSON, of which `json_each` makes rows. */
