@@ -35,7 +35,7 @@ describe("live changes", IN_BROWSER, () => {
     assert.ok(asked.length <= 2, `${asked.length} times`);
     await rig.send(["shop", "a", "open"]);
     await rig.send(["shop", "a", "sell"]);
-    await heading(page, "1 is held up, and will go on without you");
+    await heading(page, "1 waits until others are done");
     await page.context().close();
   });
 
@@ -83,7 +83,7 @@ describe("live changes", IN_BROWSER, () => {
   test("behind a proxy that cuts the connection, pages ask every few seconds", async () => {
     const page = await rig.open("/invocations/none", undefined, undefined, ["**/changes*"]);
     await page.goto(`${rig.server.adminUrl}/#/`);
-    await heading(page, /held up/);
+    await heading(page, /until others are done/);
     await rig.holdfast.admin.invocations.bulk({ action: "kill", filter: { service: "shop" } });
     await heading(page, "Nothing is open");
     await page.context().close();
