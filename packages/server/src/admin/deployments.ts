@@ -18,10 +18,9 @@ import { iso } from "../base/shown-time.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { boolean, invalid, readFields, record, required, text } from "../http/json-request.ts";
 import { refusalOf } from "../ingress/outcome.ts";
+import { allDeployments, requireDeployment } from "./deployment-lookup.ts";
 import { jsonOf, param, queryBoolean, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 import { restateDeployment } from "./restate/deployment-view.ts";
-
-const ID_PREFIX = /^dp_1[0-9A-Za-z]{0,22}$/;
 
 export function listDeployments(exchange: AdminExchange): AdminAnswer {
   readQuery(exchange);
@@ -105,12 +104,6 @@ export async function removeDeployment(exchange: AdminExchange): Promise<AdminAn
   return { body: { id: row.id, removed: true, invocationsLeft: row.live } };
 }
 
-export function allDeployments(tables: Tables): ReadonlyArray<Readonly<DeploymentRow>> {
-  const rows: Array<Readonly<DeploymentRow>> = [];
-  for (const [, row] of tables.deployments.loaded()) if (row !== undefined) rows.push(row);
-  return rows.toSorted((a, b) => b.createdAt - a.createdAt || (a.id < b.id ? -1 : 1));
-}
-
 export function deploymentInfo(engine: EngineAccess, row: Readonly<DeploymentRow>): DeploymentInfo {
   const { manifest } = row;
   const isInProcess = row.url.startsWith(IN_PROCESS_SCHEME);
@@ -138,25 +131,6 @@ export function deploymentInfo(engine: EngineAccess, row: Readonly<DeploymentRow
 
 function reachability(engine: EngineAccess, id: string): DeploymentReachability {
   return { status: engine.health().deploymentsUnreachable.includes(id) ? "unreachable" : "reachable" };
-}
-
-/** Finds a deployment by id or by a prefix of it. */
-export function requireDeployment(tables: Tables, id: string): Readonly<DeploymentRow> {
-  const row = tables.deployments.get(wholeDeploymentId(tables, id));
-  if (row !== undefined) return row;
-  const code = ID_PREFIX.test(id) ? "deployment-not-found" : "deployment-id-invalid";
-  throw new HoldfastError(code, { deploymentId: id.slice(0, 100) });
-}
-
-/** The id that begins so, or else what was given. `removed`: ids of deployments that invocations still name. */
-export function wholeDeploymentId(tables: Tables, given: string, removed: readonly string[] = []): string {
-  if (!ID_PREFIX.test(given)) return given;
-  const known = new Set([...allDeployments(tables).map(({ id }) => id), ...removed]);
-  if (known.has(given)) return given;
-  const candidates = [...known].filter((id) => id.startsWith(given));
-  if (candidates.length > 1)
-    throw new HoldfastError("deployment-id-ambiguous", { prefix: given, candidates });
-  return candidates[0] ?? given;
 }
 
 /**

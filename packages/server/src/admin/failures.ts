@@ -7,7 +7,7 @@ import type { FailureGroup, FoundFailures } from "@holdfast/storage";
 import { iso } from "../base/shown-time.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { instant, invalid } from "../http/json-request.ts";
-import { allDeployments } from "./deployments.ts";
+import { allDeployments } from "./deployment-lookup.ts";
 import { readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 import { bringUpToDate } from "./invocation-counts.ts";
 

@@ -30,7 +30,7 @@ import {
   text,
 } from "../http/json-request.ts";
 import { refusalOf } from "../ingress/outcome.ts";
-import { wholeDeploymentId } from "./deployments.ts";
+import { wholeDeploymentId } from "./deployment-lookup.ts";
 import { failureOf, newestOf } from "./restart/history.ts";
 import { planOf } from "./restart/plan-view.ts";
 import { restartFrom, restartFromFailure } from "./restart/restart-records.ts";

@@ -4,7 +4,7 @@ import type { Invocation } from "@holdfast/engine";
 import { HoldfastError, parseInvocationId } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { wholeDeploymentId } from "./deployments.ts";
+import { wholeDeploymentId } from "./deployment-lookup.ts";
 import type { ReadFilter } from "./invocation-search.ts";
 import { targetText } from "./invocation-view.ts";
 

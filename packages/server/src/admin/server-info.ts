@@ -4,7 +4,7 @@ import type { HealthInfo, Identity, InvocationStatus } from "@holdfast/protocol"
 
 import { iso } from "../base/shown-time.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { allDeployments } from "./deployments.ts";
+import { allDeployments } from "./deployment-lookup.ts";
 import { queryBoolean, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 import { countInvocations } from "./invocation-counts.ts";
 import { problemsOf } from "./problems.ts";

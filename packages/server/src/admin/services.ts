@@ -5,7 +5,7 @@ import type { HandlerInfo, HandlerManifest, ServiceInfo } from "@holdfast/protoc
 
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { findService } from "../ingress/addressing.ts";
-import { allDeployments } from "./deployments.ts";
+import { allDeployments } from "./deployment-lookup.ts";
 import { param, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 import { restateService } from "./restate/service-view.ts";
 

@@ -15,7 +15,16 @@ function parses(text: string): boolean {
 }
 
 test("bytes are JSON exactly if they can be parsed", () => {
-  const part = fc.constantFrom(...'[]{},:" \n\\0-.eué', "1", "null", "true", '"a"', '"a":', "00e9", "");
+  const part = fc.constantFrom(
+    ...'[]{},:" \n\\0-.eué'.split(""),
+    "1",
+    "null",
+    "true",
+    '"a"',
+    '"a":',
+    "00e9",
+    "",
+  );
   const changed = fc
     .tuple(fc.json(), fc.nat(), fc.nat(2), part)
     .map(

@@ -1,0 +1,31 @@
+/** Finds deployments: all of them, or one by its id or a prefix of it. */
+
+import type { DeploymentRow, Tables } from "@holdfast/engine";
+import { HoldfastError } from "@holdfast/protocol";
+
+const ID_PREFIX = /^dp_1[0-9A-Za-z]{0,22}$/;
+
+export function allDeployments(tables: Tables): ReadonlyArray<Readonly<DeploymentRow>> {
+  const rows: Array<Readonly<DeploymentRow>> = [];
+  for (const [, row] of tables.deployments.loaded()) if (row !== undefined) rows.push(row);
+  return rows.toSorted((a, b) => b.createdAt - a.createdAt || (a.id < b.id ? -1 : 1));
+}
+
+/** Finds a deployment by id or by a prefix of it. */
+export function requireDeployment(tables: Tables, id: string): Readonly<DeploymentRow> {
+  const row = tables.deployments.get(wholeDeploymentId(tables, id));
+  if (row !== undefined) return row;
+  const code = ID_PREFIX.test(id) ? "deployment-not-found" : "deployment-id-invalid";
+  throw new HoldfastError(code, { deploymentId: id.slice(0, 100) });
+}
+
+/** The id that begins so, or else what was given. `removed`: ids of deployments that invocations still name. */
+export function wholeDeploymentId(tables: Tables, given: string, removed: readonly string[] = []): string {
+  if (!ID_PREFIX.test(given)) return given;
+  const known = new Set([...allDeployments(tables).map(({ id }) => id), ...removed]);
+  if (known.has(given)) return given;
+  const candidates = [...known].filter((id) => id.startsWith(given));
+  if (candidates.length > 1)
+    throw new HoldfastError("deployment-id-ambiguous", { prefix: given, candidates });
+  return candidates[0] ?? given;
+}
