@@ -27,7 +27,7 @@ const WIRES = {
   "Restate's SDK as a function": { wires: ["restate"], restate: { ...restate, http: "1.1", lambda: {} } },
 };
 
-async function leaderWith(wire, onHead = (_leader) => {}) {
+async function leaderWith(wire, onHead = (_leader) => Promise.resolve()) {
   const stack = new AsyncDisposableStack();
   const memory = new EntryMemory();
   const logOf = (writer) => SharedLog.open({ store: new MemoryEntries(memory), writer, edition: 1 });
@@ -58,7 +58,9 @@ async function leaderWith(wire, onHead = (_leader) => {}) {
       // A stream of HTTP/2 also ends when it is broken off.
       req.on("end", () => req.aborted || (leader.attempts += 1)).resume();
     };
-    const server = ((wire.restate ?? wire).http === "2" ? createHttp2Server : createServer)(take);
+    const server = ((wire.restate ?? wire).http === "2" ? createHttp2Server : createServer)(
+      (req) => void take(req),
+    );
     server.on("connection", (socket) => stack.defer(() => void socket.destroy()));
     await once(server.listen(0, "127.0.0.1"), "listening");
     stack.defer(() => void server.close());

@@ -31,7 +31,7 @@ function shopIn(data) {
         for (const [name, key] of [
           ["bank", { "idempotency-key": order }],
           ["till", {}],
-        ]) {
+        ] as const) {
           const headers = { "content-type": "application/json", ...key };
           const init = { method: "POST", headers, body: JSON.stringify(order) };
           assert.equal((await fetch(`${server.ingressUrl}/${name}/charge`, init)).status, 200);
