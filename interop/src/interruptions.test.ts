@@ -210,7 +210,7 @@ describe("an object of Restate's SDK", () => {
         name: "file",
         handlers: {
           write: async (ctx: restate.ObjectContext) => ctx.run("write", () => gate.pass()),
-          time: async (_: restate.ObjectContext) => performance.now(),
+          time: async (_ctx: restate.ObjectContext) => performance.now(),
         },
       });
       const world = await World.open([await serveOverHttp2({ services: [file] })]);

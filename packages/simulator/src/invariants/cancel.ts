@@ -87,7 +87,7 @@ export class CancelMonitor implements Monitor {
   }
 
   /** `goesOn`: false for an invocation whose callees are left out. */
-  #liveTree(root: string, goesOn = (_: Course): boolean => true): Course[] {
+  #liveTree(root: string, goesOn: (course: Course) => boolean = () => true): Course[] {
     const ids = new Set([root]);
     const courses: Course[] = [];
     for (const id of ids) {
