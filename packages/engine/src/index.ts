@@ -21,7 +21,7 @@ export type {
   SetTimerEffect,
   StartAttemptEffect,
 } from "./effect.ts";
-export { fingerprintOf, heirOf, keptKeysOf, restartOf, sameKeysAs } from "./rules/identity.ts";
+export { fingerprintOf, heirOf, keptKeysOf, restartOf } from "./rules/identity.ts";
 export { NEXT_RUN_PROMISE, reservationOf } from "./rules/next-run.ts";
 export { hashBytes, hashText, randomSeedOf } from "./hash.ts";
 export { hashJson, isHashOf } from "./json-hash.ts";

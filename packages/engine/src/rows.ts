@@ -105,11 +105,17 @@ export type Inheritance = {
   readonly takesSignals?: true;
 };
 
-/** A call or send with this fingerprint joins `callee`. With `again` it creates a new invocation that inherits from that one. */
+/** A call or send of the earlier invocation. */
 export type InheritedCall = {
-  readonly fingerprint: number;
-  readonly callee: string;
-  readonly again?: Inheritance;
+  /** Hashes of its handler and key, and of its input. */
+  readonly target: number;
+  readonly input: number;
+  /** A call with another input stands for it too. */
+  readonly takesAnyInput: boolean;
+  /** A call with the same input joins this invocation, if it is still there. */
+  readonly callee?: string;
+  /** What a new callee inherits otherwise. */
+  readonly inherited: Inheritance;
 };
 
 export type Invocation = {

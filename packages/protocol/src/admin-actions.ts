@@ -14,7 +14,7 @@ export type InvocationActionRequest = {
    * restart: keep the journal up to and including this command, or all that succeeded before the step that "failed". Default 0, the
    * input only.
    */
-  readonly fromCommand?: number | "failed";
+  readonly fromCommand?: RestartFrom;
   /** restart: keep the journal up to and including this command, with this value in place of its result. */
   readonly result?: { readonly command: number; readonly value: unknown };
   /** restart: only answer with the `plan`. For bulk actions: report what the action would do, and change nothing. */
@@ -105,3 +105,9 @@ export type BulkProgress = {
   /** Reason for an early end: an operator stopped it, or this error occurred. */
   readonly stopped?: string;
 };
+
+/**
+ * The last command that a restart keeps. "failed" keeps what still holds, and repeats the failures that ended the run. "all-failed"
+ * repeats those as well after which the handler went on.
+ */
+export type RestartFrom = number | "failed" | "all-failed";

@@ -298,6 +298,7 @@ export type {
   InvocationAction,
   InvocationActionRequest,
   InvocationActionResponse,
+  RestartFrom,
   RestartPlan,
   RestartStep,
 } from "./admin-actions.ts";

@@ -109,6 +109,8 @@ export type CommandMeta = {
    * has between the two. Never part of the replay comparison.
    */
   readonly isAlongside?: true;
+  /** Completion id of the last notification that the handler had got, if that was a result. Never part of the replay comparison. */
+  readonly afterResult?: number;
 };
 
 /** Scope and limit key of an invocation. Both take part in the replay comparison. */

@@ -15,6 +15,7 @@ const NAME_FIELD = 12;
 const CALL_SITE_FIELD = 101;
 const INPUT_HASH_FIELD = 102;
 const ALONGSIDE_FIELD = 103;
+const AFTER_RESULT_FIELD = 104;
 
 /** Field numbers of a result's variants in one message; 0 where the message has no such field. */
 export type ResultFields = { readonly void: number; readonly value: number; readonly failure: number };
@@ -94,6 +95,7 @@ export function writeMeta(writer: ProtobufWriter, meta: CommandMeta): void {
   if (meta.callSite !== undefined) writer.string(CALL_SITE_FIELD, meta.callSite);
   if (meta.inputHash !== undefined) writer.fixed32(INPUT_HASH_FIELD, meta.inputHash);
   if (meta.isAlongside === true) writer.bool(ALONGSIDE_FIELD, true);
+  if (meta.afterResult !== undefined) writer.uint32(AFTER_RESULT_FIELD, meta.afterResult);
 }
 
 /** Takes the field that `reader.next()` announced into `meta`, or skips it. An empty name counts as none. */
@@ -111,6 +113,9 @@ export function readMeta(reader: ProtobufReader, field: number, meta: Mutable<Co
     }
     case INPUT_HASH_FIELD:
       meta.inputHash = reader.fixed32();
+      return;
+    case AFTER_RESULT_FIELD:
+      meta.afterResult = reader.uint32();
       return;
     case ALONGSIDE_FIELD:
       if (reader.bool()) meta.isAlongside = true;

@@ -16,7 +16,7 @@ import {
 
 import { hashBytes, hashText } from "../hash.ts";
 import { isFifthEdition } from "../limits.ts";
-import type { Inheritance, InheritedCall, Invocation, Target } from "../rows.ts";
+import type { InheritedCall, Invocation, Target } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 
 const SUFFIX_MARK = ".";
@@ -47,11 +47,9 @@ export function seedIdOf(tables: Tables, { id, target, idempotencyKey, inputHash
 /** Undefined if the keys of all steps begin with the invocation's id. */
 export function keptKeysOf({ id, seedId, inherited }: Readonly<Invocation>): KeptKeys | undefined {
   if (inherited !== undefined) return inherited.keys;
-  return seedId.length > id.length && seedId.startsWith(id) ? keysOfBase(seedId) : undefined;
-}
-
-function keysOfBase(base: string): KeptKeys {
-  return { bases: [[base, ALL_STEPS]], steps: [] };
+  return seedId.length > id.length && seedId.startsWith(id)
+    ? { bases: [[seedId, ALL_STEPS]], steps: [] }
+    : undefined;
 }
 
 export function addIdentity(start: StartMessage, row: Readonly<Invocation>): StartMessage {
@@ -62,25 +60,27 @@ export function addIdentity(start: StartMessage, row: Readonly<Invocation>): Sta
   return start;
 }
 
-/** For an invocation that repeats one whose journal is gone: the same steps in the same order get the same keys. */
-export function sameKeysAs(id: string): Inheritance {
-  return { keys: keysOfBase(id), calls: [], seedId: id };
-}
-
-/** Equal for calls, or sends, of the same handler and key with the same input. */
-export function fingerprintOf(command: CallCommand | OneWayCallCommand): number {
+export function fingerprintOf(
+  command: CallCommand | OneWayCallCommand,
+): Pick<InheritedCall, "target" | "input"> {
   const { type, scope = "", service, key, handler, parameter } = command;
-  return hashText(JSON.stringify([type, scope, service, key, handler, hashBytes(parameter)]));
+  return {
+    target: hashText(JSON.stringify([type, scope, service, key, handler])),
+    input: hashBytes(parameter),
+  };
 }
 
-/** The call of an earlier invocation that this command makes again. */
+/** The call of an earlier invocation that this command makes again, and the callee to join if it has the same input. */
 export function inheritedCallOf(
   { inherited }: Readonly<Invocation>,
   command: CallCommand | OneWayCallCommand,
-): InheritedCall | undefined {
-  if (inherited === undefined || inherited.calls.length === 0) return undefined;
-  const wanted = fingerprintOf(command);
-  return inherited.calls.find(({ fingerprint }) => fingerprint === wanted);
+): { readonly call: InheritedCall; readonly callee: string | undefined } | undefined {
+  if (inherited === undefined || inherited.calls.length === 0 || command.idempotencyKey !== undefined)
+    return undefined;
+  const { target, input } = fingerprintOf(command);
+  const same = inherited.calls.find((each) => each.target === target && each.input === input);
+  const call = same ?? inherited.calls.find((each) => each.target === target && each.takesAnyInput);
+  return call === undefined ? undefined : { call, callee: same?.callee };
 }
 
 /** The open invocation that gets awakeables and signals for this one: itself, or once it has completed the restart that goes on with it. */

@@ -95,7 +95,13 @@ const inheritance: fc.Arbitrary<Inheritance> = fc
   .map(([text, count, callee]) => ({
     keys: { bases: [[text, count]], steps: [[text, count, callee]] },
     calls: [
-      { fingerprint: count, callee, again: { keys: { bases: [], steps: [] }, calls: [], seedId: text } },
+      {
+        target: count,
+        input: count,
+        takesAnyInput: true,
+        callee,
+        inherited: { keys: { bases: [], steps: [] }, calls: [], seedId: text },
+      },
     ],
     takesSignals: true,
   }));

@@ -64,7 +64,13 @@ const target = fc.oneof(
 const signal = fc.oneof(fc.record({ index: uint32 }, PLAIN), fc.record({ signalName: text }, PLAIN));
 
 const meta: fc.Arbitrary<CommandMeta> = fc.record(
-  { name: someText, callSite: someText, inputHash: uint32, isAlongside: fc.constant(true as const) },
+  {
+    name: someText,
+    callSite: someText,
+    inputHash: uint32,
+    isAlongside: fc.constant(true as const),
+    afterResult: id,
+  },
   { requiredKeys: [], noNullPrototype: true },
 );
 const withAfter = fc.record({ afterMs: time }, { requiredKeys: [], noNullPrototype: true });

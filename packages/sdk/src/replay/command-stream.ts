@@ -23,8 +23,6 @@ export interface CommandStreamHost {
   readonly start: StartMessage;
   readonly environment: Environment;
   readonly callSites: CallSites;
-  /** Grows with each notification that the handler gets. */
-  readonly round: number;
   send(command: IssuedCommand): void;
   /** Ends the attempt. */
   fail(error: ErrorMessage): void;
@@ -37,8 +35,8 @@ export class CommandStream {
   readonly #recorded = new RecordedCommands();
   /** Position of the last command issued; the input is 0. */
   #index = 0;
-  /** Round in which the last command was issued. */
-  #round = -1;
+  /** The last notification since the last command: its completion id, 0 for a signal, undefined if there was none. */
+  #delivered: number | undefined = 0;
   #stepKeys: StepKeys | undefined = undefined;
   #stopGrace: (() => void) | undefined = undefined;
 
@@ -61,6 +59,11 @@ export class CommandStream {
     return this.#index + 1;
   }
 
+  /** Call before the handler gets a notification. A restart has to know which results each command may depend on. */
+  delivers(completionId = 0): void {
+    this.#delivered = completionId;
+  }
+
   /** Call once for each step. Undefined if its idempotency key follows from the invocation's id. */
   keyOfStep(name: string, completionId: number): string | undefined {
     const { invocationId, keptKeys } = this.#host.start;
@@ -77,12 +80,13 @@ export class CommandStream {
   /** Returns the recorded command, the given one when it is new, and `undefined` after a mismatch. */
   issue(command: IssuedCommand, entry: Entry | undefined): Command | undefined {
     const recorded = this.#recorded.take();
-    const { environment, callSites, round } = this.#host;
-    const isAlongside = round === this.#round;
-    this.#round = round;
+    const { environment, callSites } = this.#host;
+    const delivered = this.#delivered;
+    this.#delivered = undefined;
     if (recorded === undefined) {
       this.#index += 1;
-      if (isAlongside) (command as { isAlongside?: true }).isAlongside = true;
+      if (delivered === undefined) (command as { isAlongside?: true }).isAlongside = true;
+      else if (delivered > 0) (command as { afterResult?: number }).afterResult = delivered;
       if (environment.callSites && entry !== undefined) addCallSite(command, callSites, entry);
       addInputHash(command);
       this.#host.send(command);

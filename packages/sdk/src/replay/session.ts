@@ -190,6 +190,7 @@ export class Session
 
   deliver(message: Incoming): void {
     this.#operations.beginRound();
+    this.#commands.delivers("completionId" in message ? message.completionId : 0);
     if (message.type === MessageType.RunAck) this.#acknowledge(message.completionId);
     else if (message.type === MessageType.Signal && message.index === CANCEL_SIGNAL) this.#cancel();
     else this.#settle(message);

@@ -210,7 +210,7 @@ export class BulkActions {
       action: order.request.action,
       repeat: order.repeat,
       includeCancelled: order.includeCancelled === true || order.filter.ids !== undefined,
-      keepsSends: order.request.fromCommand === "failed",
+      keepsSends: typeof order.request.fromCommand === "string",
       isRefused: (id) => {
         const hasGoneOn = found.get(id) !== "completed" && this.#hasGoneOn(job, id);
         return !hasGoneOn && this.#isRefused(job, id, reasons);

@@ -13,6 +13,7 @@ import {
   parseDuration,
   type InvocationAction,
   type InvocationActionResponse,
+  type RestartFrom,
 } from "@holdfast/protocol";
 
 import { TIME_MAX } from "../base/clock.ts";
@@ -39,7 +40,7 @@ import { restartFrom, restartFromFailure } from "./restart/restart-records.ts";
 export type ActionRequest = {
   readonly action: InvocationAction;
   readonly deployment?: string;
-  readonly fromCommand?: number | "failed";
+  readonly fromCommand?: RestartFrom;
   readonly result?: { readonly command: number; readonly value: unknown };
   readonly dryRun?: boolean;
   /** Restarts it from the failed step although it was restarted before. */
@@ -98,8 +99,8 @@ export function readAction(action: InvocationAction, value: unknown): ActionRequ
   }
 }
 
-function restartPoint(value: unknown, path: string): number | "failed" {
-  return typeof value === "string" ? oneOf("failed")(value, path) : count(value, path);
+function restartPoint(value: unknown, path: string): RestartFrom {
+  return typeof value === "string" ? oneOf("failed", "all-failed")(value, path) : count(value, path);
 }
 
 /** Unlike in other fields, null is a value here. */
@@ -191,7 +192,7 @@ function restartedBefore(
   row: Readonly<Invocation>,
   request: ActionRequest,
 ): InvocationActionResponse | undefined {
-  if (request.fromCommand !== "failed") return undefined;
+  if (typeof request.fromCommand !== "string") return undefined;
   const newest = toContinue(engine, row, request);
   if (newest === row || failureOf(newest) !== undefined) return undefined;
   const reason = "that was asked for before";
@@ -206,12 +207,13 @@ function prepare(engine: EngineAccess, given: Readonly<Invocation>, request: Act
     const edited = { kind: "value", value: utf8.encode(JSON.stringify(result.value)) } as const;
     return restartFrom(engine, given, { deployment, fromCommand: result.command, result: edited });
   }
-  if (fromCommand !== "failed") return restartFrom(engine, given, { deployment, fromCommand });
+  if (typeof fromCommand === "number") return restartFrom(engine, given, { deployment, fromCommand });
   const row = toContinue(engine, given, request);
   // Without a failure or a journal there is no failed step. The fold says why it cannot be restarted at all.
   if (row.status !== "completed" || row.journalLength === 0)
     return restartFrom(engine, row, { deployment, fromCommand: 0 });
-  if (failureOf(row) !== undefined) return restartFromFailure(engine, row, deployment);
+  if (failureOf(row) !== undefined)
+    return restartFromFailure(engine, row, deployment, fromCommand === "all-failed");
   throw new HoldfastError("restart-point-invalid", {
     invocationId: row.id,
     from: "its failed step",

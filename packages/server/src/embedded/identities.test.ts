@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 
 import { service, TerminalError, workflow } from "@holdfast/sdk";
 
-import { OPPOSITES } from "../admin/restart/taken-back.ts";
+import { REPORT_WORDS } from "../admin/restart/cause.ts";
 import { createTestEngine } from "./test-engine.ts";
 import { Bank, restart, restartFailures } from "./testing/bank.ts";
 import { request, rowOf, statusOf } from "./testing/semantics-rig.ts";
@@ -106,12 +106,9 @@ const SITUATIONS = [
 describe("the page on identities", () => {
   const rows = [...PAGE.matchAll(/^\| (\d+) \| (.+) \| (\d+) \|$/gm)];
 
-  it("has a row for each situation, and for each word of a clean-up", () => {
+  it("has a row for each situation, and the words of reports", () => {
     assert.equal(rows.length, SITUATIONS.length);
-    for (const [word, opposites] of Object.entries(OPPOSITES)) {
-      const taken = opposites.join(", ") || "none that can be told";
-      assert.match(PAGE, new RegExp(`^\\| (\\w+, )*${word}(, \\w+)* \\| ${taken} \\|$`, "m"));
-    }
+    assert.ok(PAGE.includes(REPORT_WORDS.join(", ")));
   });
 
   for (const [, number, situation, charges] of rows) {

@@ -17,6 +17,7 @@ async function open(body) {
   const bank = new Bank();
   const payments = service("payments", {
     charge: (ctx, account: string) => bank.charge(ctx, account),
+    order: (ctx, { account }) => bank.charge(ctx, account),
     twice: (ctx, account: string) => bank.charge(ctx, "fee").then(() => bank.charge(ctx, account)),
   });
   const shop = object("shop", {
@@ -77,6 +78,7 @@ const CASES = {
     charged: "afee",
   },
   "a loop that goes on after failures": {
+    from: "all-failed",
     body: async ({ pay }) => {
       const results = [];
       for (const each of [...ALL, "e"]) results.push(...(await Promise.allSettled([pay(each)])));
@@ -143,25 +145,43 @@ const CASES = {
     asked: "b",
     charged: "ab",
   },
-  "a refund by hand": {
-    body: async ({ pay, note }) => {
-      await pay("a");
-      await pay("b");
-      await pay("c").catch((error) => note("refund b").then(() => Promise.reject(error)));
-    },
-    refused: "c",
-    asked: "bc",
-    charged: "abbc",
+  "a message, and then an error of the handler's own": {
+    body: ({ pay, note }) =>
+      pay("a").catch(() => note("send mail").then(() => giveUpOn([{ status: "rejected" }]))),
+    refused: "a",
+    asked: "a",
+    charged: "a",
   },
   "a lock that is released in the end": {
-    body: async ({ pay, note }) => {
-      await note("acquire lock");
-      try {
-        await pay("a");
-        await pay("b");
-      } finally {
-        await note("release lock");
-      }
+    from: "all-failed",
+    body: ({ pay, note }) =>
+      pay("a")
+        .then(() => pay("b"))
+        .finally(() => note("release lock")),
+    refused: "b",
+    asked: "b",
+    charged: "ab",
+  },
+  "a second card beside a failure": {
+    body: ({ pay }) => Promise.all([pay("a").catch(() => pay("b")), pay("c")]),
+    refused: "ac",
+    asked: "c",
+    charged: "bc",
+  },
+  "chains side by side whose steps have the same names": {
+    body: ({ pay }) =>
+      Promise.all(
+        ["a", "b"].map((each) => pay(each, {}, "fee").then(() => pay(each.toUpperCase(), {}, "charge"))),
+      ),
+    refused: "b",
+    asked: "Bb",
+    charged: "ABab",
+  },
+  "a call whose input comes from a step that is undone": {
+    body: async ({ ctx, pay, payments }) => {
+      const reservation = await ctx.run("reserve", ({ idempotencyKey }) => idempotencyKey, { undo });
+      await ctx.call(payments.order, { account: "a", reservation });
+      await pay("b");
     },
     refused: "b",
     asked: "ab",
@@ -203,17 +223,35 @@ const CASES = {
 };
 
 const UNSAFE = {
-  "step `cancel order` may have taken back an earlier step": async ({ pay, note }) => {
+  "after step `charge b` had failed, the handler went on with step `refund and notify`": async ({
+    pay,
+    note,
+  }) => {
     await pay("a");
-    await pay("b").catch((error) => note("cancel order").then(() => Promise.reject(error)));
+    await pay("b").catch((error) => note("refund and notify").then(() => Promise.reject(error)));
+  },
+  "it would change the state `paid` again": async ({ ctx, pay }) => {
+    await pay("a", { undo });
+    ctx.state.set("paid", ((await ctx.state.get("paid")) ?? 0) + 1);
+    await pay("b");
+  },
+  "it would wait again for a signal or an awakeable that step `ask` may have asked for": async ({
+    ctx,
+    pay,
+    note,
+  }) => {
+    const { id, promise } = ctx.awakeable();
+    await note("ask");
+    await pay("a", { undo });
+    ctx.resolveAwakeable(id);
+    await promise;
+    await pay("b");
   },
   "it is not known whether step `undo charge a` took effect": async ({ pay }) => {
     await pay("a", { undo: { run: () => Promise.reject(new Error("timeout")), retry: { attempts: 1 } } });
     await pay("b");
   },
-  "step `charge` would be executed again, and cannot be told from other steps with this name": async ({
-    pay,
-  }) => {
+  "step `charge` would come again, and cannot be told from others with this name": async ({ pay }) => {
     const results = [];
     for (const each of ALL) results.push(...(await Promise.allSettled([pay(each, {}, "charge")])));
     giveUpOn(results);
@@ -223,7 +261,9 @@ const UNSAFE = {
 const sorted = (accounts) => accounts.toSorted().join("");
 
 describe("a restart from the failed step", () => {
-  for (const [name, { body, refused = "", silent = "", asked, charged }] of Object.entries(CASES)) {
+  for (const [name, { body, from = "failed", refused = "", silent = "", asked, charged }] of Object.entries(
+    CASES,
+  )) {
     // A restart that fails in the same way must hand on what it has inherited.
     for (const inVain of [0, 2]) {
       it(`of ${name}, after ${inVain} restarts in vain`, async () => {
@@ -231,9 +271,10 @@ describe("a restart from the failed step", () => {
         await using _ = engine;
         for (const account of refused) bank.refused.add(account);
         for (const account of silent) bank.silent.add(account);
+        const action = { action: "restart", fromCommand: from };
         let id = await start();
         const first = [...bank.charged];
-        for (let round = 0; round < inVain; round++) id = await restart(engine, id);
+        for (let round = 0; round < inVain; round++) id = await restart(engine, id, action);
         await assert.rejects(engine.handle(id).attach());
         // Only what is refunded after each failure has been charged again meanwhile.
         const refunded = bank.charged.splice(first.length);
@@ -243,7 +284,7 @@ describe("a restart from the failed step", () => {
         );
         bank.mend();
         bank.asked.length = 0;
-        await engine.handle(await restart(engine, id)).attach();
+        await engine.handle(await restart(engine, id, action)).attach();
         assert.deepEqual([sorted(bank.asked), sorted(bank.charged)], [asked, charged]);
       });
     }
@@ -255,8 +296,11 @@ describe("a restart from the failed step", () => {
       await using _ = engine;
       bank.refused.add("b");
       await assert.rejects(
-        restart(engine, await start()),
-        (error) => error.code === "restart-unsafe" && error.message.endsWith(reason),
+        restart(engine, await start(), {
+          action: "restart",
+          fromCommand: reason.includes("told") ? "all-failed" : "failed",
+        }),
+        (error) => error.code === "restart-unsafe" && error.message.includes(reason),
       );
     });
   }
@@ -345,6 +389,26 @@ describe("a restart from the failed step", () => {
     await assert.rejects(attach());
     await engine.call(wallet.fill, "k");
     assert.equal(await engine.handle(await restart(engine, invocationId)).attach(), 5);
+  });
+
+  it("does not overwrite what others have written since", async () => {
+    const bank = new Bank();
+    const wallet = object("wallet", {
+      add: async (ctx, account: string) => {
+        const cents = (await ctx.state.get("cents")) ?? 0;
+        await bank.charge(ctx, account);
+        ctx.state.set("cents", cents + 10);
+        return cents + 10;
+      },
+    });
+    await using engine = await createTestEngine({ services: [wallet], log: () => {} });
+    bank.silent.add("a");
+    const { invocationId } = await engine.send(wallet.add, "k", "a");
+    await engine.advance("1m");
+    bank.mend();
+    await engine.call(wallet.add, "k", "b");
+    assert.equal(await engine.handle(await restart(engine, invocationId)).attach(), 20);
+    assert.deepEqual(bank.charged, ["a", "b"]);
   });
 
   it("of many mends callers, their callees and what they have sent, each once", async () => {

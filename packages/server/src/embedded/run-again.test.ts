@@ -97,14 +97,14 @@ describe("running again from the failed step", () => {
       reason: /^step `charge` failed, and step `reserve` was undone$/,
     },
     {
-      name: "does again what a clean-up by hand took back",
+      name: "does again what the handler has undone by hand",
       broken: ["charge"],
       body: async (_ctx, step) => {
         await step("reserve");
         try {
           return await step("charge");
         } catch (error) {
-          await step("release");
+          await step("undo reserve");
           throw error;
         }
       },

@@ -7,7 +7,7 @@
  *   itself has created ends with that failure. An invocation that existed before continues.
  */
 
-import { hashBytes, hashJson, isHashOf, sameKeysAs } from "@holdfast/engine";
+import { hashBytes, hashJson, isHashOf } from "@holdfast/engine";
 import {
   MessageType,
   type AttachInvocationCommand,
@@ -63,7 +63,8 @@ function submitCall(
   if (idempotencyKey === "") throw new Refused("idempotency-key-invalid");
   const startAt = command.type === MessageType.OneWayCall ? command.invokeAt : 0;
   const earlier = inheritedCall(caller, command);
-  const joined = earlier?.again === undefined ? state.invocations.get(earlier?.callee ?? "") : undefined;
+  const joined =
+    earlier?.input === hashBytes(parameter) ? state.invocations.get(earlier.callee ?? "") : undefined;
   const known = joined ?? existing(state, id, target);
   if (known === undefined) requirePlace(state, target, (holder) => closesCircle(state, caller, holder));
   record();
@@ -75,7 +76,7 @@ function submitCall(
   useUp(caller, earlier);
   const isNamedSend = command.type === MessageType.OneWayCall && idempotencyKey !== undefined;
   const sentBy = isNamedSend ? `${caller.seedId}:${command.invocationIdCompletionId}` : undefined;
-  const inherited = earlier === undefined ? undefined : (earlier.again ?? sameKeysAs(earlier.callee));
+  const inherited = earlier?.inherited;
   const callee =
     known ??
     submit(state, { id, target, idempotencyKey, inputHash, startAt, source, journal, sentBy, inherited });

@@ -38,7 +38,12 @@ export function inheritedCall(
   { inherited }: ModelInvocation,
   command: CallCommand | OneWayCallCommand,
 ): InheritedCall | undefined {
-  return inherited?.calls.find(({ fingerprint }) => fingerprint === fingerprintOf(command));
+  const { target, input } = fingerprintOf(command);
+  const calls =
+    command.idempotencyKey === undefined
+      ? (inherited?.calls.filter((each) => each.target === target) ?? [])
+      : [];
+  return calls.find((each) => each.input === input) ?? calls.find((each) => each.takesAnyInput);
 }
 
 export function useUp(caller: ModelInvocation, call: InheritedCall | undefined): void {

@@ -38,9 +38,10 @@ export function drawAgain(random: Random, span: number, add: Add): void {
   });
   const slow = { ...STEP, plan: "slow", ms: 1_500 } as const;
   const beside = random.pick([[failing], [call([STEP, failing])]]);
+  const first = random.pick([STEP, { ...STEP, undo: "done" } as const]);
   const payments = send({
     target: PLAIN,
-    body: [STEP, { kind: "branches", join: "all", branches: [[STEP], beside, [call([STEP])], [slow]] }],
+    body: [first, { kind: "branches", join: "all", branches: [[STEP], beside, [call([STEP])], [slow]] }],
   });
   add(at + 1_000, { kind: "cancel", of: send({ target: PLAIN, body: [STEP] }, 3_600_000) });
   for (let turn = 1; turn <= 4; turn++) {

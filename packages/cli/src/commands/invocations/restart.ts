@@ -1,4 +1,9 @@
-import type { InvocationActionRequest, InvocationActionResponse, RestartStep } from "@holdfast/protocol";
+import type {
+  InvocationActionRequest,
+  InvocationActionResponse,
+  RestartFrom,
+  RestartStep,
+} from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
 import { defineCommand, type Command, type Context } from "../../command.ts";
@@ -16,8 +21,8 @@ export const restart: Command = defineCommand({
   options: {
     from: {
       type: "string",
-      value: "N|failed",
-      help: "keep the journal up to command N, as numbered by describe; failed: keep what has succeeded, and do what is missing",
+      value: "N|failed|all-failed",
+      help: "keep the journal up to command N, as numbered by describe; failed: keep what has succeeded, and do what is missing; all-failed: also repeat the failures after which the handler went on",
     },
     edit: {
       type: "string",
@@ -46,7 +51,8 @@ export const restart: Command = defineCommand({
   ],
   run: (context) => {
     const { on, from, repeat, "include-cancelled": includeCancelled } = context.options;
-    const fromCommand = from === "failed" ? ("failed" as const) : readIndex(from, "--from");
+    const fromCommand: RestartFrom | undefined =
+      from === "failed" || from === "all-failed" ? from : readIndex(from, "--from");
     const result = readEdit(context.options.edit, context);
     if (fromCommand !== undefined && result !== undefined)
       throw usageError("--edit N keeps the journal up to command N: leave out --from");

@@ -15,7 +15,7 @@ import type { InheritedCall, Invocation } from "../../rows.ts";
 import { completeInvocation } from "../../rules/completion.ts";
 import { findDeadlock } from "../../rules/deadlock.ts";
 import type { Refusal } from "../../rules/fold.ts";
-import { inheritedCallOf, sameKeysAs } from "../../rules/identity.ts";
+import { inheritedCallOf } from "../../rules/identity.ts";
 import { answer } from "../../rules/journal.ts";
 import { isStrict } from "../../rules/restate.ts";
 import { isEmptyKey, isRefusal, resolveTarget, submit, type Submitted } from "../../rules/submit.ts";
@@ -48,10 +48,9 @@ function submitCallee(
   if (callee.idempotencyKey === "")
     return { code: "idempotency-key-invalid", message: "The idempotency key is empty" };
   const earlier = inheritedCallOf(row, callee);
-  const joined =
-    earlier === undefined || "again" in earlier ? undefined : fold.tables.invocations.get(earlier.callee);
+  const joined = earlier?.callee === undefined ? undefined : fold.tables.invocations.get(earlier.callee);
   if (joined !== undefined) {
-    useUp(row, earlier);
+    useUp(row, earlier?.call);
     return { kind: "inherited", row: joined };
   }
   const input = encodeMessage({ type: MessageType.Input, headers: callee.headers, value: callee.parameter });
@@ -66,10 +65,10 @@ function submitCallee(
     startAt,
     source: { kind: "invocation", id: row.id },
     sentBy: isNamedSend ? `${row.seedId}:${callee.invocationIdCompletionId}` : undefined,
-    inherited: earlier === undefined ? undefined : (earlier.again ?? sameKeysAs(earlier.callee)),
+    inherited: earlier?.call.inherited,
   });
   if (submitted.kind === "refused") return submitted.refusal;
-  useUp(row, earlier);
+  useUp(row, earlier?.call);
   return submitted;
 }
 

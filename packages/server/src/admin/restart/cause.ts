@@ -1,11 +1,14 @@
-/** Finds why a failed invocation gave up. The journal has the failures, but not which of them the handler could live with. */
-import { MessageType, type Failure } from "@holdfast/protocol";
+/**
+ * Finds why a failed invocation gave up. The journal has the failures, but not what the handler made of them. If it did more after one,
+ * that may have been a second card, which makes up for it, or a refund, which takes an earlier step back. Only a person can tell.
+ */
+import { CANCEL_SIGNAL, MessageType } from "@holdfast/protocol";
 
 import {
   failureOf,
   hasEffect,
-  hasSucceeded,
   nameOf,
+  UnsafeRestart,
   wasRefused,
   type History,
   type Step,
@@ -20,22 +23,53 @@ export type Cause = {
   readonly reason: string;
 };
 
+/** A step or handler whose name begins or ends with one of these words only tells of what has happened. docs/identities.md lists them. */
+export const REPORT_WORDS = [
+  "alert",
+  "audit",
+  "email",
+  "log",
+  "mail",
+  "notification",
+  "notify",
+  "report",
+  "status",
+  "summary",
+  "tell",
+];
+
 const CANCELLED = 409;
 
-/** `work`: the commands without the undo steps at the end. */
-export function causeOf(history: History, work: readonly Step[]): Cause {
+/**
+ * `work`: the commands without the undo steps at the end. `takesAll`: a person has said that nothing made up for a failure or took
+ * something back. Throws UnsafeRestart.
+ */
+export function causeOf(history: History, work: readonly Step[], takesAll: boolean): Cause {
   const { row, steps, isEndedByHandler, cancels, cancelled } = history;
-  const end = failureOf(row);
-  const effects = work.filter(hasEffect);
   const [cancelledAt = Infinity] = cancels;
-  const wentOn = effects.filter(({ issuedAt }) => issuedAt > cancelledAt);
-  if (!isEndedByHandler && work.length === steps.length && (cancels.length === 0 || wentOn.length > 0)) {
-    const reason = "its handler was stopped, and goes on where it was";
-    return { kind: "stopped", failed: [], since: Infinity, reason };
-  }
+  const effects = work.filter(hasEffect);
+  const deeds = effects.filter((step) => !onlyTells(step));
+  const lastDeedAt = deeds.at(-1)?.issuedAt ?? 0;
+  const isStopped =
+    !isEndedByHandler && work.length === steps.length && (cancels.length === 0 || lastDeedAt > cancelledAt);
+  if (isStopped)
+    return {
+      kind: "stopped",
+      failed: [],
+      since: Infinity,
+      reason: "its handler was stopped, and goes on where it was",
+    };
+  const requireLast = (since: number, what: string): void => {
+    const next = deeds.find(({ issuedAt }) => issuedAt > since);
+    if (next !== undefined && !takesAll)
+      throw new UnsafeRestart(`after ${what}, the handler went on with ${nameOf(next)}`, true);
+  };
   const failures = effects.filter(({ failure }) => failure !== undefined);
-  const failedLater = end?.code !== CANCELLED && wentOn.some(({ failure }) => carries(end, failure));
+  const failedLater =
+    failureOf(row)?.code !== CANCELLED &&
+    failures.some(({ issuedAt, doneAt }) => issuedAt > cancelledAt && doneAt > lastDeedAt);
   if (cancels.length > 0 && !failedLater) {
+    requireLast(cancelledAt, "the cancel");
     // What it had called was cancelled with it.
     const failed = failures.filter(({ issuedAt, doneAt }) => issuedAt < cancelledAt && doneAt > cancelledAt);
     return {
@@ -48,45 +82,33 @@ export function causeOf(history: History, work: readonly Step[]): Cause {
   const unwanted = failures.filter(
     ({ callee = "", doneAt }) => (cancelled.get(callee)?.issuedAt ?? Infinity) > doneAt,
   );
-  const failed = fatalFailures(effects, unwanted, end);
+  const failed = takesAll ? unwanted : lastFailures(effects, unwanted, lastDeedAt);
   const [first] = failed;
-  if (first === undefined)
+  if (first === undefined) {
+    const last = unwanted.at(-1);
+    if (last !== undefined) requireLast(last.doneAt, `${nameOf(last)} had failed`);
     return {
       kind: "threw",
       failed,
       since: Infinity,
       reason: "the handler itself ended it, not a failed step",
     };
+  }
   const since = failed.reduce((least, { doneAt }) => Math.min(least, doneAt), Infinity);
   const others = failed.length === 1 ? "" : ` and ${failed.length - 1} more`;
   return { kind: "failed", failed, since, reason: `${nameOf(first)}${others} failed` };
 }
 
-/** A failure after which the handler did something else may have been made up for, so that repeating it would do the work twice. */
-function fatalFailures(
+/** The failures after which the handler did nothing more. If alternatives were refused one after the other, all of them. */
+function lastFailures(
   effects: readonly Step[],
   failures: readonly Step[],
-  end: Failure | undefined,
+  lastDeedAt: number,
 ): readonly Step[] {
-  const thrown = failures.findLast(({ failure }) => carries(end, failure));
-  const last = thrown ?? failures.toSorted((a, b) => a.doneAt - b.doneAt).at(-1);
-  if (last === undefined) return [];
-  const isLoop = thrown === undefined && isInLoop(effects, last);
-  const isFinal = effects.every(({ issuedAt }) => issuedAt < last.doneAt);
-  if (thrown === undefined && !isFinal && !isLoop && !ranBesideOthers(effects, last)) return [];
-  // Failures that came after the last thing that the handler began belong together, as those of one `Promise.allSettled` do.
-  const begunAt = effects.findLast(({ issuedAt }) => issuedAt < last.doneAt)?.issuedAt ?? 0;
-  const lastSuccesses = new Map(effects.filter(hasSucceeded).map((step) => [nameOf(step), step.issuedAt]));
-  const fatal = new Set(
-    failures.filter((step) => {
-      if (step.issuedAt > last.doneAt) return false;
-      if (step.doneAt > begunAt) return true;
-      const isMadeUpFor = (lastSuccesses.get(nameOf(step)) ?? 0) > step.doneAt;
-      return isLoop && step.command.callSite === last.command.callSite && !isMadeUpFor;
-    }),
-  );
-  // Alternatives that were all refused: the first of them is tried again.
-  for (let at = effects.indexOf(last); at > 0; at--) {
+  const fatal = new Set(failures.filter(({ doneAt }) => doneAt > lastDeedAt));
+  const last = effects.findLastIndex((step) => fatal.has(step));
+  const isSequential = effects.every(({ issuedAt }, at) => issuedAt > (effects[at - 1]?.doneAt ?? 0));
+  for (let at = isSequential ? last : 0; at > 0; at--) {
     const [before, step] = [effects[at - 1], effects[at]];
     if (before?.failure === undefined || step === undefined || !wasRefused(step)) break;
     fatal.add(before);
@@ -94,26 +116,19 @@ function fatalFailures(
   return failures.filter((step) => fatal.has(step));
 }
 
-/** True if the invocation ended with this failure, or with an error that quotes it or has it as its cause. */
-function carries(end: Failure | undefined, failure: Failure | undefined): boolean {
-  if (end === undefined || failure === undefined) return false;
-  if (end.message === failure.message) return true;
-  const cause = end.metadata?.find(([name]) => name === "holdfast.cause")?.[1] ?? "";
-  const quoted = JSON.stringify(failure.message);
-  return failure.message !== "" && (end.message.includes(`: ${failure.message}`) || cause.includes(quoted));
-}
-
-function ranBesideOthers(effects: readonly Step[], step: Step): boolean {
-  const isWork = ({ command }: Step): boolean =>
-    command.type === MessageType.Run || command.type === MessageType.Call;
-  return effects.some(
-    (other) =>
-      other !== step && isWork(other) && other.issuedAt < step.doneAt && step.issuedAt < other.doneAt,
-  );
-}
-
-/** A loop over items succeeds several times at one line of code. A loop over alternatives ends with its first success. */
-function isInLoop(effects: readonly Step[], { command: { callSite } }: Step): boolean {
-  if (callSite === undefined) return false;
-  return effects.filter((step) => step.command.callSite === callSite && hasSucceeded(step)).length > 1;
+/** True for reports, and for the cancels with which a handler ends what it has begun. */
+function onlyTells({ command }: Step): boolean {
+  if (command.type === MessageType.SendSignal) return command.index === CANCEL_SIGNAL;
+  if (command.type !== MessageType.Run && !("handler" in command)) return false;
+  const names = "handler" in command ? [command.service, command.handler] : [command.name ?? ""];
+  return names.some((name) => {
+    const words: readonly string[] =
+      name
+        .replaceAll(/(?<=\p{Ll})(?=\p{Lu})/gu, " ")
+        .toLowerCase()
+        .match(/\p{L}+/gu) ?? [];
+    return (
+      !words.includes("and") && [words[0], words.at(-1)].some((word) => REPORT_WORDS.includes(word ?? ""))
+    );
+  });
 }

@@ -16,7 +16,8 @@ export type Step = {
   readonly index: number;
   readonly command: Command;
   readonly body: Uint8Array;
-  /** The handler issued it without knowing anything from this position on. */
+  readonly at: number;
+  /** Lies between two positions: the handler issued it without knowing of the entries behind that. */
   readonly issuedAt: number;
   /** Position of its result; Infinity without one. */
   doneAt: number;
@@ -39,7 +40,7 @@ export type History = {
   /** False if it was killed, or its retry policy gave up. */
   readonly isEndedByHandler: boolean;
   readonly cancels: readonly number[];
-  /** Positions of all other signals. */
+  /** Positions of the signals and awakeables that others have sent. */
   readonly signals: readonly number[];
   /** Number of `ctx.run` by name. */
   readonly counts: ReadonlyMap<string, number>;
@@ -55,6 +56,7 @@ export function readHistory(tables: Tables, row: Readonly<Invocation>): History 
   const cancelled = new Map<string, Step>();
   const keys = new StepKeys(row.id, keptKeysOf(row) ?? { bases: [], steps: [] });
   const waiting = new Map<number, Step>();
+  const resultAt = new Map<number, number>();
   const add = (command: Command, { body, attempt }: JournalEntry, at: number): void => {
     const name = command.name ?? "";
     const occurrence = counts.get(name) ?? 0;
@@ -63,7 +65,11 @@ export function readHistory(tables: Tables, row: Readonly<Invocation>): History 
       index: steps.length,
       command,
       body,
-      issuedAt: command.isAlongside === true ? (steps.at(-1)?.issuedAt ?? at) : at,
+      at,
+      issuedAt: Math.max(
+        steps.at(-1)?.issuedAt ?? 0,
+        command.isAlongside === true ? 0 : (resultAt.get(command.afterResult ?? 0) ?? at - 1) + 0.5,
+      ),
       doneAt: "completionId" in command ? Infinity : at,
       failure: undefined,
       value: command.type === MessageType.GetEagerState ? command.value : undefined,
@@ -81,12 +87,13 @@ export function readHistory(tables: Tables, row: Readonly<Invocation>): History 
   for (const [at, entry] of tables.journal(row).entries()) {
     const message = decodeJournalMessage(entry.type, entry.body);
     if (isCommandType(entry.type)) add(message as Command, entry, at);
-    else if (message.type === MessageType.Signal)
-      (message.index === CANCEL_SIGNAL ? cancels : signals).push(at);
-    else if ("completionId" in message && "result" in message) {
+    else if (message.type === MessageType.Signal) {
+      if (message.note === undefined) (message.index === CANCEL_SIGNAL ? cancels : signals).push(at);
+    } else if ("completionId" in message && "result" in message) {
       const step = waiting.get(message.completionId);
       const { result } = message;
       if (step === undefined) continue;
+      resultAt.set(message.completionId, at);
       if (result.kind === "invocation-id") step.callee = result.id;
       else step.doneAt = at;
       // What a restart has copied is of attempt 0.
@@ -125,8 +132,12 @@ const HARMLESS: ReadonlySet<number> = new Set([
 /** `ctx.date.now()` is a step with this name. */
 const CLOCK_STEP = "now";
 
-export function hasEffect({ command }: Step): boolean {
-  return !HARMLESS.has(command.type) && !(command.type === MessageType.Run && command.name === CLOCK_STEP);
+export function readsClock({ command }: Step): boolean {
+  return command.type === MessageType.Run && command.name === CLOCK_STEP;
+}
+
+export function hasEffect(step: Step): boolean {
+  return !HARMLESS.has(step.command.type) && !readsClock(step);
 }
 
 export function hasSucceeded({ doneAt, failure }: Step): boolean {
@@ -166,7 +177,7 @@ export function failureOf({ result }: Readonly<Invocation>): Failure | undefined
 export function nameOf({ command, index }: Step): string {
   switch (command.type) {
     case MessageType.Run:
-      return command.name === undefined ? `step ${index}` : `step \`${command.name}\``;
+      return command.name === undefined ? "a step without a name" : `step \`${command.name}\``;
     case MessageType.Call:
     case MessageType.OneWayCall:
       return `the call of ${[command.service, ...(command.key === "" ? [] : [command.key]), command.handler].join("/")}`;
@@ -180,4 +191,11 @@ export function nameOf({ command, index }: Step): string {
 /** A restart from the failed step could do something twice, or leave something out. */
 export class UnsafeRestart extends Error {
   override readonly name = "UnsafeRestart";
+  /** It would not be refused from all failed steps. */
+  readonly isForPerson: boolean;
+
+  constructor(reason: string, isForPerson = false) {
+    super(reason);
+    this.isForPerson = isForPerson;
+  }
 }

@@ -1,11 +1,10 @@
 /**
  * Works out which idempotency keys and callees a restart takes over. Commands that it keeps are known by their place. Those that it
- * issues again are recognized: a step by its name, a call by its handler and input.
+ * issues again are recognized: a step by its name, a call by its handler, and by its input or its order.
  */
 import {
   fingerprintOf,
   keptKeysOf,
-  sameKeysAs,
   type Inheritance,
   type InheritedCall,
   type Invocation,
@@ -21,12 +20,14 @@ import {
   nameOf,
   newestOf,
   readHistory,
+  readsClock,
   UnsafeRestart,
   wasRefused,
   type History,
   type Step,
 } from "./history.ts";
 import { diagnose, type Diagnosis } from "./restart-point.ts";
+import { StateCheck } from "./state-check.ts";
 import { withoutUndo } from "./taken-back.ts";
 
 /** Most keys and callees that one invocation inherits. They are stored in its row, and sent with each attempt. */
@@ -34,47 +35,79 @@ const INHERITED_MAX = 10_000;
 /** Longest chain of failed calls that is followed. */
 export const DEPTH_MAX = 100;
 
+const NOTHING: Inheritance = { keys: { bases: [], steps: [] }, calls: [] };
+
 /** Where the restart begins. `before`: index of the first command that it does not keep. */
 type Cut = {
   readonly before: number;
   /** "" for a callee that is created when its call is issued again. */
   readonly newId: string;
   readonly depth: number;
+  /** Counts keys and calls, those of callees too. */
+  readonly budget: { used: number };
   /** Also the steps that follow get the keys that they would have had. */
   readonly isSeamless?: boolean;
 };
 
 /** For a restart from the failed step: only what was refused or taken back gets a new key. Throws UnsafeRestart. */
 export function inheritanceOf(tables: Tables, diagnosis: Diagnosis, cut: Cut): Inheritance {
-  const { history, cause, work, takenBack, cleanUps } = diagnosis;
+  const { history, cause, work, takenBack, takesAll } = diagnosis;
   const failed = new Set(cause.failed);
-  const isNew = (step: Step): boolean =>
-    takenBack.has(step) || cleanUps.has(step) || (failed.has(step) && wasRefused(step));
+  const isNew = (step: Step): boolean => takenBack.has(step) || (failed.has(step) && wasRefused(step));
   const repeated = work.slice(cut.before).filter((step) => hasEffect(step) && !isNew(step));
-  refuseAmbiguous(diagnosis, repeated);
-  const calls = callsOf(tables, repeated, (step, callee) => {
+  const isOrdered = orderedIn(diagnosis);
+  refuseAmbiguous(work.slice(cut.before), new Set(repeated), isOrdered);
+  const calls = callsOf(tables, repeated, isOrdered, (step, callee) => {
     const isOpen = failed.has(step) || (step.command.type === MessageType.Call && step.doneAt === Infinity);
-    if (!isOpen || failureOf(callee) === undefined) return {};
-    if (callee.journalLength === 0 || cut.depth >= DEPTH_MAX) return { again: sameKeysAs(callee.id) };
-    const fromInput = { before: 1, newId: "", depth: cut.depth + 1 };
-    return { again: inheritanceOf(tables, diagnose(readHistory(tables, callee)), fromInput) };
+    if (!isOpen || failureOf(callee) === undefined)
+      return { callee: callee.id, inherited: sameWorkAs(tables, callee, cut) };
+    if (callee.journalLength === 0) return { inherited: sameWorkAs(tables, callee, cut) };
+    const found = diagnose(readHistory(tables, callee), takesAll);
+    new StateCheck(tables, found.history).requireRepeatable(
+      ({ issuedAt }) => takesAll || issuedAt < found.cause.since,
+    );
+    return { inherited: inheritanceOf(tables, found, below(cut)) };
   });
   // A step may have begun whose command had not reached the journal when the handler was stopped.
   const isSeamless = cause.kind === "stopped" && cut.before === work.length;
   const keys = keysOf(history, { ...cut, isSeamless }, isNew, repeated);
-  const count = keys.steps.length + calls.length;
-  if (count > INHERITED_MAX)
-    throw new UnsafeRestart(
-      `${count} steps and calls would be repeated, and at most ${INHERITED_MAX} can keep their keys`,
-    );
-  const isWhole =
-    takenBack.size === 0 && !work.slice(cut.before).some((step) => hasEffect(step) && hasSucceeded(step));
+  spend(cut, keys.steps.length + calls.length);
   return {
     keys,
     calls: [...calls, ...(history.row.inherited?.calls ?? [])],
     seedId: history.row.seedId,
-    ...(isWhole && cut.newId !== "" ? { takesSignals: true } : {}),
+    ...(cut.newId !== "" ? { takesSignals: true } : {}),
   };
+}
+
+/** For a callee that repeats one whose work stands: the same steps in the same order get the same keys. */
+function sameWorkAs(tables: Tables, row: Readonly<Invocation>, cut: Cut): Inheritance {
+  const { bases = [], steps = [] } = keptKeysOf(row) ?? {};
+  const inner = below(cut);
+  const calls = callsOf(
+    tables,
+    readHistory(tables, row).steps,
+    () => true,
+    (_, callee) => ({ callee: callee.id, inherited: sameWorkAs(tables, callee, inner) }),
+  );
+  spend(cut, steps.length + calls.length);
+  return {
+    keys: { bases: basesUpTo([...bases, [row.id, ALL_STEPS]], ALL_STEPS), steps },
+    calls,
+    seedId: row.seedId,
+  };
+}
+
+/** The cut of a callee that is created when its call is issued again. */
+function below({ depth, budget }: Cut): Cut {
+  if (depth >= DEPTH_MAX) throw new UnsafeRestart(`its calls are nested deeper than ${DEPTH_MAX}`);
+  return { before: 1, newId: "", depth: depth + 1, budget };
+}
+
+function spend({ budget }: Cut, count: number): void {
+  budget.used += count;
+  if (budget.used > INHERITED_MAX)
+    throw new UnsafeRestart(`more than ${INHERITED_MAX} steps and calls would be executed again`);
 }
 
 /**
@@ -87,13 +120,18 @@ export function unknownOutcomesOf(tables: Tables, history: History, cut: Cut): I
     .slice(cut.before)
     .filter((step) => hasEffect(step) && !hasSucceeded(step) && !wasRefused(step) && !undone.has(step))
     .slice(0, INHERITED_MAX);
-  const calls = callsOf(tables, unknown, (_, callee) => {
-    if (callee.status !== "completed") return {};
-    if (failureOf(callee) === undefined || cut.depth >= DEPTH_MAX) return undefined;
-    const fromInput = { before: 1, newId: "", depth: cut.depth + 1 };
-    const again = unknownOutcomesOf(tables, readHistory(tables, callee), fromInput);
-    return again === undefined ? undefined : { again };
-  }).filter(({ callee }) => tables.invocations.get(callee) !== undefined);
+  const once = Map.groupBy(work, nameOf);
+  const calls = callsOf(
+    tables,
+    unknown,
+    (step) => once.get(nameOf(step))?.length === 1,
+    (_, callee) => {
+      if (cut.depth >= DEPTH_MAX || callee.result?.kind === "value") return undefined;
+      const inherited = unknownOutcomesOf(tables, readHistory(tables, callee), below(cut));
+      if (callee.status !== "completed") return { callee: callee.id, inherited: inherited ?? NOTHING };
+      return inherited === undefined ? undefined : { inherited };
+    },
+  ).filter((call) => call.inherited.seedId === undefined);
   const keys = keysOf(history, cut, (step) => undone.has(step), unknown);
   return keys.bases.length + keys.steps.length + calls.length === 0 ? undefined : { keys, calls };
 }
@@ -129,44 +167,67 @@ function basesUpTo(bases: KeptKeys["bases"], lastId: number): KeptKeys["bases"] 
   return needed.map(([base, last]) => [base, Math.min(last, lastId)]);
 }
 
-/** Workflows and calls with an idempotency key are left out: their keys lead to the same invocation anyway. */
+/**
+ * Workflows and calls with an idempotency key are left out: their keys lead to the same invocation anyway. A callee that is gone is
+ * repeated with the keys that it had.
+ */
 function callsOf(
   tables: Tables,
   steps: readonly Step[],
-  decide: (step: Step, callee: Readonly<Invocation>) => Pick<InheritedCall, "again"> | undefined,
+  isOrdered: (step: Step) => boolean,
+  decide: (
+    step: Step,
+    callee: Readonly<Invocation>,
+  ) => Pick<InheritedCall, "callee" | "inherited"> | undefined,
 ): readonly InheritedCall[] {
   return steps.flatMap((step) => {
     const { command, callee } = step;
     if (!("parameter" in command) || callee === undefined || command.idempotencyKey !== undefined) return [];
     const row = tables.invocations.get(callee);
     if (row?.target.kind === "run") return [];
-    const newest = row === undefined ? undefined : newestOf(tables, row);
-    const decided = newest === undefined ? {} : decide(step, newest);
+    const gone: Inheritance = {
+      keys: { bases: [[callee, ALL_STEPS]], steps: [] },
+      calls: [],
+      seedId: callee,
+    };
+    const decided = row === undefined ? { inherited: gone } : decide(step, newestOf(tables, row));
     return decided === undefined
       ? []
-      : [{ fingerprint: fingerprintOf(command), callee: newest?.id ?? callee, ...decided }];
+      : [{ ...fingerprintOf(command), takesAnyInput: isOrdered(step), ...decided }];
   });
 }
 
 /**
- * Steps with the same name are told apart by their order. That is another one if the handler takes another way after a failure, or if
- * they follow results that come in another order. Then one would get the key of another, and that one a new key.
+ * Steps with the same name, and calls of the same handler, are told apart by their order. That is another one if the handler takes
+ * another way after a failure, or if they follow results that come in another order.
  */
-function refuseAmbiguous({ history: { counts }, cause, work }: Diagnosis, repeated: readonly Step[]): void {
+function orderedIn({ cause, work }: Diagnosis): (step: Step) => boolean {
   const raced = new Set<string>();
   let [round, busyUntil, busyBefore] = [0, 0, 0];
-  for (const { command, issuedAt, doneAt } of work.filter(hasEffect)) {
-    if (issuedAt > round) [round, busyBefore] = [issuedAt, busyUntil];
-    if (busyBefore > issuedAt) raced.add(command.name ?? "");
-    busyUntil = Math.max(busyUntil, doneAt);
+  const effects = work.filter(hasEffect);
+  for (const step of effects) {
+    if (step.issuedAt > round) [round, busyBefore] = [step.issuedAt, busyUntil];
+    if (busyBefore > step.issuedAt) raced.add(nameOf(step));
+    busyUntil = Math.max(busyUntil, step.doneAt);
   }
-  const ambiguous = repeated.find((step) => {
-    const { type, name = "" } = step.command;
-    if (type !== MessageType.Run || counts.get(name) === 1 || wasRefused(step)) return false;
-    return step.issuedAt > cause.since || raced.has(name);
+  const namesakes = Map.groupBy(effects, nameOf);
+  return (step) =>
+    namesakes.get(nameOf(step))?.length === 1 || (step.issuedAt < cause.since && !raced.has(nameOf(step)));
+}
+
+/** Refuses where one step would get the key of another, or a call whose input may hold the time could not be recognized. */
+function refuseAmbiguous(
+  tail: readonly Step[],
+  repeated: ReadonlySet<Step>,
+  isOrdered: (step: Step) => boolean,
+): void {
+  const clockAt = tail.find(readsClock)?.index ?? Infinity;
+  const ambiguous = tail.find((step) => {
+    if (!repeated.has(step) || isOrdered(step) || wasRefused(step)) return false;
+    return step.command.type === MessageType.Run || ("parameter" in step.command && step.index > clockAt);
   });
-  if (ambiguous === undefined) return;
-  throw new UnsafeRestart(
-    `${nameOf(ambiguous)} would be executed again, and cannot be told from other steps with this name`,
-  );
+  if (ambiguous !== undefined)
+    throw new UnsafeRestart(
+      `${nameOf(ambiguous)} would come again, and cannot be told from others with this name`,
+    );
 }

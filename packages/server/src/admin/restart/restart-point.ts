@@ -4,7 +4,7 @@
  * them is not repeated.
  */
 import { canWaitAgain, objectKeyOf, type Invocation, type Tables } from "@holdfast/engine";
-import { FIRST_AWAKEABLE_SIGNAL, formatAwakeableId, MessageType, type Command } from "@holdfast/protocol";
+import { FIRST_AWAKEABLE_SIGNAL, formatAwakeableId, MessageType } from "@holdfast/protocol";
 
 import { causeOf, type Cause } from "./cause.ts";
 import {
@@ -16,7 +16,8 @@ import {
   type History,
   type Step,
 } from "./history.ts";
-import { cleanUpsOf, withoutUndo } from "./taken-back.ts";
+import { StateCheck } from "./state-check.ts";
+import { withoutUndo } from "./taken-back.ts";
 
 /** What has become of the commands of a failed invocation. */
 export type Diagnosis = {
@@ -26,8 +27,8 @@ export type Diagnosis = {
   readonly work: readonly Step[];
   /** Steps and calls whose effects were taken back. */
   readonly takenBack: ReadonlySet<Step>;
-  /** What took them back by hand. */
-  readonly cleanUps: ReadonlySet<Step>;
+  /** All failures are to be repeated, whatever the handler did after them. */
+  readonly takesAll: boolean;
 };
 
 export type RestartPoint = {
@@ -41,18 +42,16 @@ export type RestartPoint = {
 };
 
 /** Throws UnsafeRestart. */
-export function diagnose(history: History): Diagnosis {
-  const found = withoutUndo(history.steps);
-  const { work, undone, unsure } = found;
+export function diagnose(history: History, takesAll: boolean): Diagnosis {
+  const { work, undone, unsure } = withoutUndo(history.steps);
   if (unsure !== undefined) throw new UnsafeRestart(`it is not known whether ${nameOf(unsure)} took effect`);
-  const cause = causeOf(history, work);
-  const byHand = cleanUpsOf(found, cause);
+  const cause = causeOf(history, work, takesAll);
   const calledOff = work.filter(
     ({ command, callee = "" }) =>
       command.type === MessageType.OneWayCall && (history.cancelled.get(callee)?.issuedAt ?? 0) > cause.since,
   );
-  const takenBack = new Set([...undone, ...byHand.values(), ...calledOff]);
-  return { history, cause, work, takenBack, cleanUps: new Set(byHand.keys()) };
+  const takenBack = new Set([...undone, ...calledOff]);
+  return { history, cause, work, takenBack, takesAll };
 }
 
 export function restartPointOf(tables: Tables, diagnosis: Diagnosis): RestartPoint {
@@ -64,6 +63,7 @@ export function restartPointOf(tables: Tables, diagnosis: Diagnosis): RestartPoi
   const reached = work.find(({ issuedAt }) => issuedAt > horizon)?.index ?? work.length;
   const kept = work.slice(0, reached);
   const calls = new Set(kept.filter((step) => hasFailedCallee(tables, history, step, again.has(step))));
+  const state = new StateCheck(tables, history);
   const limits = [
     {
       step: kept.find((step) => takenBack.has(step) && step.command.type !== MessageType.Run),
@@ -74,7 +74,7 @@ export function restartPointOf(tables: Tables, diagnosis: Diagnosis): RestartPoi
       why: "has to be done again",
     },
     { step: firstWithId(kept, idsOf(history.row, calls)), why: "passes on an id that a restart changes" },
-    { step: firstWithOtherState(tables, diagnosis), why: "uses state that has changed" },
+    { step: state.firstOutdated(cause.since), why: "uses state that has changed" },
   ];
   const first = [...takenBack].toSorted((a, b) => a.index - b.index)[0];
   let reason = first === undefined ? cause.reason : `${cause.reason}, and ${nameOf(first)} was undone`;
@@ -86,8 +86,11 @@ export function restartPointOf(tables: Tables, diagnosis: Diagnosis): RestartPoi
     before = step.index;
     limit = step === first ? "" : `, and ${nameOf(step)} ${why}`;
   }
-  // What answered a step that was undone does not answer its next execution.
-  const stale = takenBack.size === 0 ? [] : history.signals.filter((at) => at > horizon);
+  // What the handler did when it had given up does not come again, unless it went on with its work.
+  state.requireRepeatable(
+    ({ index, issuedAt }) => index >= before && (diagnosis.takesAll || issuedAt < cause.since),
+  );
+  const stale = staleSignals(diagnosis, before);
   const cancels = cause.kind === "cancelled" ? history.cancels : [];
   return {
     before,
@@ -95,6 +98,25 @@ export function restartPointOf(tables: Tables, diagnosis: Diagnosis): RestartPoi
     calls: [...calls].filter(({ index }) => index < before),
     reason: reason + limit,
   };
+}
+
+/**
+ * The signals that the restart does not get: those behind its last command, and those that may answer a step that was undone. Throws if
+ * a step that is not executed with a new key may have asked for one of them, because then nothing would ask again.
+ */
+function staleSignals({ history, work, takenBack }: Diagnosis, before: number): readonly number[] {
+  const from = [...takenBack].reduce(
+    (least, { issuedAt }) => Math.min(least, issuedAt),
+    work[before]?.at ?? Infinity,
+  );
+  const stale = history.signals.filter((at) => at > from);
+  const asker = work.find(
+    (step) => hasEffect(step) && !takenBack.has(step) && step.issuedAt < (stale.at(-1) ?? 0),
+  );
+  if (asker === undefined) return stale;
+  throw new UnsafeRestart(
+    `it would wait again for a signal or an awakeable that ${nameOf(asker)} may have asked for`,
+  );
 }
 
 /** A handler that gives up by itself has as a rule judged the last thing that it learned. If that came from one step, it asks again. */
@@ -157,53 +179,4 @@ export function firstWithId(steps: readonly Step[], ids: ReadonlySet<string>): S
     const text = Buffer.from(body.buffer, body.byteOffset, body.byteLength).toString("latin1");
     return index > 0 && (text.match(IDS) ?? []).some((id) => ids.has(id));
   });
-}
-
-/**
- * The first use of state that is no longer what the journal says. Either the handler has taken it back after the failure, or it gave up
- * by itself, perhaps because of a value that has been changed since.
- */
-function firstWithOtherState(tables: Tables, { history, cause, work }: Diagnosis): Step | undefined {
-  const reads = work.filter(({ command }) => isRead(command));
-  const read = new Set(reads.map(({ command }) => keyOf(command)));
-  const writes = work.filter(({ command }) => isWrite(command));
-  const changed = new Set(
-    writes
-      .filter(
-        ({ issuedAt, command }) =>
-          issuedAt > cause.since && (command.type !== MessageType.SetState || read.has(command.key)),
-      )
-      .map(({ command }) => keyOf(command)),
-  );
-  if (cause.kind === "threw") {
-    const state = tables.objects.get(objectKeyOf(history.row.target))?.state;
-    const written = new Set(writes.map(({ command }) => keyOf(command)));
-    for (const { command, value } of reads) {
-      const key = keyOf(command) ?? "";
-      if (!written.has(key) && !written.has(undefined) && !isSame(value, state?.get(key))) changed.add(key);
-    }
-  }
-  return work.find(
-    ({ command }) =>
-      (isRead(command) || isWrite(command)) && (changed.has(undefined) || changed.has(keyOf(command))),
-  );
-}
-
-function isRead({ type }: Command): boolean {
-  return type === MessageType.GetEagerState || type === MessageType.GetLazyState;
-}
-
-function isWrite({ type }: Command): boolean {
-  return (
-    type === MessageType.SetState || type === MessageType.ClearState || type === MessageType.ClearAllState
-  );
-}
-
-/** Undefined: all keys. */
-function keyOf(command: Command): string | undefined {
-  return "key" in command ? command.key : undefined;
-}
-
-function isSame(one: Uint8Array | undefined, other: Uint8Array | undefined): boolean {
-  return one === undefined || other === undefined ? one === other : Buffer.compare(one, other) === 0;
 }

@@ -15,6 +15,8 @@ export type Restart = {
   readonly reason?: string;
 };
 
+const ALL_FAILED = "If that made up for no failure and took nothing back, use --from all-failed";
+
 type Engine = Pick<EngineAccess, "tables" | "invocationIdFor">;
 
 function fromInput(engine: Engine, { id, target }: Readonly<Invocation>, deployment?: string): RestartRecord {
@@ -55,6 +57,7 @@ export function restartFrom(
     before: fromCommand + 1,
     newId: record.newId,
     depth: 0,
+    budget: { used: 0 },
   });
   if (inherited === undefined) return { record, callees: [] };
   return { record: { ...record, carryOver: { dropped: [], callees: [], inherited } }, callees: [] };
@@ -65,14 +68,16 @@ export function restartFromFailure(
   engine: Engine,
   row: Readonly<Invocation>,
   deployment: string | undefined,
+  takesAll: boolean,
 ): Restart {
   const restarted = new Map<string, RestartRecord>();
   try {
-    const { record, reason } = continuationOf(engine, row, restarted, 0);
+    const { record, reason } = continuationOf(engine, row, { restarted, takesAll }, 0);
     return { record: { ...record, deployment }, callees: [...restarted.values()], reason };
   } catch (error) {
     if (!(error instanceof UnsafeRestart)) throw error;
-    throw new HoldfastError("restart-unsafe", { invocationId: row.id, reason: error.message });
+    const reason = error.isForPerson ? `${error.message}. ${ALL_FAILED}` : error.message;
+    throw new HoldfastError("restart-unsafe", { invocationId: row.id, reason });
   }
 }
 
@@ -80,10 +85,11 @@ export function restartFromFailure(
 function continuationOf(
   engine: Engine,
   row: Readonly<Invocation>,
-  restarted: Map<string, RestartRecord>,
+  plan: { readonly restarted: Map<string, RestartRecord>; readonly takesAll: boolean },
   depth: number,
 ): { readonly record: RestartRecord; readonly reason: string } {
   const { tables } = engine;
+  const { restarted, takesAll } = plan;
   const record = fromInput(engine, row);
   if (row.attempt === 0 && row.inherited === undefined && row.commandCount === 1)
     return { record, reason: "it had not begun" };
@@ -92,7 +98,7 @@ function continuationOf(
       record,
       reason: "its SDK draws other random numbers for a new invocation, so it begins at the input",
     };
-  const diagnosis = diagnose(readHistory(tables, row));
+  const diagnosis = diagnose(readHistory(tables, row), takesAll);
   const { before, dropped, calls, reason } = restartPointOf(tables, diagnosis);
   if (hasLeftNothing(diagnosis)) return { record, reason };
   const callees = new Map<string, string>();
@@ -104,15 +110,20 @@ function continuationOf(
     if (failureOf(newest) !== undefined && !restarted.has(newest.id)) {
       if (depth >= DEPTH_MAX) throw new UnsafeRestart(`its failed calls are nested deeper than ${DEPTH_MAX}`);
       try {
-        restarted.set(newest.id, continuationOf(engine, newest, restarted, depth + 1).record);
+        restarted.set(newest.id, continuationOf(engine, newest, plan, depth + 1).record);
       } catch (error) {
         if (!(error instanceof UnsafeRestart) || depth > 0) throw error;
-        throw new UnsafeRestart(`in ${nameOf(step)} (${newest.id}), ${error.message}`);
+        throw new UnsafeRestart(`in ${nameOf(step)} (${newest.id}), ${error.message}`, error.isForPerson);
       }
     }
     callees.set(callee, restarted.get(newest.id)?.newId ?? newest.id);
   }
-  const inherited = inheritanceOf(tables, diagnosis, { before, newId: record.newId, depth });
+  const inherited = inheritanceOf(tables, diagnosis, {
+    before,
+    newId: record.newId,
+    depth,
+    budget: { used: 0 },
+  });
   return {
     record: { ...record, fromCommand: before - 1, carryOver: { dropped, callees: [...callees], inherited } },
     reason: callees.size === 0 ? reason : `${reason}, and what it called goes on as well`,
@@ -123,15 +134,19 @@ function continuationOf(
  * True if all that the invocation did was refused or undone, from its first command on. Then it begins anew, with new random numbers
  * too: a key that the handler makes of them is a new one.
  */
-function hasLeftNothing({ history, cause, work, takenBack, cleanUps }: Diagnosis): boolean {
+function hasLeftNothing({ history, cause, work, takenBack }: Diagnosis): boolean {
   const [, first] = work;
   // Its input was refused, or it gave up before it did anything.
   if (first === undefined && cause.kind === "threw") return history.row.inherited === undefined;
   if (first?.command.type !== MessageType.Run || !hasEffect(first)) return false;
-  if (history.signals.length > 0 || history.row.inherited !== undefined || cause.kind === "stopped")
+  if (
+    history.row.settledSignals.size + history.signals.length > 0 ||
+    history.row.inherited !== undefined ||
+    cause.kind === "stopped"
+  )
     return false;
   const failed = new Set(cause.failed);
   return work
     .filter(hasEffect)
-    .every((step) => takenBack.has(step) || cleanUps.has(step) || (failed.has(step) && wasRefused(step)));
+    .every((step) => takenBack.has(step) || (failed.has(step) && wasRefused(step)));
 }
