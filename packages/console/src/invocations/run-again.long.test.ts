@@ -117,7 +117,7 @@ describe("running again in the console", IN_BROWSER, () => {
     await dialog.getByRole("button", { name: "Run it again" }).click();
     await heading(page, /^Done after/);
     await page.getByText("step charge").click();
-    await page.getByText('"paid in cash"').waitFor();
+    await page.getByText('"paid in cash"', { exact: true }).waitFor();
     assert.equal(executed.get("charge"), 1);
     await page.context().close();
   });
