@@ -52,8 +52,7 @@ export class StepKeyMonitor implements Monitor {
       const result = results.get(step.completionId);
       const key = this.#given.get(old)?.get(`${old.id}:${step.completionId}`);
       const isExhausted =
-        result?.kind === "failure" &&
-        result.failure.metadata?.some(([, value]) => value === "StepExhaustedError");
+        result?.kind === "failure" && result.failure.metadata?.some(([, value]) => value === "StepExhausted");
       const isKept =
         result === undefined || isExhausted === true || (isFromFailed && result.kind !== "failure");
       if (key !== undefined && isKept) owed.set(name, key);

@@ -153,7 +153,7 @@ export function wasRefused({ command, failure, isLate }: Step): boolean {
   const name = metadata.get("holdfast.name");
   if (command.type !== MessageType.Run || name === undefined || isLate) return false;
   return (
-    name !== "StepExhaustedError" &&
+    name !== "StepExhausted" &&
     !metadata.has("holdfast.may-have-happened") &&
     !metadata.has("holdfast.retried")
   );
