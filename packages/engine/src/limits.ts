@@ -61,6 +61,7 @@ const FOURTH_EDITION = 4;
  * Changes of the fifth edition:
  * - a full journal takes the steps under way, and has room for a clean-up;
  * - a handler's call with an empty key fails, and such a send pauses it;
+ * - a registration that differs only in what its SDK can do is not a new deployment;
  * - the input's entry keeps a stamp of the handler's schemas; a call whose input was refused frees its key;
  * - a second cancel does not interrupt the clean-up after the first;
  * - an invocation with an idempotency key has a seed of its own; the restart of a delayed send that never began keeps its time;

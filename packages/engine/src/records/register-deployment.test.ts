@@ -277,3 +277,27 @@ test("the same services on a newer SDK or runtime are no other deployment: they 
   assert.deepEqual(mail?.handlers.get("send")?.certain?.input?.schema, { type: "string" });
   assert.deepEqual([mail?.revision, mail?.manifest.journalRetentionMs], [1, 5]);
 });
+
+for (const ability of ["signalsToNewest", "tellsAwaited", "keepsKeys"] as const) {
+  test(`the same services are registered again without force when their SDK has gained ${ability}`, () => {
+    const w = new World({ settings: { edition: 4 } });
+    const registration = (gained: object): Outcome =>
+      w.apply({
+        kind: "register-deployment",
+        id: "dp1",
+        url: "http://a",
+        manifest: { wires: ["native"], sdk: "test", runtime: "test", ...gained, services: [MAIL] },
+        metadata: {},
+        headers: {},
+        force: false,
+        breaking: false,
+        dryRun: false,
+      }).outcome;
+    assert.ok(registration({}).ok);
+    assert.equal(code(registration({ [ability]: true })), "deployment-changed", "as logs of before have it");
+    w.must({ kind: "engine-started", epoch: 2, settings: { ...w.tables.settings, edition: 5 } });
+    assert.ok(registration({ [ability]: true }).ok);
+    assert.equal(deploymentAt(w.tables, "http://a")?.manifest[ability], true);
+    assert.equal(w.tables.service("mail")?.revision, 1);
+  });
+}

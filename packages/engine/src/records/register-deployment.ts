@@ -2,7 +2,7 @@
 import type { EndpointManifest, ServiceManifest } from "@holdfast/protocol";
 
 import type { Outcome } from "../effect.ts";
-import { isSecondEdition, isThirdEdition } from "../limits.ts";
+import { isFifthEdition, isSecondEdition, isThirdEdition } from "../limits.ts";
 import type { RegisterDeploymentRecord } from "../record.ts";
 import { IN_PROCESS_SCHEME, type DeploymentRow } from "../rows.ts";
 import { asStored, deploymentAt, nextRevisions } from "../rules/deployments.ts";
@@ -16,10 +16,8 @@ export function registerDeployment(fold: Fold, record: RegisterDeploymentRecord)
   if (known !== undefined && !isRollBack(tables, known, record)) {
     const isSame = isSameRegistration(known, record, manifest);
     // The same services were started again with a newer runtime or SDK, which may describe the same schemas in more detail.
-    if (
-      isSame ||
-      (isThirdEdition(tables.settings) && isSameRegistration(known, record, manifest, withoutSdk))
-    ) {
+    const shown = isFifthEdition(tables.settings) ? withoutAbilities : withoutSdk;
+    if (isSame || (isThirdEdition(tables.settings) && isSameRegistration(known, record, manifest, shown))) {
       if (!isSame && !record.dryRun) {
         tables.deployments.delete(known.id);
         tables.deployments.insert(known.id, { ...known, manifest });
@@ -81,6 +79,16 @@ function withoutSdk(manifest: EndpointManifest): object {
     handlers: service.handlers.map((handler) => ({ ...handler, certain: undefined })),
   }));
   return { ...manifest, sdk: undefined, runtime: undefined, services };
+}
+
+/** Also without what the SDK says that it can do. */
+function withoutAbilities(manifest: EndpointManifest): object {
+  return {
+    ...withoutSdk(manifest),
+    signalsToNewest: undefined,
+    tellsAwaited: undefined,
+    keepsKeys: undefined,
+  };
 }
 
 /**

@@ -189,7 +189,7 @@ function servedBy({ manifest }: Pick<ModelDeployment, "manifest">): object {
     ...service,
     handlers: service.handlers.map((handler) => ({ ...handler, certain: undefined })),
   }));
-  return { ...manifest, sdk: undefined, runtime: undefined, services };
+  return { wires: manifest.wires, restate: manifest.restate, services };
 }
 
 /** What a service had before and has no more, or not as it was. */
