@@ -17,6 +17,8 @@ import {
 import { CliError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
 
+const OF_ANOTHER_VERSION = [LogVersionError, RecordVersionError, StoreFormatError];
+
 const DOCTOR_HINT =
   "Nothing was changed. Copy the directory before you do anything else. holdfast doctor DIR shows what is damaged. " +
   "If the files were copied from a running server, use holdfast backup instead.";
@@ -50,11 +52,7 @@ export function startFailure(cause: unknown, directory: string): unknown {
       cause,
     });
   }
-  if (
-    cause instanceof LogVersionError ||
-    cause instanceof StoreFormatError ||
-    cause instanceof RecordVersionError
-  ) {
+  if (OF_ANOTHER_VERSION.some((kind) => cause instanceof kind)) {
     return new CliError("data-unsupported", cause.message, {
       exitCode: ExitCode.dataUnsupported,
       hint:
