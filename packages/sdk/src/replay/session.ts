@@ -231,6 +231,8 @@ export class Session
   }
 
   resumed(): void {
+    // At once: a suspension in between would wait for a step that no attempt is executing.
+    if (this.#steps.mayStart) this.#steps.release();
     if (this.#inbox.known === 0) this.environment.turns.whenQuiet(() => this.knownDelivered());
   }
 
