@@ -39,6 +39,9 @@ describe("a log that others may take over", () => {
     assert.deepEqual(told.splice(0), ["read", "not ready", "attempt"]);
     log.isShared = true;
     log.isHeld = true;
+    // An append of a moment ago is proof enough for an attempt.
+    const wait = (): boolean => rig.clock.step(rig.clock.now() + 1_000);
+    wait();
     ask();
     await turns();
     assert.deepEqual(told, []);
@@ -46,6 +49,7 @@ describe("a log that others may take over", () => {
     await turns();
     assert.deepEqual(new Set(told.splice(0)), new Set(["read", "not ready", "attempt"]));
     log.verdict = () => "fenced";
+    wait();
     ask();
     await turns();
     assert.deepEqual(told, ["shutting-down", "shutting-down"]);
