@@ -119,7 +119,7 @@ export class RunStep implements ExecutionOwner {
   #execution: Execution | undefined = undefined;
   #stopTimer: (() => void) | undefined = undefined;
   #proposal: Result | undefined = undefined;
-  #hasTimedOut = false;
+  #hasTimedOut: boolean;
   #delayMs: number;
 
   constructor(host: StepHost, operation: Operation, step: StepDefinition) {
@@ -136,6 +136,8 @@ export class RunStep implements ExecutionOwner {
     this.#function = step.run;
     this.#timeoutMs =
       options?.timeout === undefined ? undefined : waitMs(options.timeout, "timeout", host.environment.now());
+    // How the executions of earlier attempts failed is not known here, so any of them may have timed out.
+    this.#hasTimedOut = this.#timeoutMs !== undefined && step.failures > 0;
     this.#stopTimeoutMs =
       intervalMs(options?.stopTimeout, "stopTimeout") ??
       (options?.undo === undefined ? STOP_TIMEOUT_MS : STOP_TIMEOUT_BEFORE_UNDO_MS);

@@ -116,6 +116,23 @@ describe("an engine of a test", () => {
   });
 });
 
+describe("a step that timed out in an earlier attempt", () => {
+  it("is undone although its last execution failed in the ordinary way", async () => {
+    const undone = [];
+    const { engine, outcome } = await start((ctx) =>
+      ctx.run("charge", ({ attempt, signal }) => (attempt === 1 ? new Gate().pass(signal) : fail()), {
+        timeout: "1s",
+        retry: { attempts: 2, initial: "1h", max: "1h" },
+        undo: (result) => void undone.push(result),
+      }),
+    );
+    await using _ = engine;
+    await engine.advance("2h");
+    await assert.rejects(outcome(), /failed 2 times/);
+    assert.deepEqual(undone, [undefined]);
+  });
+});
+
 function fail(): never {
   throw new Error("503");
 }
