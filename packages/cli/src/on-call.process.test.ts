@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 
 import { connect, type Client } from "@holdfast/client";
-import { object, serve, service, type ServedEndpoint } from "@holdfast/sdk";
+import { object, serve, service, TerminalError, type ServedEndpoint } from "@holdfast/sdk";
 import { HoldfastProcess, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { runHere } from "./testing/run-here.ts";
@@ -19,6 +19,12 @@ const sheets = object("sheets", {
     return ctx.run("total", () => last);
   },
   lock: (ctx) => ctx.call(clock.wait),
+  share: async (ctx) => {
+    await ctx.run("render", () => 1);
+    await ctx.run("upload", () => {
+      throw new TerminalError("no access");
+    });
+  },
   print: async (ctx) => {
     await ctx.run("layout", () => 1);
     await ctx.run("spool", () => {
@@ -165,4 +171,9 @@ test("the record says what was set, and why calls were led back", TIMEOUT, async
   assert.deepEqual([state?.detail, state?.value], ["set rows", "rows=13"]);
   assert.equal(back?.reason, "sums are wrong");
   assert.match(back.detail ?? "", new RegExp(`^${first} again; serves clock \\(was on dp_1`));
+});
+
+test("the failure of a run that has ended names the entry that it came from", TIMEOUT, async () => {
+  await assert.rejects(client.call(sheets.share, "may"));
+  assert.match(await run("invocations", "describe", "sheets/share"), /in entry 3: command 2 upload/);
 });

@@ -195,12 +195,25 @@ function failureCell(
   now?: number,
 ): Cell | undefined {
   if (failure === undefined) return undefined;
-  const { message, errorCode, code, hint, at, relatedEntry } = failure;
+  const { message, errorCode, code, hint, at, relatedEntry = originOf(failure, detail) } = failure;
   const when = now === undefined ? undefined : relativeTime(at, now);
   const place = relatedEntry === undefined ? [] : [placeText(relatedEntry, detail)];
   const facts = [errorCode ?? String(code), ...place, ...(when === undefined ? [] : [when])];
   const lines = [message, `[${facts.join(", ")}]`, ...(hint === undefined ? [] : [hint])];
   return { text: lines.join("\n"), style: "red" };
+}
+
+/** The last step or call that failed with the failure that ended the invocation. Handlers often add to its message. */
+function originOf(failure: FailureInfo, detail: InvocationDetail): FailureInfo["relatedEntry"] {
+  const { journal, journalEntries } = detail;
+  if (failure !== detail.failure || journal.length < journalEntries) return undefined;
+  const command = journal.findLast(({ completedBy }) => {
+    const message = completedBy === undefined ? undefined : journal[completedBy]?.failure?.message;
+    return message !== undefined && message !== "" && failure.message.includes(message);
+  });
+  if (command?.commandIndex === undefined) return undefined;
+  const { commandIndex, index, name = "" } = command;
+  return { index: commandIndex, type: "command", name, entryIndex: index };
 }
 
 /** With the numbers of the journal's first two columns. Older servers give only that of the command. */
