@@ -65,6 +65,7 @@ const FOURTH_EDITION = 4;
  * - the input's entry keeps a stamp of the handler's schemas; a call whose input was refused frees its key;
  * - a second cancel does not interrupt the clean-up after the first;
  * - an invocation with an idempotency key has a seed of its own; the restart of a delayed send that never began keeps its time;
+ * - a handler's call with a key beyond `KEY_LENGTH_MAX` is refused;
  * - the fold finds the run that a handler attaches to by a workflow's key; the id of the next run can be reserved;
  * - a handler's call with an idempotency key stores the hash of its input as JSON, not as bytes.
  */
@@ -113,6 +114,12 @@ export const defaultFoldSettings: FoldSettings = {
 
 /** How much longer an invocation is kept each time that its retention ends while its restart still takes its awakeables. */
 export const KEPT_FOR_HEIR_MS = 24 * 3_600_000;
+
+/** Longest key and idempotency key in a handler's call, in characters. Keys are copied into every list, index and message. */
+export const KEY_LENGTH_MAX = 65_536;
+
+/** From this long after a cancel, a handler that only sleeps or waits for an answer is not taken to be cleaning up any more. */
+export const CLEAN_UP_MS = 3_600_000;
 
 /** Number of events that are kept with an invocation, for operators. Older ones are dropped. */
 export const EVENTS_MAX = 20;

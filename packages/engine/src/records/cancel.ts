@@ -5,7 +5,7 @@ import type { Outcome } from "../effect.ts";
 import { isFifthEdition } from "../limits.ts";
 import { startAttempt } from "../rules/attempt-start.ts";
 import { visitCallTree, calleesOf } from "../rules/call-tree.ts";
-import { deliverCancel, holdCancel } from "../rules/cancel-signal.ts";
+import { deliverCancel, hasGoneOn, holdCancel } from "../rules/cancel-signal.ts";
 import { completeInvocation } from "../rules/completion.ts";
 import { addEvent, newEvent } from "../rules/events.ts";
 import type { Fold } from "../rules/fold.ts";
@@ -22,9 +22,10 @@ const REPEATED = "Cancel was requested again, which does not interrupt the clean
  * suspended, paused or backing-off invocation gets an attempt at once, so that the handler can clean up. The cancel is passed on
  * to the invocations that it called and waits for, unless its handler does that itself; one-way sends are not affected.
  *
- * An invocation that was cancelled before is cleaning up. A further cancel interrupts neither it nor what it has called.
+ * An invocation that was cancelled before is cleaning up. A further cancel interrupts neither it nor what it has called,
+ * unless it has evidently gone on with its work. `by`: the id of the handler that cancels, if one does.
  */
-export function cancelInvocation(fold: Fold, id: string): Outcome {
+export function cancelInvocation(fold: Fold, id: string, by = ""): Outcome {
   const outcome = previewCancel(fold.tables, id);
   if (!outcome.ok) return outcome;
   visitCallTree(fold, id, (row) => {
@@ -32,7 +33,10 @@ export function cancelInvocation(fold: Fold, id: string): Outcome {
       completeInvocation(fold, row, { kind: "failure", failure: CANCELLED });
       return [];
     }
-    const isRepeated = row.cancelledInAttempt > 0 && isFifthEdition(fold.tables.settings);
+    const isRepeated =
+      row.cancelledInAttempt > 0 &&
+      isFifthEdition(fold.tables.settings) &&
+      (row.id === by || !hasGoneOn(fold, row));
     addEvent(row, newEvent(fold, row, "cancel-requested", "cancelled", isRepeated ? REPEATED : REQUESTED));
     // Delivered first, because it can start an attempt, and that attempt's SDK decides who cancels the called invocations.
     if (!isRepeated) deliverCancel(fold, row);

@@ -23,7 +23,7 @@ export function sendSignal(fold: Fold, to: SignalAddress, result: Result, cause:
     return { ok: false, code: "awakeable-id-invalid", message: "A signal has a name, or an index from 1" };
   const known = fold.tables.invocations.get(to.id);
   if (known === undefined) return notFound(to.id);
-  if (to.index === CANCEL_SIGNAL) return cancelInvocation(fold, to.id);
+  if (to.index === CANCEL_SIGNAL) return cancelInvocation(fold, to.id, cause);
   if (known.status === "completed") {
     const heir = heirOf(fold.tables, known);
     return heir === undefined ? hasCompleted(to.id) : sendSignal(fold, { ...to, id: heir.id }, result, cause);

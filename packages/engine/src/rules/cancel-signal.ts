@@ -1,11 +1,12 @@
 /**
- * The signal that tells a handler of a cancel. A handler of our SDK gets it once.
+ * The signal that tells a handler of a cancel. A handler of our SDK gets it once, unless it goes on regardless.
  *
  * Restate's SDKs throw at each one, but a handler of theirs may also wait for a second one, and the server cannot see which kind
  * it has. So the fold holds a further cancel until it cannot interrupt a clean-up.
  */
 import { CANCEL_SIGNAL, completionIdOf, decodeMessage, isCommandType, MessageType } from "@holdfast/protocol";
 
+import { CLEAN_UP_MS } from "../limits.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
 import type { Fold } from "./fold.ts";
 import { notify } from "./journal.ts";
@@ -19,6 +20,17 @@ export function deliverCancel(fold: Fold, row: Invocation): void {
 
 export function isCancel({ type, cause }: JournalEntry): boolean {
   return type === MessageType.Signal && cause === CAUSE;
+}
+
+/** True if a handler has caught its cancel long ago, and is now at rest: no step or call is under way that could be its clean-up. */
+export function hasGoneOn(fold: Fold, row: Invocation): boolean {
+  const { tables, at } = fold;
+  if (row.status !== "suspended" && row.status !== "running") return false;
+  const cancel = tables.journal(row).findLast(isCancel);
+  if (cancel === undefined || at - cancel.at < CLEAN_UP_MS) return false;
+  // What the cancel has interrupted may stay open.
+  const begun = begunSinceCancel(fold, row);
+  return [...row.open].every(([id, { kind }]) => !begun.has(id) || (kind !== "run" && kind !== "call"));
 }
 
 export function holdCancel(fold: Fold, row: Invocation): void {

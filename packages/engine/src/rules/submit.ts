@@ -69,9 +69,12 @@ export function resolveTarget(
   return { service, handler, key, kind: manifest.kind, ...flowOf(flow) };
 }
 
-/** True if a handler has named an empty key, or an empty idempotency key. A retry would do the same. */
-export function isEmptyKey({ tables }: Fold, { code }: Refusal): boolean {
-  return (code === "key-missing" || code === "idempotency-key-invalid") && isFifthEdition(tables.settings);
+/** True if a handler has named a key or an idempotency key that is empty or too long. A retry would do the same. */
+export function isBadKey({ tables }: Fold, { code }: Refusal): boolean {
+  return (
+    ["key-missing", "idempotency-key-invalid", "limit-exceeded"].includes(code) &&
+    isFifthEdition(tables.settings)
+  );
 }
 
 export function isRefusal(value: Target | Refusal): value is Refusal {

@@ -50,6 +50,18 @@ describe("a caller without types", () => {
   });
 });
 
+describe("a call of a handler with a key of megabytes", () => {
+  it("fails, and says why", async () => {
+    const shelf = object("shelf", { look: async () => 1 });
+    const reader = service("reader", { read: (ctx) => ctx.call(shelf.look, "x".repeat(2_000_000)) });
+    await using engine = await createTestEngine({ services: [shelf, reader] });
+    await assert.rejects(
+      engine.call(reader.read),
+      /A key has 2000000 characters, and at most 65536 are taken/,
+    );
+  });
+});
+
 describe("a service", () => {
   it("answers a call with what its handler returns", async () => {
     const greeter = service("greeter", { greet: async (_ctx, name: string) => `hello ${name}` });

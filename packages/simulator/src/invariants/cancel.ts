@@ -14,6 +14,7 @@ type Course = {
   hasBegun: boolean;
   hasEnded: boolean;
   isCancelled: boolean;
+  cancelledAt: number;
   /** Callees that it waits for, by the completion id of the call. */
   readonly callees: Map<number, string>;
   /**
@@ -101,14 +102,17 @@ export class CancelMonitor implements Monitor {
 
   #checkCancel(step: Step, root: string): void {
     const signals = cancelSignals(step);
-    const tree = step.outcome.ok ? this.#liveTree(root, ({ isCancelled }) => !isCancelled) : [];
+    const tree = step.outcome.ok
+      ? this.#liveTree(root, ({ account, isCancelled }) => !isCancelled || signals.has(account))
+      : [];
     for (const { account, hasBegun, isCancelled } of tree) {
       const told = signals.get(account) ?? 0;
       signals.delete(account);
       this.#judge.holds(
         "CAN-1",
         // What had not begun ends; unless what ends before it lets it begin, in the same record.
-        told === (isCancelled ? 0 : 1) || (!hasBegun && account.outcome !== undefined && told === 0),
+        // `#note` judges whether a second cancel came too soon.
+        (isCancelled ? told <= 1 : told === 1) || (!hasBegun && account.outcome !== undefined && told === 0),
         () =>
           `cancel of ${root} told ${account.id} ${told} times, which had ${hasBegun ? "" : "not "}begun${isCancelled ? ", had been cancelled," : ""} and has ${account.outcome === undefined ? "not " : ""}ended`,
       );
@@ -139,6 +143,7 @@ export class CancelMonitor implements Monitor {
         hasBegun: false,
         hasEnded: false,
         isCancelled: false,
+        cancelledAt: 0,
         ...unknown,
       });
     }
@@ -148,8 +153,10 @@ export class CancelMonitor implements Monitor {
       if (course === undefined || entry.attempt === 0) continue;
       noteCall(course, entry);
       if (!isCancel(entry)) continue;
-      this.#judge.holds("CAN-1", !course.isCancelled, () => `${account.id} was told of a second cancel`);
+      const mayBeTold = !course.isCancelled || entry.at - course.cancelledAt >= CLEAN_UP_MS;
+      this.#judge.holds("CAN-1", mayBeTold, () => `${account.id} was told of a second cancel`);
       course.isCancelled = true;
+      course.cancelledAt = entry.at;
     }
     for (const effect of effects) {
       const course = "id" in effect ? this.#courses.get(effect.id) : undefined;
@@ -216,6 +223,9 @@ export class CancelMonitor implements Monitor {
     );
   }
 }
+
+/** After this time a handler that has caught a cancel may get another one, ms. */
+const CLEAN_UP_MS = 3_600_000;
 
 /** Status of the answer to a cancel or kill that came after the end. */
 const HAS_COMPLETED = 409;

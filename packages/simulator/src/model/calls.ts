@@ -27,7 +27,7 @@ import { engineFailure, failure } from "./texts.ts";
 
 type Calling = CallCommand | OneWayCallCommand;
 
-export function isEmptyKey(error: unknown): error is Refused {
+export function isBadKey(error: unknown): error is Refused {
   return error instanceof Refused && ["key-missing", "idempotency-key-invalid"].includes(error.code);
 }
 
@@ -42,7 +42,7 @@ export function call(
   try {
     submitCall(state, caller, command, id, record);
   } catch (error) {
-    if (!isEmptyKey(error) || command.type !== MessageType.Call) throw error;
+    if (!isBadKey(error) || command.type !== MessageType.Call) throw error;
     record();
     answer(state, caller, command.invocationIdCompletionId, { kind: "invocation-id", id });
     answer(state, caller, command.completionId, engineFailure(400, error.code));

@@ -14,7 +14,7 @@ import {
   type Message,
 } from "@holdfast/protocol";
 
-import { attach, call, isEmptyKey, moveStart } from "./calls.ts";
+import { attach, call, isBadKey, moveStart } from "./calls.ts";
 import { hasOpenStep, roomOf } from "./journal-limits.ts";
 import { ENTRY_OVERHEAD_BYTES, entryOf, idsOf, openOf } from "./journal.ts";
 import {
@@ -64,7 +64,7 @@ export function applyCommand(
   try {
     perform(state, invocation, message, record, takeId);
   } catch (error) {
-    if (error instanceof Refused) throw new Unacceptable(error.code, isEmptyKey(error));
+    if (error instanceof Refused) throw new Unacceptable(error.code, isBadKey(error));
     throw error;
   }
 }

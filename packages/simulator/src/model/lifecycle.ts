@@ -283,7 +283,7 @@ function callees(invocation: ModelInvocation): string[] {
  * Ends invocations that have not begun, and sends all others the cancel signal. Those that are backing off or paused start an
  * attempt at once.
  */
-export function cancel(state: ModelState, root: ModelInvocation): void {
+export function cancel(state: ModelState, root: ModelInvocation, by?: ModelInvocation): void {
   const seen = new Set<string>();
   const todo = [root.id];
   for (let id = todo.pop(); id !== undefined; id = todo.pop()) {
@@ -294,9 +294,10 @@ export function cancel(state: ModelState, root: ModelInvocation): void {
       complete(state, invocation, failure(409, "cancelled"));
       continue;
     }
-    const isRepeated = invocation.cancel !== "none";
+    const isRepeated = invocation.cancel !== "none" && (invocation === by || !hasGoneOn(state, invocation));
     if (!isRepeated) {
-      invocation.cancel = "told";
+      if (invocation.cancel === "none") invocation.cancel = "told";
+      invocation.cancelledAt = state.now;
       notify(state, invocation, CANCEL, "cancel");
     } else if (invocation === root && usesRestateSdk(invocation)) {
       invocation.cancel = "held";
@@ -322,6 +323,7 @@ export function tellHeldCancel(state: ModelState, invocation: ModelInvocation): 
     awaiting.namedSignals.length > 0;
   if (isCleaningUp) return;
   invocation.cancel = "told";
+  invocation.cancelledAt = state.now;
   notify(state, invocation, CANCEL, "cancel");
 }
 
@@ -355,4 +357,19 @@ export function kill(state: ModelState, root: ModelInvocation): void {
 
 export function abort(state: ModelState, { id, status, attempt }: ModelInvocation): void {
   if (status === "running") state.tell(id, `abort ${attempt}`);
+}
+
+const HOUR_MS = 3_600_000;
+
+/** An hour after its cancel it is at rest, and has no step or call under way that it began since. */
+function hasGoneOn({ now }: ModelState, invocation: ModelInvocation): boolean {
+  const { status, journal, cancelledAt = now } = invocation;
+  if (!["suspended", "running"].includes(status) || now - cancelledAt < HOUR_MS) return false;
+  const since = journal
+    .slice(journal.findLastIndex(({ cause }) => cause === "cancel"))
+    .map(({ message }) => message);
+  return ![...openOf(invocation).values()].some(
+    (command) =>
+      since.includes(command) && (command.type === MessageType.Run || command.type === MessageType.Call),
+  );
 }

@@ -57,6 +57,8 @@ export type ModelInvocation = {
   knownEntries: number;
   /** "held": a further cancel waits for the end of the clean-up. */
   cancel: "none" | "told" | "held";
+  /** When its handler was last told of a cancel. */
+  cancelledAt?: number;
   /** Failed attempts that count, since the last progress; and those in a row that were lost and do not. */
   retryCount: number;
   lostAttempts: number;

@@ -29,7 +29,7 @@ export function sendSignal(state: ModelState, sender: ModelInvocation, sent: Sen
   );
   if (target === undefined || target.status === "completed") return;
   if (sent.index === CANCEL_SIGNAL) {
-    if (!isPassedOn(sender, target)) cancel(state, target);
+    if (!isPassedOn(sender, target)) cancel(state, target, sender);
     return;
   }
   if (!isFull(state, target))

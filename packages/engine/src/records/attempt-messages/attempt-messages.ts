@@ -35,7 +35,7 @@ import {
 import { appendEntry, hasArrived, hasNewEntries, recordRunResult } from "../../rules/journal.ts";
 import { attemptIsOver } from "../../rules/refusals.ts";
 import { recordSchemaNote } from "../../rules/schemas.ts";
-import { isEmptyKey } from "../../rules/submit.ts";
+import { isBadKey } from "../../rules/submit.ts";
 import { timeAfter } from "../../rules/timers.ts";
 import { applyCommand } from "./apply-command.ts";
 import type { CommandContext } from "./context.ts";
@@ -260,7 +260,7 @@ function refuse(fold: Fold, row: Invocation, refusal: Refusal): void {
     relatedCommandIndex: row.commandCount,
     relatedCommandName: "",
     behavior:
-      PERMANENT_REFUSALS.has(refusal.code) || isEmptyKey(fold, refusal)
+      PERMANENT_REFUSALS.has(refusal.code) || isBadKey(fold, refusal)
         ? ErrorBehavior.Pause
         : ErrorBehavior.Retry,
     retryDelayMs: -1,

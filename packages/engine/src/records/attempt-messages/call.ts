@@ -10,7 +10,7 @@ import {
 import { must } from "../../assert.ts";
 import { hashBytes } from "../../hash.ts";
 import { hashJson, isHashOf } from "../../json-hash.ts";
-import { isFifthEdition, isFourthEdition } from "../../limits.ts";
+import { isFifthEdition, isFourthEdition, KEY_LENGTH_MAX } from "../../limits.ts";
 import type { InheritedCall, Invocation } from "../../rows.ts";
 import { completeInvocation } from "../../rules/completion.ts";
 import { findDeadlock } from "../../rules/deadlock.ts";
@@ -18,7 +18,7 @@ import type { Refusal } from "../../rules/fold.ts";
 import { inheritedCallOf } from "../../rules/identity.ts";
 import { answer } from "../../rules/journal.ts";
 import { isStrict } from "../../rules/restate.ts";
-import { isEmptyKey, isRefusal, resolveTarget, submit, type Submitted } from "../../rules/submit.ts";
+import { isBadKey, isRefusal, resolveTarget, submit, type Submitted } from "../../rules/submit.ts";
 import type { CommandContext } from "./context.ts";
 import { openOperation, refuseReusedId, refuseReusedIds } from "./steps.ts";
 
@@ -47,6 +47,12 @@ function submitCallee(
   if (isRefusal(target)) return target;
   if (callee.idempotencyKey === "")
     return { code: "idempotency-key-invalid", message: "The idempotency key is empty" };
+  const length = Math.max(callee.key.length, callee.idempotencyKey?.length ?? 0);
+  if (length > KEY_LENGTH_MAX && isFifthEdition(fold.tables.settings))
+    return {
+      code: "limit-exceeded",
+      message: `A key has ${length} characters, and at most ${KEY_LENGTH_MAX} are taken. Use its hash`,
+    };
   const earlier = inheritedCallOf(row, callee);
   const joined = earlier?.callee === undefined ? undefined : fold.tables.invocations.get(earlier.callee);
   if (joined !== undefined) {
@@ -88,7 +94,7 @@ export function callHandler(
   if (reused !== undefined) return reused;
   const submitted = submitCallee(context, command, 0);
   if ("code" in submitted)
-    return isEmptyKey(fold, submitted) ? failCall(context, command, record, submitted) : submitted;
+    return isBadKey(fold, submitted) ? failCall(context, command, record, submitted) : submitted;
   record();
   if (submitted.kind === "refused") return submitted.refusal;
   const child = submitted.row;
