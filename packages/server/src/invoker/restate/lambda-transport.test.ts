@@ -1,6 +1,7 @@
 /** Requests to functions and what they answer, or something else does in their place. */
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterEach, beforeEach, describe, it } from "node:test";
@@ -153,10 +154,12 @@ describe("a request to a function", () => {
   });
 
   it("that is given up is cut off", async () => {
-    let isCut = false;
-    respond = (response) => void response.on("close", () => (isCut = true));
-    await assert.rejects(ask(new Uint8Array(1), false, 50), /no answer within 50 ms/);
-    while (!isCut) await new Promise((resolve) => setImmediate(resolve));
+    const closed: Promise<unknown>[] = [];
+    respond = (response) => void closed.push(once(response, "close"));
+    // On a busy machine a request can be given up before it has arrived.
+    while (closed.length === 0)
+      await assert.rejects(ask(new Uint8Array(1), false, 50), /no answer within 50 ms/);
+    await Promise.all(closed);
   });
 });
 
