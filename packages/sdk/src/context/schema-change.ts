@@ -27,22 +27,30 @@ function isMissing(value: unknown, { path = [] }: StandardIssue): boolean {
 }
 
 export interface Completion {
-  /** The recorded value, with the fields that only the new output has. */
+  /** The recorded value, with the declared fields that only the new output has. */
   readonly value: unknown;
   readonly added: StandardIssue[];
+  /** What else only the new output has. It may differ from run to run, like the random keys of a record. */
+  readonly leftOut: StandardIssue[];
   /** Fields that have another type in the new output. */
   readonly misfits: StandardIssue[];
 }
 
 /** What was recorded stays, so that a random or clock default does not change. `recorded` is changed in place. */
-export function complete(recorded: unknown, output: unknown): Completion {
+export function complete(
+  recorded: unknown,
+  output: unknown,
+  isDeclared: (path: Path) => boolean,
+): Completion {
+  const leftOut: StandardIssue[] = [];
   const added: StandardIssue[] = [];
   const misfits: StandardIssue[] = [];
   const visit = (old: unknown, now: unknown, path: Path): unknown => {
     if (now === undefined || now === null || old === null) return old;
     if (old === undefined) {
-      added.push({ path, message: "is new" });
-      return now;
+      const isField = isDeclared(path);
+      (isField ? added : leftOut).push({ path, message: "is new" });
+      return isField ? now : old;
     }
     const [was, is] = [typeName(old), typeName(now)];
     if (was !== is) misfits.push({ path, message: `was recorded as ${was}, and is ${is} now` });
@@ -56,7 +64,7 @@ export function complete(recorded: unknown, output: unknown): Completion {
     }
     return old;
   };
-  return { value: visit(recorded, output, []), added, misfits };
+  return { value: visit(recorded, output, []), added, leftOut, misfits };
 }
 
 function typeName(value: NonNullable<unknown>): string {

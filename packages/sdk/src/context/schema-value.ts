@@ -4,6 +4,7 @@
  */
 import { encodeValue, type Result, type SchemaNote } from "@holdfast/protocol";
 
+import { declaredFields } from "../definition/declared-fields.ts";
 import { traitsOf, type SchemaTraits } from "../definition/schema-traits.ts";
 import { PauseError, terminalErrorOf, type TerminalError } from "../errors.ts";
 import { AttemptOver } from "../replay/attempt-over.ts";
@@ -180,10 +181,10 @@ class Reading {
     return waitForPerson(this.#session, this.#stored.what, checked.issues);
   }
 
-  /** The schema may have changed: the recorded value stays if it fits, and gets the fields that are new. */
+  /** The schema may have changed: the recorded value stays if it fits, and gets the fields that a changed one declares. */
   #compare({ note, result }: Noted, checked: StandardResult<unknown>): unknown {
     const session = this.#session;
-    const { what } = this.#stored;
+    const { what, schema } = this.#stored;
     const isOtherSchema = note.schema.split("@")[0] !== this.#traits.fingerprint;
     const recorded = this.#recorded(result);
     if (checked.issues !== undefined) {
@@ -194,11 +195,16 @@ class Reading {
       );
       return this.#accept(recorded);
     }
-    const { value, added, misfits } = complete(recorded, checked.value);
+    if (!isOtherSchema) return recorded;
+    const { value, added, leftOut, misfits } = complete(recorded, checked.value, declaredFields(schema));
     if (misfits.length > 0) return waitForPerson(session, what, misfits);
+    if (leftOut.length > 0)
+      session.warn(
+        `${what} stays as it was accepted, without what its schema adds and does not declare: ${describeIssues(leftOut)}`,
+      );
     if (added.length > 0)
       session.notes.suspicion ??= `The schema of the present code adds to ${what}, and what was recorded lacks that: ${describeIssues(added)}. ${waysOut(session.invocationId)}`;
-    return isOtherSchema || added.length > 0 ? this.#accept(value) : value;
+    return this.#accept(value);
   }
 }
 

@@ -10,7 +10,7 @@ export type WithDefault = Program & { readonly drawn?: string };
 
 /** The schemas of the two versions differ, so an invocation that moves to the other one meets a changed schema. */
 export function programSchema(host: ProgramHost, version: number): StandardSchema<Program, WithDefault> {
-  const describe = (): object => ({ type: "object", title: `version ${version}` });
+  const describe = (): object => ({ type: "object", properties: { [`of ${version}`]: { type: "boolean" } } });
   const standard = {
     validate: (value: unknown) => ({
       value: { ...(value as Program), drawn: host.draw(), [`of ${version}`]: true },

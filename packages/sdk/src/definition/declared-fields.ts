@@ -1,0 +1,44 @@
+/** Tells the fields that a schema names from keys that are data: those of a record, and those that a conversion makes. */
+import type { StandardSchema } from "../standard-schema.ts";
+import { jsonSchemaOf } from "./json-schema.ts";
+import { traitsOf } from "./schema-traits.ts";
+
+type Node = Record<PropertyKey, unknown>;
+
+/** Where zod 4, zod 3, valibot and JSON Schema keep an object's fields, the schema of all items, and schemas of the same value. */
+const FIELDS = ["shape", "entries", "properties"];
+const ITEMS = ["element", "valueType", "type", "item", "value", "items", "additionalProperties"];
+const INNER = ["innerType", "in", "out", "schema", "getter", "left", "right", "wrapped", "allOf"];
+const BRANCHES = ["options", "anyOf", "oneOf"];
+/** Ends the search in a schema that contains itself. */
+const WRAPPERS_MAX = 12;
+
+/** Returns a function that is true if the schema certainly names the field at the end of a path. */
+export function declaredFields(schema: StandardSchema): (path: readonly PropertyKey[]) => boolean {
+  const { callsUser } = traitsOf(schema);
+  const declares = (node: unknown, path: readonly PropertyKey[], wrappers = 0): boolean => {
+    const [key, ...rest] = path;
+    if (!isNode(node) || key === undefined || wrappers > WRAPPERS_MAX) return false;
+    const definition =
+      (node["_zod"] as { def?: Node } | undefined)?.def ?? (node["_def"] as Node | undefined) ?? node;
+    const part = (name: string): unknown => {
+      const found = definition[name];
+      return typeof found === "function" && (name === "shape" || name === "getter") ? found() : found;
+    };
+    const fields = FIELDS.map(part).find(isNode);
+    if (fields !== undefined && Object.hasOwn(fields, key))
+      return rest.length === 0 || declares(fields[key], rest);
+    // A check of the user's can send the same value down another branch, unless a field picks the branch.
+    const inner = callsUser && part("discriminator") === undefined ? INNER : [...INNER, ...BRANCHES];
+    return (
+      ITEMS.some((name) => declares(part(name), rest)) ||
+      inner.flatMap(part).some((same) => declares(same, path, wrappers + 1))
+    );
+  };
+  const described = jsonSchemaOf(schema, "input");
+  return (path) => declares(schema, path) || declares(described, path);
+}
+
+function isNode(value: unknown): value is Node {
+  return typeof value === "object" && value !== null;
+}

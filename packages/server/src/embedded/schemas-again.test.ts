@@ -1,0 +1,62 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { workflow, type StandardSchema } from "@holdfast/sdk";
+import { z } from "zod";
+
+import { createTestEngine } from "./test-engine.ts";
+import { statusOf } from "./testing/semantics-rig.ts";
+
+const log = () => {};
+const byHand = (validate): StandardSchema => ({ "~standard": { validate } });
+
+/** Accepts `input` with `schemaOf(false)`, and wakes in a process with `schemaOf(true)`. Returns what the handler has then. */
+async function afterRestart(schemaOf: (isLater: boolean) => StandardSchema, input: unknown) {
+  const nap = (isLater) =>
+    workflow("nap", { input: schemaOf(isLater) }, async (ctx, value) => {
+      await ctx.sleep("1h");
+      return value;
+    });
+  const first = await createTestEngine({ services: [nap(false)], log });
+  const { invocationId } = await first.send(nap(false), "k", input);
+  await first.settle();
+  await using engine = await first.restart([nap(true)]);
+  await engine.advance("61m");
+  return (await engine.handle(invocationId).output())?.value ?? statusOf(engine, invocationId);
+}
+
+describe("an accepted value", () => {
+  it("gets nothing from a schema that is not known to have changed", async () => {
+    const keyed = (isLater) => byHand((seat) => ({ value: { [isLater ? "b" : "a"]: seat } }));
+    assert.deepEqual(await afterRestart(keyed, 7), { a: 7 });
+  });
+
+  it("gets the fields that a changed schema declares, at any depth, and no key that is data", async () => {
+    const trip = (isLater) => {
+      const stop = z.object({ town: z.string(), ...(isLater && { nights: z.number().default(1) }) });
+      return z.object({
+        stops: z.array(stop).optional(),
+        byDay: z.record(z.string(), stop),
+        seats: z.number().transform((seat) => ({ [isLater ? "nights" : "first"]: seat })),
+        tags: z.record(z.string(), z.number()).default(() => ({ [isLater ? "b" : "a"]: 1 })),
+      });
+    };
+    const [sent, full] = [{ town: "Ulm" }, { town: "Ulm", nights: 1 }];
+    assert.deepEqual(await afterRestart(trip, { stops: [sent], byDay: { mon: sent }, seats: 7 }), {
+      stops: [full],
+      byDay: { mon: full },
+      seats: { first: 7 },
+      tags: { a: 1 },
+    });
+  });
+
+  it("gets no field of another branch of a union", async () => {
+    const fare = (isLater) =>
+      z.union([
+        z.object({}).refine(() => !isLater),
+        z.object({ fee: z.number().default(5) }),
+        z.literal(isLater),
+      ]);
+    assert.deepEqual(await afterRestart(fare, {}), {});
+  });
+});
