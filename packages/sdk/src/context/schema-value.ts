@@ -90,12 +90,15 @@ class Reading {
     if (note.isUnstorable === true) return this.#run((checked) => this.#makeAgain(checked), this.#failed);
     // What a cancel has to clean up was done with the recorded value, whatever the schema is now.
     if (note.schema !== this.#fingerprint && result.kind !== "failure" && !this.#session.notes.isCancelAhead)
-      return this.#run((checked) => this.#compare(noted, checked), this.#failed);
+      return this.#run(
+        (checked) => this.#compare(noted, checked),
+        (error) => this.#threwAgain(noted, error),
+      );
     if (note.isAsync !== true) return this.#recorded(result);
     return this.#session.notes.inTurn(Promise.resolve()).then(() => this.#recorded(result));
   }
 
-  #run(use: (checked: StandardResult<unknown>) => unknown, threw: (error: unknown) => never): unknown {
+  #run(use: (checked: StandardResult<unknown>) => unknown, threw: (error: unknown) => unknown): unknown {
     const value = this.#stored.decode();
     this.#session.notes.hasJudged = true;
     let checked: ReturnType<typeof validate>;
@@ -181,19 +184,33 @@ class Reading {
     return waitForPerson(this.#session, this.#stored.what, checked.issues);
   }
 
+  #isOtherThan(note: SchemaNote): boolean {
+    return note.schema.split("@")[0] !== this.#traits.fingerprint;
+  }
+
+  #keep(recorded: unknown, objection: string): unknown {
+    this.#session.warn(
+      `${this.#stored.what} stays as it was accepted, although its schema now says: ${objection}`,
+    );
+    return this.#accept(recorded);
+  }
+
+  /** Only a function of the user's throws. The TypeError of a changed schema is how such a function meets a missing field. */
+  #threwAgain({ note, result }: Noted, error: unknown): unknown {
+    if (error instanceof TypeError && this.#isOtherThan(note)) return this.#failed(error);
+    return this.#keep(this.#recorded(result), messageOf(error));
+  }
+
   /** The schema may have changed: the recorded value stays if it fits, and gets the fields that a changed one declares. */
   #compare({ note, result }: Noted, checked: StandardResult<unknown>): unknown {
     const session = this.#session;
     const { what, schema } = this.#stored;
-    const isOtherSchema = note.schema.split("@")[0] !== this.#traits.fingerprint;
+    const isOtherSchema = this.#isOtherThan(note);
     const recorded = this.#recorded(result);
     if (checked.issues !== undefined) {
       const misfits = issuesOfForm(checked.issues, this.#stored.decode(), isOtherSchema);
       if (misfits.length > 0) return waitForPerson(session, what, misfits);
-      session.warn(
-        `${what} stays as it was accepted, although its schema now says: ${describeIssues(checked.issues)}`,
-      );
-      return this.#accept(recorded);
+      return this.#keep(recorded, describeIssues(checked.issues));
     }
     if (!isOtherSchema) return recorded;
     const { value, added, leftOut, misfits } = complete(recorded, checked.value, declaredFields(schema));

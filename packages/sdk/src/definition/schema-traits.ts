@@ -44,7 +44,18 @@ export function traitsOf(schema: StandardSchema): SchemaTraits {
 
 /** True if the issue comes from a function such as `refine`, whose answer may depend on more than the value. */
 export function isOwnCheck(issue: StandardIssue): boolean {
-  return OWN_CHECKS.has(Reflect.get(issue, "code") ?? Reflect.get(issue, "type"));
+  const field = (name: string): unknown => Reflect.get(issue, name);
+  // The bound of a date is usually read from the clock when the process starts.
+  if (OWN_CHECKS.has(field("code") ?? field("type")) || field("origin") === "date") return true;
+  // A union has the issues of each branch. The form fits if it fits one of them.
+  const branches = field("errors") ?? field("unionErrors") ?? field("issues");
+  return (
+    Array.isArray(branches) &&
+    branches.some((branch: object) => {
+      const issues = [Reflect.get(branch, "issues") ?? branch].flat() as StandardIssue[];
+      return issues.length > 0 && issues.every(isOwnCheck);
+    })
+  );
 }
 
 /** FNV-1a, 32 bits. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { workflow, type StandardSchema } from "@holdfast/sdk";
+import { TerminalError, workflow, type StandardSchema } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { createTestEngine } from "./test-engine.ts";
@@ -58,5 +58,39 @@ describe("an accepted value", () => {
         z.literal(isLater),
       ]);
     assert.deepEqual(await afterRestart(fare, {}), {});
+  });
+});
+
+describe("a check of the user's that fails later", () => {
+  const fail = (error) => {
+    throw error;
+  };
+  const changed = (field) => (isLater) =>
+    z.object({ field: field(isLater), ...(isLater && { note: z.string().optional() }) });
+
+  for (const [name, schemaOf, field] of [
+    ["throws", (isLater) => byHand((value) => (isLater ? fail(new TypeError("gone")) : { value })), 1],
+    [
+      "throws for good",
+      changed((isLater) => z.any().refine(() => !isLater || fail(new TerminalError("gone")))),
+      1,
+    ],
+    [
+      "is in a union",
+      changed((isLater) => z.union([z.int(), z.number()].map((one) => one.refine(() => !isLater)))),
+      1,
+    ],
+    ["bounds a date", changed((isLater) => z.date().min(new Date(isLater ? 9 : 0))), new Date(5)],
+  ] as const) {
+    it(`stops no run if it ${name}`, async () => {
+      assert.deepEqual(await afterRestart(schemaOf, { field }), { field });
+    });
+  }
+
+  it("hides no change of form", async () => {
+    const union = changed((isLater) => (isLater ? z.union([z.string(), z.boolean()]) : z.number()));
+    assert.equal(await afterRestart(union, { field: 1 }), "paused");
+    const reads = changed((isLater) => z.any().refine((value) => !isLater || value.town.length > 0));
+    assert.equal(await afterRestart(reads, { field: 1 }), "backing-off");
   });
 });
