@@ -2,11 +2,18 @@
 import { MessageType, UNDO_PREFIX, type Command, type Failure, type OutputCommand } from "@holdfast/protocol";
 
 import type { RunOptions, StepContext, Undo } from "../context.ts";
-import { PauseError, terminalErrorOf, UnawaitedOperationError, type TerminalError } from "../errors.ts";
+import {
+  CancelledError,
+  PauseError,
+  terminalErrorOf,
+  UnawaitedOperationError,
+  type TerminalError,
+} from "../errors.ts";
 import type { StandardSchema } from "../standard-schema.ts";
-import { failureOf } from "./failure.ts";
+import { failureOf, messageOf } from "./failure.ts";
 import { describeOperation, type Operation, type OperationKind } from "./operation.ts";
 import type { RunStep } from "./run-step.ts";
+import type { SchemaNotes } from "./schema-notes.ts";
 import type { StoredValues } from "./stored-values.ts";
 import { didNothing } from "./unsure-end.ts";
 import { describeIssues, validate } from "./validate.ts";
@@ -28,7 +35,7 @@ export interface Undoable {
 export interface FinishHost {
   readonly undoables: readonly Undoable[];
   readonly values: StoredValues;
-  readonly notes: { readonly hasJudged: boolean };
+  readonly notes: Pick<SchemaNotes, "hasJudged" | "isCancelAhead" | "isCancelBehind">;
   peekRecorded(): Command | undefined;
   unsettledOperations(): readonly Operation[];
   /** Drops all waits: the handler has returned, so nothing continues when they end. */
@@ -44,6 +51,7 @@ export interface FinishHost {
     undoes: RunStep,
   ): Promise<unknown>;
   warn(message: string): void;
+  finish(outcome: Outcome): void;
   complete(): void;
   failWith(error: unknown): void;
 }
@@ -59,12 +67,31 @@ export async function finishHandler(
     if (recorded?.type === MessageType.Output && outcome.kind !== "threw") {
       session.issue(recorded);
       session.complete();
-    } else if (outcome.kind === "returned") await succeed(session, outcome.value, output);
+    } else if (outcome.kind === "returned") await succeedOrCancel(session, outcome.value, output);
     else if (outcome.kind === "failed") await failTerminally(session, outcome.error);
     else throw outcome.error;
   } catch (error) {
     session.failWith(error);
   }
+}
+
+/** The handler has no wait left at which a cancel could reach it. So if its result cannot be recorded, the cancel takes effect here. */
+async function succeedOrCancel(
+  session: FinishHost,
+  value: unknown,
+  output: StandardSchema | undefined,
+): Promise<void> {
+  const isCancelled = (): boolean => session.notes.isCancelAhead || session.notes.isCancelBehind;
+  const next = session.peekRecorded();
+  // An undo that has begun goes on, also if the result would fit now.
+  const isUndoing = next?.type === MessageType.Run && next.name?.startsWith(UNDO_PREFIX) === true;
+  try {
+    if (!isUndoing || !isCancelled()) return await succeed(session, value, output);
+  } catch (error) {
+    if (!isCancelled()) throw error;
+    session.warn(`cancelled, because the result cannot be recorded: ${messageOf(error)}`);
+  }
+  session.finish({ kind: "threw", error: new CancelledError() });
 }
 
 async function succeed(

@@ -50,6 +50,7 @@ export class Inbox {
   #isScheduled = false;
   #round = 0;
   #cancels = 0;
+  #hadCancel = false;
   /** Number of promises of `inTurn` that have not had their turn, and the turn of the last one. */
   #pending = 0;
   #lastTurn: Promise<unknown> | undefined = undefined;
@@ -71,6 +72,11 @@ export class Inbox {
   /** True if a cancel has not been delivered yet. */
   get hasCancel(): boolean {
     return this.#cancels > 0;
+  }
+
+  /** True if a cancel has been delivered. */
+  get hadCancel(): boolean {
+    return this.#hadCancel;
   }
 
   get isHeld(): boolean {
@@ -160,7 +166,10 @@ export class Inbox {
       this.#next = 0;
     }
     this.#round = this.#turns.touch();
-    if (isCancel(message)) this.#cancels -= 1;
+    if (isCancel(message)) {
+      this.#cancels -= 1;
+      this.#hadCancel = true;
+    }
     this.#reader.deliver(message);
     if (this.#known === 0) return;
     this.#known -= 1;

@@ -82,6 +82,11 @@ export class SchemaNotes implements EngineEnd {
     return this.#inbox.hasCancel;
   }
 
+  /** True if the handler has got a cancel. */
+  get isCancelBehind(): boolean {
+    return this.#inbox.hadCancel;
+  }
+
   /** True if the next command is the recorded end of the invocation. */
   get isOutputNext(): boolean {
     return this.#commands.peek()?.type === MessageType.Output;

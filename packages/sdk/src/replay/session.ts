@@ -162,12 +162,12 @@ export class Session
     try {
       result = contexts === undefined ? invoke() : contexts.runHandler(this, invoke);
     } catch (error) {
-      this.#finish({ kind: "threw", error });
+      this.finish({ kind: "threw", error });
       return;
     }
     Promise.resolve(result).then(
-      (value) => this.#finish({ kind: "returned", value }),
-      (error: unknown) => this.#finish({ kind: "threw", error }),
+      (value) => this.finish({ kind: "returned", value }),
+      (error: unknown) => this.finish({ kind: "threw", error }),
     );
   }
 
@@ -462,9 +462,10 @@ export class Session
 
   // -- the end ---------------------------------------------------------------------------------------------------------
 
-  #finish(result: Outcome): void {
+  finish(result: Outcome): void {
     if (this.#isOver) return;
     this.#isFinishing = true;
+    if (result.kind === "returned") this.#isCancelPending = false;
     const outcome = result.kind === "threw" ? { ...result, error: readable(result.error) } : result;
     const terminal = outcome.kind === "threw" ? terminalErrorOf(outcome.error) : undefined;
     this.#reportsLateCall = outcome.kind === "returned" || terminal !== undefined;

@@ -5,7 +5,7 @@ import { TerminalError, workflow, type StandardSchema } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { createTestEngine } from "./test-engine.ts";
-import { statusOf } from "./testing/semantics-rig.ts";
+import { CANCELLED, statusOf } from "./testing/semantics-rig.ts";
 
 const log = () => {};
 const byHand = (validate): StandardSchema => ({ "~standard": { validate } });
@@ -92,5 +92,43 @@ describe("a check of the user's that fails later", () => {
     assert.equal(await afterRestart(union, { field: 1 }), "paused");
     const reads = changed((isLater) => z.any().refine((value) => !isLater || value.town.length > 0));
     assert.equal(await afterRestart(reads, { field: 1 }), "backing-off");
+  });
+});
+
+describe("a run whose result cannot be recorded", () => {
+  const sale = (output: StandardSchema, undo: () => void) =>
+    workflow("sale", { output }, async (ctx) => {
+      await ctx.run("reserve", () => {}, { undo });
+      return "seven";
+    });
+
+  for (const [reason, output] of [
+    ["does not fit", z.number()],
+    ["cannot be stored", z.string().transform(() => () => {})],
+  ] as const) {
+    it(`is undone by a cancel if it ${reason}`, async () => {
+      let undone = 0;
+      const flow = sale(output, () => void (undone += 1));
+      await using engine = await createTestEngine({ services: [flow], log });
+      const run = await engine.send(flow, "k");
+      await engine.settle();
+      assert.equal(statusOf(engine, run.invocationId), "paused");
+      await run.cancel();
+      await engine.settle();
+      await assert.rejects(run.output(), CANCELLED);
+      assert.equal(undone, 1);
+    });
+  }
+
+  it("stays cancelled if the schema is mended during the undo", async () => {
+    const flow = sale(z.number(), () => assert.fail("the shop is closed"));
+    const first = await createTestEngine({ services: [flow], log });
+    const run = await first.send(flow, "k");
+    await first.settle();
+    await run.cancel();
+    await first.settle();
+    await using engine = await first.restart([sale(z.string(), () => {})]);
+    await engine.advance("1m");
+    await assert.rejects(engine.handle(run.invocationId).output(), CANCELLED);
   });
 });
