@@ -20,6 +20,8 @@ interface Source {
   readonly schema: StandardSchema;
   readonly what: string;
   readonly place: ValuePlace;
+  /** True for a value that the handler gives, and does not wait for. */
+  readonly isOffer?: true;
   /** Whether the sender was promised another schema: "yes", "maybe" if it cannot describe itself, or "no". */
   readonly wasOther: () => "yes" | "maybe" | "no";
 }
@@ -72,7 +74,11 @@ export class CheckedWaits {
       offer: (bytes, value) => {
         const subject = this.#numbered(`value for ${what}`);
         if (this.#wasUnchecked(subject)) return value;
-        return this.#read({ ...source, wasOther: never }, { kind: "value", value: bytes }, () => subject);
+        return this.#read(
+          { ...source, wasOther: never, isOffer: true },
+          { kind: "value", value: bytes },
+          () => subject,
+        );
       },
     };
   }
@@ -103,6 +109,7 @@ export class CheckedWaits {
       bytes,
       decode,
       refused,
+      isAwaited: source.isOffer !== true,
       subject: subject(bytes),
     });
   }

@@ -2,15 +2,15 @@
  * Reads a stored value through a schema. The schema runs in the first attempt that reads the value, and later attempts take what
  * it noted. Only a schema that may have changed sees the value again (docs/schemas.md).
  */
-import { encodeValue, type Result, type SchemaNote } from "@holdfast/protocol";
+import { encodeValue, type Failure, type Result, type SchemaNote } from "@holdfast/protocol";
 
 import { declaredFields } from "../definition/declared-fields.ts";
 import { traitsOf, type SchemaTraits } from "../definition/schema-traits.ts";
-import { PauseError, terminalErrorOf, type TerminalError } from "../errors.ts";
+import { CancelledError, PauseError, terminalErrorOf, type TerminalError } from "../errors.ts";
 import { AttemptOver } from "../replay/attempt-over.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { errorOf, failureOf, messageOf } from "../replay/failure.ts";
-import type { Noted } from "../replay/schema-notes.ts";
+import { NoAnswer, type Noted } from "../replay/schema-notes.ts";
 import type { Session } from "../replay/session.ts";
 import { describeIssues, validate } from "../replay/validate.ts";
 import type { StandardIssue, StandardResult, StandardSchema } from "../standard-schema.ts";
@@ -24,6 +24,8 @@ export interface StoredValue {
   readonly what: string;
   readonly bytes: Uint8Array;
   readonly place: ValuePlace;
+  /** True if an operation waits for the value, which a cancel can end. */
+  readonly isAwaited: boolean;
   /** Returns a new copy each time, because schemas and handlers may change theirs. */
   decode(): unknown;
   /** Call if the schema refuses a value without a note. Returns the error for the handler, or the value to go on with. */
@@ -33,6 +35,8 @@ export interface StoredValue {
 /** A smaller value is copied into its note without asking whether only its spelling differs, bytes. */
 const COPIED_BYTES_MAX = 256;
 const AS_IT_WAS: Result = { kind: "void" };
+/** Message of the failure that is noted for a schema that gave way to a cancel. */
+const GAVE_WAY = "Cancelled before a schema had answered";
 
 /** Schemas whose output could not be stored, and of which the log has told. */
 const warnedOf = new WeakSet<StandardSchema>();
@@ -81,24 +85,37 @@ class Reading {
   }
 
   read(noted: Noted | undefined): unknown {
+    const { notes, start } = this.#session;
     if (noted === undefined)
       return this.#run(
         (checked) => this.#judge(checked),
         (error) => this.#threw(error),
+        // Giving way has to be noted, and recorded commands may follow from the answer.
+        start.takesSchemaNotes === true && !notes.isReplaying && !notes.isOutputNext,
       );
     const { note, result } = noted;
-    if (note.isUnstorable === true) return this.#run((checked) => this.#makeAgain(checked), this.#failed);
+    if (note.isUnstorable === true)
+      return this.#run(
+        (checked) => this.#makeAgain(checked),
+        (error) => (notes.isCancelAhead ? this.#stored.decode() : this.#failed(error)),
+        false,
+      );
     // What a cancel has to clean up was done with the recorded value, whatever the schema is now.
     if (note.schema !== this.#fingerprint && result.kind !== "failure" && !this.#session.notes.isCancelAhead)
       return this.#run(
         (checked) => this.#compare(noted, checked),
         (error) => this.#threwAgain(noted, error),
+        true,
       );
     if (note.isAsync !== true) return this.#recorded(result);
     return this.#session.notes.inTurn(Promise.resolve()).then(() => this.#recorded(result));
   }
 
-  #run(use: (checked: StandardResult<unknown>) => unknown, threw: (error: unknown) => unknown): unknown {
+  #run(
+    use: (checked: StandardResult<unknown>) => unknown,
+    threw: (error: unknown) => unknown,
+    yieldsToCancel: boolean,
+  ): unknown {
     const value = this.#stored.decode();
     this.#session.notes.hasJudged = true;
     let checked: ReturnType<typeof validate>;
@@ -109,13 +126,22 @@ class Reading {
     }
     if (!(checked instanceof Promise)) return use(checked);
     this.#isAsync = true;
-    return this.#session.notes.inTurn(checked).then(use, threw);
+    const { notes } = this.#session;
+    return notes.inTurn(notes.inTime(checked, this.#stored.what, yieldsToCancel)).then(use, threw);
   }
 
   #recorded(result: Result): unknown {
-    if (result.kind === "failure") throw errorOf(result.failure);
+    if (result.kind === "failure") throw this.#errorOf(result.failure);
     if (result.kind === "void") return this.#stored.decode();
     return this.#session.values.decode(result.value, this.#stored.place);
+  }
+
+  /** A wait whose schema gave way stays open until the cancel has its turn, so that the handler gets that cancel only once. */
+  #errorOf(failure: Failure): unknown {
+    const { isCancelAhead, isCancelBehind } = this.#session.notes;
+    const staysOpen =
+      failure.message === GAVE_WAY && this.#stored.isAwaited && isCancelAhead && !isCancelBehind;
+    return staysOpen ? new AttemptOver() : errorOf(failure);
   }
 
   #judge(checked: StandardResult<unknown>): unknown {
@@ -126,16 +152,28 @@ class Reading {
 
   /** A TerminalError is the schema's answer. Any other error says nothing of the value, and the schema runs again. */
   #threw(error: unknown): never {
+    if (error instanceof NoAnswer) return this.#giveUp(error);
     const terminal = terminalErrorOf(error);
     if (terminal !== undefined) this.#note({ kind: "failure", failure: failureOf(terminal) }, true);
     throw error;
   }
 
-  readonly #failed = (error: unknown): never => {
+  #giveUp(error: NoAnswer): never {
+    if (!error.isForCancel) {
+      this.#session.failWith(error);
+      throw new AttemptOver();
+    }
+    this.#session.warn(error.message);
+    const failure = failureOf(new CancelledError(GAVE_WAY));
+    this.#note({ kind: "failure", failure }, true);
+    throw this.#errorOf(failure);
+  }
+
+  #failed(error: unknown): never {
     const message = `${this.#stored.what} was accepted earlier, and the schema of the present code throws: ${messageOf(error)}`;
     this.#session.failWith(new Error(message, { cause: error }));
     throw new AttemptOver();
-  };
+  }
 
   /** Notes the output, and returns it as later attempts will get it. */
   #accept(output: unknown): unknown {

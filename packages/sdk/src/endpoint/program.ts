@@ -28,6 +28,7 @@ export function programOf(handler: DefinedHandler): Program {
       const value = readThroughSchema(session, {
         schema,
         subject: "input",
+        isAwaited: false,
         what,
         bytes: input.value,
         place,

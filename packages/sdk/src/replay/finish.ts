@@ -35,7 +35,7 @@ export interface Undoable {
 export interface FinishHost {
   readonly undoables: readonly Undoable[];
   readonly values: StoredValues;
-  readonly notes: Pick<SchemaNotes, "hasJudged" | "isCancelAhead" | "isCancelBehind">;
+  readonly notes: Pick<SchemaNotes, "hasJudged" | "isCancelAhead" | "isCancelBehind" | "inTime">;
   peekRecorded(): Command | undefined;
   unsettledOperations(): readonly Operation[];
   /** Drops all waits: the handler has returned, so nothing continues when they end. */
@@ -103,7 +103,7 @@ async function succeed(
   if (forgottenOf(session.unsettledOperations()) !== undefined) await session.whenQuiet();
   refuseForgotten(forgottenOf(session.unsettledOperations()));
   session.forgetWaits();
-  const checked = output === undefined ? { value } : await validate(output, value);
+  const checked = output === undefined ? { value } : await checkResult(session, output, value);
   if (checked.issues !== undefined) {
     throw new PauseError(
       `the result does not fit the handler's output schema: ${describeIssues(checked.issues)}`,
@@ -112,6 +112,15 @@ async function succeed(
   const bytes = session.values.encode(checked.value, "result of the handler", session.values.output());
   session.issue({ type: MessageType.Output, result: { kind: "value", value: bytes } });
   session.complete();
+}
+
+function checkResult(
+  session: FinishHost,
+  output: StandardSchema,
+  value: unknown,
+): ReturnType<typeof validate> {
+  const answer = validate(output, value);
+  return answer instanceof Promise ? session.notes.inTime(answer, "the result", false) : answer;
 }
 
 /**

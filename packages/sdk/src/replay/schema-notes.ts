@@ -44,6 +44,22 @@ export interface SchemaNotesHost {
   awaited(): readonly Operation[];
 }
 
+/** How long an asynchronous schema may take, and how often it is looked after meanwhile, ms. */
+const ANSWER_MS_MAX = 60_000;
+const LOOK_MS = 250;
+
+/** An asynchronous schema is no longer waited for. */
+export class NoAnswer extends Error {
+  readonly isForCancel: boolean;
+
+  constructor(what: string, isForCancel: boolean) {
+    super(
+      `the schema of ${what} has not answered ${isForCancel ? "before the cancel" : `within ${ANSWER_MS_MAX / 1_000} s`}`,
+    );
+    this.isForCancel = isForCancel;
+  }
+}
+
 type NoteSignal = SignalNotification & { readonly note: SchemaNote };
 
 export function isNote(message: EngineMessage): message is NoteSignal {
@@ -106,6 +122,22 @@ export class SchemaNotes implements EngineEnd {
   /** See `Inbox.inTurn`. */
   inTurn<Value>(work: Promise<Value>): Promise<Value> {
     return this.#inbox.inTurn(work);
+  }
+
+  /** Rejects with NoAnswer if the schema takes too long or, with `yieldsToCancel`, keeps a cancel waiting. */
+  inTime<Value>(answer: Promise<Value>, what: string, yieldsToCancel: boolean): Promise<Value> {
+    const { timers, elapsed } = this.#host.environment;
+    const end = elapsed() + ANSWER_MS_MAX;
+    return new Promise((resolve, reject) => {
+      const look = (): void => {
+        if (this.#isClosed) return;
+        const isForCancel = yieldsToCancel && this.isCancelAhead;
+        if (isForCancel || elapsed() >= end) reject(new NoAnswer(what, isForCancel));
+        else stop = timers.set(LOOK_MS, look);
+      };
+      let stop = timers.set(LOOK_MS, look);
+      void answer.then(resolve, reject).then(() => stop());
+    });
   }
 
   /** True while a note is not durable whose schema may answer differently after a crash. No step may act on that value. */

@@ -5,7 +5,7 @@ import { TerminalError, workflow, type StandardSchema } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { createTestEngine } from "./test-engine.ts";
-import { CANCELLED, statusOf } from "./testing/semantics-rig.ts";
+import { CANCELLED, rowOf, statusOf } from "./testing/semantics-rig.ts";
 
 const log = () => {};
 const byHand = (validate): StandardSchema => ({ "~standard": { validate } });
@@ -130,5 +130,54 @@ describe("a run whose result cannot be recorded", () => {
     await using engine = await first.restart([sale(z.string(), () => {})]);
     await engine.advance("1m");
     await assert.rejects(engine.handle(run.invocationId).output(), CANCELLED);
+  });
+});
+
+describe("a schema that does not answer", () => {
+  const silent = z.string().refine(() => new Promise(() => {}));
+
+  for (const [option, name] of [
+    ["input", "the input of ask/run"],
+    ["output", "the result"],
+  ] as const) {
+    it(`fails the attempt with the name of the ${option}, and lets a cancel through`, async () => {
+      const ask = workflow("ask", { [option]: silent }, (_ctx, text: string) => text);
+      await using engine = await createTestEngine({ services: [ask], log });
+      const run = await engine.send(ask, "k", "hello");
+      await engine.advance("61s");
+      assert.match(
+        rowOf(engine, run.invocationId).lastFailure?.message ?? "",
+        new RegExp(`schema of ${name} .* 60 s`),
+      );
+      await run.cancel();
+      await engine.advance("61s");
+      await assert.rejects(run.output(), { status: 409 });
+    });
+  }
+
+  it("gives way to a cancel, which the handler gets once, also in a replay in which the schema would answer", async () => {
+    const events: string[] = [];
+    const ask = (reply: StandardSchema) =>
+      workflow("ask", { promises: { reply } }, async (ctx) => {
+        await ctx.run("open", () => {}, { undo: () => void events.push("undone") });
+        try {
+          await ctx.promise("reply");
+        } catch (error) {
+          await ctx.run("apologise", () => void events.push("apologised"));
+          await ctx.sleep("1h");
+          throw error;
+        }
+      });
+    const first = await createTestEngine({ services: [ask(silent)], log });
+    const run = await first.send(ask(silent), "k");
+    await first.promise(ask(silent), "k", "reply").resolve("yes");
+    await first.advance("1s");
+    await run.cancel();
+    await first.advance("1s");
+    assert.deepEqual(events, ["apologised"]);
+    await using engine = await first.restart([ask(z.string())]);
+    await engine.advance("2h");
+    await assert.rejects(engine.handle(run.invocationId).output(), CANCELLED);
+    assert.deepEqual(events, ["apologised", "undone"]);
   });
 });
