@@ -48,8 +48,13 @@ export function readThroughSchema(session: Session, stored: StoredValue): unknow
 }
 
 /** Pauses the invocation, because a value that was accepted does not fit the schema of the present code. */
-export function waitForPerson(session: Session, what: string, issues: readonly StandardIssue[]): never {
-  session.failWith(new PauseError(misfitText(session, what, issues)));
+export function waitForPerson(
+  session: Session,
+  what: string,
+  issues: readonly StandardIssue[],
+  more = "",
+): never {
+  session.failWith(new PauseError(misfitText(session, what, issues) + more));
   throw new AttemptOver();
 }
 

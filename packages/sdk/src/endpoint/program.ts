@@ -2,6 +2,7 @@
 import { INPUT_REFUSED, type InputCommand } from "@holdfast/protocol";
 
 import { HandlerContext } from "../context/handler-context.ts";
+import { isMissing } from "../context/schema-change.ts";
 import { readThroughSchema, waitForPerson } from "../context/schema-value.ts";
 import type { DefinedHandler } from "../definition/definition.ts";
 import { traitsOf } from "../definition/schema-traits.ts";
@@ -12,6 +13,10 @@ import type { Program, Session } from "../replay/session.ts";
 import { scopeOf } from "../replay/stored-values.ts";
 import { describeIssues } from "../replay/validate.ts";
 import type { StandardIssue, StandardSchema } from "../standard-schema.ts";
+
+const CANNOT_TELL =
+  " It may also never have fitted: the handlers were started again or registered anew while the call waited, and a schema without " +
+  "`~standard.jsonSchema` does not show whether it changed. In that case cancel the call, which also frees its key.";
 
 export function programOf(handler: DefinedHandler): Program {
   return {
@@ -35,8 +40,9 @@ export function programOf(handler: DefinedHandler): Program {
         decode,
         refused: (issues) => {
           const hasBegun = session.notes.isReplaying;
-          if (!hasBegun && !mayHaveFitted(session, schema)) return misfit(handler, issues);
-          if (!session.notes.isCancelAhead) waitForPerson(session, what, issues);
+          if (!hasBegun && !mayHaveFitted(session, schema, issues, decode())) return misfit(handler, issues);
+          if (!session.notes.isCancelAhead)
+            waitForPerson(session, what, issues, hasBegun || traitsOf(schema).isDescribed ? "" : CANNOT_TELL);
           // An earlier SDK left no note. The bare input is the nearest to what the steps were done with.
           return hasBegun ? { value: decode() } : new CancelledError();
         },
@@ -57,9 +63,17 @@ function call(session: Session, handler: DefinedHandler, input: InputCommand, va
 }
 
 /** True if the call waited while the code was replaced, and the schema may have been another one when the call was accepted. */
-function mayHaveFitted({ start, environment, notes }: Session, schema: StandardSchema): boolean {
+function mayHaveFitted(
+  { start, environment, notes }: Session,
+  schema: StandardSchema,
+  issues: readonly StandardIssue[],
+  value: unknown,
+): boolean {
   const { fingerprint, isDescribed } = traitsOf(schema);
-  if (notes.isOutputNext || (isDescribed && start.acceptedBy?.input === fingerprint)) return false;
+  // The same text of `validate` may close over other fields. Nothing speaks for that if it refuses only fields that the value has.
+  const hasFields = issues.every((issue) => (issue.path?.length ?? 0) > 0 && !isMissing(value, issue));
+  if (notes.isOutputNext || (start.acceptedBy?.input === fingerprint && (isDescribed || hasFields)))
+    return false;
   // The engine does not learn of a process that starts with other code at the same address.
   return (
     start.isCodeReplaced === true ||

@@ -181,3 +181,27 @@ describe("a schema that does not answer", () => {
     assert.deepEqual(events, ["apologised", "undone"]);
   });
 });
+
+it("a waiting call that a schema by hand refuses after a restart fails for a wrong field, and pauses for a missing one", async () => {
+  const order = () =>
+    workflow(
+      "order",
+      {
+        input: byHand((value) =>
+          value.count > 0 ? { value } : { issues: [{ message: "is too small", path: ["count"] }] },
+        ),
+      },
+      () => {},
+    );
+  const first = await createTestEngine({ services: [order()], log });
+  const wrong = await first.send(order(), "a", { count: 0 }, { delay: "1h" });
+  const missing = await first.send(order(), "b", {}, { delay: "1h" });
+  await using engine = await first.restart([order()]);
+  await engine.advance("2h");
+  await assert.rejects(engine.handle(wrong.invocationId).output(), { status: 400 });
+  assert.equal(statusOf(engine, missing.invocationId), "paused");
+  assert.match(
+    rowOf(engine, missing.invocationId).lastFailure?.message ?? "",
+    /never have fitted.*cancel the call/,
+  );
+});
