@@ -23,7 +23,9 @@ export function declaredFields(schema: StandardSchema): (path: readonly Property
       (node["_zod"] as { def?: Node } | undefined)?.def ?? (node["_def"] as Node | undefined) ?? node;
     const part = (name: string): unknown => {
       const found = definition[name];
-      return typeof found === "function" && (name === "shape" || name === "getter") ? found() : found;
+      return typeof found === "function" && (name === "shape" || name === "getter")
+        ? (found as () => unknown)()
+        : found;
     };
     const fields = FIELDS.map(part).find(isNode);
     if (fields !== undefined && Object.hasOwn(fields, key))
