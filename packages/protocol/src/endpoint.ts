@@ -63,6 +63,8 @@ export interface EndpointHost {
   readonly clock?: EndpointClock;
   /** Receives the log. Default: the console. */
   readonly log?: LogSink;
+  /** The endpoint keeps the answers here that it awaits from asynchronous schemas, so that a virtual clock can wait for them. */
+  readonly awaitedSchemas?: Set<unknown>;
 }
 
 /**

@@ -43,6 +43,8 @@ export interface Environment {
   readonly contexts: AsyncContexts | undefined;
   /** Shared by all handlers of a process, whichever engine drives them. */
   readonly left: LeftExecutions;
+  /** See `EndpointHost.awaitedSchemas`. */
+  readonly awaitedSchemas?: Set<unknown> | undefined;
 }
 
 export interface Timers {

@@ -126,17 +126,25 @@ export class SchemaNotes implements EngineEnd {
 
   /** Rejects with NoAnswer if the schema takes too long or, with `yieldsToCancel`, keeps a cancel waiting. */
   inTime<Value>(answer: Promise<Value>, what: string, yieldsToCancel: boolean): Promise<Value> {
-    const { timers, elapsed } = this.#host.environment;
+    const { timers, elapsed, awaitedSchemas } = this.#host.environment;
     const end = elapsed() + ANSWER_MS_MAX;
+    awaitedSchemas?.add(answer);
     return new Promise((resolve, reject) => {
       const look = (): void => {
-        if (this.#isClosed) return;
         const isForCancel = yieldsToCancel && this.isCancelAhead;
-        if (isForCancel || elapsed() >= end) reject(new NoAnswer(what, isForCancel));
-        else stop = timers.set(LOOK_MS, look);
+        if (!this.#isClosed && !isForCancel && elapsed() < end) {
+          stopTimer = timers.set(LOOK_MS, look);
+          return;
+        }
+        stop();
+        if (!this.#isClosed) reject(new NoAnswer(what, isForCancel));
       };
-      let stop = timers.set(LOOK_MS, look);
-      void answer.then(resolve, reject).then(() => stop());
+      let stopTimer = timers.set(LOOK_MS, look);
+      const stop = (): void => {
+        stopTimer();
+        awaitedSchemas?.delete(answer);
+      };
+      void answer.then(resolve, reject).then(stop);
     });
   }
 

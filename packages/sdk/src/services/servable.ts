@@ -18,13 +18,16 @@ export function servable<Parts extends object>(parts: Parts): Parts & Servable {
   return Object.defineProperty(parts, endpointOf, { value: endpointIn }) as Parts & Servable;
 }
 
-function endpointIn(definitions: readonly Servable[], { clock, log }: EndpointHost = {}): HandlerEndpoint {
+function endpointIn(
+  definitions: readonly Servable[],
+  { clock, log, awaitedSchemas }: EndpointHost = {},
+): HandlerEndpoint {
   return inProcessEndpoint(
     definitions,
     log === undefined ? {} : { log },
     // With a simulated clock, the end of the process is simulated too: a restarted engine must not find executions of the one
     // before.
-    clock === undefined ? {} : { ...timeOf(clock), left: new LeftExecutions() },
+    clock === undefined ? {} : { ...timeOf(clock), left: new LeftExecutions(), awaitedSchemas },
   );
 }
 

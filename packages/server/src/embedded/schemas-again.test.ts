@@ -205,3 +205,16 @@ it("a waiting call that a schema by hand refuses after a restart fails for a wro
     /never have fitted.*cancel the call/,
   );
 });
+
+it("the clock of a test engine waits for a schema that does real work", async () => {
+  let turns = 0;
+  const slow = z.string().refine(async () => {
+    for (; turns < 20; turns++) await new Promise((resolve) => setImmediate(resolve));
+    return true;
+  });
+  const ask = workflow("ask", { input: slow }, () => turns);
+  await using engine = await createTestEngine({ services: [ask], log });
+  const run = await engine.send(ask, "k", "hello");
+  await engine.settle();
+  assert.deepEqual(await run.output(), { value: 20 });
+});

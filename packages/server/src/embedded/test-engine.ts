@@ -78,12 +78,14 @@ export class TestEngine extends LocalClient {
   readonly clock: VirtualClock;
   readonly #parts: Parts;
   readonly #standstill: StandstillWarning;
+  readonly #awaitedSchemas: ReadonlySet<unknown>;
   /** Value of `progress` when waiting for steps was given up, because they wait for the test. */
   #gaveUpAt = -1;
   #hasCrashed = false;
 
-  private constructor(engine: Engine, parts: Parts) {
+  private constructor(engine: Engine, parts: Parts, awaitedSchemas: ReadonlySet<unknown>) {
     super(engine);
+    this.#awaitedSchemas = awaitedSchemas;
     this.engine = engine;
     this.clock = parts.clock;
     this.#parts = parts;
@@ -105,12 +107,14 @@ export class TestEngine extends LocalClient {
   static async #start(parts: Parts): Promise<TestEngine> {
     const { services, settings, limits, checkpoints, log } = parts.options;
     const { openLog, endpoints } = parts.internals;
+    const awaitedSchemas = new Set<unknown>();
     const engine = await Engine.open({
       clock: parts.clock,
       log: await (openLog?.(parts.memory) ?? MemoryLog.open({ memory: parts.memory })),
       store: await MemoryStore.open({ memory: parts.store }),
       endpoints:
-        endpoints ?? endpointsOf(services, { clock: parts.clock, ...(log === undefined ? {} : { log }) }),
+        endpoints ??
+        endpointsOf(services, { clock: parts.clock, awaitedSchemas, ...(log === undefined ? {} : { log }) }),
       failures: embeddedFailures(log),
       retentionIntervalMs: RETENTION_INTERVAL_MS,
       settings: { ...defaultFoldSettings, ...settings },
@@ -123,7 +127,7 @@ export class TestEngine extends LocalClient {
         throw new Error(message);
       },
     });
-    return new TestEngine(engine, parts);
+    return new TestEngine(engine, parts, awaitedSchemas);
   }
 
   /** The handle keeps its result, however far the clock is moved beyond the retention. */
@@ -174,8 +178,8 @@ export class TestEngine extends LocalClient {
   }
 
   /**
-   * Runs everything that is due, without moving the clock. If a step waits for something outside of the engine, this waits at
-   * most a tenth of a second of real time.
+   * Runs everything that is due, without moving the clock. If a step or a schema waits for something outside of the engine, this
+   * waits at most a tenth of a second of real time.
    */
   async settle(): Promise<void> {
     await this.#whenIdle();
@@ -193,7 +197,8 @@ export class TestEngine extends LocalClient {
       const moved = this.engine.progress !== seen;
       seen = this.engine.progress;
       if (moved) busySince = performance.now();
-      const isWaiting = !moved && !this.engine.isQuiet && this.#gaveUpAt !== seen;
+      const isQuiet = this.engine.isQuiet && this.#awaitedSchemas.size === 0;
+      const isWaiting = !moved && !isQuiet && this.#gaveUpAt !== seen;
       if (isWaiting && performance.now() - busySince >= STEP_WAIT_MS_MAX) this.#gaveUpAt = seen;
       idle = moved || isWaiting ? 0 : idle + 1;
     }
