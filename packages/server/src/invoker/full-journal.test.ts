@@ -21,16 +21,18 @@ function seats() {
   };
   const undo = (seat: string) => ({ undo: () => void released.push(seat) });
   const hall = object("hall", {
-    fill: (ctx, rows: number) =>
-      Promise.all(
-        Array.from({ length: rows }, async (_, row) => {
-          for (let place = 0; ; place++) {
+    // In rounds: a step whose command is on its way when the last result pauses the invocation is not known to the engine.
+    fill: async (ctx, rows: number) => {
+      for (let place = 0; ; place++) {
+        await Promise.all(
+          Array.from({ length: rows }, (_, row) => {
             const seat = `${row}/${place}`;
             ctx.state.set("last", seat);
-            await ctx.run(seat, book(seat), undo(seat));
-          }
-        }),
-      ),
+            return ctx.run(seat, book(seat), undo(seat));
+          }),
+        );
+      }
+    },
     giveUp: async (ctx) => {
       for (const seat of "abcdef") await ctx.run(seat, book(seat), undo(seat));
       throw new TerminalError("sold out");
