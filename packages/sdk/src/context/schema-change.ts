@@ -17,7 +17,7 @@ export function issuesOfForm(
   return issues.filter((issue) => !isOwnCheck(issue) && (isOtherSchema || isMissing(value, issue)));
 }
 
-export function isMissing(value: unknown, { path = [] }: StandardIssue): boolean {
+function isMissing(value: unknown, { path = [] }: StandardIssue): boolean {
   let found = value;
   for (const part of path) {
     const key = typeof part === "object" ? part.key : part;

@@ -2,7 +2,6 @@
 import { INPUT_REFUSED, type InputCommand } from "@holdfast/protocol";
 
 import { HandlerContext } from "../context/handler-context.ts";
-import { isMissing } from "../context/schema-change.ts";
 import { readThroughSchema, waitForPerson } from "../context/schema-value.ts";
 import type { DefinedHandler } from "../definition/definition.ts";
 import { traitsOf } from "../definition/schema-traits.ts";
@@ -40,7 +39,7 @@ export function programOf(handler: DefinedHandler): Program {
         decode,
         refused: (issues) => {
           const hasBegun = session.notes.isReplaying;
-          if (!hasBegun && !mayHaveFitted(session, schema, issues, decode())) return misfit(handler, issues);
+          if (!hasBegun && !mayHaveFitted(session, schema)) return misfit(handler, issues);
           if (!session.notes.isCancelAhead)
             waitForPerson(session, what, issues, hasBegun || traitsOf(schema).isDescribed ? "" : CANNOT_TELL);
           // An earlier SDK left no note. The bare input is the nearest to what the steps were done with.
@@ -63,17 +62,9 @@ function call(session: Session, handler: DefinedHandler, input: InputCommand, va
 }
 
 /** True if the call waited while the code was replaced, and the schema may have been another one when the call was accepted. */
-function mayHaveFitted(
-  { start, environment, notes }: Session,
-  schema: StandardSchema,
-  issues: readonly StandardIssue[],
-  value: unknown,
-): boolean {
+function mayHaveFitted({ start, environment, notes }: Session, schema: StandardSchema): boolean {
   const { fingerprint, isDescribed } = traitsOf(schema);
-  // The same text of `validate` may close over other fields. Nothing speaks for that if it refuses only fields that the value has.
-  const hasFields = issues.every((issue) => (issue.path?.length ?? 0) > 0 && !isMissing(value, issue));
-  if (notes.isOutputNext || (start.acceptedBy?.input === fingerprint && (isDescribed || hasFields)))
-    return false;
+  if (notes.isOutputNext || (isDescribed && start.acceptedBy?.input === fingerprint)) return false;
   // The engine does not learn of a process that starts with other code at the same address.
   return (
     start.isCodeReplaced === true ||

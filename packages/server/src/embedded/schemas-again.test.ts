@@ -182,7 +182,7 @@ describe("a schema that does not answer", () => {
   });
 });
 
-it("a waiting call that a schema by hand refuses after a restart fails for a wrong field, and pauses for a missing one", async () => {
+it("a waiting call that a schema by hand refuses after a restart pauses, and says that it may never have fitted", async () => {
   const order = () =>
     workflow(
       "order",
@@ -198,7 +198,7 @@ it("a waiting call that a schema by hand refuses after a restart fails for a wro
   const missing = await first.send(order(), "b", {}, { delay: "1h" });
   await using engine = await first.restart([order()]);
   await engine.advance("2h");
-  await assert.rejects(engine.handle(wrong.invocationId).output(), { status: 400 });
+  assert.equal(statusOf(engine, wrong.invocationId), "paused");
   assert.equal(statusOf(engine, missing.invocationId), "paused");
   assert.match(
     rowOf(engine, missing.invocationId).lastFailure?.message ?? "",
