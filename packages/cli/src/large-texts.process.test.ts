@@ -20,7 +20,7 @@ const videos = service("videos", {
     ctx.run(TEXT, () => {
       throw new TerminalError("no stream", { data: { output: TEXT } });
     }),
-  file: (ctx) => ctx.call(index.note, TEXT.slice(0, 500_000)),
+  file: (ctx) => ctx.call(index.note, TEXT.slice(0, 60_000)),
   frames: async (ctx) => {
     for (let frame = 0; frame < 200; frame++) await ctx.run("frame", () => "f".repeat(60_000));
     return TEXT;
@@ -99,7 +99,7 @@ test("keys and names of state that a handler makes are shortened", TIMEOUT, asyn
   ]);
   for (const answer of answers) {
     const text = JSON.stringify(answer);
-    assert.ok(text.length < 100_000 && text.includes("… (500000 characters)"));
+    assert.ok(text.length < 100_000 && text.includes("… (60000 characters)"));
   }
 });
 

@@ -28,10 +28,10 @@ export const sdkMutants: readonly Mutant[] = [
   },
   {
     name: "changed-schema-draws-again",
-    breaks: "A schema that may have changed replaces the recorded value by its own output.",
+    breaks: "A schema that has changed replaces the recorded value by its own output.",
     file: "packages/sdk/src/context/schema-value.ts",
-    find: "complete(recorded, checked.value);",
-    replace: "complete(checked.value, recorded);",
+    find: "complete(recorded, checked.value, ",
+    replace: "complete(checked.value, recorded, ",
   },
   {
     name: "step-before-its-default-is-durable",
@@ -174,6 +174,14 @@ export const sdkMutants: readonly Mutant[] = [
     file: `${REPLAY}run-step.ts`,
     find: "if (this.#host.isDraining) {",
     replace: "if (false) {",
+  },
+  {
+    name: "suspended-before-held-step",
+    breaks:
+      "An attempt suspends between the record of a schema's result and the start of the step that waited for it.",
+    file: `${REPLAY}session.ts`,
+    find: "if (this.#steps.mayStart) this.#steps.release();",
+    replace: "",
   },
   {
     name: "replayed-state-remembered",
