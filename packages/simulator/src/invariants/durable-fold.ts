@@ -5,6 +5,8 @@
 
 import {
   Partition,
+  runOf,
+  type ObjectName,
   Tables,
   type Applied,
   type Effect,
@@ -120,8 +122,15 @@ export class DurableFold {
       const ids = [...body.childIds];
       return [body.id, ...body.messages.flatMap((sent) => this.#addressedBy(sent, ids))];
     }
+    if (body.kind === "invoke") return this.#runOf(body.target);
     const mayCancel = body.kind === "cancel" || body.kind === "kill" || body.kind === "signal";
     return mayCancel ? this.treeOf(body.id) : [];
+  }
+
+  /** A run that ended before it began is removed by the next call of its workflow, which has another id. */
+  #runOf(workflow: ObjectName): string[] {
+    const run = runOf(this.tables, workflow);
+    return run === undefined ? [] : [run.id];
   }
 
   /**
@@ -131,7 +140,8 @@ export class DurableFold {
   #addressedBy({ type, body, message }: SessionMessage, ids: string[]): string[] {
     if (TAKING_ID.has(type)) {
       const id = ids.shift();
-      return id === undefined ? [] : [id];
+      const command = message ?? decodeMessage(type, body);
+      return [...("parameter" in command ? this.#runOf(command) : []), ...(id === undefined ? [] : [id])];
     }
     if (!NAMING.has(type)) return [];
     const command = message ?? decodeMessage(type, body);
@@ -171,7 +181,7 @@ export class DurableFold {
       }
       return undefined;
     }
-    // The id of one that is gone may come again: it follows from an idempotency key or a workflow's key.
+    // The id of one that is gone may come again: it follows from an idempotency key.
     if (known !== undefined && !known.isRemoved) {
       if (!isAnother(known, row)) return known;
       known.isRemoved = true;
