@@ -34,6 +34,10 @@ export class SeenByHandlers {
     return undefined;
   }
 
+  get counters(): readonly string[] {
+    return [...this.#counts.keys()];
+  }
+
   /** Each counter went 1, 2, 3 … without a gap and without a number twice. To be called when nothing runs. */
   checkCounters(): ReadonlyMap<string, number> {
     const last = new Map<string, number>();

@@ -163,17 +163,22 @@ export class Verifier {
 
   /** The state of each counter is the fold of the increments that its handlers saw. */
   async #checkCounters(ingressUrl: string, signal: AbortSignal): Promise<void> {
-    for (const [counter, last] of this.seen.checkCounters()) {
-      const { status, text } = await patiently(() =>
-        post(`${ingressUrl}/${counter}/add`, { body: "check", signal }),
+    // A send whose answer was lost may still be queued. One more increment goes last, and then nothing runs.
+    const answers = new Map<string, Answer>();
+    for (const counter of this.seen.counters)
+      answers.set(
+        counter,
+        await patiently(() => post(`${ingressUrl}/${counter}/add`, { body: "check", signal })),
       );
-      if (status !== 200 || Number(text) !== last + 1)
-        this.report({
-          kind: "wrong",
-          text: `${counter} stood at ${last}; one more made it ${status} ${text}`,
-        });
-    }
     this.seen.readNew();
+    const counts = this.seen.checkCounters();
+    for (const [counter, { status, text }] of answers) {
+      if (status === 200 && Number(text) === counts.get(counter)) continue;
+      this.report({
+        kind: "wrong",
+        text: `${counter} had ${counts.get(counter)} increments; the last one made it ${status} ${text}`,
+      });
+    }
   }
 
   #checkOrder(ended: readonly Accepted[]): void {
