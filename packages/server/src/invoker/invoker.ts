@@ -559,6 +559,8 @@ export class Invoker implements AttemptEffects {
     };
     while (goesOn() && Array.from(this.#attempts.values()).some(isAwaited))
       await new Promise<void>((resolve) => void clock.after(DRAIN_LOOK_MS, resolve));
+    // The last attempt may have ended in this turn, and closing would drop its results.
+    if (goesOn()) this.flush();
   }
 
   close(): void {
