@@ -126,19 +126,23 @@ test("a statement ten times as long takes about ten times as long to read, and o
     "\n",
   ];
   for (const piece of hostile) {
-    const took = (length: number): number => {
+    const took = (length: number, times: number): number => {
       const sql = `SELECT ${piece.repeat((length - 10) / piece.length)}`;
       // Of this thread alone: the machine may have other work.
       const before = process.threadCpuUsage();
-      try {
-        readStatement(sql);
-      } catch (error) {
-        assert.ok(error instanceof QueryRefusal, String(error));
+      for (let time = 0; time < times; time++) {
+        try {
+          readStatement(sql);
+        } catch (error) {
+          assert.ok(error instanceof QueryRefusal, String(error));
+        }
       }
-      return process.threadCpuUsage(before).user / 1_000;
+      return process.threadCpuUsage(before).user / 1_000 / times;
     };
-    const best = (length: number): number => Math.min(...Array.from({ length: 5 }, () => took(length)));
-    const [short, long] = [best(STATEMENT_LENGTH_MAX / 10), best(STATEMENT_LENGTH_MAX)];
+    const best = (length: number, times: number): number =>
+      Math.min(...Array.from({ length: 5 }, () => took(length, times)));
+    // Processor time is counted in ticks, and one short statement can take less than a tick.
+    const [short, long] = [best(STATEMENT_LENGTH_MAX / 10, 10), best(STATEMENT_LENGTH_MAX, 1)];
     // With the square of the length it would be a hundred times.
     assert.ok(long < 30 * short + 50, `${JSON.stringify(piece)}: ${short} ms and ${long} ms`);
   }
