@@ -153,7 +153,7 @@ export function decodeEntry(entry: JournalEntry): JournalMessage | undefined {
   }
 }
 
-function completionIdsOf(command: Command): readonly number[] {
+export function completionIdsOf(command: Command): readonly number[] {
   return [
     ...("invocationIdCompletionId" in command ? [command.invocationIdCompletionId] : []),
     ...("completionId" in command ? [command.completionId] : []),

@@ -10,6 +10,8 @@ import {
   type Failure,
 } from "@holdfast/protocol";
 
+import { completionIdsOf } from "../journal-view.ts";
+
 /** Positions are those of entries in the journal. */
 export type Step = {
   /** Number of the command; the input is 0. */
@@ -105,13 +107,6 @@ export function readHistory(tables: Tables, row: Readonly<Invocation>): History 
   const isEndedByHandler = steps.at(-1)?.command.type === MessageType.Output;
   if (isEndedByHandler) steps.pop();
   return { row, steps, isEndedByHandler, cancels, signals, counts, cancelled };
-}
-
-export function completionIdsOf(command: Command): readonly number[] {
-  return [
-    ...("invocationIdCompletionId" in command ? [command.invocationIdCompletionId] : []),
-    ...("completionId" in command ? [command.completionId] : []),
-  ];
 }
 
 /** Commands that change nothing outside of the handler and its state. */

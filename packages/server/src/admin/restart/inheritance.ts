@@ -12,8 +12,8 @@ import {
 } from "@holdfast/engine";
 import { ALL_STEPS, MessageType, stepKey, StepKeys, type KeptKeys } from "@holdfast/protocol";
 
+import { completionIdsOf } from "../journal-view.ts";
 import {
-  completionIdsOf,
   failureOf,
   hasEffect,
   hasSucceeded,

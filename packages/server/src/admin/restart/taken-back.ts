@@ -1,13 +1,11 @@
 /** Finds the steps that a failed invocation has undone: these have to be done again, with new keys. */
-import { MessageType } from "@holdfast/protocol";
+import { isUndoName, MessageType, UNDO_PREFIX } from "@holdfast/protocol";
 
 import { hasSucceeded, wasRefused, type Step } from "./history.ts";
 
-const UNDO = "undo ";
-
 /** Name of the step that a step with this name undoes. */
 export function undoneBy(name = ""): string | undefined {
-  return name.startsWith(UNDO) ? name.slice(UNDO.length) : undefined;
+  return isUndoName(name) ? name.slice(UNDO_PREFIX.length) : undefined;
 }
 
 export type Undone = {
