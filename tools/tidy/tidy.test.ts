@@ -1,9 +1,7 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
-import { fileURLToPath } from "node:url";
 
-import { withSection, writeSection } from "@holdfast/testkit";
+import { assertGenerated } from "@holdfast/testkit";
 
 import { type Rule, runRule } from "./rule.ts";
 import { dependencyReasons } from "./rules/dependency-reasons.ts";
@@ -199,11 +197,8 @@ describe("folder-levels", () => {
     );
   });
 
-  it("are what docs/architecture.md shows; UPDATE=1 writes them there", () => {
-    const path = fileURLToPath(new URL("../../docs/architecture.md", import.meta.url));
-    if (process.env["UPDATE"] === "1") writeSection("levels", levelsDocument(), path);
-    const page = readFileSync(path, "utf8");
-    assert.equal(withSection(page, "levels", levelsDocument()), page);
+  it("are what docs/architecture.md shows", () => {
+    assertGenerated("docs/architecture.md", levelsDocument(), "levels");
   });
 });
 

@@ -1,18 +1,17 @@
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+
+import { assertGenerated } from "@holdfast/testkit";
 
 import { errorCatalogue } from "./error-catalogue.ts";
 import { errorDocumentation } from "./error-document.ts";
 import type { ErrorEntry } from "./error-entry.ts";
 import { HoldfastError, isErrorCode, problemJson } from "./errors.ts";
 
-const DOCUMENT = new URL("../../../docs/errors.md", import.meta.url);
 const entries: ReadonlyArray<readonly [string, ErrorEntry]> = Object.entries(errorCatalogue);
 
-test("docs/errors.md is what the catalogue says (UPDATE=1 rewrites it)", () => {
-  if (process.env["UPDATE"] === "1") writeFileSync(DOCUMENT, errorDocumentation());
-  assert.equal(readFileSync(DOCUMENT, "utf8"), errorDocumentation());
+test("docs/errors.md is what the catalogue says", () => {
+  assertGenerated("docs/errors.md", errorDocumentation());
 });
 
 test("every entry keeps to the grammar", () => {

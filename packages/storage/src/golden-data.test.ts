@@ -3,12 +3,12 @@
  * checkpoint, and a log behind it that was not closed. Every later version must read them and go on with what is in them. Those
  * that end with `-busy` have invocations that sleep, that wait in a queue, and whose journals were stored in several parts.
  *
- * `HOLDFAST_MAKE_FIXTURE=1` makes the one of the present format anew. What counts is what was committed, not what that
- * would make today.
+ * `UPDATE=1` makes those of the present format if they are missing. What counts is what was committed, not what that would
+ * make today.
  */
 
 import assert from "node:assert/strict";
-import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { before, test, type TestContext } from "node:test";
@@ -18,7 +18,7 @@ import { defaultFoldSettings, Tables } from "@holdfast/engine";
 import { object, service, workflow, type Servable } from "@holdfast/sdk";
 import { Holdfast, LocalClient, Engine } from "@holdfast/server";
 import { systemClock, endpointsOf } from "@holdfast/server/parts";
-import { TemporaryDirectory, until } from "@holdfast/testkit";
+import { IS_UPDATING, TemporaryDirectory, until } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { openDataDirectory } from "./data-directory.ts";
@@ -150,12 +150,12 @@ async function makeBusyFixture(path: string): Promise<void> {
 }
 
 before(async () => {
-  if (process.env["HOLDFAST_MAKE_FIXTURE"] !== "1") return;
+  if (!IS_UPDATING) return;
   for (const [name, make] of [
     [`${STORE_VERSION}`, makeFixture],
     [`${STORE_VERSION}-busy`, makeBusyFixture],
   ] as const) {
-    rmSync(fixture(name), { recursive: true, force: true });
+    if (existsSync(fixture(name))) continue;
     await make(fixture(name));
     const leftovers = ["lock.db", "lock.json", "checkpoint.db-shm", "checkpoint.db-wal", "running"];
     for (const leftover of leftovers) rmSync(join(fixture(name), leftover), { force: true });

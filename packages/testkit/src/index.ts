@@ -2,9 +2,10 @@ export { atExit } from "./at-exit.ts";
 export { type CertificateOptions, makeCertificate, type TestCertificate } from "./certificate.ts";
 export { Child, type ChildOptions, type Ended, type Exit, killProcess } from "./child.ts";
 export { OptionError, parseOptions, readNames, readNumber, readWhole, runCommand } from "./command-line.ts";
-export { readSection, tableRows, withSection, writeSection } from "./document-section.ts";
+export { readSection, tableRows, writeSection } from "./document-section.ts";
 export { type EngineOptions, EngineProcess, EngineStartError, spawnEngine } from "./engine-process.ts";
 export { freePort } from "./free-port.ts";
+export { assertGenerated, IS_UPDATING } from "./generated.ts";
 export {
   type Event,
   HOLDFAST,

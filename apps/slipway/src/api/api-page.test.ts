@@ -1,18 +1,13 @@
-import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { it } from "node:test";
-import { fileURLToPath } from "node:url";
 
-import { withSection, writeSection } from "@holdfast/testkit";
+import { assertGenerated } from "@holdfast/testkit";
 
 import { FAILURES } from "../model/failure-codes.ts";
 import type { Access } from "./access.ts";
 import { allRoutes } from "./api-server.ts";
 import type { Product } from "./product.ts";
 
-const PAGE = fileURLToPath(new URL("../../../../docs/slipway/api.md", import.meta.url));
-
-it("docs/slipway/api.md lists the routes and the codes of failures (UPDATE=1 rewrites it)", () => {
+it("docs/slipway/api.md lists the routes and the codes of failures", () => {
   const routes = allRoutes({} as Product, {} as Access).map(
     ({ method, path, role, summary }) => `| \`${method} ${path}\` | ${role} | ${summary} |`,
   );
@@ -26,9 +21,5 @@ it("docs/slipway/api.md lists the routes and the codes of failures (UPDATE=1 rew
       "\n",
     ),
   };
-  for (const [name, text] of Object.entries(sections)) {
-    if (process.env["UPDATE"] === "1") writeSection(name, text, PAGE);
-    const page = readFileSync(PAGE, "utf8");
-    assert.equal(page, withSection(page, name, text));
-  }
+  for (const [name, text] of Object.entries(sections)) assertGenerated("docs/slipway/api.md", text, name);
 });

@@ -6,6 +6,8 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 
+import { IS_UPDATING } from "@holdfast/testkit";
+
 import type { FoldSettings } from "../limits.ts";
 import type { LogRecord, RecordBody } from "../record.ts";
 import type { Invocation, BucketRow, LimitRulesRow } from "../rows.ts";
@@ -396,11 +398,7 @@ const SAMPLES: readonly Sample[] = [
 
 test("there is a sample of every kind of record", () => {
   const missing = RECORD_KINDS.filter((kind) => !SAMPLES.some(({ name }) => name.endsWith(` ${kind}`)));
-  assert.deepEqual(
-    missing,
-    [],
-    "add it at the end of SAMPLES, and its bytes with HOLDFAST_REWRITE_FIXTURES=1",
-  );
+  assert.deepEqual(missing, [], "add it at the end of SAMPLES, and its bytes with UPDATE=1");
 });
 
 test("every kind of record and row is written as it was when its format was new, and older formats are read", () => {
@@ -408,11 +406,12 @@ test("every kind of record and row is written as it was when its format was new,
   const text = SAMPLES.map(({ name, bytes }, index) =>
     bytes === undefined ? `${lines[index]}\n` : `${name}: ${Buffer.from(bytes).toString("hex")}\n`,
   ).join("");
-  if (process.env["HOLDFAST_REWRITE_FIXTURES"] === "1") {
-    writeFileSync(FIXTURE, text);
-    return;
-  }
-  assert.equal(lines.length, SAMPLES.length);
+  // Lines are only ever added: what stands there may be on somebody's disk.
+  const added = text.split("\n").slice(lines.length, -1);
+  if (IS_UPDATING) {
+    lines.push(...added);
+    writeFileSync(FIXTURE, `${lines.join("\n")}\n`);
+  } else assert.deepEqual(added, [], "these samples are new: run this test with UPDATE=1 in front");
   for (const [index, { name, value, decode }] of SAMPLES.entries()) {
     const [storedName, hex = ""] = (lines[index] ?? "").split(": ");
     assert.equal(storedName, name);

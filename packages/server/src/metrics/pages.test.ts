@@ -3,20 +3,16 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
 
-import { withSection, writeSection } from "@holdfast/testkit";
+import { assertGenerated } from "@holdfast/testkit";
 
 import { families, type Family } from "./families.ts";
 import { metricsDocument } from "./metrics-document.ts";
 
 const ROOT = new URL("../../../../", import.meta.url);
 
-test("docs/metrics.md has the table of metrics (UPDATE=1 writes it)", () => {
-  const path = fileURLToPath(new URL("docs/metrics.md", ROOT));
-  if (process.env["UPDATE"] === "1") writeSection("metrics", metricsDocument(), path);
-  const page = readFileSync(path, "utf8");
-  assert.equal(withSection(page, "metrics", metricsDocument()), page);
+test("docs/metrics.md has the table of metrics", () => {
+  assertGenerated("docs/metrics.md", metricsDocument(), "metrics");
 });
 
 test("names say what a metric is", () => {

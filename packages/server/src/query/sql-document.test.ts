@@ -1,18 +1,15 @@
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
+
+import { assertGenerated } from "@holdfast/testkit";
 
 import { sqlDocument } from "./sql-document.ts";
 import { QueryRig, type Row } from "./testing/query-rig.ts";
 import { startWorld } from "./testing/query-world.ts";
 import { views } from "./views/views.ts";
 
-const DOCUMENT = fileURLToPath(new URL("../../../../docs/sql.md", import.meta.url));
-
-test("docs/sql.md is what the views say (UPDATE=1 rewrites it)", () => {
-  if (process.env["UPDATE"] === "1") writeFileSync(DOCUMENT, sqlDocument());
-  assert.equal(readFileSync(DOCUMENT, "utf8"), sqlDocument());
+test("docs/sql.md is what the views say", () => {
+  assertGenerated("docs/sql.md", sqlDocument());
 });
 
 test("every column of every view can be read when there is nothing", async (t) => {

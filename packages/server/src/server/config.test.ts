@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 
 import { HoldfastError } from "@holdfast/protocol";
-import { TemporaryDirectory } from "@holdfast/testkit";
+import { assertGenerated, TemporaryDirectory } from "@holdfast/testkit";
 
 import { limitsOf, loadConfig, type ConfigInput } from "./config.ts";
 import { configurationDocument } from "./configuration-document.ts";
@@ -215,8 +215,6 @@ test("every environment name belongs to one setting", () => {
   assert.equal(new Set(names).size, names.length);
 });
 
-test("docs/configuration.md is what the table of settings says (UPDATE=1 rewrites it)", () => {
-  const path = new URL("../../../../docs/configuration.md", import.meta.url);
-  if (process.env["UPDATE"] === "1") writeFileSync(path, configurationDocument());
-  assert.equal(readFileSync(path, "utf8"), configurationDocument());
+test("docs/configuration.md is what the table of settings says", () => {
+  assertGenerated("docs/configuration.md", configurationDocument());
 });
