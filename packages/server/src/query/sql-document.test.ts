@@ -28,7 +28,7 @@ test("every query of docs/sql.md finds what it is about", async (t) => {
     ["'ada'", "'forwarded'"],
     ["ada@example.com", "Ada"],
   ] as const;
-  const examples = [...readFileSync(DOCUMENT, "utf8").matchAll(/```sql\n([^`]*)```/g)];
+  const examples = [...sqlDocument().matchAll(/```sql\n([^`]*)```/g)];
   assert.equal(examples.length, 8);
   const found: Row[][] = [];
   for (const [, query = ""] of examples)
