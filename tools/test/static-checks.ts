@@ -7,15 +7,17 @@ import { join, relative } from "node:path";
 import { isTestFile, listSourceFiles, ROOT } from "../source-files.ts";
 import { checkFailed, checkPassed, checkSkipped, type PhaseReport } from "./phase.ts";
 import { runNode } from "./run-command.ts";
+import { distinctErrors } from "./type-errors.ts";
 
-const CHECK_TIMEOUT_MS = 120_000;
+/** Ends a tool that hangs. The longest takes a quarter of a minute, and many times that on a busy machine. */
+const CHECK_TIMEOUT_MS = 900_000;
 const PROJECTS_AT_ONCE = 2;
 
 /** Compiles every tsconfig and asserts that together they cover every source file. */
 export async function checkTypes(): Promise<PhaseReport> {
   const projects = listSourceFiles().filter(isTypesProject);
   const sources = listSourceFiles().filter((path) => /\.tsx?$/.test(path) && !isUncheckedTest(path));
-  const failures: string[] = [];
+  const reports = new Map<string, string>();
   const seen = new Set<string>();
 
   const queue = [...projects];
@@ -35,15 +37,16 @@ export async function checkTypes(): Promise<PhaseReport> {
         if (line !== "" && existsSync(line)) seen.add(relative(ROOT, line).replaceAll("\\", "/"));
         else if (line !== "") diagnostics.push(line);
       }
-      if (exitCode !== 0) failures.push(`${project}:\n${diagnostics.join("\n")}`);
+      if (exitCode !== 0) reports.set(project, diagnostics.join("\n"));
     }
   };
   await Promise.all(Array.from({ length: PROJECTS_AT_ONCE }, work));
 
+  const failures = distinctErrors(reports);
   const missed = sources.filter((path) => !seen.has(path));
   if (missed.length > 0) failures.push(`No tsconfig.json includes:\n${missed.join("\n")}`);
   const extent = `${projects.length} projects, ${sources.length} files`;
-  return failures.length > 0 ? checkFailed(extent, failures.join("\n\n")) : checkPassed(extent);
+  return failures.length > 0 ? checkFailed(extent, failures.join("\n")) : checkPassed(extent);
 }
 
 /** Tests need no annotations, but for those of the types themselves. */
