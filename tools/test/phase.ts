@@ -13,6 +13,13 @@ export interface PhaseReport {
   readonly notes?: string;
   /** One by one, where the phase runs tests. */
   readonly tests?: readonly FinishedTest[];
+  readonly times?: readonly ProcessTime[];
+}
+
+export interface ProcessTime {
+  /** A test file, or the folder of several. */
+  readonly what: string;
+  readonly seconds: number;
 }
 
 export function checkPassed(extent: string, notes?: string): PhaseReport {

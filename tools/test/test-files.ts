@@ -13,7 +13,7 @@ import { pathToFileURL } from "node:url";
 
 import { listSourceFiles, ROOT } from "../source-files.ts";
 import type { FinishedTest, TestLine } from "./event-reporter.ts";
-import type { PhaseReport } from "./phase.ts";
+import type { PhaseReport, ProcessTime } from "./phase.ts";
 import { type CommandOutcome, runNode } from "./run-command.ts";
 
 /** Ends what hangs. On a busy machine the longest file takes ten minutes. */
@@ -28,8 +28,6 @@ const BLOCKED_MS_MAX = 660_000;
  */
 const OPEN_MS_MAX = 300_000;
 const PROCESSES_AT_ONCE = 2;
-const SLOW_SECONDS = 30;
-const SLOW_SHOWN_MAX = 6;
 /** How a line begins that is shown although nothing failed. */
 const NOT_TRIED = "NOT TRIED: ";
 
@@ -37,8 +35,11 @@ const OWN_PROCESS = ["process", "long", "build"] as const;
 
 export type TestFileKind = "unit" | (typeof OWN_PROCESS)[number];
 
-export async function runTestFiles(kind: TestFileKind, only: string): Promise<PhaseReport> {
-  const files = listSourceFiles().filter((path) => kindOf(path) === kind && path.includes(only));
+export async function runTestFiles(
+  kind: TestFileKind,
+  isChosen: (path: string) => boolean,
+): Promise<PhaseReport> {
+  const files = listSourceFiles().filter((path) => kindOf(path) === kind && isChosen(path));
   const runs = kind === "unit" ? byWorkspace(files) : files.map((path) => [path]);
   const results: RunResult[] = [];
 
@@ -52,7 +53,6 @@ export async function runTestFiles(kind: TestFileKind, only: string): Promise<Ph
 
   // Several files may lack the same.
   const notTried = [...new Set(results.flatMap((result) => result.notTried))];
-  const notes = [...notTried, ...slowest(results)];
   return {
     passed: results.reduce((sum, result) => sum + result.passed, 0),
     failed: results.reduce((sum, result) => sum + result.failures.length, 0),
@@ -60,18 +60,9 @@ export async function runTestFiles(kind: TestFileKind, only: string): Promise<Ph
     extent: `${files.length} files`,
     failures: results.flatMap((result) => result.failures),
     tests: results.flatMap((result) => result.tests),
-    ...(notes.length === 0 ? {} : { notes: notes.join("\n") }),
+    times: results.map(({ what, seconds }) => ({ what, seconds })),
+    ...(notTried.length === 0 ? {} : { notes: notTried.join("\n") }),
   };
-}
-
-/** A line, where it is worth knowing: what to look at first when all takes too long. */
-function slowest(results: readonly RunResult[]): string[] {
-  const slow = results.filter(({ seconds }) => seconds >= SLOW_SECONDS);
-  const named = slow
-    .toSorted((a, b) => b.seconds - a.seconds)
-    .slice(0, SLOW_SHOWN_MAX)
-    .map(({ what, seconds }) => `${what} ${Math.round(seconds)} s`);
-  return named.length === 0 ? [] : [`slowest: ${named.join(", ")}`];
 }
 
 function kindOf(path: string): TestFileKind | undefined {
@@ -79,18 +70,16 @@ function kindOf(path: string): TestFileKind | undefined {
   return OWN_PROCESS.find((kind) => path.endsWith(`.${kind}.test.ts`)) ?? "unit";
 }
 
+/** The largest first, so that it does not run alone at the end. */
 function byWorkspace(files: readonly string[]): string[][] {
   const groups = Map.groupBy(files, (path) => {
     const [top, second] = path.split("/");
     return top === "packages" || top === "apps" ? `${top}/${second}` : (top ?? path);
   });
-  return [...groups.values()];
+  return [...groups.values()].toSorted((a, b) => b.length - a.length);
 }
 
-interface RunResult {
-  /** A file, or the folder of several. */
-  readonly what: string;
-  readonly seconds: number;
+interface RunResult extends ProcessTime {
   readonly passed: number;
   readonly skipped: number;
   readonly failures: readonly string[];
@@ -104,7 +93,7 @@ type TestOutcome = CommandOutcome & {
   readonly running: readonly string[];
 };
 
-type Summary = Omit<RunResult, "what" | "seconds">;
+type Summary = Omit<RunResult, keyof ProcessTime>;
 
 function nameOf(files: readonly string[]): string {
   const [first = ""] = files;

@@ -1,0 +1,37 @@
+// What is too slow for every change runs in one of five turns. A file of the phases `build` and `long` belongs to the turn that names
+// the beginning of its path, and to all five if none does. A build and the tests of what it builds share a turn.
+//
+// The turns should take about the same time: `npm run test:long -- --results FILE` prints what each file takes.
+
+import { spawnSync } from "node:child_process";
+
+import { ROOT } from "../source-files.ts";
+
+export const TURNS: readonly (readonly string[])[] = [
+  ["apps/slipway/src/"],
+  ["packages/console/", "packages/cli/src/proxies.", "packages/cli/src/backup-s3."],
+  ["tools/package/", "packages/server/"],
+  ["crucible/", "packages/log-nats/", "packages/cli/src/cluster."],
+  ["interop/"],
+];
+
+/** `turn` counts from 1. */
+export function isInTurn(path: string, turn: number): boolean {
+  const own = TURNS.findIndex((beginnings) => beginnings.some((beginning) => path.startsWith(beginning)));
+  return own === -1 || own === turn - 1;
+}
+
+/** Reads "1" to "5", or "commit": the same commit always has the same turn. Undefined for anything else. */
+export function readTurn(text: string): number | undefined {
+  if (text === "commit") {
+    const { status, stdout } = spawnSync("git", ["rev-parse", "HEAD"], { cwd: ROOT, encoding: "utf8" });
+    // An unpacked archive has no commit.
+    return status === 0 ? turnOf(stdout) : 1;
+  }
+  const turn = Number(text);
+  return Number.isInteger(turn) && turn >= 1 && turn <= TURNS.length ? turn : undefined;
+}
+
+export function turnOf(commit: string): number {
+  return (Number.parseInt(commit.slice(0, 8), 16) % TURNS.length) + 1;
+}
