@@ -2,7 +2,6 @@
 
 import { Invariants } from "./invariants/invariants.ts";
 import { Markers } from "./markers.ts";
-import { ModelMonitor } from "./model/model-monitor.ts";
 import { VerbCoverage } from "./programs/coverage.ts";
 import { generateProgram } from "./programs/generate.ts";
 import type { Verb } from "./programs/verbs.ts";
@@ -65,9 +64,9 @@ export async function runSeed(seed: string, plan: Plan = planOf(seed), traced = 
   const invariants = new Invariants({
     impossible: impossibleIn(plan),
     accidents: ACCIDENTS,
-    further: (fold, judge) => {
+    further: (fold) => {
       markers = new Markers(coverage, fold.tables);
-      return [markers, new ModelMonitor(judge, fold.tables)];
+      return markers;
     },
   });
   const observers: Observer[] = [trace, invariants];

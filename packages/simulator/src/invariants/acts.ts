@@ -1,6 +1,6 @@
 /**
  * Everything that the engine sends must follow from durable records (LOG-4), in the order of the journal (INV-10), and never from
- * a process that has ended (LOG-9).
+ * a process that has ended (LOG-9). An attempt goes to the deployment that its record names (CFG-1).
  *
  * Every durable record allows its effects, each once. Records that a recovery has read allow none, because their proposers are
  * gone.
@@ -30,7 +30,7 @@ const RESULT_VERBS = new Set(["call", "attach", "output"]);
 const SUBMIT_VERBS = new Set(["call", "send"]);
 
 export class ActMonitor implements Monitor {
-  readonly ids = ["LOG-4", "LOG-9", "INV-10"];
+  readonly ids = ["LOG-4", "LOG-9", "INV-10", "CFG-1"];
   readonly #judge: Judge;
   readonly #fold: DurableFold;
   readonly #log: LogShadow;
@@ -108,7 +108,7 @@ export class ActMonitor implements Monitor {
     );
   }
 
-  #checkStart({ invocation, attempt, knownEntries }: EventOf<"attempt-started">): void {
+  #checkStart({ invocation, attempt, knownEntries, deployment }: EventOf<"attempt-started">): void {
     const allowance = this.#allowances.get(`${invocation}#${attempt}`);
     const start = allowance?.start;
     this.#judge.holds(
@@ -116,6 +116,11 @@ export class ActMonitor implements Monitor {
       start !== undefined && start.knownEntries === knownEntries,
       () =>
         `attempt ${attempt} of ${invocation} started with ${knownEntries} entries; ${start === undefined ? "no durable record starts it" : `position ${start.position} starts it with ${start.knownEntries}`} (durable up to ${this.#log.durableTo})`,
+    );
+    this.#judge.holds(
+      "CFG-1",
+      start.deployment === deployment,
+      () => `attempt ${attempt} of ${invocation} went to ${deployment}, and the log says ${start.deployment}`,
     );
     if (allowance !== undefined) allowance.start = undefined;
     this.#allowances.delete(`${invocation}#${attempt - 1}`);

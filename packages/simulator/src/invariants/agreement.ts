@@ -45,10 +45,6 @@ export class AgreementMonitor implements Monitor {
     this.#accidents = accidents;
   }
 
-  observe(): void {
-    // Everything there is to it is in the records.
-  }
-
   follow({ record: { body }, outcome, created, appended }: Step): void {
     for (const { id } of created) this.#undoing.delete(id);
     for (const account of new Set(appended.map((each) => each.account))) this.#read(account);

@@ -8,7 +8,6 @@ import {
   runOf,
   type ObjectName,
   Tables,
-  type Applied,
   type Effect,
   type LogRecord,
   type Outcome,
@@ -19,20 +18,12 @@ import { decodeMessage, isCommandType, MessageType, parseAwakeableId, type Resul
 
 import { MemoryRows } from "../../../engine/src/testing/memory-rows.ts";
 
-/** What applies records. A test may pass one that is wrong in some way. */
-export interface RecordFold {
-  readonly tables: Tables;
-  apply(record: LogRecord): Applied;
-}
-
 /** What is known of an invocation from its creation on, also when its row is gone. */
 export type Account = {
   readonly id: string;
   readonly target: Target;
   readonly source: InvocationSource;
   readonly idempotencyKey: string | undefined;
-  /** Position of the batch that created it. */
-  readonly createdIn: number;
   /** The whole journal, also when retention removed it. */
   readonly entries: JournalEntry[];
   /** Newest attempt that the log says was started. */
@@ -72,12 +63,8 @@ const NAMING: ReadonlySet<number> = new Set([
 ]);
 
 export class DurableFold {
-  readonly #partition: RecordFold;
+  readonly #partition = new Partition(new Tables(new MemoryRows()));
   readonly #accounts = new Map<string, Account>();
-
-  constructor(partition: RecordFold = new Partition(new Tables(new MemoryRows()))) {
-    this.#partition = partition;
-  }
 
   get tables(): Tables {
     return this.#partition.tables;
@@ -102,7 +89,7 @@ export class DurableFold {
     const appended: Array<{ readonly account: Account; readonly entry: JournalEntry }> = [];
     const now = this.tables.meta.now;
     for (const id of touched) {
-      const account = this.#follow(id, position, created, removed);
+      const account = this.#follow(id, created, removed);
       if (account !== undefined) this.#readJournal(account, appended);
     }
     for (const effect of effects) {
@@ -124,7 +111,7 @@ export class DurableFold {
     }
     if (body.kind === "invoke") return this.#runOf(body.target);
     const mayCancel = body.kind === "cancel" || body.kind === "kill" || body.kind === "signal";
-    return mayCancel ? this.treeOf(body.id) : [];
+    return mayCancel ? this.#treeOf(body.id) : [];
   }
 
   /** A run that ended before it began is removed by the next call of its workflow, which has another id. */
@@ -148,7 +135,7 @@ export class DurableFold {
     switch (command.type) {
       case MessageType.SendSignal:
         // It may be a cancel, which goes on to the callees.
-        return this.treeOf(command.target);
+        return this.#treeOf(command.target);
       case MessageType.Reschedule:
         return [command.target];
       case MessageType.CompleteAwakeable: {
@@ -161,7 +148,7 @@ export class DurableFold {
   }
 
   /** An invocation and the callees that it waits for, theirs included. */
-  treeOf(root: string): string[] {
+  #treeOf(root: string): string[] {
     const ids = new Set([root]);
     for (const id of ids) {
       for (const { kind, detail } of this.tables.invocations.get(id)?.open.values() ?? []) {
@@ -171,7 +158,7 @@ export class DurableFold {
     return [...ids];
   }
 
-  #follow(id: string, position: number, created: Account[], removed: Account[]): Account | undefined {
+  #follow(id: string, created: Account[], removed: Account[]): Account | undefined {
     const row = this.tables.invocations.get(id);
     const known = this.#accounts.get(id);
     if (row === undefined) {
@@ -193,7 +180,6 @@ export class DurableFold {
       target,
       source,
       idempotencyKey,
-      createdIn: position,
       entries: [],
       attempt: 0,
       outcome: undefined,

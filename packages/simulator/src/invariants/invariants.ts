@@ -1,41 +1,35 @@
 /**
- * All invariants as online monitors. They receive every event of a world, and report which invariant was violated, and when.
+ * The invariants as online monitors. They receive every event of a world, and report which invariant was violated, and when.
  *
- * Not included: OUT-1, OUT-2 and OUT-3, which concern several partitions, while there is one; LOG-10, which concerns resources
- * that events do not show; and UPG-1, which needs two versions of the program.
+ * What the fold makes of a record is judged by the reference model (MODEL-1). The other monitors judge what the model cannot see:
+ * the log, what leaves the engine, what handlers and clients observe, and that all work comes to an end.
  */
 
+import { ModelMonitor } from "../model/model-monitor.ts";
 import { ActMonitor } from "./acts.ts";
 import { AgreementMonitor } from "./agreement.ts";
 import { AttemptMonitor } from "./attempts.ts";
-import { CancelMonitor } from "./cancel.ts";
-import { DurableFold, type RecordFold } from "./durable-fold.ts";
+import { DurableFold } from "./durable-fold.ts";
 import { ExecutionMonitor } from "./executions.ts";
-import { BucketMonitor } from "./limit-buckets.ts";
 import { LogMonitor } from "./log.ts";
-import { Tally, type Judge, type Monitor, type RestFacts } from "./monitor.ts";
-import { NotificationMonitor } from "./notifications.ts";
-import { StateMonitor } from "./object-state.ts";
-import { LockMonitor } from "./objects.ts";
+import { Tally, type Monitor, type RestFacts } from "./monitor.ts";
 import { OperatorMonitor } from "./operators.ts";
 import { OutcomeMonitor } from "./outcomes.ts";
 import { OutsideMonitor } from "./outside.ts";
 import { RecoveryMonitor } from "./recovery.ts";
-import { RetryMonitor } from "./retries.ts";
+import { StateReadMonitor } from "./state-reads.ts";
 import { StepKeyMonitor } from "./step-keys.ts";
 import { StepMonitor } from "./steps.ts";
-import { SignalMonitor, TimerMonitor } from "./timers-signals.ts";
+import { TimerMonitor } from "./timers.ts";
 import type { WorldEvent } from "./world-event.ts";
 
 export type InvariantsOptions = {
-  /** Applies the records that are durable. A test passes one with a fault, to see that it is found. */
-  readonly fold?: RecordFold;
-  /** Codes of failures that no attempt can end with here, as it could with handlers that do what they like. */
-  readonly impossible?: readonly string[];
-  /** Messages of failures that are retried, in this run. Default: any. */
-  readonly accidents?: RegExp;
-  /** Additional monitors, which see the same events. */
-  readonly further?: (fold: DurableFold, judge: Judge) => readonly Monitor[];
+  /** Codes of failures that no attempt can end with in this run. */
+  readonly impossible: readonly string[];
+  /** Messages of failures that are retried in this run. */
+  readonly accidents: RegExp;
+  /** One more monitor, which sees the same events. */
+  readonly further: (fold: DurableFold) => Monitor;
 };
 
 export class Invariants {
@@ -46,21 +40,15 @@ export class Invariants {
   readonly #monitors: readonly Monitor[];
   #sequence = 0;
 
-  constructor({ fold, further, impossible = [], accidents = /^/ }: InvariantsOptions = {}) {
+  constructor({ further, impossible, accidents }: InvariantsOptions) {
     this.#tally = new Tally();
     const judge = this.#tally;
-    this.#fold = new DurableFold(fold);
+    this.#fold = new DurableFold();
     this.#log = new LogMonitor(judge);
     this.#monitors = [
-      new CancelMonitor(judge, this.#fold),
-      new LockMonitor(judge, this.#fold),
-      new BucketMonitor(judge, this.#fold),
-      new StateMonitor(judge, this.#fold),
       new TimerMonitor(judge),
-      new SignalMonitor(judge, this.#fold),
+      new StateReadMonitor(judge, this.#fold),
       new AttemptMonitor(judge, this.#fold),
-      new RetryMonitor(judge, this.#fold),
-      new NotificationMonitor(judge, this.#fold),
       new StepMonitor(judge, this.#fold),
       new ExecutionMonitor(judge, this.#fold),
       new OutcomeMonitor(judge, this.#fold),
@@ -70,7 +58,8 @@ export class Invariants {
       new AgreementMonitor(judge, this.#fold, impossible, accidents),
       new OperatorMonitor(judge, this.#fold),
       new StepKeyMonitor(judge, this.#fold),
-      ...(further?.(this.#fold, judge) ?? []),
+      new ModelMonitor(judge, this.#fold.tables),
+      further(this.#fold),
     ];
     for (const { ids } of [this.#log, ...this.#monitors]) this.#tally.add(ids);
   }
@@ -92,7 +81,7 @@ export class Invariants {
         for (const monitor of this.#monitors) monitor.follow?.(step);
       }
     }
-    for (const monitor of this.#monitors) monitor.observe(event, at, this.#sequence);
+    for (const monitor of this.#monitors) monitor.observe?.(event, at, this.#sequence);
   }
 
   /** Everything is healed, time went on, nothing is left to do. Throws an InvariantViolation. */

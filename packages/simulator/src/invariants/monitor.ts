@@ -6,15 +6,11 @@ import type { Step } from "./durable-fold.ts";
 import type { WorldEvent } from "./world-event.ts";
 
 /** A promise of the product was broken. `id` is the invariant's, `event` the sequence number of the event that showed it. */
-export class InvariantViolation extends Error {
+class InvariantViolation extends Error {
   override readonly name = "InvariantViolation";
-  readonly id: string;
-  readonly event: number;
 
   constructor(id: string, what: string, event: number) {
     super(`${id}: ${what} (event ${event})`);
-    this.id = id;
-    this.event = event;
   }
 }
 
@@ -41,7 +37,7 @@ export interface Monitor {
   /** What it checks. */
   readonly ids: readonly string[];
   /** An event, after those of its records that became durable by it were followed. O(1) amortised, save for recoveries. */
-  observe(event: WorldEvent, at: number, sequence: number): void;
+  observe?(event: WorldEvent, at: number, sequence: number): void;
   /** A record that is durable, with what it came to. In log order, each once. */
   follow?(step: Step): void;
   atRest?(facts: RestFacts): void;

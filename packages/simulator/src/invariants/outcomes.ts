@@ -1,22 +1,29 @@
-/** An invocation from its submission to its removal: INV-1, INV-2, INV-3, INV-11. */
+/**
+ * An invocation as its clients see it: INV-1 (it ends), INV-2 (they get its outcome), INV-3 (one for each idempotency key), INV-11
+ * (it is removed in time), CAN-3 and SIG-2 (the answers to a cancel, a kill and a signal are true).
+ */
 
-import { decodeMessage, MessageType, type Result } from "@holdfast/protocol";
+import { decodeMessage, MessageType, type CompletionResponse } from "@holdfast/protocol";
 
 import { describeResult } from "../../../engine/src/testing/describe.ts";
 import type { Account, DurableFold, Step } from "./durable-fold.ts";
-import { endOf, isSameBytes, messageOf, notificationOf } from "./entries.ts";
+import { isSameBytes } from "./entries.ts";
 import type { Judge, Monitor, RestFacts } from "./monitor.ts";
 import type { EventOf, WorldEvent } from "./world-event.ts";
 
 const SUBMIT_VERBS = new Set(["call", "send"]);
 const RESULT_VERBS = new Set(["call", "attach", "output"]);
+/** Status of the answer to a cancel or kill that came after the end. */
+const HAS_COMPLETED = 409;
+/** The answer to a signal for an invocation that does not exist. */
+const IGNORED = JSON.stringify({ status: "ignored" } satisfies CompletionResponse);
 
-type Sent = Pick<EventOf<"client-sent">, "verb" | "idempotencyKey">;
+type Sent = Pick<EventOf<"client-sent">, "verb" | "idempotencyKey" | "invocation">;
 /** The outcome that the first client got. */
 type ToldOutcome = { readonly account: Account; readonly outcome: string; readonly body: string };
 
 export class OutcomeMonitor implements Monitor {
-  readonly ids = ["INV-1", "INV-2", "INV-3", "INV-11"];
+  readonly ids = ["INV-1", "INV-2", "INV-3", "INV-11", "CAN-3", "SIG-2"];
   readonly #judge: Judge;
   readonly #fold: DurableFold;
   readonly #sent = new Map<number, Sent>();
@@ -26,8 +33,9 @@ export class OutcomeMonitor implements Monitor {
   /** The invocation that an idempotency key stands for, by target and key: as created, and as clients were told. */
   readonly #byKey = new Map<string, Account>();
   readonly #toldByKey = new Map<string, Account>();
-  /** Until when the outcome must be kept. Epoch milliseconds. */
-  readonly #keptUntil = new Map<Account, number>();
+  /** Ids of invocations that have ended, and that were killed. An id may belong to another one before a client hears of it. */
+  readonly #ended = new Set<string>();
+  readonly #killed = new Set<string>();
 
   constructor(judge: Judge, fold: DurableFold) {
     this.#judge = judge;
@@ -38,26 +46,11 @@ export class OutcomeMonitor implements Monitor {
     for (const account of step.created) this.#create(account);
     this.#checkSameRequest(step);
     for (const effect of step.effects) {
-      if (effect.kind === "completed") this.#complete(effect.id, effect.result, step);
+      if (effect.kind !== "completed") continue;
+      this.#ended.add(effect.id);
+      const { result } = effect;
+      if (result.kind === "failure" && result.failure.message === "killed") this.#killed.add(effect.id);
     }
-    for (const { account, entry } of step.appended) {
-      const notification = notificationOf(entry);
-      if (notification === undefined) continue;
-      const isOfCallee =
-        notification.type === MessageType.CallCompletion ||
-        notification.type === MessageType.AttachInvocationCompletion;
-      const callee = isOfCallee ? this.#fold.account(entry.cause)?.outcome : undefined;
-      // Read late, it may be of an invocation that is gone and whose id has come again.
-      if (callee === undefined || entry.attempt === 0 || callee.at > entry.at) continue;
-      const seen = describeResult(notification.result);
-      this.#judge.holds(
-        "INV-2",
-        seen === describeResult(callee.result),
-        () =>
-          `${account.id} was told ${seen} of ${entry.cause}, whose outcome is ${describeResult(callee.result)}`,
-      );
-    }
-    for (const account of step.removed) this.#remove(account, step);
   }
 
   #create(account: Account): void {
@@ -86,74 +79,26 @@ export class OutcomeMonitor implements Monitor {
     );
   }
 
-  /** What the handler returned, or failed with, is the outcome. */
-  #checkOutput({ id, entries }: Account, result: Result, { record: { body } }: Step): void {
-    if (body.kind !== "attempt-messages" || body.id !== id) return;
-    const last = entries.findLast(({ type }) => type === MessageType.Output);
-    const output = last === undefined ? undefined : messageOf(last);
-    if (output?.type !== MessageType.Output || endOf(body)?.type !== MessageType.End) return;
-    this.#judge.holds(
-      "INV-2",
-      describeResult(output.result) === describeResult(result) || output.result.kind === "void",
-      () => `${id} returned ${describeResult(output.result)}, and its outcome is ${describeResult(result)}`,
-    );
-  }
-
-  #complete(id: string, result: Result, step: Step): void {
-    const { now } = step;
-    const account = this.#fold.account(id);
-    if (account === undefined) return;
-    this.#checkOutput(account, result, step);
-    const first = account.outcome;
-    this.#judge.holds(
-      "INV-2",
-      first === undefined || first.result === result,
-      () =>
-        `${id} ended with ${first === undefined ? "" : describeResult(first.result)}, and again with ${describeResult(result)}`,
-    );
-    const { target, idempotencyKey } = account;
-    const row = this.#fold.tables.invocations.get(id);
-    const settings = this.#fold.tables.handlerSettings(row?.deployment, target.service, target.handler);
-    const keptMs =
-      target.kind === "run"
-        ? settings.workflowRetentionMs
-        : idempotencyKey === undefined
-          ? settings.journalRetentionMs
-          : settings.idempotencyRetentionMs;
-    this.#keptUntil.set(account, now + keptMs);
-  }
-
-  /**
-   * Checks that a removed invocation had an outcome, and that its retention was over. A purge may remove it earlier. So may the
-   * disk budget, unless the invocation has an idempotency key or is a workflow's run.
-   */
-  #remove(account: Account, { now, record: { body } }: Step): void {
-    const keptUntil = this.#keptUntil.get(account);
-    this.#keptUntil.delete(account);
-    this.#judge.holds(
-      "INV-1",
-      account.outcome !== undefined,
-      () => `${account.id} is gone by ${body.kind}, and had no outcome`,
-    );
-    if (body.kind !== "expire" || keptUntil === undefined) return;
-    const isNamed = account.idempotencyKey !== undefined || account.target.kind === "run";
-    if (body.budget && !isNamed) return;
-    this.#judge.holds(
-      "INV-11",
-      now >= keptUntil,
-      () => `${account.id} was removed at ${now}, and is to be kept until ${keptUntil}`,
-    );
-  }
-
   observe(event: WorldEvent): void {
     if (event.kind === "client-sent") {
-      const { verb, idempotencyKey } = event;
-      this.#sent.set(event.operation, { verb, idempotencyKey });
+      this.#sent.set(event.operation, event);
     } else if (event.kind === "client-told") {
       const sent = this.#sent.get(event.operation);
       this.#sent.delete(event.operation);
-      if (sent !== undefined && event.outcome !== "unknown") this.#hear(event, sent);
+      if (sent === undefined || event.outcome === "unknown") return;
+      this.#hear(event, sent);
+      if (sent.invocation !== undefined) this.#hearAnswer(event, sent.verb, sent.invocation);
     }
+  }
+
+  #hearAnswer({ outcome, status, body }: EventOf<"client-told">, verb: string, id: string): void {
+    const untrue = (): string =>
+      `the ${verb} of ${id} was answered with ${status} ${body}, which is not true`;
+    if (verb === "kill" && outcome === "ok") this.#judge.holds("CAN-3", this.#killed.has(id), untrue);
+    if ((verb === "kill" || verb === "cancel") && outcome === "refused" && status === HAS_COMPLETED)
+      this.#judge.holds("CAN-3", this.#ended.has(id), untrue);
+    if (verb === "signal" && outcome === "ok")
+      this.#judge.holds("SIG-2", body === IGNORED || this.#fold.account(id) !== undefined, untrue);
   }
 
   #hear({ invocation, outcome, body }: EventOf<"client-told">, { verb, idempotencyKey }: Sent): void {

@@ -34,26 +34,9 @@ export class StepMonitor implements Monitor {
     this.#fold = fold;
   }
 
-  follow(step: Step): void {
-    const { appended, created } = step;
-    this.#checkFullJournal(step);
+  follow({ appended, created }: Step): void {
     for (const account of created) this.#beginAnew(account);
     for (const { account } of appended) this.#readCompletions(account);
-  }
-
-  /** The function of a step runs already when its command arrives. If that is dropped, every resume executes it again. */
-  #checkFullJournal({ record: { body }, appended, effects }: Step): void {
-    const isFull = effects.some(
-      (effect) => effect.kind === "abort-attempt" && effect.refusal === "journal-too-long",
-    );
-    if (body.kind !== "attempt-messages" || !isFull) return;
-    const sent = body.messages.filter(({ type }) => type === MessageType.Run).length;
-    const taken = appended.filter(({ entry }) => entry.type === MessageType.Run).length;
-    this.#judge.holds(
-      "EXT-1",
-      taken === sent,
-      () => `the full journal of ${body.id} took ${taken} of ${sent} steps that had begun`,
-    );
   }
 
   #readCompletions(account: Account): Completions {

@@ -1,7 +1,7 @@
 /**
- * Messages of attempts. Rules: only messages of the newest attempt count (INV-6). A refused message takes everything behind it
- * along; what came before it stays. The first result of a step is its result (INV-4). A suspension whose wait is over starts the
- * next attempt at once, unless nothing was recorded since the attempt began: that would repeat without end (INV-9). The engine's
+ * Messages of attempts. Rules: only messages of the newest attempt count. A refused message takes everything behind it
+ * along; what came before it stays. The first result of a step is its result. A suspension whose wait is over starts the
+ * next attempt at once, unless nothing was recorded since the attempt began: that would repeat without end. The engine's
  * test: `rules/suspension.test.ts`.
  */
 

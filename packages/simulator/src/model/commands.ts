@@ -1,5 +1,5 @@
 /**
- * The commands of an attempt. Rules: a command is recorded before it counts. Its completion id is not in use (INV-4). A full
+ * The commands of an attempt. Rules: a command is recorded before it counts. Its completion id is not in use. A full
  * journal takes no further command but the output (docs/errors.md#journal-too-long). A command that is never allowed pauses the
  * invocation; one that may be possible later is tried again. The engine's tests: `records/attempt-messages/`.
  */

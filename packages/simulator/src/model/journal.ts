@@ -1,6 +1,6 @@
 /**
  * Reads facts from a journal. Stores nothing beside it: each question reads the entries again. Rules: a completion id is used
- * once and answered once (INV-4, message.ts); signals are counted by name, awakeables by index (SIG-1).
+ * once and answered once (message.ts); signals are counted by name, awakeables by index.
  */
 
 import {

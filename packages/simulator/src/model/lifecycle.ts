@@ -1,12 +1,12 @@
 /**
  * The life of an invocation, from its start to its outcome. Rules:
  *
- * - There is one attempt at a time, each with the next number (INV-6).
+ * - There is one attempt at a time, each with the next number.
  * - An object's lock goes to the first in its queue. It is held from the first attempt to the outcome, and passes on in the record
- *   that ends its holder (KEY-1, KEY-2, KEY-5).
- * - A notification wakes the suspended invocation that waits for it (INV-9), and is delivered to a running one (INV-10).
- * - Every waiter gets the recorded outcome (INV-2).
- * - Cancel and kill also reach awaited callees, but not sends (CAN-1, CAN-2). A kill of a handler with Restate's SDK reaches both.
+ *   that ends its holder.
+ * - A notification wakes the suspended invocation that waits for it, and is delivered to a running one.
+ * - Every waiter gets the recorded outcome.
+ * - Cancel and kill also reach awaited callees, but not sends. A kill of a handler with Restate's SDK reaches both.
  */
 
 import { isInputRefusal, type InvocationStatus } from "@holdfast/engine";

@@ -4,6 +4,7 @@ import type { Tables } from "@holdfast/engine";
 
 import type { Step } from "../invariants/durable-fold.ts";
 import type { Judge, Monitor, RestFacts } from "../invariants/monitor.ts";
+import type { WorldEvent } from "../invariants/world-event.ts";
 import { describeDifference, type Difference } from "./compare.ts";
 import { ModelDifferential } from "./model-differential.ts";
 
@@ -23,7 +24,10 @@ export class ModelMonitor implements Monitor {
     this.#tables = tables;
   }
 
-  observe(): void {}
+  /** A record is compared in the invocations that it concerns. Everything else is compared after each start, and at rest. */
+  observe({ kind }: WorldEvent): void {
+    if (kind === "recovered") this.#mustAgree(this.#differential.compareAll(this.#tables), "a start");
+  }
 
   follow({ record, outcome, effects }: Step): void {
     this.#mustAgree(this.#differential.apply(record, outcome, effects, this.#tables), record.body.kind);

@@ -126,7 +126,7 @@ function inputOf(body: Uint8Array): InputCommand {
   return { type: MessageType.Input, headers: [], value: body };
 }
 
-/** A timer's key says when it is due and which one it is. It fires once, and not before its time (TIM-1, TIM-2). */
+/** A timer's key says when it is due and which one it is. It fires once, and not before its time. */
 function fire(state: ModelState, key: string): void {
   const [, due, number] = /^(\d+)-(\d+)$/.exec(key) ?? [];
   const timer = state.timers.get(Number(number));

@@ -1,5 +1,5 @@
 /**
- * State of objects and workflows: what the recorded writes lead to (KEY-4). Exclusive handlers and runs write, shared ones read,
+ * State of objects and workflows: what the recorded writes lead to. Exclusive handlers and runs write, shared ones read,
  * plain services have none. Each change is a version. The engine's test: `records/attempt-messages/state.test.ts`.
  */
 

@@ -1,5 +1,5 @@
 /**
- * Durable promises of a workflow. Rules: the first outcome stays (SIG-1), and every waiting handler gets it. When the workflow has
+ * Durable promises of a workflow. Rules: the first outcome stays, and every waiting handler gets it. When the workflow has
  * completed, its promises are closed; those that were settled can still be read. The engine's test: `rules/promises.test.ts`.
  */
 

@@ -1,5 +1,5 @@
 /**
- * What follows an attempt that ended without a result (INV-8). After a failure that counts, the next attempt waits for the
+ * What follows an attempt that ended without a result. After a failure that counts, the next attempt waits for the
  * policy's interval. The interval grows by the policy's factor up to its maximum, and up to a third is added at random. An attempt
  * that was lost through no fault of the handler does not count. The next one starts within ten seconds, plus up to a third. The
  * engine's test: `rules/retry.test.ts`.

@@ -1,5 +1,5 @@
 /**
- * Signals: cancel (index 1), awakeables (index 17 and up; the first outcome stays, SIG-1), and named ones, which arrive as often as
+ * Signals: cancel (index 1), awakeables (index 17 and up; the first outcome stays), and named ones, which arrive as often as
  * they are sent. A signal to an unknown invocation is refused if it comes from a client, and dropped if it comes from a handler.
  * The engine's test: `records/signal.test.ts`.
  */

@@ -1,0 +1,54 @@
+/**
+ * KEY-3: a read that the SDK answers by itself gives the state with which the attempt began, and the attempt's own writes. The
+ * engine takes the handler's word for such a read, so the reference model cannot judge it.
+ */
+
+import { objectKeyOf, type JournalEntry } from "@holdfast/engine";
+import { MessageType } from "@holdfast/protocol";
+
+import { describeValue } from "../../../engine/src/testing/describe.ts";
+import { objectName } from "../object-name.ts";
+import type { Account, DurableFold, Step } from "./durable-fold.ts";
+import { messageOf } from "./entries.ts";
+import type { Judge, Monitor } from "./monitor.ts";
+import { isSameValue } from "./same-value.ts";
+
+export class StateReadMonitor implements Monitor {
+  readonly ids = ["KEY-3"];
+  readonly #judge: Judge;
+  readonly #fold: DurableFold;
+  /** What the newest attempt of each invocation has to see. */
+  readonly #states = new Map<Account, Map<string, Uint8Array>>();
+
+  constructor(judge: Judge, fold: DurableFold) {
+    this.#judge = judge;
+    this.#fold = fold;
+  }
+
+  follow({ appended, effects }: Step): void {
+    for (const { account, entry } of appended) this.#followEntry(account, entry);
+    for (const effect of effects) {
+      const account = effect.kind === "start-attempt" ? this.#fold.account(effect.id) : undefined;
+      if (account === undefined) continue;
+      this.#states.set(account, new Map(this.#fold.tables.objects.get(objectKeyOf(account.target))?.state));
+    }
+  }
+
+  #followEntry(account: Account, entry: JournalEntry): void {
+    const state = this.#states.get(account);
+    // Entries of attempt 0 were copied from another journal: what they did was done then.
+    if (state === undefined || entry.attempt === 0) return;
+    const message = messageOf(entry);
+    if (message.type === MessageType.SetState) state.set(message.key, message.value);
+    if (message.type === MessageType.ClearState) state.delete(message.key);
+    if (message.type === MessageType.ClearAllState) state.clear();
+    if (message.type !== MessageType.GetEagerState) return;
+    const { key, value } = message;
+    this.#judge.holds(
+      "KEY-3",
+      isSameValue(state.get(key), value),
+      () =>
+        `${account.id} read ${describeValue(value)} as ${key} of ${objectName(account.target)}, which is ${describeValue(state.get(key))}`,
+    );
+  }
+}

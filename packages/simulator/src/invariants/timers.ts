@@ -1,0 +1,40 @@
+/** The server's part in time: TIM-1 (records never go back in time), TIM-2 (timers fire), TIM-3 (in order). */
+
+import { timerDue } from "@holdfast/engine";
+
+import type { Step } from "./durable-fold.ts";
+import type { Judge, Monitor, RestFacts } from "./monitor.ts";
+
+export class TimerMonitor implements Monitor {
+  readonly ids = ["TIM-1", "TIM-2", "TIM-3"];
+  readonly #judge: Judge;
+  #lastAt = 0;
+
+  constructor(judge: Judge) {
+    this.#judge = judge;
+  }
+
+  follow({ record: { at, body }, position }: Step): void {
+    this.#judge.holds(
+      "TIM-1",
+      at >= this.#lastAt,
+      () => `the time of position ${position} is ${at}, and that of the record before it ${this.#lastAt}`,
+    );
+    this.#lastAt = at;
+    if (body.kind !== "timers-fired") return;
+    this.#judge.holds(
+      "TIM-3",
+      body.keys.every((key, index) => key > (body.keys[index - 1] ?? "")),
+      () => `position ${position} fires timers in the order ${body.keys.join(", ")}`,
+    );
+  }
+
+  atRest({ tables, now, timerSlackMs }: RestFacts): void {
+    const overdue = [...tables.timers.all()].find(([key]) => timerDue(key) + timerSlackMs < now);
+    this.#judge.holds(
+      "TIM-2",
+      overdue === undefined,
+      () => `the timer ${overdue?.[0]} has not fired at ${now}`,
+    );
+  }
+}
