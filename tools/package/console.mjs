@@ -28,7 +28,7 @@ export const CONSOLE = {
 export const DASHBOARD = {
   name: "Slipway",
   file: "slipway/page.json",
-  folder: "apps/slipway/src/dashboard",
+  folder: "apps/slipway/src/web/dashboard",
   styles: "dashboard.css",
   withoutScript: "The dashboard needs JavaScript. The command line does the same: npm start -- --help",
 };

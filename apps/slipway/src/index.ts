@@ -1,4 +1,4 @@
 /** The durable part of Slipway, for programs that bring their own builder, store, regions and edge. */
-export type { Ports } from "./durable/ports.ts";
-export { defineServices, servablesOf, type Services } from "./durable/services.ts";
-export type { DeployRequest, DeployResult } from "./durable/deployment.ts";
+export type { Ports } from "./workflows/machine.ts";
+export { defineServices, servablesOf, type Services } from "./workflows/services.ts";
+export type { DeployRequest, DeployResult } from "./workflows/deployment.ts";

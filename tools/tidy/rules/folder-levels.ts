@@ -115,6 +115,20 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["environment.ts", "the parts of the process that commands use"],
     ["program-version.ts", "the program's version"],
   ],
+  "apps/slipway": [
+    ["cli", "the commands; `foreground.ts` is Slipway in a terminal, and `demo/` shows what it promises"],
+    ["web", "what the control port serves: the HTTP API with its client, the dashboard, `git push`"],
+    ["platform", "puts everything together: settings, the lock on the data, the order of a start, old data"],
+    ["text", "deployments as text, for the terminal and for `git push`"],
+    ["operations", "what people can do and see"],
+    [
+      "workflows",
+      "the program on Holdfast; `desired-state.ts` computes from the rows what runs, and where visitors go",
+    ],
+    ["machine", "builds, stored trees, regions, processes, the edge, secrets and Git on this machine"],
+    ["database", "tables, migrations, and the transactions that change a status or a route"],
+    ["model", "plain rules: statuses, what may be done when, failures; `interfaces/` to the machine"],
+  ],
 };
 
 export const folderLevels: Rule = {

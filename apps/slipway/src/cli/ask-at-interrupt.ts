@@ -1,6 +1,6 @@
 import { createInterface } from "node:readline/promises";
 
-import type { ProgressView } from "../terminal/progress-view.ts";
+import type { ProgressView } from "../text/progress-view.ts";
 import type { CommandContext } from "./command-context.ts";
 
 export interface InterruptOptions {

@@ -1,6 +1,6 @@
 import { createInterface } from "node:readline/promises";
 
-import { UsageError } from "../config.ts";
+import { UsageError } from "../platform/config.ts";
 import type { Caller } from "./caller.ts";
 
 /** Asks a question that is answered with yes or no. Where nobody can answer, `flag` has to have said yes. */

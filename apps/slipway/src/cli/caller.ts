@@ -1,5 +1,5 @@
-import { userFolder, type Environment } from "../config.ts";
-import { openTerminal, type Terminal } from "../terminal/terminal.ts";
+import { userFolder, type Environment } from "../platform/config.ts";
+import { openTerminal, type Terminal } from "./terminal.ts";
 
 /** Who called a command, and what it may use of the process. */
 export interface Caller {

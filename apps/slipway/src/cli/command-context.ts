@@ -1,5 +1,5 @@
-import type { SlipwayClient } from "../api/client.ts";
-import { commandText, type CallingWords } from "../terminal/report.ts";
+import { commandText, type CallingWords } from "../text/report.ts";
+import type { SlipwayClient } from "../web/api/client.ts";
 import type { Caller } from "./caller.ts";
 import { connectionFlags, findSlipway, type ConnectionOptions, type Found } from "./connection.ts";
 

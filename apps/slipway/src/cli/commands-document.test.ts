@@ -2,7 +2,7 @@ import { it } from "node:test";
 
 import { assertGenerated } from "@holdfast/testkit";
 
-import { styleOf } from "../terminal/style.ts";
+import { styleOf } from "../text/style.ts";
 import { commandsDocument } from "./commands-document.ts";
 import { createProgram } from "./program.ts";
 

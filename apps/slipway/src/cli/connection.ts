@@ -1,4 +1,3 @@
-import { SlipwayClient, SlipwayError } from "../api/client.ts";
 import {
   commandFlags,
   dataDirectoryOf,
@@ -6,8 +5,9 @@ import {
   SETTINGS,
   UsageError,
   type Environment,
-} from "../config.ts";
-import { isAlive, readRunFacts } from "../data-lock.ts";
+} from "../platform/config.ts";
+import { isAlive, readRunFacts } from "../platform/data-lock.ts";
+import { SlipwayClient, SlipwayError } from "../web/api/client.ts";
 
 /** Another process has the port by now. */
 const STATUS_SOMEBODY_ELSE = 421;

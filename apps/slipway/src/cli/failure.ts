@@ -1,7 +1,7 @@
 import { shownLine } from "@holdfast/protocol";
 
-import { SlipwayError } from "../api/client.ts";
-import { UsageError } from "../config.ts";
+import { UsageError } from "../platform/config.ts";
+import { SlipwayError } from "../web/api/client.ts";
 import type { CommandContext } from "./command-context.ts";
 import { isNotRunning, namedAddress, NotRunningError } from "./connection.ts";
 import { ExitCode } from "./exit-code.ts";

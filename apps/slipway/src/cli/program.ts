@@ -1,6 +1,6 @@
 import { Command, CommanderError, Option } from "commander";
 
-import { SETTINGS } from "../config.ts";
+import { SETTINGS } from "../platform/config.ts";
 import type { Caller } from "./caller.ts";
 import { CommandContext, type SharedOptions } from "./command-context.ts";
 import { addDemo } from "./commands/demo.ts";

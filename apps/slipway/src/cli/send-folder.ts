@@ -4,9 +4,9 @@ import { mkdtemp, rm, stat } from "node:fs/promises";
 import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 
-import type { SlipwayClient, UploadedSource } from "../api/client.ts";
-import { findSource } from "../build/source.ts";
-import { packInto } from "../store/archive-file.ts";
+import { findSource } from "../machine/build/source.ts";
+import { packInto } from "../machine/store/archive-file.ts";
+import type { SlipwayClient, UploadedSource } from "../web/api/client.ts";
 
 const TRIES_MAX = 3;
 

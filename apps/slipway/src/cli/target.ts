@@ -1,7 +1,7 @@
-import type { PlaceName } from "../api/client.ts";
-import { UsageError } from "../config.ts";
 import { PRODUCTION } from "../model/production.ts";
 import type { ProjectView } from "../operations/views.ts";
+import { UsageError } from "../platform/config.ts";
+import type { PlaceName } from "../web/api/client.ts";
 import type { CommandContext } from "./command-context.ts";
 
 /** What a word of the command line stands for: an environment, or one deployment. */

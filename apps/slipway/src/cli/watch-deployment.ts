@@ -1,8 +1,8 @@
-import { SlipwayError } from "../api/client.ts";
 import { follow } from "../operations/follow.ts";
 import type { DeploymentDetail } from "../operations/views.ts";
-import { ProgressView } from "../terminal/progress-view.ts";
-import { deploymentTitle, earlierLines, endReport } from "../terminal/report.ts";
+import { ProgressView } from "../text/progress-view.ts";
+import { deploymentTitle, earlierLines, endReport } from "../text/report.ts";
+import { SlipwayError } from "../web/api/client.ts";
 import { askAtInterrupt } from "./ask-at-interrupt.ts";
 import type { CommandContext } from "./command-context.ts";
 import { isNotRunning, NotRunningError } from "./connection.ts";

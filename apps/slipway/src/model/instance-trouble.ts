@@ -1,4 +1,4 @@
-import type { InstanceTrouble } from "../ports/region.ts";
+import type { InstanceTrouble } from "./interfaces/region.ts";
 
 /** Completes "it …". */
 export function troubleWords({ kind }: InstanceTrouble): string {

@@ -1,7 +1,7 @@
 import { TerminalError } from "@holdfast/sdk";
 
-import type { Built } from "../ports/builder.ts";
 import type { AppSettings } from "./app-settings.ts";
+import type { Built } from "./interfaces/builder.ts";
 
 /** What the build has made of a source: all that is needed to run it, now or in a year. */
 export interface Plan {

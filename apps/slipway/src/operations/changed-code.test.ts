@@ -3,9 +3,9 @@ import { it } from "node:test";
 
 import { workflow } from "@holdfast/sdk";
 
-import { schema } from "../durable/schema.ts";
-import { servablesOf } from "../durable/services.ts";
+import { schema } from "../model/schema.ts";
 import { World } from "../testing/world.ts";
+import { servablesOf } from "../workflows/services.ts";
 import { beginAgainAfterUpdate } from "./changed-code.ts";
 
 it("a deployment under way begins again when Slipway's code has changed, and is not built again", async () => {

@@ -1,7 +1,7 @@
 import type { Holdfast } from "@holdfast/server";
 
-import type { Ports } from "../durable/ports.ts";
-import type { Services } from "../durable/services.ts";
+import type { Ports } from "../workflows/machine.ts";
+import type { Services } from "../workflows/services.ts";
 
 /** What operations work with: the database for what is, the engine for what is to happen. */
 export interface Core extends Ports {

@@ -4,30 +4,16 @@ import { recordDeed } from "../database/audit.ts";
 import type { Change } from "../database/database.ts";
 import { appendEvent } from "../database/event-log.ts";
 import { transition, type DeploymentFailure } from "../database/transition.ts";
-import type { DeployResult } from "../durable/deployment.ts";
-import { failureOf, giveUp } from "../durable/give-up.ts";
+import type { DeploymentSource } from "../model/deployment-source.ts";
 import { isFinal, UNDER_WAY } from "../model/deployment-status.ts";
 import { hostLabel, LABEL_CHARACTERS_MAX } from "../model/host-label.ts";
-import type { Tree } from "../ports/tree-store.ts";
+import type { Tree } from "../model/interfaces/tree-store.ts";
+import type { DeployResult } from "../workflows/deployment.ts";
+import { failureOf, giveUp } from "../workflows/give-up.ts";
 import { RefusedError, type Core } from "./core.ts";
 import { ensurePlace, type Destination, type Place } from "./places.ts";
 
 const ID_BYTES = 4;
-
-/** Where a source comes from. */
-export type DeploymentSource =
-  | { readonly kind: "directory"; readonly directory: string; readonly folder?: string }
-  | { readonly kind: "upload"; readonly upload: string; readonly folder?: string }
-  | {
-      readonly kind: "git";
-      readonly repository: string;
-      readonly branch: string;
-      readonly commit: string;
-      readonly message?: string;
-      readonly folder?: string;
-    }
-  /** The source of an earlier deployment. */
-  | { readonly kind: "deployment"; readonly deployment: string; readonly folder?: string };
 
 export interface NewDeployment extends Destination {
   readonly source: DeploymentSource;

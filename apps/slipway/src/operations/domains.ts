@@ -4,7 +4,7 @@ import { domainToASCII } from "node:url";
 import { nameOfEnvironment, recordDeed } from "../database/audit.ts";
 import type { Change } from "../database/database.ts";
 import { appendEvent } from "../database/event-log.ts";
-import type { CertificateState } from "../ports/certificates.ts";
+import type { CertificateState } from "../model/interfaces/certificates.ts";
 import { RefusedError, type Core } from "./core.ts";
 
 export interface DomainView {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import type { Instance } from "../ports/region.ts";
+import type { Instance } from "../model/interfaces/region.ts";
 import { World } from "../testing/world.ts";
 import { InstanceNews } from "./instance-news.ts";
 

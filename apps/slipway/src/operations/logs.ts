@@ -1,7 +1,7 @@
 import { join } from "node:path";
 
-import type { Clock } from "../ports/clock.ts";
-import { followLog, readLog, type LogPage, type LogPosition } from "../region/log-reader.ts";
+import { followLog, readLog, type LogPage, type LogPosition } from "../machine/region/log-reader.ts";
+import type { Clock } from "../model/interfaces/clock.ts";
 import { RefusedError } from "./core.ts";
 
 /** Lines of a log, oldest first. */

@@ -5,11 +5,11 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { Repositories } from "../git/repositories.ts";
-import { LocalSources } from "../sources/local-sources.ts";
-import { packInto } from "../store/archive-file.ts";
-import { DirectoryStore } from "../store/directory-store.ts";
-import { FolderObjects } from "../store/folder-objects.ts";
+import { LocalSources } from "../machine/local-sources.ts";
+import { Repositories } from "../machine/repositories.ts";
+import { packInto } from "../machine/store/archive-file.ts";
+import { DirectoryStore } from "../machine/store/directory-store.ts";
+import { FolderObjects } from "../machine/store/folder-objects.ts";
 import { World } from "../testing/world.ts";
 import { UploadRequests } from "./upload-requests.ts";
 

@@ -1,6 +1,7 @@
-import type { ObjectFacts } from "../ports/object-store.ts";
+import type { DeploymentSource } from "../model/deployment-source.ts";
+import type { ObjectFacts } from "../model/interfaces/object-store.ts";
 import { RefusedError, type Core } from "./core.ts";
-import { Deployments, type DeploymentSource } from "./deployments.ts";
+import { Deployments } from "./deployments.ts";
 import { newId } from "./places.ts";
 
 /** Time for an upload, ms. A deployment waits for it as long. */

@@ -3,16 +3,16 @@
 import type { Selectable } from "kysely";
 
 import type { ActivationTable, DeploymentTable } from "../database/tables.ts";
-import { readVariables } from "../desired-state.ts";
+import type { DeploymentSource } from "../model/deployment-source.ts";
 import type { DeploymentStatus } from "../model/deployment-status.ts";
 import { differences, type Difference, type Version } from "../model/differences.ts";
 import { FAILURES, type FailureCode } from "../model/failure-codes.ts";
 import { possibleActions, type DeploymentAction } from "../model/gate.ts";
+import type { Instance, InstanceTrouble } from "../model/interfaces/region.ts";
 import { parsePlan } from "../model/plan.ts";
-import type { Instance, InstanceTrouble } from "../ports/region.ts";
+import { readVariables } from "../workflows/desired-state.ts";
 import type { Core } from "./core.ts";
 import { factsOf } from "./deployment-facts.ts";
-import type { DeploymentSource } from "./deployments.ts";
 import { findPlace, type Place } from "./places.ts";
 import { troubleOf, type WorkflowTrouble } from "./workflow-trouble.ts";
 

@@ -1,7 +1,7 @@
-import { giveUp } from "../durable/give-up.ts";
 import { isFinal, UNDER_WAY } from "../model/deployment-status.ts";
 import { parsePlan } from "../model/plan.ts";
 import { PRODUCTION } from "../model/production.ts";
+import { giveUp } from "../workflows/give-up.ts";
 import type { Core } from "./core.ts";
 import { Deployments } from "./deployments.ts";
 import { deleteOld } from "./retention.ts";

@@ -2,7 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 
-import { Lifeline } from "../process/lifeline.ts";
+import { Lifeline } from "../machine/process/lifeline.ts";
 
 const [socket = "", lingerMs, note = ""] = process.argv.slice(2);
 const line = await Lifeline.open({

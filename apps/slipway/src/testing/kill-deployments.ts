@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 
 import { createRandom } from "@holdfast/simulator/random";
 
-import { sendCommand } from "../api/testing/old-client.ts";
+import { sendCommand } from "../web/api/testing/old-client.ts";
 import { controlOf, fetchPage, TestData, untilNothingRuns, type StepRow } from "./slipway-process.ts";
 
 const HOST = "sample-app.localhost";

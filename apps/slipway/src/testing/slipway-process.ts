@@ -8,9 +8,9 @@ import { fileURLToPath } from "node:url";
 
 import { until, TemporaryDirectory, Child } from "@holdfast/testkit";
 
-import type { Control } from "../api/testing/old-client.ts";
-import { readRunFacts } from "../data-lock.ts";
-import { findAllWithin } from "../process/leftovers.ts";
+import { findAllWithin } from "../machine/process/leftovers.ts";
+import { readRunFacts } from "../platform/data-lock.ts";
+import type { Control } from "../web/api/testing/old-client.ts";
 import { endAll } from "./end-all.ts";
 
 const MAIN = fileURLToPath(new URL("../main.ts", import.meta.url));

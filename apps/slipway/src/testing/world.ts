@@ -4,7 +4,6 @@ import type { Servable } from "@holdfast/protocol";
 import { createTestEngine, type TestEngine } from "@holdfast/server/testing";
 import type { Dialect } from "kysely";
 
-import { defineServices, servablesOf } from "../durable/services.ts";
 import type { Core } from "../operations/core.ts";
 import { Deletions } from "../operations/deletions.ts";
 import { Deployments, type NewDeployment } from "../operations/deployments.ts";
@@ -12,7 +11,8 @@ import { Environments } from "../operations/environments.ts";
 import { Events } from "../operations/events.ts";
 import { Views } from "../operations/views.ts";
 import { Watch } from "../operations/watch.ts";
-import { fakePorts, type FakePorts } from "./fake-ports.ts";
+import { defineServices, servablesOf } from "../workflows/services.ts";
+import { fakePorts, type FakePorts } from "./fake-machine.ts";
 
 export class World implements AsyncDisposable {
   readonly ports: FakePorts;

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 
-import { UsageError } from "../../config.ts";
+import { UsageError } from "../../platform/config.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Runner } from "../runner.ts";
 
@@ -19,8 +19,8 @@ export function addDemo(program: Command, run: Runner): void {
     )
     .action(
       run(async (context, name: string | undefined) => {
-        const { DEMOS, play } = await import("../../demo/demos.ts");
-        const { soak } = await import("../../demo/soak.ts");
+        const { DEMOS, play } = await import("../demo/demos.ts");
+        const { soak } = await import("../demo/soak.ts");
         const demos = [...DEMOS, soak(SOAK_MINUTES)];
         const print = (line: string): void => context.print(line);
         if (name === undefined) {

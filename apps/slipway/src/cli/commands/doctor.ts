@@ -6,9 +6,9 @@ import { promisify } from "node:util";
 
 import type { Command } from "commander";
 
-import { readConfig, type GivenSettings } from "../../config.ts";
-import { isAlive, readRunFacts } from "../../data-lock.ts";
-import { listen } from "../../listen.ts";
+import { listen } from "../../machine/listen.ts";
+import { readConfig, type GivenSettings } from "../../platform/config.ts";
+import { isAlive, readRunFacts } from "../../platform/data-lock.ts";
 import type { CommandContext } from "../command-context.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Runner } from "../runner.ts";

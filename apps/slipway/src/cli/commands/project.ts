@@ -1,9 +1,9 @@
 import { parseDuration } from "@holdfast/protocol";
 import type { Command } from "commander";
 
-import type { PlaceName } from "../../api/client.ts";
-import { UsageError } from "../../config.ts";
-import { formatWhen } from "../../terminal/elapsed.ts";
+import { UsageError } from "../../platform/config.ts";
+import { formatWhen } from "../../text/elapsed.ts";
+import type { PlaceName } from "../../web/api/client.ts";
 import { confirm } from "../ask.ts";
 import type { CommandContext } from "../command-context.ts";
 import { ExitCode } from "../exit-code.ts";

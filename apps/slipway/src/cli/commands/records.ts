@@ -1,9 +1,9 @@
 import { shownLine } from "@holdfast/protocol";
 import type { Command } from "commander";
 
-import { UsageError } from "../../config.ts";
-import { formatWhen } from "../../terminal/elapsed.ts";
-import { formatTable } from "../../terminal/table.ts";
+import { UsageError } from "../../platform/config.ts";
+import { formatWhen } from "../../text/elapsed.ts";
+import { formatTable } from "../../text/table.ts";
 import type { CommandContext } from "../command-context.ts";
 import type { Runner } from "../runner.ts";
 import { findTarget } from "../target.ts";

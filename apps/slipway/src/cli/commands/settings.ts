@@ -4,13 +4,13 @@ import { resolve } from "node:path";
 import { shownLine } from "@holdfast/protocol";
 import type { Command } from "commander";
 
-import type { PlaceName } from "../../api/client.ts";
-import { UsageError } from "../../config.ts";
+import type { CertificateState } from "../../model/interfaces/certificates.ts";
 import type { DomainView } from "../../operations/domains.ts";
 import type { VariableChange } from "../../operations/variables.ts";
-import type { CertificateState } from "../../ports/certificates.ts";
-import { formatWhen } from "../../terminal/elapsed.ts";
-import { formatTable } from "../../terminal/table.ts";
+import { UsageError } from "../../platform/config.ts";
+import { formatWhen } from "../../text/elapsed.ts";
+import { formatTable } from "../../text/table.ts";
+import type { PlaceName } from "../../web/api/client.ts";
 import { readSecret } from "../ask.ts";
 import type { CommandContext } from "../command-context.ts";
 import type { Runner } from "../runner.ts";

@@ -4,11 +4,17 @@ import { resolve } from "node:path";
 import { closestName } from "@holdfast/protocol";
 import type { Command } from "commander";
 
-import { commandFlags, readConfig, UsageError, type Config, type GivenSettings } from "../../config.ts";
-import { DataLockedError } from "../../data-lock.ts";
-import type { StartCommand } from "../../foreground.ts";
+import {
+  commandFlags,
+  readConfig,
+  UsageError,
+  type Config,
+  type GivenSettings,
+} from "../../platform/config.ts";
+import { DataLockedError } from "../../platform/data-lock.ts";
 import type { CommandContext } from "../command-context.ts";
 import { ExitCode } from "../exit-code.ts";
+import type { StartCommand } from "../foreground.ts";
 import type { Runner } from "../runner.ts";
 
 interface StartOptions extends GivenSettings {
@@ -52,7 +58,7 @@ async function start(
   const command = { deploy, once, keepApps, program: caller.program };
   try {
     // Most commands ask a running Slipway, and need none of its parts.
-    const { Foreground } = await import("../../foreground.ts");
+    const { Foreground } = await import("../foreground.ts");
     return (await Foreground.run(config, command, caller.terminal)) === 0 ? ExitCode.ok : ExitCode.failed;
   } catch (error) {
     if (!(error instanceof DataLockedError)) throw error;

@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 
-import { UsageError } from "../../config.ts";
 import type { Activation } from "../../database/activate.ts";
 import { UNDER_WAY } from "../../model/deployment-status.ts";
+import { UsageError } from "../../platform/config.ts";
 import type { CommandContext } from "../command-context.ts";
 import type { Runner } from "../runner.ts";
 import { findPlace, findTarget, sayWhatComesFirst } from "../target.ts";

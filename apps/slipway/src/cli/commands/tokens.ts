@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 
-import { UsageError } from "../../config.ts";
 import { ROLES } from "../../model/roles.ts";
-import { formatWhen } from "../../terminal/elapsed.ts";
-import { formatTable } from "../../terminal/table.ts";
+import { UsageError } from "../../platform/config.ts";
+import { formatWhen } from "../../text/elapsed.ts";
+import { formatTable } from "../../text/table.ts";
 import type { Runner } from "../runner.ts";
 
 /** Commands for the tokens that let others in. */

@@ -3,8 +3,8 @@ import { PassThrough } from "node:stream";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { ApiRig } from "../../api/testing/api-rig.ts";
-import { styleOf } from "../../terminal/style.ts";
+import { styleOf } from "../../text/style.ts";
+import { ApiRig } from "../../web/api/testing/api-rig.ts";
 import type { Caller } from "../caller.ts";
 import { runCommandLine } from "../program.ts";
 

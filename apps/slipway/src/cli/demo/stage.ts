@@ -1,0 +1,207 @@
+import assert from "node:assert/strict";
+import { type ChildProcess, spawn } from "node:child_process";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+
+import { findAllWithin } from "../../machine/process/leftovers.ts";
+import { UNDER_WAY } from "../../model/deployment-status.ts";
+import { PRODUCTION } from "../../model/production.ts";
+import type { DeploymentDetail, EnvironmentView } from "../../operations/views.ts";
+import { readRunFacts } from "../../platform/data-lock.ts";
+import { SlipwayClient } from "../../web/api/client.ts";
+import { type DemoApp, writeApp } from "./demo-app.ts";
+import { ask, type Visit, Visitors } from "./visitors.ts";
+
+const MAIN = fileURLToPath(new URL("../../main.ts", import.meta.url));
+/** Whatever has not happened by then never will, also on a slow machine. */
+const PATIENCE_MS = 300_000;
+const LOOK_MS = 50;
+
+/**
+ * A Slipway for one demonstration: a process of its own, on a data directory and ports of its own. What the demonstration does and sees
+ * is told in sentences. The first thing that is not as it should be ends it.
+ */
+export class Stage implements AsyncDisposable {
+  readonly folder = mkdtempSync(join(tmpdir(), "slipway-demo-"));
+  readonly data = join(this.folder, "data");
+  readonly #tell: (line: string) => void;
+  #slipway: ChildProcess | undefined = undefined;
+  #output = "";
+  #visitors: Visitors | undefined = undefined;
+
+  constructor(tell: (line: string) => void) {
+    this.#tell = tell;
+  }
+
+  /** Says what is done next. */
+  tell(sentence: string): void {
+    this.#tell(`  ${sentence}`);
+  }
+
+  /** Says what is seen. Fails, with what was there instead, if it is not so. */
+  see(sentence: string, actual: unknown, expected: unknown = true): void {
+    assert.deepEqual(actual, expected, `It is not so: ${sentence}`);
+    this.#tell(`  ✓ ${sentence}`);
+  }
+
+  /** Waits until it is so, and says it. */
+  async awaitThat<Value>(
+    sentence: string,
+    look: () => Promise<Value | false | undefined> | Value | false | undefined,
+  ): Promise<Value> {
+    const deadline = Date.now() + PATIENCE_MS;
+    for (;;) {
+      const found = await look();
+      if (found !== false && found !== undefined) {
+        this.#tell(`  ✓ ${sentence}`);
+        return found;
+      }
+      if (Date.now() > deadline) throw new Error(`It did not come to this: ${sentence}\n${this.#output}`);
+      await sleep(LOOK_MS);
+    }
+  }
+
+  /** Starts Slipway, or starts it again. Returns when it takes commands. */
+  async start(...settings: readonly string[]): Promise<void> {
+    const words = ["serve", "--data", this.data, "--edge-port", "0", "--control-port", "0", ...settings];
+    this.#output = "";
+    const slipway = spawn(process.execPath, [MAIN, ...words], { stdio: ["ignore", "pipe", "pipe"] });
+    this.#slipway = slipway;
+    for (const stream of [slipway.stdout, slipway.stderr])
+      stream.setEncoding("utf8").on("data", (text: string) => (this.#output += text));
+    const deadline = Date.now() + PATIENCE_MS;
+    while (!/visitors on port \d+/.test(this.#output)) {
+      if (slipway.exitCode !== null || Date.now() > deadline)
+        throw new Error(`Slipway did not start:\n${this.#output}`);
+      await sleep(LOOK_MS);
+    }
+  }
+
+  /** `kill -9`, as a crash. What it started goes on. */
+  async kill(): Promise<void> {
+    await this.#end("SIGKILL");
+  }
+
+  /** Ctrl-C. */
+  async stop(): Promise<void> {
+    await this.#end("SIGTERM");
+  }
+
+  async #end(signal: NodeJS.Signals): Promise<void> {
+    const slipway = this.#slipway;
+    if (slipway === undefined || slipway.exitCode !== null || slipway.signalCode !== null) return;
+    const exited = new Promise((resolve) => slipway.once("exit", resolve));
+    slipway.kill(signal);
+    await exited;
+  }
+
+  get client(): SlipwayClient {
+    const { control, pid } = readRunFacts(this.data) ?? {};
+    if (control === undefined) throw new Error("Slipway does not run.");
+    return new SlipwayClient({ url: control, ...(pid === undefined ? {} : { pid }) });
+  }
+
+  get edgePort(): number {
+    return Number(/visitors on port (\d+)/.exec(this.#output)?.[1]);
+  }
+
+  /** Writes an application's folder, or changes what is in it. */
+  app(name: string, app: DemoApp): string {
+    return writeApp(join(this.folder, name), name, app);
+  }
+
+  /** Begins a deployment. Returns its id. */
+  async begin(name: string, app: DemoApp, environment?: string): Promise<string> {
+    const directory = this.app(name, app);
+    const { id } = await this.client.deploy({
+      directory,
+      ...(environment === undefined ? {} : { environment }),
+    });
+    // The source is packed before the folder may change again.
+    await this.#until(async () => (await this.client.deployment(id)).status !== "awaiting_upload");
+    return id;
+  }
+
+  /** Deploys, and waits for the end, good or bad. */
+  async deploy(name: string, app: DemoApp, environment?: string): Promise<DeploymentDetail> {
+    return this.ended(await this.begin(name, app, environment));
+  }
+
+  async ended(id: string): Promise<DeploymentDetail> {
+    return this.#until(async () => {
+      const detail = await this.client.deployment(id);
+      return UNDER_WAY.includes(detail.status) ? undefined : detail;
+    });
+  }
+
+  async #until<Value>(look: () => Promise<Value | false | undefined>): Promise<Value> {
+    const deadline = Date.now() + PATIENCE_MS;
+    for (;;) {
+      const found = await look();
+      if (found !== false && found !== undefined) return found;
+      if (Date.now() > deadline) throw new Error(`Nothing has come of it. Slipway said:\n${this.#output}`);
+      await sleep(LOOK_MS);
+    }
+  }
+
+  async environment(project: string, name = PRODUCTION): Promise<EnvironmentView> {
+    const found = (await this.client.projects()).find((each) => each.name === project);
+    const environment = found?.environments.find((each) => each.name === name);
+    if (environment === undefined) throw new Error(`There is no ${name} of ${project}.`);
+    return environment;
+  }
+
+  /** One visit of an application's front page. */
+  ask(host: string): Promise<Visit> {
+    return ask({ port: this.edgePort, host: `${host}.localhost` });
+  }
+
+  /** Visitors who ask for an application's front page, many times a second, until `leave`. */
+  visit(host: string, perSecond: number): Visitors {
+    this.#visitors = new Visitors({ port: this.edgePort, host: `${host}.localhost`, perSecond });
+    return this.#visitors;
+  }
+
+  /** Lets whatever waits for this file go on: builds of `heldBuild`. */
+  release(file: string): void {
+    writeFileSync(join(this.folder, file), "");
+  }
+
+  /** A build command that notes its process id in the file, and does not end before `release(file)`. */
+  heldBuild(file: string): string {
+    const path = join(this.folder, file);
+    const script =
+      `const fs = require("fs"); fs.appendFileSync("${path}.pids", process.pid + "\\n"); ` +
+      `setInterval(() => fs.existsSync("${path}") && process.exit(), 20)`;
+    writeFileSync(`${path}.js`, script);
+    return `node ${path}.js`;
+  }
+
+  /** Process ids of the builds that began with `heldBuild(file)`. */
+  buildsOf(file: string): readonly number[] {
+    const path = join(this.folder, `${file}.pids`);
+    return existsSync(path) ? readFileSync(path, "utf8").trim().split("\n").map(Number) : [];
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#visitors?.leave();
+    await this.kill();
+    for (let left = findAllWithin(this.data); left.length > 0; left = findAllWithin(this.data)) {
+      for (const pid of left) signal(pid, "SIGKILL");
+      await sleep(LOOK_MS);
+    }
+    rmSync(this.folder, { recursive: true, force: true, maxRetries: 10, retryDelay: LOOK_MS });
+  }
+}
+
+/** Does nothing if the process has ended. */
+export function signal(pid: number, name: NodeJS.Signals | 0): boolean {
+  try {
+    return process.kill(pid, name);
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,319 @@
+import { randomBytes } from "node:crypto";
+
+import { UNDER_WAY } from "../model/deployment-status.ts";
+import { PRODUCTION } from "../model/production.ts";
+import type { BegunDeployment } from "../operations/deployments.ts";
+import { follow } from "../operations/follow.ts";
+import type { DeploymentView } from "../operations/views.ts";
+import { commandFlags, type Config } from "../platform/config.ts";
+import { lockData, type DataLock } from "../platform/data-lock.ts";
+import { Platform } from "../platform/platform.ts";
+import { ProgressView } from "../text/progress-view.ts";
+import {
+  deploymentTitle,
+  endReport,
+  failureReport,
+  liveTable,
+  welcome,
+  type CallingWords,
+} from "../text/report.ts";
+import { ApiServer } from "../web/api/api-server.ts";
+import { dashboardPage } from "../web/dashboard/dashboard-page.ts";
+import { GitServer } from "../web/git/git-server.ts";
+import { PushDeployments } from "../web/git/push-deployments.ts";
+import { watchKeys } from "./keys.ts";
+import type { Terminal } from "./terminal.ts";
+
+/** Time limit for an instance that was live before to be healthy again, ms. */
+const SERVED_TIMEOUT_MS = 60_000;
+/** Deployments whose steps are shown at the same time. */
+const FOLLOWED_MAX = 20;
+
+export interface StartCommand {
+  /** What to deploy at the start. "sample": the sample, unless something is live. "nothing": for a service manager. */
+  readonly deploy: "sample" | "nothing" | { readonly directory: string };
+  /** Stop when the deployment has come to its end. */
+  readonly once: boolean;
+  /** Leave the edge and the applications to the next Slipway. */
+  readonly keepApps: boolean;
+  /** How it was called: "npm start --". */
+  readonly program: string;
+}
+
+interface Parts {
+  readonly config: Config;
+  readonly command: StartCommand;
+  readonly terminal: Terminal;
+  readonly view: ProgressView;
+  readonly lock: DataLock;
+  readonly platform: Platform;
+  readonly api: ApiServer;
+  /** Address of the dashboard and the API. */
+  readonly address: string;
+}
+
+const TOKEN_BYTES = 24;
+
+/** Slipway in a terminal: starts, shows all deployments, whoever begins them, and ends on request. */
+export class Foreground {
+  readonly #parts: Parts;
+  readonly #words: CallingWords;
+  readonly #quit = new AbortController();
+  readonly #startedAt = Date.now();
+  /** What `d` deploys and `r` rolls back. */
+  #latest: { readonly directory: string | undefined; readonly project: string } | undefined = undefined;
+  readonly #shown = new Map<string, Promise<boolean>>();
+  #isWelcome = false;
+
+  private constructor(parts: Parts) {
+    this.#parts = parts;
+    this.#words = { program: parts.command.program, flags: commandFlags(parts.config) };
+  }
+
+  /** Runs until it is done or told to quit. Returns the exit code. Throws `DataLockedError`. */
+  static async run(config: Config, command: StartCommand, terminal: Terminal): Promise<number> {
+    const facts = { pid: process.pid, startedAt: new Date().toISOString() };
+    const lock = lockData(config.dataDirectory, facts);
+    const view = new ProgressView({ screen: terminal.screen, style: terminal.style, now: () => Date.now() });
+    const onWarning = (message: string): void => view.print(`  ${terminal.style.dim(message)}`);
+    // What is interrupted goes on while the platform opens, before there is anybody to show it.
+    const early: BegunDeployment[] = [];
+    let onDeployment = (deployment: BegunDeployment): void => void early.push(deployment);
+    const platform = await Platform.open(config, {
+      onDeployment: (deployment) => onDeployment(deployment),
+      onStep: () => undefined,
+      onBuildOutput: (_deployment, line) => view.printOutput(line),
+      onWarning,
+    });
+    const token = randomBytes(TOKEN_BYTES).toString("base64url");
+    const git = openGit(platform, onWarning);
+    const api = new ApiServer({
+      product: platform,
+      page: dashboardPage,
+      git: (request, actor) => git.answer(request, actor),
+      onWarning,
+      localToken: token,
+      ...(config.apiHost === undefined ? {} : { host: config.apiHost }),
+    });
+    const address = await api.listen(config.controlPort);
+    lock.describe({ ...facts, control: address, token });
+    const first = config.apiHost === undefined ? undefined : await platform.tokens.createFirst();
+    if (first !== undefined) view.print(`Token for dashboard and API, shown only this once: ${first.token}`);
+    const foreground = new Foreground({ config, command, terminal, view, lock, platform, api, address });
+    onDeployment = (deployment) => void foreground.#show(deployment, "deploying");
+    for (const deployment of early) onDeployment(deployment);
+    return foreground.#untilDone();
+  }
+
+  async #untilDone(): Promise<number> {
+    const { command } = this.#parts;
+    const stopWatching = this.#watch();
+    const quit = new Promise<false>((resolve) =>
+      this.#quit.signal.addEventListener("abort", () => resolve(false)),
+    );
+    try {
+      const isFine = await Promise.race([this.#deployWhatIsDue(), quit]);
+      if (command.once) return isFine ? 0 : 1;
+      await quit;
+      return 0;
+    } finally {
+      stopWatching();
+      await this.#close();
+    }
+  }
+
+  /** Continues interrupted deployments, and starts the requested one. Resolves with true if all of them are live. */
+  async #deployWhatIsDue(): Promise<boolean> {
+    const { platform, view, address, terminal } = this.#parts;
+    view.print(`Slipway: visitors on port ${platform.edgePort}, dashboard and commands on ${address}`);
+    if (platform.leftovers > 0)
+      view.print(`  ended ${platform.leftovers} processes that an earlier run left behind`);
+
+    const open = await platform.views.deployments({ status: UNDER_WAY });
+    const resumed = open
+      .filter(({ liveAt }) => liveAt === undefined)
+      .map(async (deployment) => {
+        const ended = this.#show(deployment, "resuming deployment");
+        await platform.resume(deployment);
+        return ended;
+      });
+    try {
+      const due = await this.#directoryDue();
+      if (due !== undefined) resumed.push(this.#deploy(due));
+    } catch (error) {
+      view.print(`\n${failureReport("Nothing was deployed", error, terminal.style)}\n`);
+      resumed.push(Promise.resolve(false));
+    }
+    if (resumed.length === 0) return this.#showWhatIsLive();
+    return (await Promise.all(resumed)).every(Boolean);
+  }
+
+  /** Directory to deploy at the start: the requested one, or the sample if it is new or has changed. */
+  async #directoryDue(): Promise<string | undefined> {
+    const { platform, config, command } = this.#parts;
+    if (command.deploy === "nothing") return undefined;
+    const asked = command.deploy === "sample" ? undefined : command.deploy.directory;
+    const directory = asked ?? config.sampleDirectory;
+    const deployments = await platform.views.deployments();
+    const same = deployments.filter((deployment) => directoryOf(deployment) === directory);
+    if (same.some(({ status, liveAt }) => liveAt === undefined && UNDER_WAY.includes(status)))
+      return undefined;
+    if (asked !== undefined) return directory;
+    const latest = same.find(({ liveAt }) => liveAt !== undefined);
+    if (latest === undefined)
+      return deployments.some(({ failure }) => failure === undefined) ? undefined : directory;
+    const isUnchanged = latest.sourceDigest === (await platform.digestOf(directory));
+    return isUnchanged ? undefined : directory;
+  }
+
+  /** Resolves with true when it is live, and with false when it will not be. `run` has it shown, as every deployment. */
+  async #deploy(directory: string): Promise<boolean> {
+    const { platform } = this.#parts;
+    const deployment = await platform.deploy({ directory, trigger: "command", actor: "local" });
+    const shown = this.#shown.get(deployment.id);
+    await platform.resume(deployment);
+    return (await shown) === true;
+  }
+
+  /** Shows a deployment until it has ended. Resolves with true if it is live. */
+  #show(deployment: Shown, verb: string): Promise<boolean> {
+    const shown = this.#follow(deployment, verb).finally(() => this.#shown.delete(deployment.id));
+    this.#shown.set(deployment.id, shown);
+    return shown;
+  }
+
+  async #follow(deployment: Shown, verb: string): Promise<boolean> {
+    const { platform, view, terminal } = this.#parts;
+    const { id, project } = deployment;
+    const { signal } = this.#quit;
+    view.print(deploymentTitle(deployment, verb, terminal.style));
+    if (this.#shown.size >= FOLLOWED_MAX) return this.#untilEnd(id);
+    const ended = await follow({
+      read: () => platform.views.deployment(id),
+      onChange: (detail) => view.show(detail, this.#startedAt),
+      signal,
+    });
+    view.forget(id);
+    if (ended === undefined) return false;
+    this.#latest = { directory: directoryOf(ended), project };
+    const { host } = await platform.views.place(project, ended.environment);
+    const facts = { words: this.#words, url: platform.urlOf(host), logs: platform.directoryOf(id) };
+    view.print(`\n${endReport(ended, { ...facts, above: view.recentOutput }, terminal.style)}\n`);
+    if (ended.isLive) this.#welcome(project);
+    return ended.isLive;
+  }
+
+  /** Without its steps: nobody reads those of so many. */
+  async #untilEnd(id: string): Promise<boolean> {
+    try {
+      const { ended } = await this.#parts.platform.deployments.begin(id);
+      return (await ended).outcome === "live";
+    } catch {
+      return false; // Its status has the reason.
+    }
+  }
+
+  /** Nothing to deploy: shows what was live before, once it is healthy again. */
+  async #showWhatIsLive(): Promise<boolean> {
+    const { platform, view, terminal } = this.#parts;
+    const projects = await platform.views.projects();
+    const apps = await Promise.all(
+      projects.map(async ({ name, environments }) => {
+        const { live, hosts = [], isStopped } = environments.find((each) => each.name === PRODUCTION) ?? {};
+        const [host = ""] = hosts;
+        if (live === undefined || isStopped === true) return [];
+        try {
+          await platform.whenServed(host, live, AbortSignal.timeout(SERVED_TIMEOUT_MS));
+          return [{ name, url: platform.urlOf(host), live }];
+        } catch (error) {
+          view.print(`\n${failureReport(`${live} is not back`, error, terminal.style)}\n`);
+          return [undefined];
+        }
+      }),
+    );
+    const served = apps.flat().filter((app) => app !== undefined);
+    const [first] = served;
+    if (first !== undefined) {
+      const detail = await platform.views.deployment(first.live);
+      this.#latest = { directory: detail && directoryOf(detail), project: first.name };
+      view.print(`\n${liveTable(served, terminal.style)}\n`);
+    }
+    this.#welcome(first?.name ?? "my-app");
+    return apps.flat().length === served.length;
+  }
+
+  #welcome(project: string): void {
+    const { command, view, terminal, address } = this.#parts;
+    // There is nothing to try with a program that ends at once.
+    if (this.#isWelcome || command.once) return;
+    this.#isWelcome = true;
+    const dashboard = address.replace("127.0.0.1", "localhost");
+    const hasKeys = terminal.keys !== undefined;
+    view.print(
+      welcome({ words: this.#words, dashboard, pid: process.pid, project, hasKeys }, terminal.style),
+    );
+  }
+
+  /** Listens to signals and, in a terminal, to keys. Returns a function that stops it. */
+  #watch(): () => void {
+    const { terminal, command } = this.#parts;
+    const quit = (): void => this.#quit.abort();
+    const signals: readonly NodeJS.Signals[] = ["SIGINT", "SIGTERM", "SIGHUP"];
+    for (const signal of signals) process.once(signal, quit);
+    const { keys } = terminal;
+    const stopKeys =
+      keys === undefined || command.once ? undefined : watchKeys(keys, (key) => this.#onKey(key));
+    return () => {
+      for (const signal of signals) process.off(signal, quit);
+      stopKeys?.();
+    };
+  }
+
+  #onKey(key: string): void {
+    const latest = this.#latest;
+    if (key === "q") this.#quit.abort();
+    if (key === "d" && latest?.directory !== undefined) {
+      this.#deploy(latest.directory).catch((error: unknown) => this.#complain("Nothing was deployed", error));
+    }
+    if (key === "r" && latest !== undefined) {
+      this.#rollBack(latest.project).catch((error: unknown) => this.#complain("Not rolled back", error));
+    }
+  }
+
+  async #rollBack(project: string): Promise<void> {
+    const { platform, view } = this.#parts;
+    const { host, environmentId } = await platform.place(project);
+    const { outcome, from, to } = await platform.environments.rollBack(environmentId, { actor: "local" });
+    if (outcome === "switch") view.print(`${host} leads to ${to} again, in place of ${from}.`);
+  }
+
+  #complain(what: string, error: unknown): void {
+    this.#parts.view.print(failureReport(what, error, this.#parts.terminal.style));
+  }
+
+  async #close(): Promise<void> {
+    const { view, platform, api, lock, command } = this.#parts;
+    view.close();
+    const open = await platform.views.deployments({ status: UNDER_WAY });
+    for (const { id } of open) view.print(`${id} goes on at the next start.`);
+    if (command.keepApps)
+      view.print("Applications go on, and end in a minute if Slipway is not started again.");
+    else if (!command.once) view.print("Applications end, and are started again at the next start.");
+    await api.close();
+    await platform.close({ keep: command.keepApps });
+    lock.release();
+  }
+}
+
+function openGit(platform: Platform, onWarning: (message: string) => void): GitServer {
+  const { views, deployments, environments, logs, repositories, closing: signal } = platform;
+  const urlOf = (host: string): string => platform.urlOf(host);
+  const target = new PushDeployments({ views, deployments, environments, repositories, logs, urlOf, signal });
+  return new GitServer({ repositories, target, onWarning });
+}
+
+type Shown = Pick<DeploymentView, "id" | "number" | "source" | "project">;
+
+function directoryOf({ source }: Pick<DeploymentView, "source">): string | undefined {
+  return source.kind === "directory" ? source.directory : undefined;
+}

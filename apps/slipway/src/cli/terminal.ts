@@ -1,0 +1,36 @@
+import { ReadStream } from "node:tty";
+
+import type { Environment } from "../platform/config.ts";
+import type { Screen } from "../text/progress-view.ts";
+import { styleOf, type Style } from "../text/style.ts";
+
+const COLUMNS = 100;
+
+/** The terminal that Slipway runs in, or a plain output. */
+export interface Terminal {
+  readonly screen: Screen;
+  readonly style: Style;
+  /** Undefined if this is not an interactive terminal. */
+  readonly keys: ReadStream | undefined;
+}
+
+export function openTerminal(
+  streams: { readonly input: NodeJS.ReadStream; readonly output: NodeJS.WriteStream },
+  environment: Environment,
+): Terminal {
+  const { input, output } = streams;
+  const isTerminal = output.isTTY && environment["TERM"] !== "dumb";
+  // The reader of the output may close it (`npm start | head`). The deployment continues.
+  output.on("error", () => undefined);
+  return {
+    screen: {
+      isTerminal,
+      get columns() {
+        return output.columns || COLUMNS;
+      },
+      write: (text) => void output.write(text),
+    },
+    style: styleOf(isTerminal && (environment["NO_COLOR"] ?? "") === ""),
+    keys: isTerminal && input instanceof ReadStream ? input : undefined,
+  };
+}

@@ -1,0 +1,126 @@
+import type { Clock } from "../model/interfaces/clock.ts";
+import type { StepNews } from "../model/interfaces/step-news.ts";
+import type { StepExecution, StepRecorder } from "../model/interfaces/step-recorder.ts";
+import type { Change, Database } from "./database.ts";
+import { appendEvent } from "./event-log.ts";
+
+export interface DatabaseRecorderOptions {
+  readonly database: Database;
+  readonly clock: Clock;
+  readonly onNews: (news: StepNews) => void;
+}
+
+/**
+ * Records each execution of a step as a row, with its result. It knows what the engine may have missed: that a step had ended right
+ * before a crash. And people see that something is tried for the third time.
+ */
+export class DatabaseRecorder implements StepRecorder {
+  readonly #options: DatabaseRecorderOptions;
+
+  constructor(options: DatabaseRecorderOptions) {
+    this.#options = options;
+  }
+
+  async record<Result>(
+    step: StepExecution,
+    work: () => Result | Promise<Result>,
+    describe: (result: Result) => string = () => "",
+  ): Promise<Result> {
+    const finished = await this.#finished(step);
+    if (finished !== undefined) {
+      this.#tell(step, "recalled", finished.note ?? undefined);
+      return (finished.result === null ? undefined : JSON.parse(finished.result)) as Result;
+    }
+    const attempt = await this.#begin(step);
+    try {
+      const result = await work();
+      await this.#end(step, attempt, "done", describe(result), result);
+      return result;
+    } catch (error) {
+      await this.#end(step, attempt, "failed", error instanceof Error ? error.message : String(error));
+      throw error;
+    }
+  }
+
+  #finished({ deployment, key }: StepExecution) {
+    return this.#options.database.read
+      .selectFrom("step")
+      .select(["result", "note"])
+      .where("deploymentId", "=", deployment)
+      .where("stepKey", "=", key)
+      .where("status", "=", "done")
+      .executeTakeFirst();
+  }
+
+  async #begin(step: StepExecution): Promise<number> {
+    const { database, clock } = this.#options;
+    const { deployment, name, key } = step;
+    const attempt = await database.change(async (change) => {
+      const earlier = await change
+        .selectFrom("step")
+        .select(({ fn }) => fn.max("attempt").as("latest"))
+        .where("deploymentId", "=", deployment)
+        .where("name", "=", name)
+        .executeTakeFirst();
+      const next = (earlier?.latest ?? 0) + 1;
+      await change
+        .insertInto("step")
+        .values({
+          deploymentId: deployment,
+          name,
+          attempt: next,
+          stepKey: key,
+          status: "begun",
+          begunAt: clock.now(),
+          endedAt: null,
+          note: null,
+          result: null,
+        })
+        .execute();
+      await this.#appendEvent(change, step, "begun");
+      return next;
+    });
+    this.#tell(step, "begin");
+    return attempt;
+  }
+
+  async #end(
+    step: StepExecution,
+    attempt: number,
+    status: "done" | "failed",
+    note: string,
+    result?: unknown,
+  ): Promise<void> {
+    const { database, clock } = this.#options;
+    await database.change(async (change) => {
+      await change
+        .updateTable("step")
+        .set({ status, endedAt: clock.now(), note, result: JSON.stringify(result) ?? null })
+        .where("deploymentId", "=", step.deployment)
+        .where("name", "=", step.name)
+        .where("attempt", "=", attempt)
+        .execute();
+      await this.#appendEvent(change, step, status);
+    });
+    this.#tell(step, status, note);
+  }
+
+  /** For pages that show the deployment. */
+  async #appendEvent(change: Change, { deployment, name }: StepExecution, status: string): Promise<void> {
+    const place = await change
+      .selectFrom("deployment")
+      .innerJoin("environment", "environment.id", "deployment.environmentId")
+      .select(["deployment.environmentId", "environment.projectId"])
+      .where("deployment.id", "=", deployment)
+      .executeTakeFirst();
+    if (place === undefined) return; // Deleted meanwhile.
+    const at = this.#options.clock.now();
+    const detail = { name, status };
+    await appendEvent(change, { at, ...place, deploymentId: deployment, kind: "step", detail });
+  }
+
+  #tell({ deployment, name, key }: StepExecution, event: StepNews["event"], note?: string): void {
+    const { clock, onNews } = this.#options;
+    onNews({ deployment, at: clock.now(), step: name, key, event, ...(note === undefined ? {} : { note }) });
+  }
+}

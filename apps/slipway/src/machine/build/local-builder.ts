@@ -1,0 +1,204 @@
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+
+import { TerminalError } from "@holdfast/sdk";
+
+import { parseSettings, SETTINGS_FILE } from "../../model/app-settings.ts";
+import type { Builder, BuildRequest, Built } from "../../model/interfaces/builder.ts";
+import type { TreeStore } from "../../model/interfaces/tree-store.ts";
+import { diskFull, isDiskFull, requireFreeSpace } from "../store/free-space.ts";
+import { BuildCache } from "./build-cache.ts";
+import { buildEnvironment } from "./build-environment.ts";
+import { BUILD_LIMITS, type BuildLimits, LimitWatch, sizeOnDisk } from "./build-limits.ts";
+import { BuildLog } from "./build-log.ts";
+import { BuildQueue } from "./build-queue.ts";
+import type { FolderCaches } from "./folder-caches.ts";
+import type { Step } from "./language-plan.ts";
+import { readText } from "./manifest.ts";
+import { explainMissingFiles } from "./missing-files.ts";
+import { type Plan, planBuild } from "./plan.ts";
+import { runStep } from "./run-step.ts";
+import { addStartFiles } from "./start-environment.ts";
+import { Toolbox } from "./toolbox.ts";
+
+/** Made by a build, and not needed to run: at any depth. */
+const NOT_IN_ARTIFACTS = /(^|\/)(\.git|\.next\/cache|node_modules\/\.cache)$/;
+
+const NOT_IN_SITES = /(^|\/)(\.git|\.next|node_modules)$/;
+
+export interface LocalBuilderOptions {
+  readonly store: TreeStore;
+  /** Directory for builds. The program clears it at its start. */
+  readonly workDirectory: string;
+  /** What is kept between builds. Their folder also has which artifact was built from what. */
+  readonly caches: FolderCaches;
+  readonly logPath: (deployment: string) => string;
+  /** Called with every line of a build's log. */
+  readonly onOutput: (deployment: string, line: string) => void;
+  /** The data directory. */
+  readonly owner: string;
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  /** The npm to use, as a command line. */
+  readonly npm: string;
+  readonly limits?: Partial<BuildLimits>;
+}
+
+/** What the steps of one build share. */
+interface Build {
+  readonly request: BuildRequest;
+  readonly root: string;
+  readonly log: BuildLog;
+  readonly watch: LimitWatch;
+  readonly signal: AbortSignal;
+}
+
+/** Builds applications on this machine with the tools of their languages, in a new directory for each execution. */
+export class LocalBuilder implements Builder {
+  readonly #options: LocalBuilderOptions;
+  readonly #limits: BuildLimits;
+  readonly #queue: BuildQueue;
+  readonly #cache: BuildCache;
+  readonly #toolbox: Toolbox;
+  #builds = 0;
+
+  constructor(options: LocalBuilderOptions) {
+    this.#options = options;
+    this.#limits = { ...BUILD_LIMITS, ...options.limits };
+    this.#queue = new BuildQueue(this.#limits.atOnce);
+    this.#cache = new BuildCache(join(options.caches.directory, "builds"), options.store);
+    this.#toolbox = new Toolbox(join(options.caches.directory, "tools"), options.workDirectory);
+  }
+
+  placeOf(deployment: string): number | undefined {
+    return this.#queue.placeOf(deployment);
+  }
+
+  async build(request: BuildRequest, signal: AbortSignal): Promise<Built> {
+    const { deployment, priority = "production" } = request;
+    const known = await this.#findEarlier(request);
+    if (known !== undefined) return known;
+    return this.#queue.run(deployment, priority, signal, async () => {
+      // The same may have been built while this waited.
+      const built = await this.#findEarlier(request);
+      if (built !== undefined) return built;
+      await request.onBegin?.();
+      return this.#options.caches.use(() => this.#buildNow(request, signal));
+    });
+  }
+
+  async #findEarlier(request: BuildRequest): Promise<Built | undefined> {
+    const built = request.isFresh === true ? undefined : await this.#cache.find(request);
+    if (built === undefined) return undefined;
+    await request.onBegin?.();
+    const log = this.#openLog(request.deployment);
+    log.write(["The same source was built before with the same variables: that build is used."]);
+    return built;
+  }
+
+  async #buildNow(request: BuildRequest, signal: AbortSignal): Promise<Built> {
+    const { store, workDirectory } = this.#options;
+    this.#builds += 1;
+    const root = join(workDirectory, `${request.deployment}.${this.#builds}`);
+    const log = this.#openLog(request.deployment);
+    try {
+      await requireFreeSpace(workDirectory, 0);
+      await store.unpack(request.source, root);
+      using watch = new LimitWatch(root, this.#limits);
+      const built = await this.#buildIn({ request, root, log, watch, signal });
+      await this.#cache.add(request, built);
+      return built;
+    } catch (error) {
+      throw isDiskFull(error) ? diskFull(`The disk with ${workDirectory} is full.`) : error;
+    } finally {
+      log.end();
+      await rm(root, { recursive: true, force: true, maxRetries: 5 });
+    }
+  }
+
+  async #buildIn(build: Build): Promise<Built> {
+    const { request, root } = build;
+    const { folder = "" } = request;
+    const { store, workDirectory } = this.#options;
+    const directory = join(root, folder);
+    const settings = parseSettings(readText(join(directory, SETTINGS_FILE)));
+    const plan = planBuild({ root, folder, settings: settings.build });
+    await this.#runSteps(build, plan);
+
+    const { command, release, files = {}, isSite = false } = plan.findStart();
+    explainMissingFiles(root, folder, command);
+    const before = addStartFiles(directory, plan, files);
+    const isLeftOut = isSite && release === undefined ? NOT_IN_SITES : NOT_IN_ARTIFACTS;
+    const leaveOut = (path: string): boolean => isLeftOut.test(path);
+    // Its own size: a copy of it goes into the store.
+    await requireFreeSpace(workDirectory, await sizeOnDisk(root));
+    const artifact = await store
+      .put(root, request.deployment, leaveOut, { linksOut: "keep" })
+      .catch((error: unknown) => {
+        throw error instanceof TerminalError && error.code === "upload_too_large" ? tooLarge(error) : error;
+      });
+    return {
+      artifact,
+      start: before + command,
+      ...(folder === "" ? {} : { folder }),
+      ...(release === undefined ? {} : { release: before + release }),
+      settings: settings.app,
+      isCached: false,
+    };
+  }
+
+  async #runSteps(build: Build, plan: Plan): Promise<void> {
+    const machine = this.#options.environment["PATH"] ?? "";
+    const tools = await this.#toolbox.prepare(plan.tools, machine, (command, directory) =>
+      this.#run(build, { command, folder: "", isInstall: true }, [], directory),
+    );
+    const { folder = "" } = build.request;
+    const programs = plan.path.map((path) => join(build.root, folder, path));
+    for (const step of plan.steps) await this.#run(build, step, [...programs, ...tools]);
+  }
+
+  async #run(
+    build: Build,
+    step: Step,
+    path: readonly string[],
+    directory = join(build.root, step.folder),
+  ): Promise<void> {
+    const { request, root, log, watch, signal } = build;
+    const { environment, owner, caches, npm } = this.#options;
+    const variables = { ...request.variables };
+    // With NODE_ENV=production, package managers would leave out what the build needs.
+    if (step.isInstall === true) delete variables["NODE_ENV"];
+    await runStep({
+      command: step.command,
+      commandLine: step.command.replace(/^npm (?=ci|install|run)/, `${npm} `),
+      directory,
+      environment: buildEnvironment({
+        environment,
+        owner,
+        cacheDirectory: caches.directory,
+        root,
+        directory,
+        path,
+        variables,
+      }),
+      log,
+      watch,
+      signal,
+    });
+  }
+
+  #openLog(deployment: string): BuildLog {
+    const { logPath, onOutput } = this.#options;
+    return new BuildLog({
+      path: logPath(deployment),
+      bytesMax: this.#limits.logBytes,
+      onLine: (line) => onOutput(deployment, line),
+    });
+  }
+}
+
+function tooLarge({ message }: TerminalError): TerminalError {
+  return new TerminalError(`What was built is too large: ${message}`, {
+    code: "build_too_large",
+    status: 422,
+  });
+}

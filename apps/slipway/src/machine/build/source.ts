@@ -1,0 +1,75 @@
+import { existsSync, readdirSync, statSync } from "node:fs";
+import { basename, join, posix, relative, resolve } from "node:path";
+
+import { TerminalError } from "@holdfast/sdk";
+
+import { parseSettings, SETTINGS_FILE } from "../../model/app-settings.ts";
+import type { LeaveOut } from "../../model/interfaces/tree-store.ts";
+import { IgnoreRules } from "./ignore-rules.ts";
+import { readManifest, readText } from "./manifest.ts";
+import { planBuild } from "./plan.ts";
+import { workspaceRoot } from "./workspace.ts";
+
+/** Files and directories that are not part of an application's source, at any depth. */
+const NOT_SOURCE = new Set(".git .hg .svn .DS_Store .slipway .holdfast node_modules __pycache__".split(" "));
+/** Every virtual environment of Python has it, whatever its folder is called. */
+const PYTHON_ENVIRONMENT = "pyvenv.cfg";
+
+/** What has to be uploaded to deploy the application of a directory. */
+export interface Source {
+  /** What the application calls itself, without the scope of a package's name. */
+  readonly name: string;
+  /** The directory to upload: the application's own, or the root of the workspace that it belongs to. */
+  readonly root: string;
+  /** The application's folder in it. Undefined: the root. */
+  readonly folder: string | undefined;
+  readonly leaveOut: LeaveOut;
+  /** What the user may not expect, in whole sentences. */
+  readonly notices: readonly string[];
+}
+
+/**
+ * Looks at an application before it is uploaded. `ownData` is Slipway's data directory, which may be inside of it.
+ *
+ * @throws TerminalError that says what is wrong, if it certainly cannot be deployed.
+ */
+export function findSource(directory: string, ownData: string): Source {
+  const status = statSync(directory, { throwIfNoEntry: false });
+  if (status === undefined) throw notFound(`There is no directory ${directory}.`);
+  if (!status.isDirectory()) throw notFound(`${directory} is a file. Name the directory that it is in.`);
+  if (readdirSync(directory).length === 0) throw notFound(`The directory ${directory} is empty.`);
+
+  const { build } = parseSettings(readText(join(directory, SETTINGS_FILE)));
+  planBuild({ root: directory, folder: "", settings: build }); // Refuses what it does not recognise.
+  const name = build.name ?? readManifest(directory)?.name ?? basename(resolve(directory));
+  const { root, folder } = placeInSource(directory);
+  const rules = new IgnoreRules(root);
+  const own = relative(root, ownData).replaceAll("\\", "/");
+  return {
+    name: name.replace(/^@[^/]*\//, ""),
+    root,
+    folder,
+    leaveOut: (path, isFolder) =>
+      path === own ||
+      NOT_SOURCE.has(posix.basename(path)) ||
+      (isFolder && existsSync(join(root, path, PYTHON_ENVIRONMENT))) ||
+      rules.ignores(path, isFolder),
+    notices: noticesOf(directory, (name) => rules.ignores(posix.join(folder ?? "", name), false)),
+  };
+}
+
+/** Where the application is: the root of its workspace, or its own directory, and its folder in there. */
+export function placeInSource(directory: string): Pick<Source, "root" | "folder"> {
+  const root = workspaceRoot(resolve(directory));
+  const folder = relative(root, resolve(directory)).replaceAll("\\", "/");
+  return { root, folder: folder === "" ? undefined : folder };
+}
+
+function noticesOf(directory: string, isIgnored: (name: string) => boolean): readonly string[] {
+  if (!existsSync(join(directory, ".env")) || !isIgnored(".env")) return [];
+  return [`.env is not uploaded, because .gitignore lists it. To upload it, add "!.env" to .slipwayignore.`];
+}
+
+function notFound(message: string): TerminalError {
+  return new TerminalError(message, { code: "source_not_found", status: 400 });
+}

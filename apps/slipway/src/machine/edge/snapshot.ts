@@ -1,0 +1,55 @@
+import type { EdgeRoute } from "../../model/interfaces/edge.ts";
+import type { Address, Region } from "../../model/interfaces/region.ts";
+
+/** A healthy instance that requests can go to. */
+export interface Target {
+  /** Differs between the instances of a deployment. Visitors see it in their cookie. */
+  readonly id: string;
+  readonly region: string;
+  readonly address: Address;
+}
+
+export interface DeploymentTargets {
+  readonly targets: readonly Target[];
+  /** The state of all its instances in words, for a page. Undefined when no region has one. */
+  readonly states: string | undefined;
+  /** None of its instances becomes healthy, and waiting does not help. */
+  readonly isBroken?: boolean;
+}
+
+/** Where every host name leads, and the instances there. The edge replaces it as a whole. */
+export interface Snapshot {
+  readonly hosts: readonly (readonly [host: string, route: EdgeRoute])[];
+  readonly deployments: readonly (readonly [deployment: string, DeploymentTargets])[];
+  /** Proves that a request for a given deployment comes from Slipway. Visitors cannot choose a deployment. */
+  readonly pass: string;
+  /** Answers to an authority for certificates, by the token in its request. */
+  readonly challenges: readonly (readonly [token: string, answer: string])[];
+}
+
+/** What the edge needs of a region. Without `onChange`, its instances are looked at when a route changes. */
+export type RegionView = Pick<Region, "name" | "list"> & Partial<Pick<Region, "onChange">>;
+
+/** The instances of all deployments. */
+export function targetsOf(regions: readonly RegionView[]): ReadonlyMap<string, DeploymentTargets> {
+  const found = new Map<string, { targets: Target[]; states: string[]; isBroken: boolean }>();
+  for (const region of regions) {
+    for (const { deployment, index, status, address, trouble } of region.list()) {
+      const { targets, states, isBroken } = found.get(deployment) ?? {
+        targets: [],
+        states: [],
+        isBroken: true,
+      };
+      found.set(deployment, { targets, states, isBroken: isBroken && trouble?.kind === "start" });
+      states.push(`${region.name}: ${status}`);
+      if (status !== "healthy" || address === undefined) continue;
+      targets.push({ id: `${region.name}-${index}`, region: region.name, address });
+    }
+  }
+  return new Map(
+    [...found].map(([deployment, { targets, states, isBroken }]) => [
+      deployment,
+      { targets, states: states.join(", "), isBroken },
+    ]),
+  );
+}

@@ -1,0 +1,144 @@
+import { randomBytes } from "node:crypto";
+import { mkdir, rm } from "node:fs/promises";
+import { join } from "node:path";
+
+import { TerminalError } from "@holdfast/sdk";
+
+import type { Database } from "../database/database.ts";
+import type { DeploymentSource } from "../model/deployment-source.ts";
+import type { ObjectStore } from "../model/interfaces/object-store.ts";
+import type { StepRecorder } from "../model/interfaces/step-recorder.ts";
+import { shownFiles, type Tree, type TreeStore } from "../model/interfaces/tree-store.ts";
+import type { Uploads } from "../model/interfaces/uploads.ts";
+import { findSource } from "./build/source.ts";
+import type { Repositories } from "./repositories.ts";
+import { unpackFrom } from "./store/archive-file.ts";
+
+const BYTES_PER_KB = 1024;
+const SUFFIX_BYTES = 4;
+
+type GitSource = Extract<DeploymentSource, { readonly kind: "git" }>;
+
+export interface LocalSourcesParts {
+  readonly database: Database;
+  readonly store: TreeStore;
+  readonly recorder: StepRecorder;
+  readonly repositories: Repositories;
+  readonly objects: ObjectStore;
+  /** For files that are only there for a moment. */
+  readonly workDirectory: string;
+  readonly dataDirectory: string;
+}
+
+/** Sources in folders of this machine, those that were pushed with Git, and those that were sent from other machines. */
+export class LocalSources implements Uploads {
+  readonly #parts: LocalSourcesParts;
+
+  constructor(parts: LocalSourcesParts) {
+    this.#parts = parts;
+  }
+
+  async find(deployment: string): Promise<Tree | null> {
+    const row = await this.#parts.database.read
+      .selectFrom("deployment")
+      .select("source")
+      .where("id", "=", deployment)
+      .executeTakeFirst();
+    if (row === undefined) return null;
+    const source = JSON.parse(row.source) as DeploymentSource;
+    switch (source.kind) {
+      case "directory":
+        return this.pack(deployment, source.directory);
+      case "git":
+        return this.#checkOut(deployment, source);
+      case "upload":
+        return this.#take(deployment, source.upload);
+      case "deployment":
+        return null;
+    }
+  }
+
+  /** What was sent from another machine. Null as long as it is on its way. */
+  async #take(deployment: string, upload: string): Promise<Tree | null> {
+    const { database, objects, store, recorder, workDirectory } = this.#parts;
+    const announced = await database.read
+      .selectFrom("upload")
+      .selectAll()
+      .where("id", "=", upload)
+      .executeTakeFirst();
+    const arrived = await objects.find(upload);
+    if (announced === undefined || arrived === undefined) return null;
+    if (arrived.bytes !== announced.bytes || arrived.sha256 !== announced.sha256) {
+      const facts = `${arrived.bytes} bytes have arrived, with another digest than that of the ${announced.bytes} bytes that were sent`;
+      throw new TerminalError(`The source is damaged: ${facts}.`, { code: "upload_corrupt", status: 422 });
+    }
+    const folder = join(workDirectory, `${deployment}-${randomBytes(SUFFIX_BYTES).toString("hex")}`);
+    const file = `${folder}.archive`;
+    try {
+      return await recorder.record(
+        { deployment, name: "upload", key: `upload:${deployment}` },
+        async () => {
+          await objects.fetch(upload, file);
+          await mkdir(folder, { recursive: true });
+          await unpackSource(file, folder);
+          return store.put(folder, deployment, () => false);
+        },
+        sizeOf,
+      );
+    } finally {
+      await rm(file, { force: true });
+      await rm(folder, { recursive: true, force: true });
+    }
+  }
+
+  /** The files of a commit that was pushed. */
+  async #checkOut(deployment: string, { repository, commit }: GitSource): Promise<Tree> {
+    const { repositories, workDirectory } = this.#parts;
+    const folder = join(workDirectory, `${deployment}-${randomBytes(SUFFIX_BYTES).toString("hex")}`);
+    try {
+      const notes = await repositories.checkOut(repository, commit, folder);
+      return await this.pack(deployment, folder, notes);
+    } finally {
+      await rm(folder, { recursive: true, force: true });
+    }
+  }
+
+  /** Packs a folder as the source of a deployment. Doing it again gives the first result. */
+  async pack(deployment: string, directory: string, more: readonly string[] = []): Promise<Tree> {
+    const { store, recorder, dataDirectory } = this.#parts;
+    const notes = [...more];
+    return recorder.record(
+      { deployment, name: "upload", key: `upload:${deployment}` },
+      () => {
+        const { root, leaveOut, notices } = findSource(directory, dataDirectory);
+        notes.push(...notices);
+        return store.put(root, deployment, leaveOut);
+      },
+      (tree) => [sizeOf(tree), ...notes].join(". "),
+    );
+  }
+
+  /** Digest of the folder's present source. */
+  digestOf(directory: string): Promise<string> {
+    const { store, dataDirectory } = this.#parts;
+    const { root, leaveOut } = findSource(directory, dataDirectory);
+    return store.digestOf(root, leaveOut);
+  }
+}
+
+function sizeOf(tree: Tree): string {
+  return `${shownFiles(tree)}, ${Math.ceil(tree.bytes / BYTES_PER_KB)} kB`;
+}
+
+/** It has the right digest, so it was packed like this. */
+async function unpackSource(file: string, folder: string): Promise<void> {
+  try {
+    await unpackFrom(file, folder);
+  } catch (error) {
+    const reason = error instanceof Error ? error.message : String(error);
+    throw new TerminalError(`The source cannot be unpacked: ${reason}`, {
+      code: "source_invalid",
+      status: 422,
+    });
+  }
+}

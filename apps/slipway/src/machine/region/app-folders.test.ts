@@ -1,0 +1,245 @@
+import assert from "node:assert/strict";
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, join } from "node:path";
+import { describe, it, type TestContext } from "node:test";
+
+import { temporaryDirectory } from "@holdfast/testkit";
+
+import type { TreeStore } from "../../model/interfaces/tree-store.ts";
+import { AppFolders } from "./app-folders.ts";
+
+type Files = Readonly<Record<string, string>>;
+
+const SQLITE = "SQLite format 3\0";
+const SOURCE: Files = { "server.js": "listen()", "uploads/.gitkeep": "", "node_modules/left/index.js": "" };
+
+/** The folders of a data directory. The artifact "1" is what `artifacts` has as "1". */
+function open(
+  t: TestContext,
+  artifacts: Readonly<Record<string, Files>> = { v1: SOURCE, v2: SOURCE, v3: SOURCE },
+) {
+  const directory = temporaryDirectory(t);
+  const unpack = (digest: string, to: string): Promise<void> => {
+    write(to, artifacts[digest] ?? {});
+    return Promise.resolve();
+  };
+  const store = { unpack } as unknown as TreeStore;
+  const folders = new AppFolders({ store, directory, regions: ["fra"] });
+  const app = (version: string): string => join(directory, "apps", version, "app");
+  return {
+    directory,
+    folders,
+    app,
+    start: (version: string, instance = "fra.0") =>
+      folders.enter(
+        { deployment: version, host: "shop", artifact: version, start: "", files: "shop" },
+        instance,
+      ),
+    stop: async (version: string, instance = "fra.0") => {
+      await folders.leave(version, instance);
+      await folders.clear(version);
+    },
+    has: (version: string, path: string) => readFileSync(join(app(version), path), "utf8"),
+  };
+}
+
+function write(folder: string, files: Files): void {
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, path)), { recursive: true });
+    writeFileSync(join(folder, path), text);
+  }
+}
+
+describe("files that an application creates where it runs", () => {
+  it("are there in the next version, and again after a roll back", async (t) => {
+    const { start, stop, app, has, folders, directory } = open(t);
+    await start("v1");
+    assert.equal(await folders.keepsFiles("v1"), false);
+    write(app("v1"), {
+      "notes.db": "one",
+      "uploads/a.png": "a",
+      "data/000005.log": "leveldb",
+      ".secret": "key",
+    });
+    assert.equal(await folders.keepsFiles("v1"), true);
+    await stop("v1");
+    assert.equal(has("v1", "notes.db"), "one", "it can be started again at once");
+
+    await start("v2");
+    assert.deepEqual(readdirSync(join(directory, "apps")), ["v2"]);
+    assert.deepEqual(
+      ["notes.db", "uploads/a.png", "data/000005.log", ".secret", "server.js"].map((path) => has("v2", path)),
+      ["one", "a", "leveldb", "key", "listen()"],
+    );
+    write(app("v2"), { "notes.db": "two" });
+    await stop("v2");
+    await start("v1");
+    assert.equal(has("v1", "notes.db"), "two");
+  });
+
+  it("do not count when they can be made again", async (t) => {
+    const built = { ...SOURCE, ".next/server/index.html": "1", "dist/server.js": "listen()" };
+    const { start, stop, app, has, folders } = open(t, { v1: built, v2: built });
+    await start("v1");
+    const products = [
+      ".next/cache/x",
+      "node_modules/.cache/x",
+      "__pycache__/a.pyc",
+      "app.log",
+      "logs/x",
+      "run.pid",
+      ".next/server/route-cache/index.html",
+    ];
+    write(app("v1"), Object.fromEntries(products.map((path) => [path, "x"])));
+    assert.equal(await folders.keepsFiles("v1"), false);
+    await stop("v1");
+    await start("v2");
+    for (const path of products) assert.equal(existsSync(join(app("v2"), path)), false, path);
+    write(app("v2"), { "dist/notes.db": "beside the program" });
+    await stop("v2");
+    await start("v1");
+    assert.equal(has("v1", "dist/notes.db"), "beside the program");
+  });
+
+  it("are not touched while the next version is unpacked", async (t) => {
+    const { start, stop, app, has, folders } = open(t);
+    await start("v1");
+    await folders.prepare({ deployment: "v2", artifact: "v2", files: "shop" });
+    assert.equal(has("v2", "server.js"), "listen()");
+    write(app("v1"), { "notes.db": "written meanwhile" });
+    await stop("v1");
+    await start("v2");
+    assert.equal(has("v2", "notes.db"), "written meanwhile");
+  });
+
+  it("replace what a new version has in their place, with everything that belongs to a database", async (t) => {
+    const local = { "notes.db": `${SQLITE}of the developer`, "notes.db-wal": "of the developer" };
+    const { start, stop, app, has } = open(t, {
+      v1: SOURCE,
+      v2: { ...SOURCE, ...local },
+      v3: { ...SOURCE, ...local },
+    });
+    await start("v1");
+    write(app("v1"), { "notes.db": `${SQLITE}of customers` });
+    await stop("v1");
+    await start("v2");
+    assert.equal(has("v2", "notes.db"), `${SQLITE}of customers`);
+    assert.equal(
+      existsSync(join(app("v2"), "notes.db-wal")),
+      false,
+      "it would be applied to the customers' data",
+    );
+    await stop("v2");
+    await start("v3");
+    assert.equal(has("v3", "notes.db"), `${SQLITE}of customers`);
+  });
+
+  it("do not stand in the way of the next version when one has a name that cannot be spelled", async (t) => {
+    const { start, stop, app, has, directory } = open(t);
+    await start("v1");
+    write(app("v1"), { "notes.db": "customers" });
+    writeFileSync(Buffer.concat([Buffer.from(`${app("v1")}/caf`), Buffer.from([0xe9])]), "x");
+    await stop("v1");
+    await start("v2");
+    assert.equal(has("v2", "notes.db"), "customers");
+    assert.equal(readdirSync(join(directory, "files/shop/aside")).length, 1);
+  });
+
+  it("include a database that came with the source once the application has changed it, and no other file", async (t) => {
+    const first = { ...SOURCE, "shop.db": `${SQLITE}empty`, "config.json": "1" };
+    const { start, stop, app, has } = open(t, { v1: first, v2: first });
+    await start("v1");
+    write(app("v1"), { "shop.db": `${SQLITE}with orders`, "config.json": "changed" });
+    await stop("v1");
+    await start("v2");
+    assert.equal(has("v2", "shop.db"), `${SQLITE}with orders`);
+    assert.equal(has("v2", "config.json"), "1");
+  });
+
+  it("stay with the version that has them while another one runs beside it", async (t) => {
+    const { start, stop, app, has, directory } = open(t);
+    await start("v1");
+    write(app("v1"), { "notes.db": "customers" });
+    await start("v2");
+    write(app("v2"), { "notes.db": "visit" });
+    await stop("v2");
+    await start("v1", "iad.0");
+    assert.equal(has("v1", "notes.db"), "customers", "all instances run in one folder");
+    await stop("v1");
+    assert.equal(has("v1", "notes.db"), "customers", "the other instance still needs it");
+    await stop("v1", "iad.0");
+    await start("v3");
+    assert.equal(has("v3", "notes.db"), "customers");
+    const [aside = ""] = readdirSync(join(directory, "files/shop/aside"));
+    assert.equal(readFileSync(join(directory, "files/shop/aside", aside, "notes.db"), "utf8"), "visit");
+  });
+});
+
+it("what an application had written under commit 8fc2ad8 goes on", async (t) => {
+  const { start, has, directory, folders } = open(t);
+  write(join(directory, "regions/fra/v1/app"), { ...SOURCE, "notes.db": "customers" });
+  await start("v1");
+  assert.equal(has("v1", "notes.db"), "customers");
+  await folders.leave("v1", "fra.0");
+  await start("v2");
+  assert.equal(has("v2", "notes.db"), "customers");
+});
+
+describe("a crash while files move", () => {
+  it("out of the old version loses none", async (t) => {
+    const { start, app, has, directory, folders } = open(t);
+    await start("v1");
+    write(app("v1"), { "notes.db": "still here" });
+    write(join(directory, "files/shop"), { "app/uploads/a.png": "moved", owner: "v1" });
+    await folders.leave("v1", "fra.0");
+    await start("v2");
+    assert.deepEqual([has("v2", "notes.db"), has("v2", "uploads/a.png")], ["still here", "moved"]);
+  });
+
+  it("into the new version loses none, whichever version starts next", async (t) => {
+    for (const next of ["v2", "v3"]) {
+      const { start, app, has, directory, folders } = open(t);
+      await start("v2");
+      write(app("v2"), { "notes.db": "moved" });
+      write(join(directory, "files/shop"), { "app/uploads/a.png": "not yet", owner: "v2" });
+      await folders.leave("v2", "fra.0");
+      await start(next);
+      assert.deepEqual([has(next, "notes.db"), has(next, "uploads/a.png")], ["moved", "not yet"]);
+    }
+  });
+
+  it("while an artifact is unpacked leaves nothing that counts as created", async (t) => {
+    const { start, app, folders } = open(t);
+    write(app("v1"), { "half.js": "" });
+    await start("v1");
+    assert.equal(existsSync(join(app("v1"), "half.js")), false);
+    assert.equal(await folders.keepsFiles("v1"), false);
+  });
+});
+
+describe("the files of an environment", () => {
+  it("have a size, are closed to others, and are deleted with the environment only", async (t) => {
+    const { start, stop, app, folders, directory } = open(t);
+    const { data = "" } = await start("v1");
+    write(data, { "big.bin": "12345" });
+    write(app("v1"), { "notes.db": "123" });
+    symlinkSync("nowhere", join(app("v1"), "link"));
+    const size = await folders.sizeOf("shop");
+    assert.ok(size >= 8, String(size));
+    for (const folder of ["apps", "files"]) assert.equal(statSync(join(directory, folder)).mode & 0o077, 0);
+    await stop("v1");
+    assert.equal(await folders.sizeOf("shop"), size, "wherever they are");
+    await folders.deleteFiles("shop");
+    assert.equal(await folders.sizeOf("shop"), 0);
+    await start("v2");
+    assert.equal(existsSync(join(app("v2"), "notes.db")), false);
+  });
+});

@@ -1,0 +1,243 @@
+import { randomUUID } from "node:crypto";
+import { existsSync } from "node:fs";
+import { mkdir, rename, rm } from "node:fs/promises";
+import { join } from "node:path";
+
+import type { InstanceSpec, VersionSpec } from "../../model/interfaces/region.ts";
+import type { TreeStore } from "../../model/interfaces/tree-store.ts";
+import { entriesOf, findCreated, listContents, moveOver } from "./created-files.ts";
+import { createdBy, EnvironmentFiles } from "./environment-files.ts";
+import { filesWithin, hasFile } from "./files-within.ts";
+import { VersionFolder } from "./version-folder.ts";
+
+const PRIVATE = { recursive: true, mode: 0o700 };
+/** A program that was just killed may still hold its files, on some systems. */
+const DELETE = { recursive: true, force: true, maxRetries: 5 };
+
+export interface AppFoldersOptions {
+  readonly store: TreeStore;
+  /** The data directory. */
+  readonly directory: string;
+  /** Names of all regions. */
+  readonly regions: readonly string[];
+}
+
+/** Where an instance runs. */
+export interface AppFolder {
+  /** The unpacked artifact. */
+  readonly root: string;
+  /** Files that survive deployments. */
+  readonly data: string | undefined;
+}
+
+/**
+ * The folders that applications run in: `apps/<deployment>`. All instances of a deployment on this machine run in the same one, so
+ * they see the same files. Those that survive deployments are in `files/<environment>` (`environment-files.ts`).
+ */
+export class AppFolders {
+  readonly #store: TreeStore;
+  readonly #apps: string;
+  readonly #files: string;
+  /** What is being deleted. Nobody waits for that: dependencies have many files. */
+  readonly #trash: string;
+  readonly #old: string;
+  readonly #regions: readonly string[];
+  /** The last work for each environment, or deployment without files. One follows the other. */
+  readonly #work = new Map<string, Promise<unknown>>();
+  /** Regions that have not said yet which instances of an earlier Slipway go on. */
+  readonly #unsorted: Set<string>;
+  readonly #sorted = Promise.withResolvers<void>();
+  /** Resolves when all regions have said it. Before, an instance that is no longer wanted may use files that a new one needs. */
+  readonly whenSorted: Promise<void> = this.#sorted.promise;
+
+  constructor({ store, directory, regions }: AppFoldersOptions) {
+    this.#store = store;
+    this.#regions = regions;
+    this.#unsorted = new Set(regions);
+    this.#apps = join(directory, "apps");
+    this.#files = join(directory, "files");
+    this.#trash = join(directory, "trash");
+    this.#old = join(directory, "regions", regions[0] ?? "");
+  }
+
+  /** The region has ended the instances of an earlier Slipway that are no longer wanted. */
+  sorted(region: string): void {
+    this.#unsorted.delete(region);
+    if (this.#unsorted.size > 0) return;
+    this.#sorted.resolve();
+    void this.#emptyTrash(); // It handles its errors.
+  }
+
+  /** Unpacks the artifact of a deployment, so that its first instance starts at once. */
+  prepare(spec: VersionSpec): Promise<void> {
+    return this.#alone(spec.files ?? spec.deployment, () => this.#unpack(spec));
+  }
+
+  /** Makes everything ready for an instance to start. It uses the folder until it leaves, also beyond the end of this process. */
+  enter(spec: InstanceSpec, instance: string): Promise<AppFolder> {
+    const { deployment, files } = spec;
+    return this.#alone(files ?? deployment, async () => {
+      const version = this.#versionOf(deployment);
+      await mkdir(this.homeOf(deployment, instance), PRIVATE);
+      await this.#unpack(spec);
+      await this.#adoptOldFolder(version);
+      if (files === undefined) return { root: version.app, data: undefined };
+      const environment = new EnvironmentFiles(this.#files, files);
+      await mkdir(environment.data, PRIVATE);
+      const others = await this.#versionsOf(files);
+      const users = await Promise.all(others.map((other) => other.instances()));
+      // An instance of another version keeps the files until it ends. One of the same version has brought them.
+      if (users.flat().length === 1) {
+        for (const other of others) if (other.deployment !== deployment) await this.#putAway(other);
+        await environment.moveInto(version);
+      }
+      return { root: version.app, data: environment.data };
+    });
+  }
+
+  /** The instance has ended for good. */
+  async leave(deployment: string, instance: string): Promise<void> {
+    await rm(this.homeOf(deployment, instance), DELETE);
+  }
+
+  /**
+   * Deletes the folder of a deployment without instances, when the files that it has created are in safety. The last version of an
+   * environment keeps its folder until another one starts: a visitor who wakes it does not wait until it is unpacked.
+   */
+  clear(deployment: string): Promise<void> {
+    const version = this.#versionOf(deployment);
+    const files = version.read()?.files;
+    return this.#alone(files ?? deployment, async () => {
+      const versions = files === undefined ? [version] : await this.#versionsOf(files);
+      const users = await Promise.all(versions.map((each) => each.instances()));
+      const isIdle = users.flat().length === 0;
+      if (files === undefined ? isIdle : !isIdle && (await version.instances()).length === 0) {
+        await this.#putAway(version);
+      }
+    });
+  }
+
+  /** The environment whose files a deployment uses. */
+  filesOf(deployment: string): string | undefined {
+    return this.#versionOf(deployment).read()?.files;
+  }
+
+  /** Whether a region looks after an instance. The first one does for regions that are no longer there. */
+  isOf(region: string, instance: string): boolean {
+    const [first] = this.#regions;
+    return (this.#regions.find((name) => instance.startsWith(`${name}.`)) ?? first) === region;
+  }
+
+  /** An instance's own folder, for what Slipway has to know about it. */
+  homeOf(deployment: string, instance: string): string {
+    return join(this.#versionOf(deployment).path, instance);
+  }
+
+  /** All deployments that have a folder, with the instances that use it. */
+  async list(): Promise<readonly { readonly deployment: string; readonly instances: readonly string[] }[]> {
+    const versions = await this.#versions();
+    return Promise.all(
+      versions.map(async (version) => ({
+        deployment: version.deployment,
+        instances: await version.instances(),
+      })),
+    );
+  }
+
+  /** Whether the deployment has written files that have to be there after the next one. */
+  async keepsFiles(deployment: string): Promise<boolean> {
+    const version = this.#versionOf(deployment);
+    const files = version.read()?.files;
+    if (files === undefined) return false;
+    if (await hasFile(new EnvironmentFiles(this.#files, files).data)) return true;
+    for (const path of await createdBy(version)) if (await hasFile(join(version.app, path))) return true;
+    return false;
+  }
+
+  /** Size of an environment's files in bytes, wherever they are at the moment. */
+  async sizeOf(files: string): Promise<number> {
+    const places = [new EnvironmentFiles(this.#files, files).path];
+    for (const version of await this.#versionsOf(files)) {
+      places.push(...(await createdBy(version)).map((path) => join(version.app, path)));
+    }
+    let bytes = 0;
+    for (const place of places) for await (const { size } of filesWithin(place)) bytes += size;
+    return bytes;
+  }
+
+  /** Deletes an environment's files for ever. None of its instances runs any more. */
+  deleteFiles(files: string): Promise<void> {
+    return this.#alone(files, async () => {
+      for (const version of await this.#versionsOf(files)) await rm(version.path, DELETE);
+      await rm(new EnvironmentFiles(this.#files, files).path, DELETE);
+    });
+  }
+
+  async #unpack({ deployment, artifact, files }: VersionSpec): Promise<void> {
+    const version = this.#versionOf(deployment);
+    if (version.read() !== undefined) return;
+    await rm(version.app, DELETE); // What an interrupted attempt left. Nothing has run in it.
+    await mkdir(version.path, PRIVATE);
+    await this.#store.unpack(artifact, version.app);
+    await version.write({ files, contents: await listContents(version.app) });
+  }
+
+  /**
+   * Until commit 8fc2ad8, instances ran in `regions/<region>/<deployment>/app`. What the first of them has created there goes on. What
+   * others have created stays where it is.
+   */
+  async #adoptOldFolder(version: VersionFolder): Promise<void> {
+    const old = join(this.#old, version.deployment);
+    const unpacked = version.read();
+    if (unpacked === undefined || !existsSync(old)) return;
+    const created = await findCreated(join(old, "app"), unpacked.contents);
+    for (const path of created) await moveOver(join(old, "app", path), join(version.app, path));
+    await rm(old, DELETE);
+  }
+
+  /** Deletes what an earlier process had no time for. */
+  async #emptyTrash(): Promise<void> {
+    for (const { name } of await entriesOf(this.#trash).catch(() => [])) {
+      await rm(join(this.#trash, name), DELETE).catch(() => undefined); // At the next start.
+    }
+  }
+
+  async #putAway(version: VersionFolder): Promise<void> {
+    const files = version.read()?.files;
+    if (files !== undefined) {
+      const isInUse = async (deployment: string): Promise<boolean> =>
+        (await this.#versionOf(deployment).instances()).length > 0;
+      await new EnvironmentFiles(this.#files, files).moveOutOf(version, isInUse);
+    }
+    await mkdir(this.#trash, PRIVATE);
+    const path = join(this.#trash, randomUUID());
+    await rename(version.path, path).catch(() => undefined); // It was never made.
+    rm(path, DELETE).catch(() => undefined); // At the next start.
+  }
+
+  #versionOf(deployment: string): VersionFolder {
+    return new VersionFolder(this.#apps, deployment);
+  }
+
+  async #versions(): Promise<readonly VersionFolder[]> {
+    return (await entriesOf(this.#apps)).map(({ name }) => this.#versionOf(name));
+  }
+
+  async #versionsOf(files: string): Promise<readonly VersionFolder[]> {
+    return (await this.#versions()).filter((version) => version.read()?.files === files);
+  }
+
+  async #alone<Result>(key: string, work: () => Promise<Result>): Promise<Result> {
+    const before = this.#work.get(key);
+    const mine = (async () => {
+      await before?.catch(() => undefined); // Its caller has the error.
+      return work();
+    })();
+    this.#work.set(key, mine);
+    try {
+      return await mine;
+    } finally {
+      if (this.#work.get(key) === mine) this.#work.delete(key);
+    }
+  }
+}

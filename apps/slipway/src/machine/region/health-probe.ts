@@ -1,0 +1,79 @@
+import { request } from "node:http";
+
+import type { Address } from "../../model/interfaces/region.ts";
+
+const PROBE_TIMEOUT_MS = 2_000;
+const STATUS_OK = 200;
+const STATUS_CLIENT_ERROR = 400;
+const STATUS_NOT_FOUND = 404;
+const STATUS_SERVER_ERROR = 500;
+/** A server that listens on "localhost" may have chosen either. */
+const LOOPBACKS = ["127.0.0.1", "::1"];
+
+export type ProbeResult =
+  | { readonly kind: "healthy"; readonly address: Address }
+  /** It answers, but not well. */
+  | { readonly kind: "unhealthy"; readonly reason: string }
+  | { readonly kind: "silent"; readonly reason: string }
+  /** Nothing listens on its port. */
+  | { readonly kind: "absent" };
+
+export interface ProbeTarget {
+  readonly port: number;
+  /** For the Host header. */
+  readonly host: string;
+  /** Default: /healthz, or the front page where there is no /healthz. */
+  readonly path: string | undefined;
+}
+
+/** Asks once. Any answer from 200 to 499 counts, and up to 399 if the path was chosen for this. */
+export async function probe({ port, host: hostHeader, path }: ProbeTarget): Promise<ProbeResult> {
+  const tooHigh = path === undefined ? STATUS_SERVER_ERROR : STATUS_CLIENT_ERROR;
+  let result: ProbeResult = { kind: "absent" };
+  for (const host of LOOPBACKS) {
+    const status = await ask({ host, port }, hostHeader, path);
+    if (typeof status === "number" && status >= STATUS_OK && status < tooHigh) {
+      return { kind: "healthy", address: { host, port } };
+    }
+    if (typeof status === "number") {
+      result = {
+        kind: "unhealthy",
+        reason: `it answers its health check${path === undefined ? "" : ` ${path}`} with ${status}`,
+      };
+    } else if (status !== "ECONNREFUSED" && host === LOOPBACKS[0]) {
+      result = { kind: "silent", reason: `it does not answer its health check (${status})` };
+    }
+  }
+  return result;
+}
+
+async function ask(address: Address, hostHeader: string, path: string | undefined): Promise<number | string> {
+  if (path !== undefined) return get(address, path, hostHeader);
+  const status = await get(address, "/healthz", hostHeader);
+  return status === STATUS_NOT_FOUND ? get(address, "/", hostHeader) : status;
+}
+
+/** The status, or the code of the error. */
+function get({ host, port }: Address, path: string, hostHeader: string): Promise<number | string> {
+  return new Promise((resolve) => {
+    const asked = request({
+      host,
+      port,
+      path,
+      headers: { host: hostHeader },
+      agent: false,
+      signal: AbortSignal.timeout(PROBE_TIMEOUT_MS),
+    });
+    asked.once("error", ({ name, code, message }: NodeJS.ErrnoException) =>
+      resolve(name === "AbortError" ? `nothing within ${PROBE_TIMEOUT_MS / 1_000} s` : (code ?? message)),
+    );
+    asked.once("response", (response) => {
+      response.on("error", () => undefined); // The body does not matter, the status has arrived.
+      response.resume();
+      resolve(response.statusCode ?? STATUS_SERVER_ERROR);
+    });
+    // Neither an error nor an answer: it changed to another protocol, for example.
+    asked.once("close", () => resolve("no answer"));
+    asked.end();
+  });
+}

@@ -1,0 +1,90 @@
+import type { Clock } from "../../model/interfaces/clock.ts";
+import type { Address, InstanceSpec } from "../../model/interfaces/region.ts";
+import { probe } from "./health-probe.ts";
+import { portsOfGroup } from "./listening-ports.ts";
+
+const PROBE_INTERVAL_MS = 50;
+const PROBE_INTERVAL_MS_MAX = 500;
+/** An instance that has been silent for so many checks in a row hangs. */
+const SILENT_CHECKS_MAX = 3;
+
+export interface WatchTimes {
+  /** Between the health checks of an instance that has been healthy, ms. */
+  readonly checkMs: number;
+  /** How long a program may listen on other ports only than its own before it counts as broken, ms. */
+  readonly otherPortMs: number;
+}
+
+export interface WatchedProgram {
+  readonly spec: InstanceSpec;
+  readonly port: number;
+  /** Leader of its process group. */
+  readonly pid: number | undefined;
+}
+
+export interface HealthListener {
+  readonly onHealthy: (address: Address) => void;
+  /** Why it is not healthy yet. If it is hopeless, waiting will not help. */
+  readonly onReason: (reason: string, isHopeless: boolean) => void;
+}
+
+/** Checks a program's health until the signal aborts, or until it hangs after it has been healthy. Then it resolves with the reason. */
+export async function watchHealth(
+  program: WatchedProgram,
+  listener: HealthListener,
+  { clock, times, ended }: { readonly clock: Clock; readonly times: WatchTimes; readonly ended: AbortSignal },
+): Promise<string | undefined> {
+  const sleep = (ms: number): Promise<void> => clock.sleep(ms, ended).catch(() => undefined);
+  await untilHealthy(program, listener, { clock, times, ended, sleep });
+  for (let silent = 0; silent < SILENT_CHECKS_MAX;) {
+    await sleep(times.checkMs);
+    if (ended.aborted) return undefined;
+    const { kind } = await check(program);
+    silent = kind === "silent" || kind === "absent" ? silent + 1 : 0;
+  }
+  return ended.aborted ? undefined : `it answered none of ${SILENT_CHECKS_MAX} health checks in a row`;
+}
+
+async function untilHealthy(
+  program: WatchedProgram,
+  { onHealthy, onReason }: HealthListener,
+  {
+    clock,
+    times,
+    ended,
+    sleep,
+  }: {
+    readonly clock: Clock;
+    readonly times: WatchTimes;
+    readonly ended: AbortSignal;
+    readonly sleep: (ms: number) => Promise<void>;
+  },
+): Promise<void> {
+  let elsewhereSince: number | undefined = undefined;
+  for (let wait = PROBE_INTERVAL_MS; !ended.aborted; wait = Math.min(wait * 1.5, PROBE_INTERVAL_MS_MAX)) {
+    const result = await check(program);
+    if (ended.aborted) return;
+    if (result.kind === "healthy") {
+      onHealthy(result.address);
+      return;
+    }
+    if (result.kind === "absent") {
+      const others = wait < PROBE_INTERVAL_MS_MAX ? [] : portsOfGroup(program.pid ?? 0);
+      elsewhereSince = others.length === 0 ? undefined : (elsewhereSince ?? clock.now());
+      const isHopeless = elsewhereSince !== undefined && clock.now() - elsewhereSince >= times.otherPortMs;
+      onReason(absenceOf(program.port, others), isHopeless);
+    } else onReason(result.reason, false);
+    await sleep(wait);
+  }
+}
+
+function check({ spec, port }: WatchedProgram): ReturnType<typeof probe> {
+  return probe({ port, host: spec.host, path: spec.health });
+}
+
+function absenceOf(port: number, others: readonly number[]): string {
+  if (others.length === 0)
+    return `nothing listens on port ${port}, which its environment variable PORT names`;
+  const list = others.join(" and ");
+  return `it listens on port ${list}. It has to listen on the port that its environment variable PORT names, which is ${port}`;
+}

@@ -1,0 +1,151 @@
+/** Reads the logs of instances, which `LimitedLog` writes: the newest lines, older pages, and what comes next. */
+
+import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+
+import type { Clock } from "../../model/interfaces/clock.ts";
+
+const LINE_END = 10;
+/** No page has more from one file, however long its lines are. */
+const PAGE_BYTES_MAX = 256 * 1024;
+const LOOK_MS = 250;
+
+const utf8 = new TextDecoder();
+
+/** A place between two lines: a file, which keeps its identity when it is put aside, and an offset in it. */
+export interface LogPosition {
+  readonly file: string;
+  readonly offset: number;
+}
+
+export interface LogPage {
+  /** Oldest first. */
+  readonly lines: readonly string[];
+  /** Where the page before this one ends. Undefined when there is nothing older. */
+  readonly older: LogPosition | undefined;
+  /** Where this page ends. `followLog` can go on there. */
+  readonly end: LogPosition | undefined;
+}
+
+interface LogFile extends LogPosition {
+  readonly descriptor: number;
+}
+
+/** The last lines before a position, and without one the newest. A log that does not exist has no lines. */
+export function readLog(path: string, linesMax: number, before?: LogPosition): LogPage {
+  return withFiles(path, (files) => {
+    const first = before === undefined ? 0 : files.findIndex(({ file }) => file === before.file);
+    let lines: readonly string[] = [];
+    let older: LogPosition | undefined = undefined;
+    let end: LogPosition | undefined = undefined;
+    // What was put aside may have been deleted since. Then there is nothing older.
+    for (const [index, log] of files.entries()) {
+      if (first === -1 || index < first) continue;
+      const offset = index === first ? Math.min(before?.offset ?? log.offset, log.offset) : log.offset;
+      const part = linesBefore(log, offset, linesMax - lines.length);
+      lines = [...part.lines, ...lines];
+      end ??= { file: log.file, offset };
+      const next = files[index + 1];
+      older = part.start > 0 ? { file: log.file, offset: part.start } : next && positionOf(next);
+      if (part.start > 0 || lines.length >= linesMax) break;
+    }
+    return { lines, older, end };
+  });
+}
+
+/** Lines that were just written, and where they end. */
+export interface FollowedLines {
+  readonly lines: readonly string[];
+  readonly end: LogPosition | undefined;
+}
+
+/** Yields the whole lines that are written after a position, or after now, as soon as they come, until the signal aborts. */
+export async function* followLog(
+  path: string,
+  {
+    clock,
+    signal,
+    after,
+  }: { readonly clock: Clock; readonly signal: AbortSignal; readonly after?: LogPosition },
+): AsyncGenerator<FollowedLines> {
+  let position = after ?? readLog(path, 0).end;
+  while (!signal.aborted) {
+    const { lines, end } = withFiles(path, (files) => linesAfter(files, position));
+    const isAtEnd = end?.file === position?.file && end?.offset === position?.offset;
+    position = end;
+    if (lines.length > 0) yield { lines, end };
+    if (isAtEnd) await clock.sleep(LOOK_MS, signal).catch(() => undefined);
+  }
+}
+
+/** The log and what was put aside, newest first, with their sizes as offsets. */
+function withFiles<Result>(path: string, read: (files: readonly LogFile[]) => Result): Result {
+  const files: LogFile[] = [];
+  try {
+    for (const name of [path, `${path}.1`]) {
+      try {
+        const descriptor = openSync(name, "r");
+        const { dev, ino, size } = fstatSync(descriptor);
+        files.push({ descriptor, file: `${dev}:${ino}`, offset: size });
+      } catch {
+        // Nothing has been written yet, or nothing was put aside.
+      }
+    }
+    return read(files);
+  } finally {
+    for (const { descriptor } of files) closeSync(descriptor);
+  }
+}
+
+function linesBefore(
+  { descriptor }: LogFile,
+  end: number,
+  linesMax: number,
+): { readonly lines: readonly string[]; readonly start: number } {
+  if (linesMax === 0) return { lines: [], start: end };
+  const from = Math.max(0, end - PAGE_BYTES_MAX);
+  const bytes = readBytes(descriptor, from, end);
+  let start = bytes.length;
+  for (let count = 0; count < linesMax && start > 0; count++) {
+    const before = bytes.lastIndexOf(LINE_END, start - 2);
+    // A line that began before the page belongs to the page before, unless it fills this one.
+    if (start > 1 && before === -1 && from > 0 && count > 0) break;
+    start = start > 1 ? before + 1 : 0;
+  }
+  return { lines: splitLines(bytes.subarray(start)), start: from + start };
+}
+
+/** Whole lines after a position. Without one, or when its file is gone, from the beginning of what is there. */
+function linesAfter(
+  files: readonly LogFile[],
+  position: LogPosition | undefined,
+): { readonly lines: readonly string[]; readonly end: LogPosition | undefined } {
+  const found = files.findIndex(({ file }) => file === position?.file);
+  const index = found === -1 ? files.length - 1 : found;
+  const log = files[index];
+  if (log === undefined) return { lines: [], end: position };
+  const from = found === -1 ? 0 : (position?.offset ?? 0);
+  const newer = files[index - 1];
+  if (from >= log.offset && newer !== undefined) return { lines: [], end: { file: newer.file, offset: 0 } };
+  const bytes = readBytes(log.descriptor, from, Math.min(log.offset, from + PAGE_BYTES_MAX));
+  // The last line may still be written to, unless its file was put aside or it is longer than a page.
+  const isWhole = newer !== undefined || bytes.length === PAGE_BYTES_MAX;
+  const length = bytes.lastIndexOf(LINE_END) + 1 || (isWhole ? bytes.length : 0);
+  return { lines: splitLines(bytes.subarray(0, length)), end: { file: log.file, offset: from + length } };
+}
+
+function readBytes(descriptor: number, from: number, end: number): Uint8Array {
+  const bytes = new Uint8Array(Math.max(0, end - from));
+  return bytes.subarray(0, readSync(descriptor, bytes, 0, bytes.length, from));
+}
+
+function splitLines(bytes: Uint8Array): readonly string[] {
+  if (bytes.length === 0) return [];
+  return utf8
+    .decode(bytes)
+    .replace(/\r?\n$/, "")
+    .split(/\r?\n/);
+}
+
+function positionOf({ file, offset }: LogFile): LogPosition {
+  return { file, offset };
+}

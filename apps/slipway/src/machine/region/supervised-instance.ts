@@ -1,0 +1,288 @@
+import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
+
+import type { Clock } from "../../model/interfaces/clock.ts";
+import type {
+  Address,
+  Instance,
+  InstanceExit,
+  InstanceSpec,
+  InstanceStatus,
+  InstanceTrouble,
+} from "../../model/interfaces/region.ts";
+import { KeptProcess, type ProgramExit, readExit } from "../process/kept-process.ts";
+import { returnPort, takeFreePort, takePort } from "./free-port.ts";
+import { watchHealth, type WatchTimes } from "./health-watch.ts";
+import { lastWords } from "./last-words.ts";
+import { type RestartTurns, whenAborted } from "./restart-turns.ts";
+import { startProgram, type StartOptions } from "./start-program.ts";
+
+const BACKOFF_MS = 200;
+const BACKOFF_MS_MAX = 10_000;
+/** Having been healthy for this long, an instance that ends is restarted at once. */
+const STABLE_MS = 10_000;
+/** Having run for this long since it was healthy, an instance counts as well, whatever was before, ms. */
+const WELL_MS = 60_000;
+/** So many failures of the same kind in a row are no accident. */
+const ACCIDENTS_MAX = 2;
+const PORT_TAKEN = /EADDRINUSE|address already in use/i;
+const PORT_ADVICE = "It has to listen on the port that its environment variable PORT names";
+/** Its start command has begun a server in the background, for example. */
+const END_ADVICE = "It has to go on running";
+/** Time to end for a program that hangs, ms. */
+const HANGING_GRACE_MS = 2_000;
+
+export interface SupervisionOptions extends StartOptions {
+  readonly clock: Clock;
+  readonly turns: RestartTurns;
+  readonly times: WatchTimes;
+  /** Time to become healthy, ms. */
+  readonly healthTimeoutMs: number;
+  /** Told of everything that changes what `Instance` says. */
+  readonly onChange: () => void;
+}
+
+/** What the next Slipway has to know about a running instance. */
+interface Note {
+  /** See `versionOf`. */
+  readonly version: string;
+  readonly port: number;
+  readonly restarts: number;
+  readonly lastExit: InstanceExit | undefined;
+}
+
+/** Keeps one instance running: takes it over or starts it, checks its health, and restarts it when it ends or hangs. */
+export class SupervisedInstance {
+  readonly spec: InstanceSpec;
+  /** Why it is not healthy, as far as that is known. */
+  reason = "it has not been started yet";
+  /** Ends in a row without having been healthy for a while. */
+  failures = 0;
+  /** Whether waiting will not help, because the reason is in the program. */
+  isHopeless = false;
+  readonly #index: number;
+  readonly #log: string;
+  readonly #options: SupervisionOptions;
+  readonly #stopping = new AbortController();
+  readonly #finished: Promise<void>;
+  #isKept = false;
+  #hasLookedBack = false;
+  #status: InstanceStatus = "starting";
+  #address: Address | undefined = undefined;
+  #startedAt: number | undefined = undefined;
+  #restarts = -1;
+  #lastExit: InstanceExit | undefined = undefined;
+  /** Starts in a row after which it never became healthy. */
+  #failedStarts = 0;
+  /** Ends after it was healthy, since it was last well. */
+  #ends = 0;
+  /** Its present start takes longer than it may. */
+  #isLate = false;
+
+  /** `after` resolves when what has to end before its start has ended. */
+  constructor(
+    spec: InstanceSpec,
+    place: { readonly index: number; readonly log: string; readonly after: Promise<unknown> },
+    options: SupervisionOptions,
+  ) {
+    this.spec = spec;
+    this.#index = place.index;
+    this.#log = place.log;
+    this.#options = options;
+    this.#finished = this.#supervise(place.after);
+  }
+
+  get view(): Instance {
+    return {
+      deployment: this.spec.deployment,
+      index: this.#index,
+      status: this.#status,
+      address: this.#address,
+      restarts: Math.max(0, this.#restarts),
+      startedAt: this.#startedAt,
+      lastExit: this.#lastExit,
+      ...(this.#trouble && { trouble: this.#trouble }),
+    };
+  }
+
+  get #trouble(): InstanceTrouble | undefined {
+    const last = this.#lastExit?.reason ?? this.reason;
+    if (this.#status === "stopping") return undefined;
+    if (this.#status !== "healthy") {
+      if (this.#failedStarts > ACCIDENTS_MAX) return { kind: "start", reason: last };
+      if (this.isHopeless || this.#isLate) return { kind: "start", reason: this.reason };
+    }
+    return this.#ends > ACCIDENTS_MAX ? { kind: "end", reason: last } : undefined;
+  }
+
+  /** Its name in the folder of its deployment. */
+  get name(): string {
+    return `${this.#options.region}.${this.#index}`;
+  }
+
+  /** Ends it. Resolves when it has ended. */
+  async stop(): Promise<void> {
+    this.#become("stopping", undefined);
+    this.#stopping.abort();
+    await this.#finished;
+  }
+
+  /** Leaves it running for the next Slipway. */
+  async letGo(): Promise<void> {
+    this.#isKept = true;
+    this.#stopping.abort();
+    await this.#finished;
+  }
+
+  async #supervise(after: Promise<unknown>): Promise<void> {
+    const { clock, turns } = this.#options;
+    const { signal } = this.#stopping;
+    await Promise.race([after, whenAborted(signal)]);
+    let endTurn = (): void => undefined;
+    // What an earlier Slipway has left running has to be ended even if nobody wants the instance any more.
+    do {
+      const healthyMs = await this.#live(endTurn).catch((error: unknown) => {
+        this.#noteExit(clock.now(), `it could not be started: ${textOf(error)}`);
+        return 0;
+      });
+      endTurn();
+      if (signal.aborted) return;
+      this.failures = healthyMs >= STABLE_MS ? 0 : this.failures + 1;
+      this.#failedStarts = healthyMs > 0 ? 0 : this.#failedStarts + 1;
+      if (healthyMs > 0) this.#ends += 1;
+      this.#become("restarting", undefined);
+      const wait = this.failures === 0 ? 0 : BACKOFF_MS * 2 ** (this.failures - 1);
+      await clock.sleep(Math.min(wait, BACKOFF_MS_MAX), signal).catch(() => undefined);
+      endTurn = await turns.take(this.spec.deployment, signal);
+    } while (!signal.aborted);
+  }
+
+  /** One life of the program. Resolves with how long it was healthy. */
+  async #live(endTurn: () => void): Promise<number> {
+    const { clock, times, graceMs, healthTimeoutMs } = this.#options;
+    const { signal } = this.#stopping;
+    const program = (await this.#takeOver()) ?? (signal.aborted ? undefined : await this.#start());
+    if (program === undefined) return 0;
+    const { port } = program.note as Note;
+    const ended = new AbortController();
+    const leave = (): void => (this.#isKept ? program.letGo() : program.stop(graceMs));
+    signal.addEventListener("abort", leave, { once: true });
+    if (signal.aborted) leave();
+    this.#startedAt = program.startedAt;
+    let healthySince: number | undefined = undefined;
+    const over = AbortSignal.any([ended.signal, signal]);
+    const later = async (ms: number, change: () => void): Promise<void> => {
+      await clock.sleep(ms, over).catch(() => undefined);
+      if (over.aborted) return;
+      change();
+      this.#options.onChange();
+    };
+    this.#isLate = false;
+    void later(healthTimeoutMs, () => (this.#isLate = healthySince === undefined));
+    const onHealthy = (address: Address): void => {
+      healthySince = clock.now();
+      void later(WELL_MS, () => (this.#ends = 0));
+      this.#become("healthy", address);
+      endTurn();
+    };
+    const onReason = (reason: string, isHopeless: boolean): void => {
+      this.reason = reason;
+      if (isHopeless === this.isHopeless) return;
+      this.isHopeless = isHopeless;
+      this.#options.onChange();
+    };
+    const watching = watchHealth(
+      { spec: this.spec, port, pid: program.pid },
+      { onHealthy, onReason },
+      { clock, times, ended: over },
+    ).then((hanging) => {
+      if (hanging !== undefined) program.stop(HANGING_GRACE_MS);
+      return hanging;
+    });
+    const exit = await program.exited;
+    ended.abort();
+    const hanging = await watching;
+    signal.removeEventListener("abort", leave);
+    returnPort(port);
+    if (exit !== undefined && !signal.aborted) this.#noteEnd(exit, hanging);
+    return healthySince === undefined ? 0 : clock.now() - healthySince;
+  }
+
+  /** What an earlier Slipway has left running, if it is still what is wanted. */
+  async #takeOver(): Promise<KeptProcess | undefined> {
+    const { folders, graceMs } = this.#options;
+    const home = folders.homeOf(this.spec.deployment, this.name);
+    if (this.#hasLookedBack || !existsSync(home)) return undefined;
+    const program = await KeptProcess.takeOver(home);
+    this.#hasLookedBack = true;
+    if (program === undefined) {
+      const exit = readExit(home);
+      if (exit === undefined || exit.wasAsked) return undefined;
+      this.#remember(exit.note as Note);
+      this.#noteEnd(exit, undefined);
+      return undefined;
+    }
+    const note = program.note as Note;
+    if (note.version === versionOf(this.spec)) {
+      this.#remember(note);
+      takePort(note.port);
+      return program;
+    }
+    program.stop(graceMs);
+    await program.exited;
+    return undefined;
+  }
+
+  async #start(): Promise<KeptProcess> {
+    const port = await takeFreePort();
+    this.#restarts += 1;
+    const note: Note = {
+      version: versionOf(this.spec),
+      port,
+      restarts: this.#restarts,
+      lastExit: this.#lastExit,
+    };
+    const program = { name: this.name, commandLine: this.spec.start, port, log: this.#log, note };
+    try {
+      return await startProgram(this.spec, program, this.#options);
+    } catch (error) {
+      returnPort(port);
+      throw error;
+    }
+  }
+
+  #remember({ restarts, lastExit }: Note): void {
+    this.#restarts = restarts;
+    this.#lastExit = lastExit;
+  }
+
+  #noteEnd({ at, code, reason, wasAsked }: ProgramExit, hanging: string | undefined): void {
+    if (hanging !== undefined) this.#noteExit(at, hanging);
+    // Somebody else has asked it to end, such as a service manager or its keeper. That says nothing about the program.
+    else if (!wasAsked) this.#noteExit(at, code === 0 ? `${reason}. ${END_ADVICE}` : reason);
+  }
+
+  #noteExit(at: number, reason: string): void {
+    const lastLines = lastWords(this.#log);
+    const isTaken = lastLines.some((line) => PORT_TAKEN.test(line));
+    this.reason = isTaken ? `${reason}, because it listens on a port that is taken. ${PORT_ADVICE}` : reason;
+    this.#lastExit = { at, reason: this.reason, lastLines };
+  }
+
+  #become(status: InstanceStatus, address: Address | undefined): void {
+    this.#status = status;
+    this.#address = address;
+    this.#options.onChange();
+  }
+}
+
+/** Differs where the program would notice a difference. */
+export function versionOf({ artifact, start, folder, variables, files }: InstanceSpec): string {
+  const sorted = Object.entries(variables ?? {}).toSorted(([one], [other]) => (one < other ? -1 : 1));
+  const parts = [artifact, start, folder ?? "", files ?? "", sorted];
+  return createHash("sha256").update(JSON.stringify(parts)).digest("hex");
+}
+
+function textOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

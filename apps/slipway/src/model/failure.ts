@@ -1,0 +1,15 @@
+import { properties } from "./schema.ts";
+
+export interface Failure {
+  readonly message: string;
+  /** Last lines of the log with the details. */
+  readonly lines: readonly string[];
+}
+
+/** Describes a failed deployment or command. */
+export function describeFailure(error: unknown): Failure {
+  const message = error instanceof Error ? error.message : String(error);
+  const { lastLines } = properties(properties(error)["data"]);
+  const lines = Array.isArray(lastLines) ? lastLines.filter((line) => typeof line === "string") : [];
+  return { message, lines };
+}

@@ -1,0 +1,47 @@
+import type { AppSettings } from "../app-settings.ts";
+import type { Tree } from "./tree-store.ts";
+
+export interface BuildRequest {
+  readonly deployment: string;
+  /** Digest of the source tree. */
+  readonly source: string;
+  /** Constant over all executions of this build. */
+  readonly key: string;
+  /** Folder in the tree that holds the application: "apps/web" in a monorepo. Default: the root. */
+  readonly folder?: string;
+  /** The environment's variables, for the build. */
+  readonly variables?: Readonly<Record<string, string>>;
+  /** Builds in any case: pages may be made of what has changed elsewhere. Default: an earlier build of the same input is used. */
+  readonly isFresh?: boolean;
+  /** Production goes before previews when builds wait for their turn. What runs is never ended for it. */
+  readonly priority?: "production" | "preview";
+  /** Called when the build's turn has come, before it begins. When it throws, the build does not begin. */
+  readonly onBegin?: () => void | Promise<void>;
+}
+
+export interface Built {
+  readonly artifact: Tree;
+  /** The command line that starts it, to be run in `folder` of the unpacked artifact with PORT set. */
+  readonly start: string;
+  /** Folder of the artifact that holds the application. Default: the root. */
+  readonly folder?: string;
+  /** Command line that runs once before a new version starts, in the same folder. */
+  readonly release?: string;
+  /** From slipway.json, with all defaults filled in. */
+  readonly settings: AppSettings;
+  /** Whether an earlier build of the same source was used. */
+  readonly isCached: boolean;
+}
+
+/** Builds an artifact from uploaded source. */
+export interface Builder {
+  /**
+   * May be repeated: an interrupted build leaves nothing that a later one could trip over.
+   *
+   * @throws TerminalError for every failure that another try cannot mend, such as "build_command_failed" when the application's
+   *   own build fails. Other errors are worth another try.
+   */
+  build(request: BuildRequest, signal: AbortSignal): Promise<Built>;
+  /** Place of the deployment's build in the queue from 1, or undefined when it does not wait. */
+  placeOf(deployment: string): number | undefined;
+}

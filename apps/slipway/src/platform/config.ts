@@ -1,0 +1,237 @@
+import { existsSync } from "node:fs";
+import { isIP } from "node:net";
+import { homedir } from "node:os";
+import { join, resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+
+import { FRONT_DEFAULTS } from "../machine/edge/front.ts";
+import type { EdgeConfig } from "../machine/edge/open-edge.ts";
+import { trustProxies } from "../machine/edge/origin.ts";
+
+export type Environment = Readonly<Record<string, string | undefined>>;
+
+/** How Slipway runs on this machine. */
+export interface Config {
+  readonly dataDirectory: string;
+  readonly sampleDirectory: string;
+  readonly edgePort: number;
+  readonly edge: EdgeConfig;
+  readonly controlPort: number;
+  /** Address on which dashboard and API listen. Undefined: loopback, without tokens. */
+  readonly apiHost: string | undefined;
+  readonly healthTimeoutMs: number;
+  /** The first one is for applications that ask for none. */
+  readonly regions: readonly string[];
+  /** What follows an application's name in its host name. */
+  readonly baseDomain: string;
+  /** Most instances of all applications that may run at a time. */
+  readonly instancesMax: number;
+  /** npm as a command line. */
+  readonly npm: string;
+  /** Environment of this process. `childEnvironment` decides what child processes get. */
+  readonly environment: Environment;
+}
+
+export class UsageError extends Error {
+  override readonly name = "UsageError";
+}
+
+/** A setting of the command line or the environment. */
+export interface Setting<Value> {
+  /** As in the help: "--edge-port N". */
+  readonly flag: string;
+  readonly variable: string;
+  readonly help: string;
+  /** Returns undefined if the text is not valid. */
+  readonly read: (text: string) => Value | undefined;
+  /** Completes "it has to be …". */
+  readonly expected: string;
+  readonly standard: Value;
+}
+
+/** They are always there. */
+const REGIONS: readonly string[] = ["fra", "iad"];
+const REGION_NAME = /^[a-z][a-z0-9-]{0,30}$/;
+const PORT_MAX = 65_535;
+const HEALTH_TIMEOUT_S_MAX = 3_600;
+const INSTANCES_MAX_MAX = 100_000;
+
+const LETS_ENCRYPT = "https://acme-v02.api.letsencrypt.org/directory";
+const TLS_PORT = whole("--tls-port N", "", { standard: 0, max: PORT_MAX });
+
+/** By the name that the command line's parser gives to the flag. */
+export const SETTINGS = {
+  edgePort: whole("--edge-port N", "for visitors; 0 for any", { standard: 8_000, max: PORT_MAX }),
+  controlPort: whole("--control-port N", "for the dashboard, the API and commands; 0 for any", {
+    standard: 7_070,
+    max: PORT_MAX,
+  }),
+  apiHost: text(
+    "--api-host ADDRESS",
+    "where dashboard and API may be used from, such as 0.0.0.0 for everywhere; they then ask everybody for a token; default: only this machine, without tokens",
+  ),
+  host: text("--host ADDRESS", "where visitors may come from: 0.0.0.0 for everywhere; default: 127.0.0.1"),
+  tlsPort: text("--tls-port N", "for visitors with https; default: none"),
+  certificates: text("--certificates DIR", "certificates and their private keys, in any files"),
+  acmeEmail: text(
+    "--acme-email ADDRESS",
+    "order missing certificates from Let's Encrypt, and accept its terms",
+  ),
+  acmeServer: text("--acme-server URL", "order them from another authority"),
+  trustProxies: text(
+    "--trust-proxies LIST",
+    "proxies that say where visitors come from; default: 127.0.0.0/8,::1",
+  ),
+  healthTimeout: whole("--health-timeout S", "seconds in which an instance has to become healthy", {
+    standard: 60,
+    max: HEALTH_TIMEOUT_S_MAX,
+  }),
+  regions: {
+    flag: "--regions NAMES",
+    variable: "SLIPWAY_REGIONS",
+    help: "regions besides fra and iad, with commas between them",
+    read: (text: string) => {
+      const names = text.split(",").map((name) => name.trim());
+      const given = names.filter((name) => name !== "");
+      return given.every((name) => REGION_NAME.test(name)) ? [...new Set([...REGIONS, ...given])] : undefined;
+    },
+    expected: 'names of lower-case letters, digits and hyphens, such as "lhr,syd"',
+    standard: REGIONS,
+  },
+  instancesMax: whole("--instances-max N", "instances of all applications that may run at a time", {
+    standard: 200,
+    max: INSTANCES_MAX_MAX,
+  }),
+} as const satisfies Readonly<Record<string, Setting<unknown>>>;
+
+/** What the command line says, by the names of its flags. */
+export type GivenSettings = { readonly [Name in keyof typeof SETTINGS]?: string } & {
+  readonly data?: string;
+};
+
+/** Where data was kept by default at first. It stays there, but nothing begins there: applications would find the repository's packages. */
+const FIRST_DATA = fileURLToPath(new URL("../../../../.slipway", import.meta.url));
+const DEFAULT_DATA = existsSync(FIRST_DATA) ? FIRST_DATA : join(homedir(), ".slipway");
+const SAMPLE = fileURLToPath(new URL("../../sample-app", import.meta.url));
+
+/** Flags come before the environment, and that before the defaults. Throws `UsageError` with the reason if they are invalid. */
+export function readConfig(given: GivenSettings, environment: Environment, cwd: string): Config {
+  const value = <Value>(name: keyof typeof SETTINGS, setting: Setting<Value>): Value =>
+    readSetting(setting, given[name] ?? environment[setting.variable]);
+  return {
+    dataDirectory: dataDirectoryOf(given, environment, cwd),
+    sampleDirectory: SAMPLE,
+    edgePort: value("edgePort", SETTINGS.edgePort),
+    edge: edgeConfig((name) => value(name, SETTINGS[name]), userFolder(environment, cwd)),
+    controlPort: value("controlPort", SETTINGS.controlPort),
+    apiHost: value("apiHost", SETTINGS.apiHost),
+    healthTimeoutMs: 1_000 * value("healthTimeout", SETTINGS.healthTimeout),
+    regions: value("regions", SETTINGS.regions),
+    baseDomain: "localhost",
+    instancesMax: value("instancesMax", SETTINGS.instancesMax),
+    npm: npmCommand(environment),
+    environment,
+  };
+}
+
+export function dataDirectoryOf(
+  { data }: Pick<GivenSettings, "data">,
+  environment: Environment,
+  cwd: string,
+): string {
+  const given = data ?? environment["SLIPWAY_DATA"] ?? "";
+  return given === "" ? DEFAULT_DATA : resolve(userFolder(environment, cwd), given);
+}
+
+/** npm runs scripts in the repository's root, and names its user's folder. */
+export function userFolder(environment: Environment, cwd: string): string {
+  return environment["INIT_CWD"] ?? cwd;
+}
+
+/** Flags with which another command finds the same data directory. */
+export function commandFlags({ dataDirectory }: Pick<Config, "dataDirectory">): string {
+  return dataDirectory === DEFAULT_DATA ? "" : ` --data ${JSON.stringify(dataDirectory)}`;
+}
+
+/** Returns the default for an empty text. Throws `UsageError` if it is not valid. */
+export function readSetting<Value>(
+  { flag, read: parse, expected, standard }: Setting<Value>,
+  text = "",
+): Value {
+  if (text === "") return standard;
+  const value = parse(text);
+  if (value !== undefined) return value;
+  throw new UsageError(`${flag.split(" ")[0]} is "${text}"; it has to be ${expected}.`);
+}
+
+function text(flag: string, help: string): Setting<string | undefined> {
+  return {
+    flag,
+    variable: variableOf(flag),
+    help,
+    read: (given) => given.trim() || undefined,
+    expected: "a text",
+    standard: undefined,
+  };
+}
+
+function variableOf(flag: string): string {
+  const [name = ""] = flag.slice(2).split(" ");
+  return `SLIPWAY_${name.toUpperCase().replaceAll("-", "_")}`;
+}
+
+function whole(
+  flag: string,
+  help: string,
+  { standard, max }: { readonly standard: number; readonly max: number },
+): Setting<number> {
+  return {
+    flag,
+    variable: variableOf(flag),
+    help,
+    read: (text) => {
+      const value = Number(text);
+      return Number.isInteger(value) && value >= 0 && value <= max ? value : undefined;
+    },
+    expected: `a whole number from 0 to ${max}`,
+    standard,
+  };
+}
+
+type EdgeSetting = "host" | "tlsPort" | "certificates" | "acmeEmail" | "acmeServer" | "trustProxies";
+
+function edgeConfig(given: (name: EdgeSetting) => string | undefined, from: string): EdgeConfig {
+  const host = given("host") ?? FRONT_DEFAULTS.host;
+  if (isIP(host) === 0)
+    throw new UsageError(`--host is "${host}"; it has to be an IP address, such as 0.0.0.0.`);
+  const tlsPort = given("tlsPort");
+  const [certificates, email] = [given("certificates"), given("acmeEmail")];
+  if (tlsPort === undefined && (certificates ?? email) !== undefined)
+    throw new UsageError("Certificates are for https, which needs a port: --tls-port 443");
+  const certificateFolder = certificates && resolve(from, certificates);
+  if (certificateFolder !== undefined && !existsSync(certificateFolder))
+    throw new UsageError(`There is no folder ${certificateFolder} for --certificates.`);
+  const server = given("acmeServer") ?? LETS_ENCRYPT;
+  if (!URL.canParse(server)) throw new UsageError(`--acme-server is "${server}"; it has to be a URL.`);
+  const proxies = given("trustProxies");
+  const trustedProxies = proxies === undefined ? FRONT_DEFAULTS.trustedProxies : proxies.split(/[\s,]+/);
+  try {
+    trustProxies(trustedProxies);
+  } catch (error) {
+    throw new UsageError(`--trust-proxies: ${error instanceof Error ? error.message : String(error)}.`);
+  }
+  return {
+    host,
+    tlsPort: tlsPort === undefined ? undefined : readSetting(TLS_PORT, tlsPort),
+    trustedProxies,
+    certificateFolder,
+    authority: email === undefined ? undefined : { server, email },
+  };
+}
+
+/** The npm that started this process, otherwise the one on the path. */
+function npmCommand(environment: Environment): string {
+  const script = environment["npm_execpath"];
+  const isNpm = script !== undefined && /npm-cli\.c?js$/.test(script) && existsSync(script);
+  return isNpm ? `"${process.execPath}" "${script}"` : "npm";
+}

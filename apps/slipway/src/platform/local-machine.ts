@@ -1,0 +1,112 @@
+import { mkdir, rm } from "node:fs/promises";
+import { join } from "node:path";
+
+import { DatabaseRecorder } from "../database/database-recorder.ts";
+import { Database, sqliteDialect } from "../database/database.ts";
+import { FolderCaches } from "../machine/build/folder-caches.ts";
+import { LocalBuilder } from "../machine/build/local-builder.ts";
+import type { EdgeServer } from "../machine/edge/edge-server.ts";
+import { openEdge } from "../machine/edge/open-edge.ts";
+import { FileSecrets } from "../machine/file-secrets.ts";
+import { LocalSources } from "../machine/local-sources.ts";
+import { openRegions } from "../machine/region/open-regions.ts";
+import type { ProcessRegion } from "../machine/region/process-region.ts";
+import { Repositories } from "../machine/repositories.ts";
+import { DirectoryStore } from "../machine/store/directory-store.ts";
+import { FolderObjects } from "../machine/store/folder-objects.ts";
+import { systemClock } from "../machine/system-clock.ts";
+import type { StepNews } from "../model/interfaces/step-news.ts";
+import type { BegunDeployment } from "../operations/deployments.ts";
+import { DesiredState } from "../workflows/desired-state.ts";
+import type { Ports } from "../workflows/machine.ts";
+import type { Config } from "./config.ts";
+
+/** Events of the platform, for display. */
+export interface PlatformEvents {
+  /** Somebody has begun a deployment, in whatever way. */
+  readonly onDeployment: (deployment: BegunDeployment) => void;
+  readonly onStep: (news: StepNews) => void;
+  readonly onBuildOutput: (deployment: string, line: string) => void;
+  readonly onWarning: (message: string) => void;
+}
+
+/** The ports on this machine, with what only this machine has. */
+export interface LocalPorts extends Ports {
+  readonly edge: EdgeServer;
+  readonly regions: readonly ProcessRegion[];
+  readonly uploads: LocalSources;
+  readonly objects: FolderObjects;
+  /** What was pushed with Git. */
+  readonly repositories: Repositories;
+  /** One folder in it for each deployment, with its logs. */
+  readonly deploymentsDirectory: string;
+  readonly dataDirectory: string;
+}
+
+/** Opens all ports, each with its own place in the data directory. */
+export async function openPorts(config: Config, events: PlatformEvents): Promise<LocalPorts> {
+  const { dataDirectory: owner, environment, healthTimeoutMs, npm } = config;
+  const clock = systemClock;
+  const deploymentsDirectory = join(owner, "deployments");
+  const workDirectory = join(owner, "work");
+  await rm(workDirectory, { recursive: true, force: true });
+  await mkdir(workDirectory, { recursive: true });
+
+  const database = await Database.open(sqliteDialect(join(owner, "slipway.db")));
+  const secrets = FileSecrets.open(join(owner, "secrets.key"));
+  const store = await DirectoryStore.open(join(owner, "store"));
+  const recorder = new DatabaseRecorder({ database, clock, onNews: events.onStep });
+  const { regions, folders } = openRegions({
+    names: config.regions,
+    clock,
+    store,
+    dataDirectory: owner,
+    logPath: (region, deployment) => join(deploymentsDirectory, deployment, `${region}.log`),
+    environment,
+    healthTimeoutMs,
+  });
+  const caches = new FolderCaches(join(owner, "cache"));
+  const builder = new LocalBuilder({
+    store,
+    workDirectory,
+    caches,
+    logPath: (deployment) => join(deploymentsDirectory, deployment, "build.log"),
+    onOutput: events.onBuildOutput,
+    owner,
+    environment,
+    npm,
+  });
+  const { onWarning } = events;
+  const front = openEdge({ config: config.edge, clock, dataDirectory: owner, regions, onWarning });
+  const { baseDomain, instancesMax } = config;
+  const { edge } = front;
+  const desired = new DesiredState({ database, secrets, regions, edge, baseDomain, onWarning });
+  const workspace = {
+    remove: (deployment: string): Promise<void> =>
+      rm(join(deploymentsDirectory, deployment), { recursive: true, force: true }),
+    removeFiles: (environment: string): Promise<void> => folders.deleteFiles(environment),
+  };
+  const repositories = new Repositories(join(owner, "git"));
+  const objects = new FolderObjects(join(owner, "uploads"), secrets, () => clock.now());
+  const uploads = new LocalSources({
+    objects,
+    database,
+    store,
+    recorder,
+    repositories,
+    workDirectory,
+    dataDirectory: owner,
+  });
+  const own = { database, secrets, store, recorder, regions, builder, ...front, desired, workspace, uploads };
+  return {
+    ...own,
+    objects,
+    repositories,
+    clock,
+    baseDomain,
+    instancesMax,
+    caches,
+    deploymentsDirectory,
+    dataDirectory: owner,
+  };
+}

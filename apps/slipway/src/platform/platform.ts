@@ -1,0 +1,243 @@
+import { join } from "node:path";
+
+import { Holdfast } from "@holdfast/server";
+
+import { findSource } from "../machine/build/source.ts";
+import { killLeftovers } from "../machine/process/leftovers.ts";
+import type { Repositories } from "../machine/repositories.ts";
+import type { Secrets } from "../model/interfaces/secrets.ts";
+import { listDeeds } from "../operations/audit.ts";
+import { beginAgainAfterUpdate } from "../operations/changed-code.ts";
+import type { Core } from "../operations/core.ts";
+import { Deletions } from "../operations/deletions.ts";
+import { Deployments, type BegunDeployment } from "../operations/deployments.ts";
+import { Domains } from "../operations/domains.ts";
+import { Environments } from "../operations/environments.ts";
+import { Events } from "../operations/events.ts";
+import { InstanceNews } from "../operations/instance-news.ts";
+import { Logs } from "../operations/logs.ts";
+import { viewMachine, type MachineView } from "../operations/machine.ts";
+import type { Place } from "../operations/places.ts";
+import { Tokens } from "../operations/tokens.ts";
+import { UploadRequests } from "../operations/upload-requests.ts";
+import { Variables } from "../operations/variables.ts";
+import { Views } from "../operations/views.ts";
+import { Watch } from "../operations/watch.ts";
+import { whenServed } from "../operations/when-served.ts";
+import type { DeployResult } from "../workflows/deployment.ts";
+import { defineServices, servablesOf } from "../workflows/services.ts";
+import type { Config } from "./config.ts";
+import { openPorts, type LocalPorts, type PlatformEvents } from "./local-machine.ts";
+import { upgradeData } from "./upgrade/upgrade.ts";
+
+/**
+ * Never suspects an invocation of a crash: builds and instances run in other processes, and users end this one as often as they
+ * like.
+ */
+const CRASHES_MAX = 1_000_000;
+
+export interface FolderDeployment {
+  readonly directory: string;
+  /** Names of project and environment, if the user gave them. */
+  readonly project?: string;
+  readonly environment?: string;
+  readonly trigger: string;
+  readonly actor: string;
+}
+
+type Begun = Pick<BegunDeployment, "id" | "number" | "project" | "source">;
+
+/** A deployment that is under way or has just ended. */
+export interface RunningDeployment {
+  readonly deployment: Begun;
+  /** Rejects with the reason when it fails. */
+  readonly ended: Promise<DeployResult>;
+}
+
+/** A running Slipway: the durable part on Holdfast, and regions, edge and builder on this machine. */
+export class Platform {
+  readonly views: Views;
+  readonly deployments: Deployments;
+  readonly environments: Environments;
+  readonly deletions: Deletions;
+  readonly variables: Variables;
+  readonly domains: Domains;
+  readonly logs: Logs;
+  readonly tokens: Tokens;
+  readonly secrets: Secrets;
+  readonly uploads: UploadRequests;
+  readonly events: Events;
+  /** What was pushed with Git. */
+  readonly repositories: Repositories;
+  /** Number of processes of an earlier run that had to be ended. */
+  readonly leftovers: number;
+  readonly edgePort: number;
+  readonly #closing = new AbortController();
+  readonly #core: Core;
+  readonly #engine: Holdfast;
+  readonly #ports: LocalPorts;
+  readonly #watch: Watch;
+  readonly #news: InstanceNews;
+
+  private constructor(parts: {
+    readonly core: Core;
+    readonly engine: Holdfast;
+    readonly ports: LocalPorts;
+    readonly leftovers: number;
+    readonly edgePort: number;
+    readonly watch: Watch;
+    readonly news: InstanceNews;
+    readonly onWarning: PlatformEvents["onWarning"];
+    readonly onDeployment: PlatformEvents["onDeployment"];
+  }) {
+    const { core } = parts;
+    this.#core = core;
+    this.#engine = parts.engine;
+    this.#ports = parts.ports;
+    this.#watch = parts.watch;
+    this.#news = parts.news;
+    this.leftovers = parts.leftovers;
+    this.edgePort = parts.edgePort;
+    this.views = new Views(core);
+    this.events = new Events(core);
+    this.deployments = new Deployments(core, parts.onDeployment);
+    this.environments = new Environments(core);
+    this.deletions = new Deletions(core);
+    this.variables = new Variables(core);
+    this.domains = new Domains(core);
+    this.tokens = new Tokens(core);
+    this.secrets = core.secrets;
+    this.uploads = new UploadRequests(core);
+    const names = core.regions.map(({ name }) => name);
+    this.logs = new Logs(parts.ports.deploymentsDirectory, names, core.clock);
+    this.repositories = parts.ports.repositories;
+    core.certificates?.onChange((hosts) => {
+      this.domains
+        .certificatesChanged(hosts)
+        .catch((error: unknown) => parts.onWarning(`News of certificates were not noted: ${String(error)}`));
+    });
+    core.edge.onWanted((_, deployment) => {
+      this.environments
+        .wakeForVisitor(deployment)
+        .catch((error: unknown) => parts.onWarning(`A visitor cannot be served: ${String(error)}`));
+    });
+  }
+
+  /** Recovers, and continues interrupted work. The caller must hold the lock on the data directory. */
+  static async open(config: Config, events: PlatformEvents): Promise<Platform> {
+    // 1. End processes of an earlier run, which could change the files that are read next.
+    const leftovers = killLeftovers(config.dataDirectory);
+    const ports = await openPorts(config, events);
+    const upgrade = await upgradeData(ports);
+    if (upgrade !== undefined) events.onWarning(upgrade);
+
+    // 2. All ports are ready, so interrupted workflows can continue.
+    const services = defineServices(ports);
+    const opened = Promise.withResolvers<Core>();
+    const engine = await Holdfast.open({
+      dir: join(config.dataDirectory, "engine"),
+      services: servablesOf(services),
+      limits: { crashesMax: CRASHES_MAX },
+      // Steps may be repeated, and the long ones are builds, which a stop does not wait for.
+      drainTimeout: 0,
+      log: ({ service, key, message, invocationId }) => {
+        events.onWarning(`${service}/${key}: ${message}`);
+        opened.promise
+          .then((core) => beginAgainAfterUpdate(core, invocationId))
+          .catch((error: unknown) => events.onWarning(String(error)));
+      },
+      onWarning: events.onWarning,
+    });
+    const core: Core = { ...ports, engine, services };
+    opened.resolve(core);
+
+    const projects = await ports.database.read.selectFrom("project").select("name").execute();
+    await ports.repositories.keepOnly(projects.map(({ name }) => name));
+
+    // 3. Start what has to run, and serve what is live.
+    await ports.desired.apply();
+    const edgePort = await ports.edge.listen(config.edgePort);
+    const watch = new Watch(core, events.onWarning);
+    const news = new InstanceNews(core, events.onWarning);
+    const { onDeployment, onWarning } = events;
+    return new Platform({ core, engine, ports, leftovers, edgePort, watch, news, onWarning, onDeployment });
+  }
+
+  /** Aborts when `close` begins. */
+  get closing(): AbortSignal {
+    return this.#closing.signal;
+  }
+
+  urlOf(host: string): string {
+    return `http://${host}:${this.edgePort}`;
+  }
+
+  machine(): Promise<MachineView> {
+    const { dataDirectory } = this.#ports;
+    return viewMachine(this.#core, { dataDirectory, urlOf: (host) => this.urlOf(host) });
+  }
+
+  /** Directory of a deployment's logs. */
+  directoryOf(deployment: string): string {
+    return join(this.#ports.deploymentsDirectory, deployment);
+  }
+
+  /** The production of a project. Without a name, of the only one there is. */
+  place(project?: string): Promise<Place & { readonly host: string }> {
+    return this.views.place(project);
+  }
+
+  /** What people did, newest first. */
+  deeds(page: { readonly before?: number; readonly limit?: number }): ReturnType<typeof listDeeds> {
+    return listDeeds(this.#core, page);
+  }
+
+  /** Digest of a folder's present source. */
+  digestOf(directory: string): Promise<string> {
+    return this.#ports.uploads.digestOf(directory);
+  }
+
+  /**
+   * Records a deployment of the application in a folder of this machine. It is carried out from here on. `resume` uploads the source,
+   * and waits.
+   *
+   * @throws TerminalError that says why, if there is nothing that can be deployed.
+   */
+  async deploy({ directory, ...wanted }: FolderDeployment): Promise<BegunDeployment> {
+    const { name, folder } = findSource(directory, this.#ports.dataDirectory);
+    const source = { kind: "directory", directory, ...(folder === undefined ? {} : { folder }) } as const;
+    return this.deployments.create({ ...wanted, name, origin: directory, source });
+  }
+
+  /** Takes a source that is sent from another machine. */
+  async acceptUpload(upload: string, pass: string, content: AsyncIterable<Uint8Array>): Promise<void> {
+    await this.#ports.objects.accept(upload, pass, content);
+  }
+
+  /** Begins a deployment, or goes on with it after an interruption. */
+  async resume(deployment: Begun): Promise<RunningDeployment> {
+    const { ended } = await this.deployments.begin(deployment.id);
+    await this.deployments.bringSource(deployment.id);
+    return { deployment, ended };
+  }
+
+  /** Resolves when the live deployment of an environment is healthy, and answers its visitors. */
+  whenServed(host: string, live: string, signal: AbortSignal): Promise<void> {
+    return whenServed(this.#core, this.views, { host, live }, signal);
+  }
+
+  /**
+   * Stops everything. Interrupted deployments continue at the next start. With `keep`, edge and applications stay for that one, which
+   * has a minute.
+   */
+  async close(options: { readonly keep?: boolean } = {}): Promise<void> {
+    this.#closing.abort();
+    await this.#watch.close();
+    await this.#news.close();
+    await this.#ports.edge.close(options);
+    // Close the engine first: its steps may wait for regions, which answer nothing once they are closed.
+    await this.#engine.close();
+    await Promise.all(this.#ports.regions.map((region) => region.close(options)));
+    await this.#core.database.close();
+  }
+}

@@ -1,0 +1,35 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { controlOf, fetchPage, TestData } from "../../testing/slipway-process.ts";
+import { unpackGolden } from "./testing/golden.ts";
+
+test("what an earlier Slipway served is served again, and what it had begun is finished", async () => {
+  await using data = new TestData();
+  unpackGolden(data.directory);
+  const slipway = data.start();
+  const [, text] = await slipway.says(/visitors on port (\d+)/);
+  const port = Number(text);
+  const versionOf = async (app: string): Promise<unknown> => {
+    const { status, body } = await fetchPage(port, `${app}.localhost`);
+    return status === 200 ? (JSON.parse(body) as { version: unknown }).version : status;
+  };
+
+  await slipway.says(/slow is live/); // It was being built.
+  await slipway.says(/late-\w+ failed: There is no directory/); // Its folder is gone.
+  assert.match(slipway.output, /Upgraded the data of an earlier Slipway/);
+  assert.deepEqual(await Promise.all(["shop", "blog", "twin", "slow"].map(versionOf)), [
+    "shop two",
+    "blog one",
+    "twin of b",
+    "slow",
+  ]);
+
+  // The application had written it into the folder that it runs in.
+  assert.match((await fetchPage(port, "shop.localhost")).body, /written%20by%20a%20visitor/);
+
+  const body = JSON.stringify({ app: "shop" });
+  const back = await fetch(`${controlOf(data).url}/rollback`, { method: "POST", body });
+  assert.equal(back.status, 200, await back.text());
+  assert.equal(await versionOf("shop"), "shop one");
+});

@@ -1,0 +1,200 @@
+import assert from "node:assert/strict";
+import { appendFileSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { test } from "node:test";
+
+import { temporaryDirectory } from "@holdfast/testkit";
+
+import { Database, sqliteDialect } from "../../database/database.ts";
+import { DirectoryStore } from "../../machine/store/directory-store.ts";
+import { parsePlan } from "../../model/plan.ts";
+import { deleteOld } from "../../operations/retention.ts";
+import { unpackGolden } from "./testing/golden.ts";
+import { upgradeData } from "./upgrade.ts";
+
+const HOUR_MS = 3_600_000;
+const OLD_STORE_FORMAT = 3;
+
+class OldData implements AsyncDisposable {
+  readonly directory: string;
+  readonly database: Database;
+  readonly store: DirectoryStore;
+  now = Date.now();
+  readonly clock = { now: () => this.now, sleep: () => Promise.reject(new Error("Nothing sleeps here.")) };
+
+  private constructor(directory: string, database: Database, store: DirectoryStore) {
+    this.directory = directory;
+    this.database = database;
+    this.store = store;
+  }
+
+  static async open(directory: string, change: (directory: string) => void = () => undefined) {
+    unpackGolden(directory);
+    change(directory);
+    const database = await Database.open(sqliteDialect(join(directory, "slipway.db")));
+    return new OldData(directory, database, await DirectoryStore.open(join(directory, "store")));
+  }
+
+  upgrade(database = this.database): Promise<string | undefined> {
+    const { directory: dataDirectory, store, clock } = this;
+    return upgradeData({
+      dataDirectory,
+      store,
+      clock,
+      database,
+      regions: [{ name: "fra" }, { name: "iad" }],
+    });
+  }
+
+  /** "shop #1 stopped" and the like. */
+  async deployments(): Promise<readonly string[]> {
+    const rows = await this.database.read
+      .selectFrom("deployment")
+      .innerJoin("environment", "environment.id", "deployment.environmentId")
+      .select(["deployment.id", "environment.label", "number", "status", "liveId"])
+      .orderBy("environment.label")
+      .orderBy("number")
+      .execute();
+    return rows.map(
+      ({ id, label, number, status, liveId }) =>
+        `${label} #${number} ${status}${id === liveId ? ", live" : ""}`,
+    );
+  }
+
+  environment(label: string) {
+    return this.database.read
+      .selectFrom("environment")
+      .innerJoin("project", "project.id", "environment.projectId")
+      .selectAll("environment")
+      .select(["project.name as project", "project.origins"])
+      .where("label", "=", label)
+      .executeTakeFirstOrThrow();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.database.close();
+  }
+}
+
+const EVERYTHING = [
+  "blog #1 ready, live",
+  "blog #2 stopped",
+  "broken #1 failed",
+  "late #1 awaiting_upload",
+  "shop #1 stopped",
+  "shop #2 ready, live",
+  "slow #1 queued",
+  "twin #1 stopped",
+  "twin #2 ready, live",
+];
+
+test("every application becomes a project with its numbers, its history and what was live", async (t) => {
+  await using data = await OldData.open(temporaryDirectory(t));
+  assert.match((await data.upgrade()) ?? "", /earlier Slipway: 6 applications with 9 deployments/);
+  assert.deepEqual(await data.deployments(), EVERYTHING);
+
+  const blog = await data.environment("blog");
+  assert.deepEqual([blog.project, blog.latestNumber, blog.heldUpTo], ["blog", 2, 2]);
+  const switches = await data.database.read
+    .selectFrom("activation")
+    .selectAll()
+    .where("environmentId", "=", blog.id)
+    .orderBy("routeVersion")
+    .execute();
+  assert.deepEqual(
+    switches.map(({ kind }) => kind),
+    ["deploy", "deploy", "rollback"],
+  );
+
+  const { plan, liveAt } = await data.database.read
+    .selectFrom("deployment")
+    .select(["plan", "liveAt"])
+    .where("id", "=", blog.liveId)
+    .executeTakeFirstOrThrow();
+  assert.equal(parsePlan(plan)?.start, "node server.js");
+  assert.equal(liveAt, switches.at(-1)?.at);
+
+  const broken = await data.database.read
+    .selectFrom("deployment")
+    .select(["failureCode", "failureMessage"])
+    .where("status", "=", "failed")
+    .executeTakeFirst();
+  assert.deepEqual(broken, {
+    failureCode: "build_command_failed",
+    failureMessage: "npm run build ended with exit code 3.",
+  });
+});
+
+test("of two applications with one name, the project belongs to the folder that was live", async (t) => {
+  await using data = await OldData.open(temporaryDirectory(t));
+  await data.upgrade();
+  const { origins } = await data.environment("twin");
+  assert.match(origins, /^\["[^"]*\/b\/twin"\]$/);
+});
+
+test("planned removals happen at their time", async (t) => {
+  await using data = await OldData.open(temporaryDirectory(t));
+  await data.upgrade();
+  const { removeAt } = await data.database.read
+    .selectFrom("deployment")
+    .select(({ fn }) => fn.min("removeAt").as("removeAt"))
+    .executeTakeFirstOrThrow();
+  const workspace = { remove: () => Promise.resolve(), removeFiles: () => Promise.resolve() };
+  const { database, store, clock } = data;
+  const core = { database, store, clock, workspace } as unknown as Parameters<typeof deleteOld>[0];
+  data.now = Number(removeAt) - 1;
+  assert.deepEqual(await deleteOld(core), []);
+  data.now += HOUR_MS;
+  assert.equal((await deleteOld(core)).length, 4);
+  assert.deepEqual(
+    await data.deployments(),
+    EVERYTHING.filter((line) => !/stopped|failed/.test(line)),
+  );
+});
+
+test("an upgrade that is interrupted begins again, and one that has ended does not", async (t) => {
+  await using data = await OldData.open(temporaryDirectory(t));
+  const broken = Object.create(data.database, {
+    change: { value: () => Promise.reject(new Error("The disk is full.")) },
+  }) as Database;
+  await assert.rejects(data.upgrade(broken), /disk is full/);
+  // The old program refuses a store of this format.
+  const store = new DatabaseSync(join(data.directory, "engine/checkpoint.db"));
+  assert.ok(Number(store.prepare("PRAGMA user_version").get()?.["user_version"]) > OLD_STORE_FORMAT);
+  store.close();
+
+  assert.notEqual(await data.upgrade(), undefined);
+  assert.deepEqual(await data.deployments(), EVERYTHING);
+  assert.equal(await data.upgrade(), undefined);
+  assert.deepEqual(await data.deployments(), EVERYTHING);
+});
+
+test("damaged and missing ledgers and logs keep nothing from being live", async (t) => {
+  await using data = await OldData.open(temporaryDirectory(t), (directory) => {
+    const [shop, blog] = ["shop", "blog"].map((app) =>
+      readFileSync(join(directory, "engine/log", "0000000000000001-00000001.segment"), "latin1")
+        .match(new RegExp(`${app}-[0-9a-f]{8}`))
+        ?.at(0),
+    );
+    rmSync(join(directory, "deployments", shop ?? ""), { recursive: true });
+    appendFileSync(join(directory, "deployments", blog ?? "", "ledger.jsonl"), 'null\n{"at":17');
+  });
+  await data.upgrade();
+  assert.deepEqual(await data.deployments(), EVERYTHING);
+  const plans = await data.database.read
+    .selectFrom("deployment")
+    .select("plan")
+    .where("status", "in", ["ready", "stopped"])
+    .execute();
+  assert.ok(plans.every(({ plan }) => parsePlan(plan)?.start === "node server.js"));
+});
+
+test("a directory without old data is left alone", async (t) => {
+  const directory = temporaryDirectory(t);
+  await using data = await OldData.open(directory, () =>
+    rmSync(join(directory, "engine"), { recursive: true }),
+  );
+  assert.equal(await data.upgrade(), undefined);
+  assert.deepEqual(await data.deployments(), []);
+});

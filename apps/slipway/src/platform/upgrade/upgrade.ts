@@ -1,0 +1,101 @@
+/**
+ * Opens what the Slipway of commit 8fc2ad8 stored. That version had its whole model in the engine's objects. Today's has it in the
+ * database.
+ *
+ * Crash argument: everything that is read stays as it is, and everything that is written is one transaction. Whoever is interrupted
+ * before its commit begins again; after it, the database has events, and nothing is read any more. The remembered builds that are
+ * written before it do no harm without it. The old program cannot open the engine's directory from the first attempt on, so it never
+ * works on data that was taken over.
+ */
+
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+
+import type { Database } from "../../database/database.ts";
+import { BuildCache } from "../../machine/build/build-cache.ts";
+import { findSource, placeInSource } from "../../machine/build/source.ts";
+import { DEFAULT_SETTINGS } from "../../model/app-settings.ts";
+import { hostLabel } from "../../model/host-label.ts";
+import type { Built } from "../../model/interfaces/builder.ts";
+import type { Clock } from "../../model/interfaces/clock.ts";
+import type { Tree, TreeStore } from "../../model/interfaces/tree-store.ts";
+import { takeOver, type FirstSlice, type OldDeployment } from "./first-slice.ts";
+import { readSteps } from "./old-ledger.ts";
+import { writeRows, type Known } from "./write-rows.ts";
+
+/** Longer names were cut off. */
+const OLD_NAME_CHARACTERS_MAX = 40;
+
+export interface UpgradeParts {
+  readonly dataDirectory: string;
+  readonly database: Database;
+  readonly store: TreeStore;
+  readonly clock: Clock;
+  readonly regions: readonly { readonly name: string }[];
+}
+
+/** Does nothing unless the data is old. Returns what to tell the user. Nothing else works on the data meanwhile. */
+export async function upgradeData(parts: UpgradeParts): Promise<string | undefined> {
+  const { dataDirectory, database, clock } = parts;
+  const engine = join(dataDirectory, "engine");
+  // Every event takes a number, so without a counter nothing has ever happened here.
+  const counter = await database.read.selectFrom("counter").select("name").limit(1).executeTakeFirst();
+  if (counter !== undefined || !existsSync(engine)) return undefined;
+
+  const old = await takeOver(engine);
+  if (old.deployments.length === 0) return undefined;
+  const deployments = old.deployments.map((deployment) => know(dataDirectory, old, deployment));
+  for (const deployment of deployments) await rememberBuild(parts, deployment);
+  const at = clock.now();
+  const regions = parts.regions.map(({ name }) => name);
+  await database.change((change) =>
+    writeRows(change, { old, deployments, regions, at, nameOf: (one) => nameOf(one, dataDirectory) }),
+  );
+  return (
+    `Upgraded the data of an earlier Slipway: ${old.domains.size} applications with ` +
+    `${deployments.length} deployments.`
+  );
+}
+
+function know(dataDirectory: string, old: FirstSlice, deployment: OldDeployment): Known {
+  const { deployment: id, directory } = deployment;
+  const steps = readSteps(join(dataDirectory, "deployments", id, "ledger.jsonl"));
+  const resultOf = (name: string): unknown =>
+    steps.findLast((step) => step.name === name && step.status === "done")?.result;
+  const tree = resultOf("upload") as Tree | undefined;
+  const built = (resultOf("build") ?? builtFor(old, id)) as Pick<Built, "artifact" | "start"> | undefined;
+  const folder = tree === undefined && existsSync(directory) ? placeInSource(directory).folder : undefined;
+  return {
+    ...deployment,
+    steps,
+    ...(tree === undefined ? {} : { tree }),
+    ...(folder === undefined ? {} : { folder }),
+    ...(built === undefined ? {} : { built: { ...built, settings: DEFAULT_SETTINGS, isCached: false } }),
+  };
+}
+
+/** A ledger may have lost its last lines in a power failure. What a region was to run was safe. */
+function builtFor({ instances }: FirstSlice, id: string): Pick<Built, "artifact" | "start"> | undefined {
+  const instance = instances.find(({ deployment }) => deployment === id);
+  if (instance === undefined) return undefined;
+  return { artifact: { digest: instance.artifact, files: 0, bytes: 0 }, start: instance.start };
+}
+
+/** A build that had ended is not repeated when its deployment goes on. */
+async function rememberBuild({ dataDirectory, store }: UpgradeParts, known: Known): Promise<void> {
+  const { deployment, status, tree, built } = known;
+  if (status !== "open" || tree === undefined || built === undefined) return;
+  const cache = new BuildCache(join(dataDirectory, "cache", "builds"), store);
+  await cache.add({ deployment, source: tree.digest, key: "" }, built);
+}
+
+/** The next deployment from the same folder has to find its project. */
+function nameOf({ app, directory }: OldDeployment, dataDirectory: string): string {
+  if (app.length < OLD_NAME_CHARACTERS_MAX - 1) return app;
+  try {
+    const name = hostLabel(findSource(directory, dataDirectory).name);
+    return name.startsWith(app) ? name : app;
+  } catch {
+    return app; // The folder is gone, or has become something else.
+  }
+}

@@ -1,0 +1,188 @@
+import type { Insertable } from "kysely";
+
+import type { Change } from "../../database/database.ts";
+import { appendEvent } from "../../database/event-log.ts";
+import type { DeploymentTable } from "../../database/tables.ts";
+import type { DeploymentStatus } from "../../model/deployment-status.ts";
+import type { FailureCode } from "../../model/failure-codes.ts";
+import type { Built } from "../../model/interfaces/builder.ts";
+import type { Tree } from "../../model/interfaces/tree-store.ts";
+import { planOf } from "../../model/plan.ts";
+import { PRODUCTION } from "../../model/production.ts";
+import { newId } from "../../operations/places.ts";
+import type { FirstSlice, OldDeployment, OldDomain, OldSwitch } from "./first-slice.ts";
+import type { OldStep } from "./old-ledger.ts";
+
+/** How long a replaced or failed deployment was kept. */
+const REMOVAL_DELAY_MS = 3 * 24 * 3_600_000;
+const ACTOR = "local";
+
+/** Old deployments with what is known about them beside the engine. */
+export interface Known extends OldDeployment {
+  readonly steps: readonly OldStep[];
+  /** What its build made, if that had ended. */
+  readonly built?: Built;
+  /** What was packed, if that had ended. */
+  readonly tree?: Tree;
+  /** Folder of the application in what is still to be packed. */
+  readonly folder?: string;
+}
+
+export interface Parts {
+  readonly old: FirstSlice;
+  readonly deployments: readonly Known[];
+  /** Name that an application has today. */
+  readonly nameOf: (deployment: OldDeployment) => string;
+  readonly regions: readonly string[];
+  readonly at: number;
+}
+
+/** Writes everything as if it had been deployed today. Each application becomes a project with a production. */
+export async function writeRows(change: Change, parts: Parts): Promise<void> {
+  for (const host of new Set(parts.deployments.map((deployment) => deployment.host)))
+    await writeProject(change, parts, host);
+}
+
+async function writeProject(change: Change, parts: Parts, host: string): Promise<void> {
+  const { old, at } = parts;
+  const own = parts.deployments.filter((deployment) => deployment.host === host);
+  const [first] = own;
+  const domain = old.domains.get(host);
+  if (first === undefined || domain === undefined) return;
+  const live = own.find(({ deployment }) => deployment === domain.live);
+  const latest = live ?? own.at(-1) ?? first;
+  const projectId = newId("project");
+  const environmentId = newId("env");
+  const { app, createdAt } = first;
+  await change
+    .insertInto("project")
+    .values({
+      id: projectId,
+      name: parts.nameOf(latest),
+      // Of two applications with one name, the second took the host name of the first. It stays where it was last; whoever deploys the
+      // other one is asked for another name.
+      origins: JSON.stringify([latest.directory]),
+      createdAt,
+      deletionId: null,
+    })
+    .execute();
+  await change
+    .insertInto("environment")
+    .values({
+      id: environmentId,
+      projectId,
+      name: PRODUCTION,
+      label: app,
+      liveId: live?.deployment ?? null,
+      routeVersion: domain.version,
+      latestNumber: Math.max(old.counters[app] ?? 0, ...own.map(({ number }) => number)),
+      replacingId: null,
+      ...holdOf(domain, live),
+      createdAt,
+    })
+    .execute();
+  for (const deployment of own) {
+    await change
+      .insertInto("deployment")
+      .values(deploymentRow(parts, environmentId, domain, deployment))
+      .execute();
+    await writeSteps(change, deployment);
+    const { deployment: deploymentId, number } = deployment;
+    const to = statusOf(domain, deployment);
+    const detail = { from: null, to, number, trigger: "upgrade", actor: ACTOR };
+    await appendEvent(change, { at, projectId, environmentId, deploymentId, kind: "status", detail });
+  }
+  for (const made of domain.history) await writeSwitch(change, environmentId, made);
+}
+
+/** After a roll back, what was the newest does not go live by itself. */
+function holdOf({ newest, history }: OldDomain, live: Known | undefined) {
+  const isHeld = live !== undefined && live.number < newest;
+  return isHeld
+    ? { heldUpTo: newest, heldBy: ACTOR, heldReason: null, heldAt: history.at(-1)?.at ?? live.createdAt }
+    : { heldUpTo: null, heldBy: null, heldReason: null, heldAt: null };
+}
+
+function statusOf(domain: OldDomain, { deployment, status, tree }: Known): DeploymentStatus {
+  // It had visitors before its last check: it counts as live.
+  if (domain.live === deployment) return "ready";
+  if (status === "open") return tree === undefined ? "awaiting_upload" : "queued";
+  return status === "live" ? "stopped" : status;
+}
+
+function deploymentRow(
+  { regions }: Parts,
+  environmentId: string,
+  domain: OldDomain,
+  known: Known,
+): Insertable<DeploymentTable> {
+  const { deployment: id, number, createdAt, directory, folder, tree, built, reason = null } = known;
+  const status = statusOf(domain, known);
+  const plan = built === undefined || status === "queued" ? undefined : planOf(built, regions);
+  const wasLive = status === "ready" || status === "stopped";
+  const replacedAt = domain.history.findLast(({ from }) => from === id)?.at;
+  const lastAt = known.steps.at(-1)?.endedAt ?? known.steps.at(-1)?.begunAt ?? createdAt;
+  const isUnderWay = status === "queued" || status === "awaiting_upload";
+  return {
+    id,
+    environmentId,
+    number,
+    status,
+    source: JSON.stringify({ kind: "directory", directory, ...(folder === undefined ? {} : { folder }) }),
+    sourceDigest: known.source ?? tree?.digest ?? null,
+    plan: plan === undefined ? null : JSON.stringify(plan),
+    instances: plan === undefined ? 0 : plan.regions.length * plan.settings.instances,
+    variables: "",
+    failureCode: failureCode(known),
+    failureMessage: reason,
+    failureLines: null,
+    trigger: "command",
+    actor: ACTOR,
+    supersededBy: null,
+    clientKey: null,
+    createdAt,
+    endedAt: isUnderWay ? null : lastAt,
+    liveAt: wasLive ? (domain.history.findLast(({ to }) => to === id)?.at ?? lastAt) : null,
+    removeAt: status === "ready" || isUnderWay ? null : (replacedAt ?? lastAt) + REMOVAL_DELAY_MS,
+    invocationId: null,
+  };
+}
+
+/** The old version only kept the message. What had failed last says more. */
+function failureCode({ status, steps }: Known): FailureCode | null {
+  if (status === "superseded") return "superseded_by_newer";
+  if (status !== "failed") return null;
+  const failed = steps.findLast((step) => step.status === "failed")?.name ?? "";
+  if (failed === "upload") return "source_not_found";
+  if (failed === "build") return "build_command_failed";
+  if (failed === "visit") return "smoke_failed";
+  return failed.startsWith("healthy") ? "region_unhealthy" : "internal";
+}
+
+async function writeSteps(change: Change, { deployment: deploymentId, steps }: Known): Promise<void> {
+  for (const { key: stepKey, result, ...step } of steps) {
+    const row = { ...step, deploymentId, stepKey, result: JSON.stringify(result) ?? null };
+    await change.insertInto("step").values(row).execute();
+  }
+}
+
+async function writeSwitch(change: Change, environmentId: string, made: OldSwitch): Promise<void> {
+  const { version: routeVersion, kind, from, to, at } = made;
+  if (to === undefined) return; // The only deployment had failed, and the host name led nowhere.
+  const reason = kind === "undo" ? `${from} had failed.` : null;
+  await change
+    .insertInto("activation")
+    .values({
+      id: `${environmentId}:${routeVersion}`,
+      environmentId,
+      routeVersion,
+      kind: kind === "deploy" ? "deploy" : "rollback",
+      outcome: "switch",
+      fromId: from ?? null,
+      toId: to,
+      actor: ACTOR,
+      reason,
+      at,
+    })
+    .execute();
+}

@@ -1,8 +1,0 @@
-import { setTimeout as delay } from "node:timers/promises";
-
-import type { Clock } from "./ports/clock.ts";
-
-export const systemClock: Clock = {
-  now: () => Date.now(),
-  sleep: (ms, signal) => delay(ms, undefined, signal === undefined ? {} : { signal }),
-};

@@ -1,0 +1,308 @@
+/** Ports that remember what the durable part asked for, around a real database in memory. */
+
+import { TerminalError } from "@holdfast/sdk";
+import type { Dialect } from "kysely";
+
+import { Database, sqliteDialect } from "../database/database.ts";
+import { DEFAULT_SETTINGS, type AppSettings } from "../model/app-settings.ts";
+import type { Builder, BuildRequest, Built } from "../model/interfaces/builder.ts";
+import type { Certificates, CertificateState } from "../model/interfaces/certificates.ts";
+import type { Edge, EdgeAnswer, EdgeRoute } from "../model/interfaces/edge.ts";
+import type {
+  Address,
+  DesiredInstances,
+  Instance,
+  InstanceSpec,
+  Region,
+  VersionSpec,
+} from "../model/interfaces/region.ts";
+import type { StepExecution, StepRecorder } from "../model/interfaces/step-recorder.ts";
+import type { Tree, TreeStore } from "../model/interfaces/tree-store.ts";
+import { DesiredState } from "../workflows/desired-state.ts";
+import type { Ports } from "../workflows/machine.ts";
+
+const PORT_BASE = 3000;
+const ADDRESS: Address = { host: "127.0.0.1", port: PORT_BASE };
+
+/** A region whose instances are healthy as soon as they are wanted, unless the test says otherwise. */
+export class FakeRegion implements Region {
+  readonly name: string;
+  /** Deployments that never become healthy here, and why. */
+  readonly broken = new Map<string, string>();
+  /** Deployments that have not become healthy yet. */
+  readonly slow = new Set<string>();
+  /** Deployments that are healthy at the moment, and will not be for long. */
+  readonly ending = new Set<string>();
+  /** Deployments that have written files. */
+  readonly keeping = new Set<string>();
+  /** Deployments with a folder, and what ran when that was made. */
+  readonly prepared = new Map<string, readonly string[]>();
+  /** Commands that ran once, with their deployment. */
+  readonly releases: string[] = [];
+  /** What ran at the same time, whenever that changed. */
+  readonly history: (readonly string[])[] = [];
+  /** Release commands that fail. */
+  readonly failingReleases = new Set<string>();
+  #desired: DesiredInstances = { generation: -1, instances: [] };
+  readonly #waiting = new Set<() => void>();
+
+  constructor(name: string) {
+    this.name = name;
+  }
+
+  get running(): readonly string[] {
+    return this.specs.map(({ deployment }) => deployment);
+  }
+
+  get specs(): readonly InstanceSpec[] {
+    return this.#desired.instances;
+  }
+
+  /** How many wait for the health of a deployment. */
+  get waiting(): number {
+    return this.#waiting.size;
+  }
+
+  apply(desired: DesiredInstances): void {
+    if (desired.generation < this.#desired.generation) return;
+    const before = this.running.join();
+    this.#desired = desired;
+    if (this.running.join() !== before) this.history.push(this.running);
+    this.changed();
+  }
+
+  /** After changing `slow` or `broken`. */
+  changed(): void {
+    for (const look of this.#waiting) look();
+  }
+
+  whenHealthy(deployment: string, signal: AbortSignal): Promise<Address> {
+    return new Promise((resolve, reject) => {
+      const look = (): void => {
+        const reason = this.broken.get(deployment);
+        const isWanted = this.running.includes(deployment);
+        if (isWanted && reason === undefined && this.slow.has(deployment) && !signal.aborted) return;
+        this.#waiting.delete(look);
+        if (isWanted && reason === undefined && !signal.aborted) resolve(ADDRESS);
+        else reject(new TerminalError(reason ?? `${deployment} is not wanted`, { code: "region_unhealthy" }));
+      };
+      this.#waiting.add(look);
+      signal.addEventListener("abort", look, { once: true });
+      look();
+    });
+  }
+
+  whenStopped(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  list(): readonly Instance[] {
+    return this.running.map((deployment) => ({
+      deployment,
+      index: 0,
+      status: "healthy",
+      address: ADDRESS,
+      restarts: 0,
+      startedAt: 0,
+      lastExit: undefined,
+      ...(this.ending.has(deployment) ? { trouble: { kind: "end", reason: "exit code 1" } } : {}),
+    }));
+  }
+
+  onChange(): () => void {
+    return () => undefined;
+  }
+
+  runOnce({ deployment }: InstanceSpec, command: string): Promise<void> {
+    this.releases.push(`${deployment}: ${command}`);
+    if (!this.failingReleases.has(command)) return Promise.resolve();
+    return Promise.reject(new TerminalError(`${command} failed`, { code: "release_failed" }));
+  }
+
+  prepare({ deployment }: VersionSpec): Promise<void> {
+    if (!this.prepared.has(deployment)) this.prepared.set(deployment, this.running);
+    return Promise.resolve();
+  }
+
+  keepsFiles(deployment: string): Promise<boolean> {
+    return Promise.resolve(this.keeping.has(deployment));
+  }
+
+  close(): Promise<void> {
+    return Promise.resolve();
+  }
+}
+
+export class FakeBuilder implements Builder {
+  readonly builds: BuildRequest[] = [];
+  failure: Error | undefined = undefined;
+  settings: Partial<AppSettings> = {};
+  release: string | undefined = undefined;
+
+  async build(request: BuildRequest): Promise<Built> {
+    await request.onBegin?.();
+    this.builds.push(request);
+    if (this.failure !== undefined) throw this.failure;
+    return {
+      artifact: { digest: `sha256:artifact-of-${request.source}`, files: 2, bytes: 20 },
+      start: "node server.js",
+      settings: { ...DEFAULT_SETTINGS, ...this.settings },
+      isCached: false,
+      ...(this.release === undefined ? {} : { release: this.release }),
+    };
+  }
+
+  placeOf(): undefined {
+    return undefined;
+  }
+}
+
+export class FakeStore implements TreeStore {
+  readonly released: string[] = [];
+
+  put(): Promise<never> {
+    return Promise.reject(new Error("nothing here is stored"));
+  }
+
+  digestOf(): Promise<never> {
+    return Promise.reject(new Error("nothing here has a digest"));
+  }
+
+  hold(): Promise<boolean> {
+    return Promise.resolve(true);
+  }
+
+  unpack(): Promise<never> {
+    return Promise.reject(new Error("nothing here is unpacked"));
+  }
+
+  release(holder: string): Promise<void> {
+    this.released.push(holder);
+    return Promise.resolve();
+  }
+}
+
+export class FakeEdge implements Edge {
+  readonly routes = new Map<string, EdgeRoute>();
+  /** Every change of a route, in order. */
+  readonly changes: string[] = [];
+  readonly visits = new Map<string, number>();
+  /** The front pages of these answer 500. */
+  readonly brokenDeployments = new Set<string>();
+
+  route(host: string, route: EdgeRoute): void {
+    const before = this.routes.get(host);
+    if (before !== undefined && before.version > route.version) return;
+    this.routes.set(host, route);
+    const to = route.state === undefined || route.state === "open" ? route.deployment : route.state;
+    const line = `${host} -> ${to ?? "nothing"}`;
+    if (this.changes.findLast((change) => change.startsWith(`${host} `)) !== line) this.changes.push(line);
+  }
+
+  visit(host: string, _: AbortSignal, deployment = this.routes.get(host)?.deployment): Promise<EdgeAnswer> {
+    if (deployment === undefined) return Promise.reject(new Error(`${host} leads nowhere`));
+    return Promise.resolve({ status: this.brokenDeployments.has(deployment) ? 500 : 200, deployment });
+  }
+
+  whenDrained(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  traffic(): readonly [] {
+    return [];
+  }
+
+  onWanted(): void {
+    // Nobody visits this edge.
+  }
+
+  lastVisit(host: string): number | undefined {
+    return this.visits.get(host);
+  }
+}
+
+/** Names of the executed steps, in the order in which they began. */
+export class FakeRecorder implements StepRecorder {
+  readonly steps: string[] = [];
+
+  async record<Result>(step: StepExecution, work: () => Result | Promise<Result>): Promise<Result> {
+    this.steps.push(`${step.deployment}: ${step.name}`);
+    return work();
+  }
+}
+
+/** States are what the test says. What has been tried again is being ordered. */
+export class FakeCertificates implements Certificates {
+  readonly states = new Map<string, CertificateState>();
+
+  stateOf(host: string): CertificateState {
+    return this.states.get(host) ?? {};
+  }
+
+  retry(host: string): void {
+    this.states.delete(host);
+  }
+
+  onChange(): void {
+    // Nothing here changes by itself.
+  }
+}
+
+export interface FakePorts extends Ports {
+  readonly certificates: FakeCertificates;
+  readonly builder: FakeBuilder;
+  readonly store: FakeStore;
+  readonly edge: FakeEdge;
+  readonly regions: readonly [FakeRegion, FakeRegion];
+  readonly recorder: FakeRecorder;
+  /** Deployments and environments whose folders were deleted. */
+  readonly removed: readonly string[];
+  /** Sources that have arrived without anybody being told. */
+  readonly found: Map<string, Tree>;
+}
+
+/** `now` is the time of the engine. */
+export async function fakePorts(
+  now: () => number,
+  dialect: Dialect = sqliteDialect(":memory:"),
+): Promise<FakePorts> {
+  const removed: string[] = [];
+  const found = new Map<string, Tree>();
+  const remove = (name: string): Promise<void> => {
+    removed.push(name);
+    return Promise.resolve();
+  };
+  const database = await Database.open(dialect);
+  const secrets = { seal: (text: string) => text, open: (text: string) => text };
+  const regions = [new FakeRegion("fra"), new FakeRegion("iad")] as const;
+  const edge = new FakeEdge();
+  const baseDomain = "localhost";
+  const onWarning = (message: string): void => {
+    throw new Error(message);
+  };
+  return {
+    database,
+    secrets,
+    regions,
+    edge,
+    certificates: new FakeCertificates(),
+    baseDomain,
+    desired: new DesiredState({ database, secrets, regions, edge, baseDomain, onWarning }),
+    clock: { now, sleep: () => Promise.reject(new Error("nobody sleeps here")) },
+    builder: new FakeBuilder(),
+    store: new FakeStore(),
+    recorder: new FakeRecorder(),
+    objects: {
+      addressFor: (key, { api }) => `${api}/v1/uploads/${key}?pass=x`,
+      find: () => Promise.resolve(undefined),
+      fetch: (key) => Promise.reject(new Error(`there is no ${key}`)),
+      delete: () => Promise.resolve(),
+    },
+    uploads: { find: (deployment) => Promise.resolve(found.get(deployment) ?? null) },
+    workspace: { remove, removeFiles: remove },
+    instancesMax: 10,
+    caches: { use: (work) => work({}), limit: () => Promise.resolve() },
+    removed,
+    found,
+  };
+}

@@ -1,0 +1,163 @@
+/** What is printed when something has come to its end. */
+
+import { shownLine } from "@holdfast/protocol";
+
+import { describeFailure } from "../model/failure.ts";
+import { PRODUCTION } from "../model/production.ts";
+import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
+import { formatElapsed } from "./elapsed.ts";
+import type { Style } from "./style.ts";
+
+/** How commands are called in what is printed: every command in it works as it stands. */
+export interface CallingWords {
+  /** "npm start --", "npx slipway". */
+  readonly program: string;
+  /** Flags with which a command reaches the same Slipway. */
+  readonly flags: string;
+}
+
+export function commandText({ program, flags }: CallingWords, command: string): string {
+  return `${program} ${command}${flags}`;
+}
+
+export function failureReport(what: string, error: unknown, style: Style): string {
+  const { message, lines } = describeFailure(error);
+  return [`${style.red("✗")} ${style.bold(what)}: ${message}`, ...logLines(lines, style)].join("\n");
+}
+
+export interface EndFacts {
+  readonly words: CallingWords;
+  /** Address of the environment for its visitors. */
+  readonly url: string;
+  /** Folder with the deployment's logs, if it is on this machine. */
+  readonly logs: string | undefined;
+  /** Output that stands right above the report. It is not repeated. */
+  readonly above: readonly string[];
+}
+
+/** How a deployment has ended, why, and which command helps. */
+export function endReport(detail: DeploymentDetail, facts: EndFacts, style: Style): string {
+  const { id, number, status, createdAt, liveAt, environment, project, failure } = detail;
+  const { bold, dim, green, red } = style;
+  const command = (text: string): string => commandText(facts.words, text);
+  const name = environment === PRODUCTION ? project : `${project} (${environment})`;
+  if (detail.isLive) {
+    const time = liveAt === undefined ? "" : ` after ${formatElapsed(liveAt - createdAt)}`;
+    return [
+      `${green("●")} ${bold(name)} is live: ${bold(facts.url)}`,
+      `    ${dim(`${id}, deployment #${number}${time}`)}`,
+      ...earlierLines(detail, facts.words),
+    ].join("\n");
+  }
+  if (status === "ready" || status === "stopped") {
+    const why =
+      liveAt === undefined ? "its environment was rolled back meanwhile" : "something newer is live";
+    return `${green("✓")} ${bold(id)} is built, and not live: ${why}.\n    to make it live   ${command(`promote ${id}`)}`;
+  }
+  const { message, lines, hint } = failure ?? { message: "", lines: [], hint: "" };
+  const ending = `${bold(id)} ${status === "failed" ? "failed" : `was ${status}`}`;
+  if (status !== "failed") return `${red("✗")} ${ending}: ${shownLine(message)}`;
+  return [
+    `${red("✗")} ${ending}: ${shownLine(message)}`,
+    ...logLines(withoutAbove(lines, facts.above), style),
+    ...(hint === "" ? [] : [`    ${hint}`]),
+    ...(facts.logs === undefined ? [] : [`    ${dim("logs")}    ${facts.logs}`]),
+    `    ${dim("more")}    ${command(`logs ${id}${hasStarted(detail) ? "" : " --build"}`)}`,
+  ].join("\n");
+}
+
+/** A new name makes another project. Whoever has changed it may not expect that. */
+export function earlierLines(
+  { earlierProject: earlier }: DeploymentDetail,
+  words: CallingWords,
+): readonly string[] {
+  if (earlier === undefined) return [];
+  return [
+    `    The same folder was deployed as ${earlier}, which goes on with its own visitors, files and variables.`,
+    `    to end that            ${commandText(words, `delete ${earlier}`)}`,
+    `    to go on with it       name the application ${earlier} again, and deploy`,
+  ];
+}
+
+/** Its log is of interest then, otherwise that of the build. */
+function hasStarted({ steps }: DeploymentDetail): boolean {
+  return steps.some(({ name, status }) => name === "build" && status === "done");
+}
+
+/** An early error stays, with the mark that something is left out behind it. */
+function withoutAbove(lines: readonly string[], above: readonly string[]): readonly string[] {
+  return lines.filter((line) => !above.includes(line));
+}
+
+function logLines(lines: readonly string[], { dim }: Style): readonly string[] {
+  return lines.map((line) => `      ${dim("│")} ${shownLine(line)}`);
+}
+
+export interface WelcomeFacts {
+  readonly words: CallingWords;
+  readonly dashboard: string;
+  readonly pid: number;
+  readonly project: string;
+  readonly hasKeys: boolean;
+}
+
+/** Where everything is, and three things to try. */
+export function welcome({ words, dashboard, pid, project, hasKeys }: WelcomeFacts, style: Style): string {
+  const { bold, dim } = style;
+  const rows = [
+    [commandText(words, "deploy path/to/app"), "an application of yours"],
+    [commandText(words, `rollback ${project}`), "back to the version before, once there are two"],
+    [`kill -9 ${pid}`, `a crash, at any moment: ${words.program.replace(/ --$/, "")} goes on where it was`],
+  ] as const;
+  const width = Math.max(...rows.map(([command]) => command.length));
+  return [
+    `  ${bold("Dashboard")}  ${bold(dashboard)}`,
+    "",
+    `  ${bold("Try, from another terminal")}`,
+    ...rows.map(([command, what]) => `    ${command.padEnd(width)}   ${dim(what)}`),
+    "",
+    hasKeys
+      ? `  Here: ${bold("d")} deploys again, ${bold("r")} rolls back, ${bold("q")} quits`
+      : `  To quit: kill ${pid}`,
+    "",
+  ].join("\n");
+}
+
+/** One line for each application that is live. */
+export function liveTable(
+  apps: readonly { readonly name: string; readonly url: string }[],
+  { green, bold }: Style,
+): string {
+  const width = Math.max(0, ...apps.map(({ name }) => name.length));
+  return apps
+    .map(
+      ({ name, url }) =>
+        `${green("●")} ${bold(name)} is live: ${" ".repeat(width - name.length)}${bold(url)}`,
+    )
+    .join("\n");
+}
+
+export function deploymentTitle(
+  { id, number, source }: Pick<DeploymentView, "id" | "number" | "source">,
+  verb: string,
+  { bold }: Style,
+): string {
+  return `${bold(`${verb} ${id}`)} (#${number}) from ${sourceText(source)}`;
+}
+
+export function sourceText(source: DeploymentView["source"]): string {
+  switch (source.kind) {
+    case "directory":
+      return source.directory;
+    case "upload":
+      return "an upload";
+    case "git":
+      return `${source.branch} at ${source.commit.slice(0, 8)}`;
+    case "deployment":
+      return source.deployment;
+  }
+}
+
+export function quote(path: string): string {
+  return /^[\w./-]+$/.test(path) ? path : JSON.stringify(path);
+}

@@ -1,0 +1,138 @@
+import type { Secrets } from "../../model/interfaces/secrets.ts";
+import { includesRole, type Role } from "../../model/roles.ts";
+import type { Tokens } from "../../operations/tokens.ts";
+import { refuseForeignNames, refuseForeignPages, refuseOtherProcess } from "./guard.ts";
+import { ApiError } from "./problem.ts";
+
+/** How long a wrong token waits for its answer, one after another, ms. */
+const WRONG_TOKEN_MS = 200;
+/** More wrong ones at a time are refused at once. */
+const WAITING_MAX = 20;
+const SESSION_MS = 30 * 86_400_000;
+const COOKIE = "slipway_session";
+const SEALED_FOR = "session";
+
+export interface AccessOptions {
+  readonly tokens: Tokens;
+  readonly secrets: Secrets;
+  /** Others than the programs of this machine can reach the API. */
+  readonly needsToken: boolean;
+  /** Lets in the commands of this machine, which read it from a file that only its owner can read. */
+  readonly localToken?: string;
+}
+
+export interface Visitor {
+  /** Name of the token, or "local". */
+  readonly actor: string;
+  readonly role: Role;
+}
+
+const LOCAL: Visitor = { actor: "local", role: "admin" };
+const NOBODY: Visitor = { actor: "nobody", role: "read" };
+
+/** Decides who may do what. */
+export class Access {
+  readonly #options: AccessOptions;
+  #waiting = 0;
+  #turn: Promise<void> = Promise.resolve();
+
+  constructor(options: AccessOptions) {
+    this.#options = options;
+  }
+
+  /** Who sends a request. Throws if they may not do what needs `role`. */
+  async require({ headers }: Request, port: number, role: Role | "none"): Promise<Visitor> {
+    if (role === "none") {
+      refuseForeignPages(headers, this.#options.needsToken ? undefined : port);
+      return NOBODY;
+    }
+    const visitor = await this.#identify(headers, port);
+    if (includesRole(visitor.role, role)) return visitor;
+    const hint = "Ask an administrator for another token.";
+    throw new ApiError(403, "role_missing", `"${visitor.actor}" may only ${visitor.role}.`, { hint });
+  }
+
+  /** Pages have no secrets: they ask the API for what they show. */
+  admitToPages(headers: Headers, port: number): void {
+    refuseForeignNames(headers, this.#options.needsToken ? undefined : port);
+  }
+
+  /** The header that keeps a browser signed in. The token itself stays out of it. */
+  async signIn(token: string, isSecure: boolean): Promise<string> {
+    const { id } = await this.#known(token);
+    const session = this.#options.secrets.seal(
+      JSON.stringify({ id, until: Date.now() + SESSION_MS }),
+      SEALED_FOR,
+    );
+    return cookie(encodeURIComponent(session), SESSION_MS / 1_000, isSecure);
+  }
+
+  signOut(): string {
+    return cookie("", 0, false);
+  }
+
+  async #identify(headers: Headers, port: number): Promise<Visitor> {
+    refuseOtherProcess(headers);
+    const token = tokenIn(headers.get("authorization") ?? "");
+    if (token !== undefined) {
+      if (token === this.#options.localToken) return LOCAL;
+      const { name, role } = await this.#known(token);
+      return { actor: name, role };
+    }
+    refuseForeignPages(headers, this.#options.needsToken ? undefined : port);
+    const session = await this.#session(headers.get("cookie") ?? "");
+    if (session !== undefined) return session;
+    if (!this.#options.needsToken) return LOCAL;
+    throw new ApiError(401, "token_missing", "A token is needed here.", {
+      hint: 'Send it as "Authorization: Bearer …".',
+      headers: { "WWW-Authenticate": "Bearer" },
+    });
+  }
+
+  async #session(cookies: string): Promise<Visitor | undefined> {
+    const value = cookies
+      .split("; ")
+      .find((each) => each.startsWith(`${COOKIE}=`))
+      ?.slice(COOKIE.length + 1);
+    if (value === undefined || value === "") return undefined;
+    try {
+      const text = this.#options.secrets.open(decodeURIComponent(value), SEALED_FOR);
+      const { id, until } = JSON.parse(text) as { readonly id: string; readonly until: number };
+      const token = until > Date.now() ? await this.#options.tokens.find({ id }) : undefined;
+      return token === undefined ? undefined : { actor: token.name, role: token.role };
+    } catch {
+      return undefined; // Made up, or sealed with another key: as good as none.
+    }
+  }
+
+  /** Wrong tokens are answered one after another, so that nobody can try many. Right ones do not wait. */
+  async #known(token: string) {
+    const known = await this.#options.tokens.find({ token });
+    if (known !== undefined) return known;
+    if (this.#waiting >= WAITING_MAX) {
+      throw new ApiError(429, "too_many_attempts", "Too many wrong tokens.", {
+        headers: { "Retry-After": "5" },
+      });
+    }
+    this.#waiting += 1;
+    this.#turn = this.#turn.then(() => new Promise((resolve) => setTimeout(resolve, WRONG_TOKEN_MS)));
+    await this.#turn;
+    this.#waiting -= 1;
+    const hint =
+      "It may have been removed, or be that of another Slipway. An administrator makes another one: slipway tokens create NAME";
+    throw new ApiError(401, "token_unknown", "This token is not known.", { hint });
+  }
+}
+
+/** As a bearer token, or as the password that Git has asked its user for. No foreign page can send either. */
+function tokenIn(authorization: string): string | undefined {
+  const [scheme = "", value = ""] = authorization.split(" ");
+  if (/^bearer$/i.test(scheme)) return value;
+  if (!/^basic$/i.test(scheme)) return undefined;
+  return Buffer.from(value, "base64").toString().split(":").slice(1).join(":");
+}
+
+function cookie(value: string, maxAgeS: number, isSecure: boolean): string {
+  const secure = isSecure ? "; Secure" : "";
+  return `${COOKIE}=${value}; Path=/; Max-Age=${maxAgeS}; HttpOnly; SameSite=Strict${secure}`;
+}

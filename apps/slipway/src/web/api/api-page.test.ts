@@ -1,0 +1,25 @@
+import { it } from "node:test";
+
+import { assertGenerated } from "@holdfast/testkit";
+
+import { FAILURES } from "../../model/failure-codes.ts";
+import type { Access } from "./access.ts";
+import { allRoutes } from "./api-server.ts";
+import type { Product } from "./product.ts";
+
+it("docs/slipway/api.md lists the routes and the codes of failures", () => {
+  const routes = allRoutes({} as Product, {} as Access).map(
+    ({ method, path, role, summary }) => `| \`${method} ${path}\` | ${role} | ${summary} |`,
+  );
+  const failures = Object.entries(FAILURES).map(
+    ([code, { meaning, hint, isRetryable }]) =>
+      `| \`${code}\` | ${meaning} | ${hint} | ${isRetryable ? "yes" : "no"} |`,
+  );
+  const sections = {
+    routes: ["| route | role | |", "|---|---|---|", ...routes].join("\n"),
+    failures: ["| code | meaning | what to do | can go well later |", "|---|---|---|---|", ...failures].join(
+      "\n",
+    ),
+  };
+  for (const [name, text] of Object.entries(sections)) assertGenerated("docs/slipway/api.md", text, name);
+});

@@ -1,0 +1,163 @@
+import { createServer, type Server } from "node:http";
+
+import { getRequestListener } from "@hono/node-server";
+import { Hono, type Context } from "hono";
+
+import { listenNear } from "../../machine/listen.ts";
+import { Access } from "./access.ts";
+import { deploymentRoutes } from "./deployment-routes.ts";
+import { eventRoutes } from "./event-routes.ts";
+import { logRoutes } from "./log-routes.ts";
+import { answerOld, OLD_ROUTES } from "./old-routes.ts";
+import { previewRoutes } from "./preview-routes.ts";
+import { ApiError, problemOf } from "./problem.ts";
+import type { Product } from "./product.ts";
+import { projectRoutes } from "./project-routes.ts";
+import { readInput } from "./read-input.ts";
+import type { Route } from "./route.ts";
+import { describingRoute, serverRoutes } from "./server-routes.ts";
+import { settingsRoutes } from "./settings-routes.ts";
+import { tokenRoutes } from "./token-routes.ts";
+import { uploadRoutes } from "./upload-routes.ts";
+
+const STATUS_NO_CONTENT = 204;
+const LOOPBACK = "127.0.0.1";
+
+export interface ApiOptions {
+  readonly product: Product;
+  /** Answers what is no route of the API: the pages of the dashboard. Undefined: there is no such page. */
+  readonly page?: (request: Request) => Promise<Response | undefined>;
+  /** Answers requests of `git push`, below /git/. */
+  readonly git?: (request: Request, actor: string) => Promise<Response>;
+  readonly onWarning: (message: string) => void;
+  /**
+   * Address to listen on. Whoever names one lets others in, perhaps through a proxy on this machine, so that everybody needs a token.
+   * Default: loopback, without tokens.
+   */
+  readonly host?: string;
+  /** See `AccessOptions`. */
+  readonly localToken?: string;
+}
+
+/** Slipway's API over HTTP, with its old routes. */
+export class ApiServer {
+  readonly #server: Server;
+  readonly #options: ApiOptions;
+  readonly #access: Access;
+  #port = 0;
+
+  constructor(options: ApiOptions) {
+    this.#options = options;
+    const { product, host, localToken } = options;
+    this.#access = new Access({
+      tokens: product.tokens,
+      secrets: product.secrets,
+      needsToken: host !== undefined,
+      ...(localToken === undefined ? {} : { localToken }),
+    });
+    const app = new Hono();
+    for (const route of allRoutes(product, this.#access)) {
+      const path = route.path.replaceAll(/\{(\w+)\}/g, ":$1");
+      app.on(route.method, path, (context) => this.#answer(route, context));
+    }
+    for (const { method, path, role } of OLD_ROUTES) {
+      app.on(method, path, ({ req }) => {
+        return answerOld(options.product, req.raw, this.#access.require(req.raw, this.#port, role));
+      });
+    }
+    app.all("/git/*", ({ req }) => this.#answerGit(req.raw));
+    app.notFound(({ req }) => this.#answerPage(req.raw));
+    app.onError((error) => this.#refuse(error));
+    const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false });
+    // It answers every request itself, failures included.
+    this.#server = createServer((request, response) => void listener(request, response));
+  }
+
+  /** Listens on the wanted port or one of the next. Returns its address. */
+  async listen(wantedPort: number): Promise<string> {
+    const { host = LOOPBACK } = this.#options;
+    this.#port = await listenNear(this.#server, wantedPort, host);
+    const isEverywhere = host === "0.0.0.0" || host === "::";
+    return `http://${isEverywhere ? LOOPBACK : host.includes(":") ? `[${host}]` : host}:${this.#port}`;
+  }
+
+  async close(): Promise<void> {
+    const closed = new Promise((resolve) => this.#server.close(resolve));
+    this.#server.closeAllConnections();
+    await closed;
+  }
+
+  async #answer(route: Route, { req }: Context): Promise<Response> {
+    const { headers, signal, body } = req.raw;
+    const visitor = await this.#access.require(req.raw, this.#port, route.role);
+    const input = await readInput(route, req.raw);
+    const result = await route.handle({
+      ...input,
+      params: req.param(),
+      ...visitor,
+      headers,
+      signal,
+      origin: new URL(req.url).origin,
+      bytes: body,
+    } as never);
+    if (result instanceof Response) return result;
+    if (result === undefined) return new Response(null, { status: STATUS_NO_CONTENT });
+    return json(result, route.status ?? 200);
+  }
+
+  /** Git asks its user for name and password when it is told to, and sends the token as the password then. */
+  async #answerGit(request: Request): Promise<Response> {
+    try {
+      const { actor } = await this.#access.require(request, this.#port, "deploy");
+      return (await this.#options.git?.(request, actor)) ?? new Response(null, { status: 404 });
+    } catch (error) {
+      if (!(error instanceof ApiError) || error.status !== 401) throw error;
+      const headers = { "WWW-Authenticate": 'Basic realm="Slipway"' };
+      return new Response(`${error.message}\n`, { status: 401, headers });
+    }
+  }
+
+  async #answerPage(request: Request): Promise<Response> {
+    this.#access.admitToPages(request.headers, this.#port);
+    const page = await this.#options.page?.(request);
+    if (page !== undefined) return page;
+    const { pathname } = new URL(request.url);
+    throw new ApiError(404, "not_found", `There is no ${request.method} ${pathname}.`, {
+      hint: "GET /v1/openapi.json lists what there is.",
+    });
+  }
+
+  #refuse(error: unknown): Response {
+    const problem = problemOf(error);
+    if (problem.status >= 500) this.#options.onWarning(`A request to the API failed: ${problem.detail}`);
+    const headers = error instanceof ApiError ? error.headers : {};
+    return json(problem, problem.status, { "Content-Type": "application/problem+json", ...headers });
+  }
+}
+
+export function allRoutes(product: Product, access: Access): readonly Route[] {
+  const routes = [
+    ...projectRoutes(product),
+    ...settingsRoutes(product),
+    ...previewRoutes(product),
+    ...deploymentRoutes(product),
+    ...uploadRoutes(product),
+    ...logRoutes(product),
+    ...eventRoutes(product),
+    ...serverRoutes(product),
+    ...tokenRoutes(product, access),
+  ];
+  return [...routes, describingRoute(routes)];
+}
+
+function json(body: unknown, status: number, headers: Readonly<Record<string, string>> = {}): Response {
+  return new Response(`${JSON.stringify(body)}\n`, {
+    status,
+    headers: {
+      "Content-Type": "application/json",
+      "X-Content-Type-Options": "nosniff",
+      "Cache-Control": "no-store",
+      ...headers,
+    },
+  });
+}

@@ -1,0 +1,55 @@
+import { z } from "zod";
+
+import { RefusedError } from "../../operations/core.ts";
+import type { LogView } from "../../operations/logs.ts";
+import { eventStream, type StreamedEvent } from "./event-stream.ts";
+import { limit } from "./fields.ts";
+import type { Product } from "./product.ts";
+import { route, type Route } from "./route.ts";
+
+const LINES = 200;
+
+/** Logs of builds and instances. */
+export function logRoutes({ views, logs }: Product): readonly Route[] {
+  return [
+    route({
+      method: "GET",
+      path: "/v1/deployments/{deployment}/logs",
+      summary:
+        "What its build or its instances have printed. With `follow`, server-sent events go on from there.",
+      role: "read",
+      query: z.strictObject({
+        source: z.string().default("build").describe('"build", or the name of a region. Default: "build".'),
+        lines: limit.default(LINES).describe(`Default: ${LINES}.`),
+        before: z.string().exactOptional().describe("For the page before: its `older`."),
+        follow: z.enum(["true", "false"]).default("false"),
+      }),
+      handle: async ({ params, query, headers }) => {
+        const { deployment } = params;
+        if ((await views.deployment(deployment)) === undefined)
+          throw new RefusedError("not_found", `There is no deployment ${deployment}.`);
+        const { source, lines, before } = query;
+        const after = headers.get("last-event-id");
+        const first =
+          after === null ? logs.read(deployment, source, lines, before) : { lines: [], end: after };
+        if (query.follow === "false") return first;
+        const { end } = first;
+        return eventStream((signal) =>
+          streamed(
+            first,
+            logs.follow(deployment, source, { signal, ...(end === undefined ? {} : { after: end }) }),
+          ),
+        );
+      },
+    }),
+  ];
+}
+
+async function* streamed(first: LogView, next: AsyncGenerator<LogView>): AsyncGenerator<StreamedEvent> {
+  const eventOf = ({ lines, end }: LogView): StreamedEvent => ({
+    data: { lines },
+    ...(end === undefined ? {} : { id: end }),
+  });
+  if (first.lines.length > 0) yield eventOf(first);
+  for await (const page of next) yield eventOf(page);
+}

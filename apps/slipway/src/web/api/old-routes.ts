@@ -1,0 +1,132 @@
+/** The routes that Slipway has had from its beginning. Programs rely on them: they answer as they always have. */
+
+import { z } from "zod";
+
+import type { Activation } from "../../database/activate.ts";
+import { UNDER_WAY } from "../../model/deployment-status.ts";
+import { describeFailure } from "../../model/failure.ts";
+import type { DeploymentView, EnvironmentView, ProjectView } from "../../operations/views.ts";
+import type { Visitor } from "./access.ts";
+import { ApiError } from "./problem.ts";
+import type { Product } from "./product.ts";
+import { check, readJson } from "./read-input.ts";
+
+const INDENT = 2;
+const STATUS_FAILED = 422;
+
+const deployBody = z.object({ directory: z.string().optional() });
+const rollBackBody = z.object({ app: z.string().optional() });
+
+export const OLD_ROUTES = [
+  { method: "GET", path: "/status", role: "read" },
+  { method: "POST", path: "/deploy", role: "admin" },
+  { method: "POST", path: "/rollback", role: "deploy" },
+] as const;
+
+export async function answerOld(
+  product: Product,
+  request: Request,
+  visitor: Promise<Visitor>,
+): Promise<Response> {
+  try {
+    const { actor } = await visitor;
+    return json(200, await resultOf(product, request, actor));
+  } catch (error) {
+    const status = error instanceof ApiError ? error.status : STATUS_FAILED;
+    const { message, lines } = describeFailure(error);
+    return json(status, { error: message, ...(lines.length > 0 ? { lastLines: lines } : {}) });
+  }
+}
+
+async function resultOf(product: Product, request: Request, actor: string): Promise<unknown> {
+  switch (new URL(request.url).pathname) {
+    case "/status":
+      return statusOf(product);
+    case "/deploy":
+      return deploy(product, check(deployBody, await readJson(request)).directory, actor);
+    default:
+      return rollBack(product, check(rollBackBody, await readJson(request)).app, actor);
+  }
+}
+
+async function statusOf(product: Product): Promise<object> {
+  const projects = await product.views.projects();
+  const deployments = await product.views.deployments();
+  const apps = projects.flatMap((project) =>
+    project.environments.map((environment) => appStatus(product, project, environment)),
+  );
+  return { apps: await Promise.all(apps), deployments: deployments.map(deploymentStatus).toReversed() };
+}
+
+/** Answers when it is live, or has failed. */
+async function deploy(product: Product, directory: string | undefined, actor: string): Promise<object> {
+  if (directory === undefined) throw new ApiError(400, "invalid", 'Which one? {"directory": "/path/to/app"}');
+  const deployment = await product.deploy({ directory, trigger: "command", actor });
+  const { ended } = await product.resume(deployment);
+  const result = await ended;
+  const { project: app, number } = deployment;
+  return { ...result, app, number, url: product.urlOf(result.host) };
+}
+
+async function rollBack(product: Product, app: string | undefined, actor: string): Promise<object> {
+  const { environmentId, host } = await product.views.place(app);
+  const activation = await product.environments.rollBack(environmentId, { actor });
+  return { host, url: product.urlOf(host), ...outcomeOf(activation) };
+}
+
+async function appStatus(
+  product: Product,
+  { name: app }: ProjectView,
+  { id, name: environment, hosts, live }: EnvironmentView,
+): Promise<object> {
+  const detail = live === undefined ? undefined : await product.views.deployment(live);
+  const history = await product.views.history(id);
+  return {
+    app,
+    environment,
+    url: product.urlOf(hosts[0] ?? ""),
+    live: live ?? null,
+    regions: (detail?.instances ?? []).map((instance) => ({ ...instance, isLive: true })),
+    history: history
+      .map(({ routeVersion: version, kind, fromId, toId: to, at }) => ({
+        version,
+        kind: kind === "rollback" ? "roll back" : kind,
+        from: fromId ?? undefined,
+        to,
+        at,
+      }))
+      .toReversed(),
+  };
+}
+
+function deploymentStatus(view: DeploymentView): object {
+  const { id: deployment, project: app, environment, number, createdAt, source, failure } = view;
+  return {
+    deployment,
+    app,
+    environment,
+    ...(source.kind === "directory" ? { directory: source.directory } : {}),
+    number,
+    createdAt,
+    status: wordFor(view),
+    ...(failure === undefined ? {} : { reason: failure.message }),
+  };
+}
+
+function wordFor({ status, liveAt }: DeploymentView): string {
+  if (liveAt !== undefined) return "live";
+  return UNDER_WAY.includes(status) ? "open" : status;
+}
+
+function outcomeOf({ outcome, from, to, routeVersion: version }: Activation): object {
+  return outcome === "switch"
+    ? { kind: "switched", made: { version, kind: "roll back", from, to } }
+    : { kind: "unchanged" };
+}
+
+function json(status: number, body: unknown): Response {
+  return new Response(`${JSON.stringify(body, null, INDENT)}\n`, {
+    status,
+    headers: { "Content-Type": "application/json", "X-Content-Type-Options": "nosniff" },
+  });
+}

@@ -1,0 +1,86 @@
+import { HoldfastError } from "@holdfast/protocol";
+import { TerminalError } from "@holdfast/sdk";
+import { InvocationFailedError } from "@holdfast/server";
+
+import { FAILURES, isFailureCode } from "../../model/failure-codes.ts";
+import { describeFailure } from "../../model/failure.ts";
+import { RefusedError } from "../../operations/core.ts";
+
+/** An error as the API reports it (RFC 9457). */
+export interface Problem {
+  readonly title: string;
+  readonly status: number;
+  /** One sentence for people. */
+  readonly detail: string;
+  /** For programs. Never renamed. */
+  readonly code: string;
+  /** What to do about it. */
+  readonly hint?: string;
+  /** Last lines of the log that says more. */
+  readonly lines?: readonly string[];
+}
+
+export interface ApiErrorOptions {
+  readonly hint?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+/** A request that the API itself refuses. */
+export class ApiError extends Error {
+  override readonly name = "ApiError";
+  readonly status: number;
+  readonly code: string;
+  readonly hint: string | undefined;
+  readonly headers: Readonly<Record<string, string>>;
+
+  constructor(status: number, code: string, message: string, { hint, headers = {} }: ApiErrorOptions = {}) {
+    super(message);
+    this.status = status;
+    this.code = code;
+    this.hint = hint;
+    this.headers = headers;
+  }
+}
+
+const TITLES: Readonly<Record<number, string>> = {
+  400: "Bad request",
+  401: "Not signed in",
+  403: "Not allowed",
+  404: "Not found",
+  408: "Too late",
+  409: "Not possible at present",
+  413: "Too large",
+  415: "Wrong kind of content",
+  421: "Somebody else's request",
+  422: "Failed",
+  429: "Too many attempts",
+};
+
+const REFUSALS: Readonly<Record<RefusedError["code"], number>> = {
+  not_found: 404,
+  invalid: 400,
+  conflict: 409,
+  name_taken: 409,
+};
+
+export function problemOf(error: unknown): Problem {
+  const { message: detail, lines } = describeFailure(error);
+  const { status, code, hint } = factsOf(error);
+  return {
+    title: TITLES[status] ?? "Slipway itself failed",
+    status,
+    detail,
+    code,
+    ...(hint === undefined ? {} : { hint }),
+    ...(lines.length === 0 ? {} : { lines }),
+  };
+}
+
+function factsOf(error: unknown): Pick<Problem, "status" | "code"> & { readonly hint?: string | undefined } {
+  if (error instanceof ApiError || error instanceof HoldfastError) return error;
+  if (error instanceof RefusedError) return { status: REFUSALS[error.code], code: error.code };
+  if (!(error instanceof TerminalError || error instanceof InvocationFailedError))
+    return { status: 500, code: "internal", hint: FAILURES.internal.hint };
+  const { status, code } = error;
+  return isFailureCode(code) ? { status, code, hint: FAILURES[code].hint } : { status, code: String(code) };
+}

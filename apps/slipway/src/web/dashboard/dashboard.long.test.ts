@@ -1,0 +1,229 @@
+/** The dashboard in a browser, as somebody uses it who deploys. */
+import assert from "node:assert/strict";
+import { after, before, describe, test } from "node:test";
+
+import { TerminalError } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
+
+import { IN_BROWSER } from "../../../../../packages/console/src/testing/browser.ts";
+import { heading } from "../../../../../packages/console/src/testing/tabs.ts";
+import { SlipwayClient } from "../api/client.ts";
+import { DashboardRig } from "./testing/dashboard-rig.ts";
+
+/** Markup, another writing direction, a character that turns the text round, and no space. */
+const HOSTILE = `<img src=x onerror="document.title='taken'">שלום\u202Egnp.exe${"w".repeat(200)}`;
+
+describe("the dashboard", IN_BROWSER, () => {
+  let rig: DashboardRig;
+  let first: string;
+  let second: string;
+  let failed: string;
+
+  before(async () => {
+    rig = await DashboardRig.start();
+  });
+  after(() => rig[Symbol.asyncDispose]());
+
+  test("without a project, it says how to deploy one, and shows it when it comes", async () => {
+    const page = await rig.open("/");
+    await heading(page, "Deploy your first application");
+    await page.getByText("npm start -- deploy path/to/your/application").waitFor();
+    first = await rig.world.deploy();
+    await heading(page, "Your project runs well");
+    await page.getByRole("link", { name: "shop.localhost" }).waitFor();
+    await page.context().close();
+  });
+
+  test("what has failed stands on top, with its sentence and what to do", async () => {
+    const { builder } = rig.world.ports;
+    builder.failure = new TerminalError(HOSTILE, { code: "build_command_failed" });
+    failed = await rig.world.deploy({ name: "broken", origin: HOSTILE, actor: HOSTILE });
+    builder.failure = undefined;
+    const page = await rig.open("/");
+    await heading(page, "1 project needs you");
+    await page.getByText("Its newest deployment failed: The application's own build failed.").waitFor();
+    await page.getByRole("link", { name: "#1" }).first().click();
+    await heading(page, "broken #1 failed");
+    await page.getByText("The build's log says why.").waitFor();
+    assert.notEqual(await page.title(), "taken");
+    await page.goBack();
+    await heading(page, "1 project needs you");
+    await page.context().close();
+  });
+
+  test("what ends again and again does not look live", async () => {
+    const { ending } = rig.world.ports.regions[0];
+    ending.add(first);
+    const page = await rig.open("/");
+    await heading(page, "2 projects need you");
+    await page.getByText("It ends again and again: exit code 1.").waitFor();
+    await page.getByText("Ends again and again", { exact: true }).waitFor();
+    await page.getByRole("link", { name: "shop", exact: true }).click();
+    await heading(page, "shop ends again and again");
+    await page.getByText("Live, but ends again and again").waitFor();
+    ending.clear();
+    await page.context().close();
+  });
+
+  test("two hundred clicks roll back once, and say which addresses change", async () => {
+    second = await rig.world.deploy();
+    const page = await rig.open("/projects/shop");
+    await heading(page, "shop is live");
+    await page.getByRole("button", { name: "Roll back…" }).click();
+    const question = page.getByRole("dialog", { name: "Lead visitors to #1?" });
+    await question.getByText("shop.localhost").waitFor();
+    await question.getByLabel(/^Why/).fill("prices were wrong");
+    const yes = question.getByRole("button", { name: "Roll back" });
+    await yes.evaluate((button: HTMLElement) => {
+      for (let click = 0; click < 200; click++) button.click();
+    });
+    await page.getByText("Deployments up to #2 do not go live by themselves any more.").waitFor();
+    const { id, live } = await rig.world.production();
+    assert.equal(live, first);
+    const switches = await rig.world.views.history(id);
+    assert.equal(switches.filter(({ kind }) => kind === "rollback").length, 1);
+    await page.getByRole("link", { name: "Switches" }).click();
+    await page.getByText("prices were wrong").last().waitFor();
+    await page.getByRole("button", { name: "Let them go live again" }).click();
+    await page.getByText("do not go live by themselves any more").waitFor({ state: "detached" });
+    await page.context().close();
+  });
+
+  test("a deployment offers what is possible, by keyboard as well", async () => {
+    const page = await rig.open(`/deployments/${second}`);
+    await heading(page, /^shop #2/);
+    await page.getByText("Against what is live").waitFor();
+    const promote = page.getByRole("button", { name: "Promote…" });
+    await promote.focus();
+    await page.keyboard.press("Enter");
+    await page.getByRole("dialog", { name: "Lead visitors to #2?" }).waitFor();
+    await page.keyboard.press("Escape");
+    assert.equal((await rig.world.production()).live, first);
+    await until(
+      () => promote.evaluate((button) => button === document.activeElement),
+      "the focus to be back",
+    );
+    await page.keyboard.press("Enter");
+    await page.getByRole("button", { name: "Promote", exact: true }).click();
+    await heading(page, "shop #2 is live");
+    await page.context().close();
+  });
+
+  test("a log is live, can be searched, and leads to its first error", async () => {
+    rig.print(
+      second,
+      "build",
+      `> tsc\nsrc/a.ts(3,7): error TS2322: a text is no number\n${"more\n".repeat(300)}`,
+    );
+    const page = await rig.open(`/deployments/${second}?log=build`);
+    const log = page.getByRole("log", { name: "Log of build" });
+    await log.getByText("more").last().waitFor();
+    rig.print(second, "build", `${HOSTILE}\n`);
+    await log.getByText("<img src=x").waitFor();
+    await page.getByRole("button", { name: "First error" }).click();
+    await until(() => log.locator(".error").evaluate((line) => line === document.activeElement), "the error");
+    await page.getByLabel("Search the log").fill("TSC");
+    await page.getByText("1 found").waitFor();
+    await page.context().close();
+  });
+
+  test("variables are set, and secrets are never shown; a host name leads here", async () => {
+    const page = await rig.open("/projects/shop/production/variables");
+    await page.getByLabel("Name").fill("STRIPE_KEY");
+    await page.getByLabel("Value").fill("sk_live_1");
+    await page.getByRole("button", { name: "Set it" }).click();
+    await page.getByRole("listitem").filter({ hasText: "STRIPE_KEY" }).getByText("secret").waitFor();
+    await until(async () => (await page.getByLabel("Name").inputValue()) === "", "an empty form");
+    await page.getByLabel("Value").fill("A=1\nB=two words\n");
+    await page.getByRole("checkbox").uncheck();
+    await page.getByRole("button", { name: "Set it" }).click();
+    await page.getByText("two words").last().waitFor();
+    assert.doesNotMatch(await page.content(), /sk_live_1/);
+    await page.getByRole("button", { name: "Remove A" }).click();
+    await page.getByRole("button", { name: "Remove A" }).waitFor({ state: "detached" });
+    await page.getByRole("link", { name: "Domains" }).click();
+    await page.getByLabel("Host name of yours").fill("http://no");
+    await page.getByRole("button", { name: "Add it" }).click();
+    await page.getByText(/is not a host name/).waitFor();
+    assert.equal(await page.getByLabel("Host name of yours").inputValue(), "http://no");
+    await page.getByLabel("Host name of yours").fill("shop.example.com");
+    await page.getByRole("button", { name: "Add it" }).click();
+    await page.getByText("Its certificate is being ordered").waitFor();
+    rig.world.ports.certificates.states.set("shop.example.com", {
+      problem: HOSTILE,
+      hint: "Its DNS entry has to lead here.",
+      retryAt: Date.now() + 3_600_000,
+    });
+    await page.reload();
+    await page.getByText("No certificate: https does not work").waitFor();
+    await page.getByRole("button", { name: "Order a certificate for shop.example.com now" }).click();
+    await page.getByText("Its certificate is being ordered").waitFor();
+    rig.world.ports.certificates.states.set("shop.example.com", {
+      issuer: HOSTILE,
+      validUntil: Date.now() + 86_400_000,
+      problem: "It expires soon, and Slipway does not renew it.",
+    });
+    await page.context().close();
+  });
+
+  test("a project is deleted only by its name, and the way back is on each of its pages", async () => {
+    const page = await rig.open("/projects/shop");
+    await page.getByRole("button", { name: "Delete this project…" }).click();
+    const question = page.getByRole("dialog", { name: "Delete shop?" });
+    const yes = question.getByRole("button", { name: "Delete it" });
+    await question.getByLabel(/^Type shop/).fill("sho");
+    assert.ok(await yes.isDisabled());
+    await question.getByLabel(/^Type shop/).fill("shop");
+    await yes.click();
+    for (const path of ["/", `/deployments/${second}`, "/projects/shop"]) {
+      await page.goto(`${rig.url}/#${path}`);
+      await page.getByRole("region", { name: "Deletion of shop" }).waitFor();
+    }
+    await page.getByRole("button", { name: "Keep it" }).click();
+    await page.getByRole("region", { name: "Deletion of shop" }).waitFor({ state: "detached" });
+    await heading(page, "shop is live");
+    await page.context().close();
+  });
+
+  test("a token is shown once, and lets nobody in when it is revoked", async () => {
+    const page = await rig.open("/tokens");
+    await page.getByText("There are none.").waitFor();
+    await page.getByLabel("Who or what it is for").fill("ci");
+    await page.getByLabel("It may").selectOption("read");
+    await page.getByRole("button", { name: "Make it" }).click();
+    const made = page.getByRole("region", { name: "Token of ci" });
+    const token = await made.getByLabel("Token", { exact: true }).innerText();
+    const client = new SlipwayClient({ url: rig.url, token });
+    assert.deepEqual(await client.whoAmI(), { actor: "ci", role: "read" });
+    await page.reload();
+    await page.getByRole("button", { name: "Revoke ci" }).click();
+    assert.ok(!(await page.content()).includes(token));
+    await page.getByRole("button", { name: "Revoke it" }).click();
+    await page.getByText("There are none.").waitFor();
+    await assert.rejects(client.whoAmI(), { code: "token_unknown" });
+    await page.context().close();
+  });
+
+  test("it says when the connection is lost, and catches up", async () => {
+    const page = await rig.open("/");
+    await heading(page, "1 project needs you");
+    await rig.closeServer();
+    await page.getByText(/^No connection to Slipway since/).waitFor();
+    await rig.world.deploy({ name: "blog", origin: "/blog" });
+    await rig.openServer();
+    await page.getByRole("button", { name: "Try now" }).click();
+    await page.getByRole("link", { name: "blog", exact: true }).waitFor();
+    await page.getByText(/^No connection to Slipway since/).waitFor({ state: "detached" });
+    await page.context().close();
+  });
+
+  test("no page is hard to read, to hear, or wider than the window", async () => {
+    const project = "/projects/shop/production";
+    const tabs = ["variables", "domains", "switches"].map((tab) => `${project}/${tab}`);
+    const pages = ["/", "/deployments", "/machine", "/audit", "/tokens", "/nowhere", project, ...tabs];
+    const all = [...pages, `/deployments/${second}?log=build`, `/deployments/${failed}`];
+    assert.deepEqual(await rig.hardToUse(all), []);
+  });
+
+  test("the browser had nothing to complain about", () => assert.deepEqual(rig.complaints, []));
+});

@@ -1,0 +1,75 @@
+/** Deletes a project, some days later: what goes, and its name as the key. */
+import { errorText, Name, Question } from "@holdfast/console";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import type { ProjectView } from "../../../operations/views.ts";
+import { useDeed } from "../frame/session.ts";
+import { isBusy } from "../parts/doing.tsx";
+import { HostList } from "../parts/host-list.tsx";
+
+export function DeleteProject({
+  project: { name, environments },
+}: {
+  readonly project: ProjectView;
+}): JSX.Element {
+  const { deed, perform } = useDeed(`project ${name}`);
+  const [isAsked, setIsAsked] = useState(false);
+  const [typed, setTyped] = useState("");
+  const hosts = environments.flatMap((environment) => environment.hosts);
+  const previews = environments.length - 1;
+  return (
+    <section class="delete">
+      <button class="final" disabled={isBusy(deed)} onClick={() => setIsAsked(true)}>
+        {isBusy(deed) ? `${deed?.words}…` : "Delete this project…"}
+      </button>
+      {deed?.problem !== undefined && (
+        <p class="problem" role="alert">
+          {errorText(deed.problem)}
+        </p>
+      )}
+      {isAsked && (
+        <Question
+          title={`Delete ${name}?`}
+          yes="Delete it"
+          no="Keep it"
+          isFinal
+          isPossible={typed.trim() === name}
+          takesReason
+          onYes={(reason) =>
+            perform(`Deleting ${name}`, (api) =>
+              api.deleteProject(name, reason === undefined ? {} : { reason }),
+            )
+          }
+          onEnd={() => {
+            setIsAsked(false);
+            setTyped("");
+          }}
+        >
+          <p>At once, visitors are told that these are gone:</p>
+          <HostList hosts={hosts} />
+          <p>
+            In three days its deployments
+            {previews > 0 && `, its ${previews === 1 ? "preview" : `${previews} previews`}`}, its variables,
+            its logs and the files that it has written are deleted for good. Until then, anybody here can take
+            it back.
+          </p>
+          <label class="why-field">
+            Type{" "}
+            <b>
+              <Name>{name}</Name>
+            </b>{" "}
+            to go on
+            <input
+              autocomplete="off"
+              autocapitalize="off"
+              spellcheck={false}
+              value={typed}
+              onInput={({ currentTarget }) => setTyped(currentTarget.value)}
+            />
+          </label>
+        </Question>
+      )}
+    </section>
+  );
+}

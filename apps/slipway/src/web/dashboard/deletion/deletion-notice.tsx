@@ -1,0 +1,54 @@
+/** A project that is to be deleted: until when, and the way back. */
+import { errorText, linkTo, Name, StateMark } from "@holdfast/console";
+import type { JSX } from "preact";
+
+import type { ProjectView } from "../../../operations/views.ts";
+import { useAnswer, useDeed } from "../frame/session.ts";
+import { At, Since } from "../parts/times.tsx";
+
+type DeletionNoticeProps = { readonly project: Pick<ProjectView, "name" | "deletion"> };
+
+export function DeletionNotice({ project: { name, deletion } }: DeletionNoticeProps): JSX.Element | null {
+  const { deed, perform } = useDeed(`project ${name}`);
+  if (deletion === undefined) return null;
+  const { dueAt, actor, reason } = deletion;
+  const isRestoring = deed !== undefined && deed.problem === undefined;
+  return (
+    <section class="notice" aria-label={`Deletion of ${name}`}>
+      <p>
+        <StateMark mark="wait" tone="stop" />{" "}
+        <a href={linkTo(["projects", name])}>
+          <Name>{name}</Name>
+        </a>{" "}
+        is off the net, and will be deleted in <Since time={dueAt} />, <At time={dueAt} />.
+        <small>
+          Deleted by <Name>{actor}</Name>
+          {reason !== undefined && (
+            <>
+              : <Name>{reason}</Name>
+            </>
+          )}
+        </small>
+      </p>
+      <button
+        class="main"
+        disabled={isRestoring}
+        onClick={() => perform(`Restoring ${name}`, (api) => api.restoreProject(name))}
+      >
+        {isRestoring ? "Restoring it…" : "Keep it"}
+      </button>
+      {deed?.problem !== undefined && (
+        <p class="problem" role="alert">
+          {errorText(deed.problem)}
+        </p>
+      )}
+    </section>
+  );
+}
+
+/** For pages that know only the project's name. */
+export function DeletionOf({ project }: { readonly project: string }): JSX.Element | null {
+  const { value: projects } = useAnswer("projects", (api) => api.projects());
+  const found = projects?.find(({ name }) => name === project);
+  return found === undefined ? null : <DeletionNotice project={found} />;
+}

@@ -1,0 +1,46 @@
+/** What would change for visitors if this version went live. */
+import { Name } from "@holdfast/console";
+import type { JSX } from "preact";
+
+import type { Difference } from "../../../model/differences.ts";
+import type { DeploymentDetail } from "../../../operations/views.ts";
+
+export function AgainstLive({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element | null {
+  const { againstLive } = deployment;
+  if (againstLive === undefined) return null;
+  return (
+    <>
+      <h2>Against what is live</h2>
+      {againstLive.length === 0 ? (
+        <p class="lead">The same source, settings and variables.</p>
+      ) : (
+        <ul class="lines">
+          {againstLive.map((difference) => (
+            <li key={`${difference.kind} ${difference.name}`}>
+              <Line difference={difference} />
+            </li>
+          ))}
+        </ul>
+      )}
+    </>
+  );
+}
+
+function Line({ difference }: { readonly difference: Difference }): JSX.Element {
+  const { kind, name = "", change, before, after } = difference;
+  if (kind === "source") return <>Another source</>;
+  return (
+    <>
+      {kind === "variable" && "The variable "}
+      <code>
+        <Name>{name}</Name>
+      </code>
+      {kind === "variable" && ` ${change === "changed" ? "has another value" : `is ${change}`}`}
+      {kind === "setting" && (
+        <>
+          : <Name>{before ?? "not set"}</Name> → <Name>{after ?? "not set"}</Name>
+        </>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,124 @@
+/** What can be done with a deployment at this moment. Each button says what it does. */
+import { goTo } from "@holdfast/console";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import type { DeploymentAction } from "../../../model/gate.ts";
+import type { DeploymentDetail, DeploymentView } from "../../../operations/views.ts";
+import type { SlipwayClient } from "../../api/client.ts";
+import { SwitchQuestion } from "../environments/switch-question.tsx";
+import { useDeed } from "../frame/session.ts";
+import { Doing, isBusy } from "../parts/doing.tsx";
+
+type Offer = {
+  readonly name: string;
+  readonly does: (deployment: DeploymentView) => string;
+  /** While it is being done. */
+  readonly words: string;
+};
+
+const OFFERS: Readonly<Record<DeploymentAction, Offer>> = {
+  cancel: {
+    name: "Cancel",
+    does: () => "Ends it. What is live stays as it is.",
+    words: "Cancelling it",
+  },
+  promote: {
+    name: "Promote…",
+    does: ({ isLive, environment }) =>
+      isLive
+        ? "Keeps it live, and lets newer deployments go live by themselves again."
+        : `Leads the visitors of ${environment} to it.`,
+    words: "Promoting it",
+  },
+  rollback: {
+    name: "Roll back…",
+    does: ({ environment }) => `Leads the visitors of ${environment} back to an earlier version.`,
+    words: "Rolling back",
+  },
+  stop: {
+    name: "Stop",
+    does: ({ isLive }) =>
+      isLive ? "Ends its instances. Visitors are told so, until it is started again." : "Ends its instances.",
+    words: "Stopping it",
+  },
+  wake: {
+    name: "Start",
+    does: () => "Starts it again as it was built.",
+    words: "Starting it",
+  },
+  redeploy: {
+    name: "Deploy again",
+    does: () => "Builds the same source once more, with today's variables.",
+    words: "Deploying it again",
+  },
+};
+
+export function DeploymentActions({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element {
+  const { id, project, environment, actions, isLive } = deployment;
+  const own = useDeed(`deployment ${id}`);
+  const place = useDeed(`environment ${project} ${environment}`);
+  const [asked, setAsked] = useState<"promote" | "rollback">();
+  const isOff = isBusy(own.deed) || isBusy(place.deed);
+
+  const begin = (action: DeploymentAction): void => {
+    if (action === "rollback" || (action === "promote" && !isLive)) {
+      setAsked(action);
+      return;
+    }
+    const { words } = OFFERS[action];
+    if (action === "redeploy") {
+      let made: string | undefined;
+      own.perform(
+        words,
+        async (api) => {
+          made = (await api.redeploy(id)).id;
+        },
+        () => made !== undefined && goTo(["deployments", made]),
+      );
+    } else own.perform(words, (api) => carryOut(api, action, id));
+  };
+  return (
+    <>
+      <ul class="offers">
+        {actions.map((action) => {
+          const { name, does } = OFFERS[action];
+          return (
+            <li key={action}>
+              <button disabled={isOff} onClick={() => begin(action)}>
+                {name}
+              </button>
+              <span>{does(deployment)}</span>
+            </li>
+          );
+        })}
+      </ul>
+      <Doing deed={own.deed ?? place.deed} />
+      {asked !== undefined && (
+        <SwitchQuestion
+          project={project}
+          environment={environment}
+          {...(asked === "promote" ? { to: deployment } : {})}
+          onEnd={() => setAsked(undefined)}
+        />
+      )}
+    </>
+  );
+}
+
+function carryOut(
+  api: SlipwayClient,
+  action: Exclude<DeploymentAction, "rollback" | "redeploy">,
+  id: string,
+): Promise<unknown> {
+  switch (action) {
+    case "cancel":
+      return api.cancel(id);
+    case "promote":
+      return api.promote(id);
+    case "stop":
+      return api.stopDeployment(id);
+    case "wake":
+      return api.wakeDeployment(id);
+  }
+}

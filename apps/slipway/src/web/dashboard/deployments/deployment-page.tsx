@@ -1,0 +1,189 @@
+/** One deployment: what it does or why it ended, what can be done, its steps, its instances and its log. */
+import { errorText, linkTo, Name, StateMark, type Place } from "@holdfast/console";
+import { shownLines } from "@holdfast/protocol";
+import type { JSX } from "preact";
+
+import type { DeploymentDetail, DeploymentView } from "../../../operations/views.ts";
+import { DeletionOf } from "../deletion/deletion-notice.tsx";
+import { Page } from "../frame/page.tsx";
+import { useAnswer } from "../frame/session.ts";
+import { DeploymentName } from "../parts/deployment-name.tsx";
+import { isUnderWay, stateOf, stateWords } from "../parts/deployment-state.ts";
+import { HostLink } from "../parts/host-link.tsx";
+import { SourceText } from "../parts/source-text.tsx";
+import { At, Since, Took } from "../parts/times.tsx";
+import { AgainstLive } from "./against-live.tsx";
+import { DeploymentActions } from "./deployment-actions.tsx";
+import { Instances } from "./instances.tsx";
+import { LogView } from "./log-view.tsx";
+import { Steps } from "./steps.tsx";
+
+type DeploymentPageProps = { readonly id: string; readonly query: Place["query"] };
+
+export function DeploymentPage({ id, query }: DeploymentPageProps): JSX.Element {
+  const { value: deployment, error } = useAnswer(
+    `deployment ${id}`,
+    (api) => api.deployment(id),
+    // What else happens in its environment can make it live, or end that.
+    ({ deploymentId, kind }) => deploymentId === undefined || deploymentId === id || kind !== "step",
+  );
+  if (deployment === undefined) {
+    return (
+      <Page title={id} heading={error === undefined ? <Name>{id}</Name> : "This deployment cannot be shown"}>
+        <p class="lead">{error !== undefined && errorText(error)}</p>
+      </Page>
+    );
+  }
+  const { project, number, status } = deployment;
+  const { mark, tone } = stateOf(deployment);
+  return (
+    <Page
+      title={`${project} #${number}: ${stateWords(deployment)}`}
+      heading={
+        <>
+          <StateMark mark={mark} tone={tone} /> <DeploymentName deployment={deployment} />{" "}
+          {stateWords(deployment)}
+        </>
+      }
+    >
+      <Origin deployment={deployment} />
+      <DeletionOf project={project} />
+      <Failure deployment={deployment} />
+      <Waiting deployment={deployment} />
+      <DeploymentActions deployment={deployment} />
+      <Steps deployment={deployment} />
+      <Instances deployment={deployment} />
+      {status !== "awaiting_upload" && <LogOf deployment={deployment} wanted={query["log"]} />}
+      <AgainstLive deployment={deployment} />
+    </Page>
+  );
+}
+
+type LogOfProps = { readonly deployment: DeploymentDetail; readonly wanted: string | undefined };
+
+function LogOf({ deployment, wanted }: LogOfProps): JSX.Element {
+  const { id, regions, steps, failure } = deployment;
+  const sources = ["build", ...regions];
+  // Where somebody finds what they came for: in the build's log until it was built, then in that of an instance.
+  const isBuilt = steps.some(({ name, status }) => name === "build" && status === "done");
+  const likely = isBuilt && failure?.code !== "build_command_failed" ? (sources[1] ?? "build") : "build";
+  const source = wanted !== undefined && sources.includes(wanted) ? wanted : likely;
+  return <LogView key={source} deployment={id} sources={sources} source={source} />;
+}
+
+function Origin({ deployment }: { readonly deployment: DeploymentView }): JSX.Element {
+  const { project, environment, actor, createdAt, endedAt, source, host, status } = deployment;
+  return (
+    <dl>
+      <div>
+        <dt>Environment</dt>
+        <dd>
+          <a href={linkTo(["projects", project, environment])}>
+            <Name>{environment}</Name>
+          </a>
+        </dd>
+      </div>
+      <div>
+        <dt>From</dt>
+        <dd>
+          <SourceText source={source} />
+        </dd>
+      </div>
+      <div>
+        <dt>By</dt>
+        <dd>
+          <Name>{actor}</Name>, <At time={createdAt} />
+        </dd>
+      </div>
+      <div>
+        <dt>{endedAt === undefined ? "For" : "Took"}</dt>
+        <dd>
+          <Took from={createdAt} to={endedAt} />
+        </dd>
+      </div>
+      {status === "ready" && (
+        <div>
+          <dt>This version alone</dt>
+          <dd>
+            <HostLink host={host} />
+          </dd>
+        </div>
+      )}
+    </dl>
+  );
+}
+
+function Failure({ deployment }: { readonly deployment: DeploymentView }): JSX.Element | null {
+  const { failure, supersededBy } = deployment;
+  if (failure === undefined) return null;
+  const { meaning, message, hint, lines } = failure;
+  return (
+    <section class="failure notice" aria-label="Why it ended">
+      <p>
+        <b>{meaning}</b>
+      </p>
+      {message !== "" && (
+        <p>
+          <Name>{message}</Name>
+        </p>
+      )}
+      <p class="hint">{hint}</p>
+      {supersededBy !== undefined && (
+        <p>
+          <a href={linkTo(["deployments", supersededBy])}>See the newer one</a>
+        </p>
+      )}
+      {lines.length > 0 && (
+        <pre tabIndex={0} aria-label="Last lines of the log" dir="ltr">
+          {shownLines(lines.join("\n"))}
+        </pre>
+      )}
+    </section>
+  );
+}
+
+/** Why it does not go on at this moment, or what it does. */
+function Waiting({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element | null {
+  const { status, queuePlace, instances, trouble, steps } = deployment;
+  if (trouble !== undefined) {
+    return (
+      <section class="notice" aria-label="Why it does not go on">
+        <p>
+          <StateMark mark="retry" tone="retry" /> Slipway itself could not go on:{" "}
+          <Name>{trouble.message}</Name>
+        </p>
+        <p class="hint">
+          {trouble.isPaused ? (
+            "It waits until somebody resumes its workflow in the engine."
+          ) : trouble.nextTryAt === undefined || trouble.nextTryAt <= Date.now() ? (
+            "It is being tried again."
+          ) : (
+            <>
+              It tries again in <Since time={trouble.nextTryAt} />.
+            </>
+          )}
+        </p>
+      </section>
+    );
+  }
+  if (!isUnderWay(deployment) && status !== "deploying") return null;
+  const unwell = [
+    ...new Set(instances.filter((each) => each.status !== "healthy").map(({ region }) => region)),
+  ];
+  const words = {
+    awaiting_upload: "Its source is still on its way here. It may take an hour.",
+    queued:
+      queuePlace === undefined || queuePlace <= 1
+        ? "It is the next to be built."
+        : `Other builds come first: it has place ${queuePlace}.`,
+    building: steps.some(({ name }) => name === "end")
+      ? "It is built. The version before has ended for it, and its visitors wait."
+      : "It is being built. What is live stays live meanwhile.",
+    deploying:
+      unwell.length === 0
+        ? "Its instances start."
+        : `It waits until ${unwell.join(" and ")} ${unwell.length === 1 ? "answers" : "answer"}.`,
+    verifying: "It answers, and Slipway visits it before anybody else does.",
+  }[status as string];
+  return <p class="lead">{words}</p>;
+}

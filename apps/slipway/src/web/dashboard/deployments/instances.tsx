@@ -1,0 +1,72 @@
+/** What runs of a deployment, by region. */
+import { Name, StateMark, type State } from "@holdfast/console";
+import type { JSX } from "preact";
+
+import type { InstanceStatus } from "../../../model/interfaces/region.ts";
+import type { DeploymentDetail } from "../../../operations/views.ts";
+import { At, Since } from "../parts/times.tsx";
+
+const STATES: Readonly<Record<InstanceStatus, State>> = {
+  starting: { word: "Starts", mark: "run", tone: "run" },
+  healthy: { word: "Healthy", mark: "done", tone: "calm" },
+  restarting: { word: "Starts again", mark: "retry", tone: "retry" },
+  stopping: { word: "Stops", mark: "pause", tone: "calm" },
+};
+
+export function Instances({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element | null {
+  const { instances } = deployment;
+  if (instances.length === 0) return null;
+  return (
+    <>
+      <h2>Instances</h2>
+      <ul class="lines instances">
+        {instances.map((instance) => (
+          <InstanceRow key={`${instance.region} ${instance.index}`} instance={instance} />
+        ))}
+      </ul>
+    </>
+  );
+}
+
+type InstanceRowProps = { readonly instance: DeploymentDetail["instances"][number] };
+
+function InstanceRow({ instance }: InstanceRowProps): JSX.Element {
+  const { region, index, status, restarts, startedAt, lastExit } = instance;
+  const { mark, tone, word } = STATES[status];
+  return (
+    <li>
+      <span class="step">
+        <StateMark mark={mark} tone={tone} />{" "}
+        <b>
+          <Name>{region}</Name>
+          {index > 0 && ` ${index + 1}`}
+        </b>
+        <span class="note">
+          {word}
+          {startedAt !== undefined && (
+            <>
+              , for <Since time={startedAt} />
+            </>
+          )}
+        </span>
+        {restarts > 0 && (
+          <small>
+            {restarts} {restarts === 1 ? "restart" : "restarts"}
+          </small>
+        )}
+      </span>
+      {lastExit !== undefined && (
+        <details open={status !== "healthy"}>
+          <summary>
+            Ended <At time={lastExit.at} />: <Name>{lastExit.reason}</Name>
+          </summary>
+          {lastExit.lastLines.length > 0 && (
+            <pre tabIndex={0} aria-label={`Last lines of ${region}`} dir="ltr">
+              {lastExit.lastLines.join("\n")}
+            </pre>
+          )}
+        </details>
+      )}
+    </li>
+  );
+}

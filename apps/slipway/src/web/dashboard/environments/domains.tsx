@@ -1,0 +1,145 @@
+/** The host names of an environment that are the user's own, with their certificates. */
+import { errorText, fieldOf, Name, Question, StateMark } from "@holdfast/console";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import type { CertificateState } from "../../../model/interfaces/certificates.ts";
+import type { DomainView } from "../../../operations/domains.ts";
+import { useAnswer, useDeed } from "../frame/session.ts";
+import { Doing, isBusy } from "../parts/doing.tsx";
+import { HostLink } from "../parts/host-link.tsx";
+import { sendFrom } from "../parts/send-from.ts";
+import { At, Since } from "../parts/times.tsx";
+
+type DomainsProps = { readonly project: string; readonly environment: string };
+
+export function Domains({ project, environment }: DomainsProps): JSX.Element {
+  const place = { project, environment };
+  const { value: domains, error } = useAnswer(`domains ${project} ${environment}`, (api) =>
+    api.domains(place),
+  );
+  const { deed, perform } = useDeed(`domains ${project} ${environment}`);
+  const [asked, setAsked] = useState<string>();
+  const add = (event: SubmitEvent): void => {
+    event.preventDefault();
+    const form = event.target as HTMLFormElement;
+    const host = fieldOf(event, "host");
+    perform(`Adding ${host}`, (api) => sendFrom(form, api.addDomain(place, host)));
+  };
+  return (
+    <>
+      {error !== undefined && <p class="problem">{errorText(error)}</p>}
+      <ul class="lines settings">
+        {domains?.map((domain) => (
+          <Row
+            key={domain.host}
+            domain={domain}
+            isOff={isBusy(deed)}
+            onRemove={() => setAsked(domain.host)}
+            onOrder={() =>
+              perform(`Ordering a certificate for ${domain.host}`, (api) => api.addDomain(place, domain.host))
+            }
+          />
+        ))}
+      </ul>
+      {domains?.length === 0 && <p class="empty">Only Slipway's own address leads here.</p>}
+      <form class="setting" onSubmit={add}>
+        <label>
+          Host name of yours
+          <input
+            name="host"
+            required
+            placeholder="shop.example.com"
+            autocomplete="off"
+            autocapitalize="off"
+            spellcheck={false}
+            dir="ltr"
+          />
+        </label>
+        <button class="main" disabled={isBusy(deed)}>
+          Add it
+        </button>
+        <p class="soft">
+          Its DNS entry has to lead to this machine.
+          {domains?.some(({ certificate }) => certificate === undefined) === true &&
+            " Slipway serves no https: --tls-port starts that."}
+        </p>
+      </form>
+      <Doing deed={deed} />
+      {asked !== undefined && (
+        <Question
+          title={`Remove ${asked}?`}
+          yes="Remove it"
+          no="Keep it"
+          onYes={() => perform(`Removing ${asked}`, (api) => api.removeDomain(place, asked))}
+          onEnd={() => setAsked(undefined)}
+        >
+          <p>Visitors who come by this name find nothing any more.</p>
+        </Question>
+      )}
+    </>
+  );
+}
+
+type RowProps = {
+  readonly domain: DomainView;
+  readonly isOff: boolean;
+  readonly onRemove: () => void;
+  /** Tries again to get a certificate. */
+  readonly onOrder: () => void;
+};
+
+function Row({ domain, isOff, onRemove, onOrder }: RowProps): JSX.Element {
+  const { host, createdAt, certificate } = domain;
+  return (
+    <li>
+      <HostLink host={host} />
+      <span>{certificate !== undefined && <Certificate certificate={certificate} />}</span>
+      <small>
+        since <At time={createdAt} />
+      </small>
+      <button disabled={isOff} aria-label={`Remove ${host}`} onClick={onRemove}>
+        Remove…
+      </button>
+      {certificate?.problem !== undefined && (
+        <div class="trouble">
+          <p>
+            <Name>{certificate.problem}</Name> {certificate.hint}
+          </p>
+          {certificate.retryAt !== undefined && (
+            <p>
+              It is ordered again in <Since time={certificate.retryAt} />.{" "}
+              <button disabled={isOff} aria-label={`Order a certificate for ${host} now`} onClick={onOrder}>
+                Order it now
+              </button>
+            </p>
+          )}
+        </div>
+      )}
+    </li>
+  );
+}
+
+function Certificate({ certificate }: { readonly certificate: CertificateState }): JSX.Element {
+  const { issuer, validUntil, problem } = certificate;
+  if (issuer !== undefined && validUntil !== undefined) {
+    return (
+      <>
+        <StateMark {...(problem === undefined ? SAFE : EXPIRES)} /> Certificate of <Name>{issuer}</Name> until{" "}
+        <At time={validUntil} />
+      </>
+    );
+  }
+  return problem === undefined ? (
+    <>
+      <StateMark mark="run" tone="run" /> Its certificate is being ordered
+    </>
+  ) : (
+    <>
+      <StateMark mark="fail" tone="stop" /> No certificate: https does not work
+    </>
+  );
+}
+
+const SAFE = { mark: "done", tone: "calm" } as const;
+const EXPIRES = { mark: "retry", tone: "retry" } as const;

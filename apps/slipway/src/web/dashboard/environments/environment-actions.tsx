@@ -1,0 +1,80 @@
+/** What can be done with an environment as a whole. */
+import { goTo, Question } from "@holdfast/console";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import { PRODUCTION } from "../../../model/production.ts";
+import type { EnvironmentView } from "../../../operations/views.ts";
+import { useDeed, useDeployments } from "../frame/session.ts";
+import { Doing, isBusy } from "../parts/doing.tsx";
+import { earlierVersions } from "./earlier-versions.ts";
+import { SwitchQuestion } from "./switch-question.tsx";
+
+type EnvironmentActionsProps = { readonly project: string; readonly environment: EnvironmentView };
+
+export function EnvironmentActions({ project, environment }: EnvironmentActionsProps): JSX.Element | null {
+  const { name, live, isStopped, awaited, instances, latest } = environment;
+  const { deed, perform } = useDeed(`environment ${project} ${name}`);
+  const { value: deployments } = useDeployments(project, name);
+  const [asked, setAsked] = useState<"rollback" | "stop">();
+  const isOff = isBusy(deed);
+  const runs = live !== undefined && !isStopped && instances.all > 0;
+  const redeploy = (): void => {
+    if (latest === undefined) return;
+    let made: string | undefined;
+    perform(
+      "Deploying it again",
+      async (api) => {
+        made = (await api.redeploy(latest.id)).id;
+      },
+      () => made !== undefined && goTo(["deployments", made]),
+    );
+  };
+  const end = (): void => setAsked(undefined);
+  return (
+    <>
+      <div class="actions">
+        {live !== undefined && !runs && awaited === undefined && (
+          <button
+            class="main"
+            disabled={isOff}
+            onClick={() => perform("Starting it", (api) => api.wake({ project, environment: name }))}
+          >
+            Start
+          </button>
+        )}
+        {latest !== undefined && latest.status !== "awaiting_upload" && (
+          <button disabled={isOff} onClick={redeploy}>
+            Deploy again
+          </button>
+        )}
+        {earlierVersions(deployments).length > 0 && (
+          <button disabled={isOff} onClick={() => setAsked("rollback")}>
+            Roll back…
+          </button>
+        )}
+        {runs && (
+          <button disabled={isOff} onClick={() => setAsked("stop")}>
+            Stop…
+          </button>
+        )}
+      </div>
+      <Doing deed={deed} />
+      {asked === "rollback" && <SwitchQuestion project={project} environment={name} onEnd={end} />}
+      {asked === "stop" && (
+        <Question
+          title={`Stop ${project}${name === PRODUCTION ? "" : ` ${name}`}?`}
+          yes="Stop it"
+          no="Let it run"
+          onYes={() => perform("Stopping it", (api) => api.stop({ project, environment: name }))}
+          onEnd={end}
+        >
+          <p>
+            Its last requests end in peace. Then visitors are told that it is stopped, until somebody starts
+            it again.
+          </p>
+        </Question>
+      )}
+    </>
+  );
+}

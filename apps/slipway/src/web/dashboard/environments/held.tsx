@@ -1,0 +1,35 @@
+/** After a roll back: why deployments do not go live by themselves, and the way out. */
+import { Name, StateMark } from "@holdfast/console";
+import type { JSX } from "preact";
+
+import type { EnvironmentView } from "../../../operations/views.ts";
+import { useDeed } from "../frame/session.ts";
+import { isBusy } from "../parts/doing.tsx";
+import { At } from "../parts/times.tsx";
+
+type HeldProps = { readonly project: string; readonly environment: EnvironmentView };
+
+export function Held({ project, environment: { name, held } }: HeldProps): JSX.Element | null {
+  const { deed, perform } = useDeed(`environment ${project} ${name}`);
+  if (held === undefined) return null;
+  const { upTo, actor, at, reason } = held;
+  return (
+    <section class="notice" aria-label="Rolled back">
+      <p>
+        <StateMark mark="pause" tone="retry" /> <Name>{actor}</Name> rolled back, <At time={at} />
+        {reason !== undefined && (
+          <>
+            : <Name>{reason}</Name>
+          </>
+        )}
+        . Deployments up to #{upTo} do not go live by themselves any more. A newer one does, as always.
+      </p>
+      <button
+        disabled={isBusy(deed)}
+        onClick={() => perform("Ending that", (api) => api.unpin({ project, environment: name }))}
+      >
+        Let them go live again
+      </button>
+    </section>
+  );
+}

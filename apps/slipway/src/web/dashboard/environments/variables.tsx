@@ -1,0 +1,99 @@
+/** The variables of an environment. Values of secrets can be set, and never read. */
+import { errorText, fieldOf, Name } from "@holdfast/console";
+import type { JSX } from "preact";
+
+import type { VariableView } from "../../../operations/variables.ts";
+import { useAnswer, useDeed } from "../frame/session.ts";
+import { Doing, isBusy } from "../parts/doing.tsx";
+import { sendFrom } from "../parts/send-from.ts";
+import { At } from "../parts/times.tsx";
+
+type PlaceProps = { readonly project: string; readonly environment: string };
+
+export function Variables({ project, environment }: PlaceProps): JSX.Element {
+  const place = { project, environment };
+  const { value: variables, error } = useAnswer(
+    `variables ${project} ${environment}`,
+    (api) => api.variables(place),
+    ({ kind }) => kind === undefined || kind === "variable",
+  );
+  const { deed, perform } = useDeed(`variables ${project} ${environment}`);
+  const set = (event: SubmitEvent): void => {
+    event.preventDefault();
+    const form = event.target as HTMLFormElement;
+    const name = fieldOf(event, "name");
+    const fields = new FormData(form);
+    const given = fields.get("value");
+    const value = typeof given === "string" ? given : "";
+    const isSecret = fields.has("secret");
+    perform(name === "" ? "Setting them" : `Setting ${name}`, (api) =>
+      sendFrom(
+        form,
+        name === ""
+          ? api.importVariables(place, { file: value, isSecret })
+          : api.setVariable(place, name, { value, isSecret }),
+      ),
+    );
+  };
+  return (
+    <>
+      <p class="lead">The next deployment gets them as they are then. What runs keeps those that it has.</p>
+      {error !== undefined && <p class="problem">{errorText(error)}</p>}
+      <ul class="lines settings">
+        {variables?.map((variable) => (
+          <Row
+            key={variable.name}
+            variable={variable}
+            isOff={isBusy(deed)}
+            onRemove={() =>
+              perform(`Removing ${variable.name}`, (api) => api.removeVariable(place, variable.name))
+            }
+          />
+        ))}
+      </ul>
+      {variables?.length === 0 && <p class="empty">There are none.</p>}
+      <form class="setting" onSubmit={set}>
+        <label>
+          Name
+          <input name="name" autocomplete="off" autocapitalize="off" spellcheck={false} dir="ltr" />
+        </label>
+        <label>
+          Value
+          <textarea name="value" rows={2} autocomplete="off" spellcheck={false} dir="ltr" />
+        </label>
+        <label class="choice">
+          <input type="checkbox" name="secret" defaultChecked /> Secret: nobody can read it here again
+        </label>
+        <button class="main" disabled={isBusy(deed)}>
+          Set it
+        </button>
+        <p class="soft">Without a name, the value can be a whole .env file.</p>
+      </form>
+      <Doing deed={deed} />
+    </>
+  );
+}
+
+type RowProps = {
+  readonly variable: VariableView;
+  readonly isOff: boolean;
+  readonly onRemove: () => void;
+};
+
+function Row({ variable, isOff, onRemove }: RowProps): JSX.Element {
+  const { name, value, isSecret, changedAt } = variable;
+  return (
+    <li>
+      <code>
+        <Name>{name}</Name>
+      </code>
+      <span>{isSecret ? <span class="soft">secret</span> : <Name>{value ?? ""}</Name>}</span>
+      <small>
+        <At time={changedAt} />
+      </small>
+      <button disabled={isOff} aria-label={`Remove ${name}`} onClick={onRemove}>
+        Remove
+      </button>
+    </li>
+  );
+}

@@ -1,0 +1,87 @@
+/** The machine that Slipway runs on: what runs where, and how much room is left. */
+import { errorText, Name, shownCount, StateMark } from "@holdfast/console";
+import type { ComponentChildren, JSX } from "preact";
+
+import type { MachineView } from "../../../operations/machine.ts";
+import { Page } from "../frame/page.tsx";
+import { useAnswer } from "../frame/session.ts";
+
+const BYTES_PER_GB = 1_000_000_000;
+/** From this share on, somebody should make room. */
+const HIGH = 0.9;
+
+export function MachinePage(): JSX.Element {
+  const { value: machine, error } = useAnswer("machine", (api) => api.machine());
+  if (machine === undefined) {
+    return (
+      <Page title="Machine" heading="This machine">
+        <p class="lead">{error !== undefined && errorText(error)}</p>
+      </Page>
+    );
+  }
+  const { regions, instances, disk } = machine;
+  return (
+    <Page title="Machine" heading={headingOf(machine)}>
+      <dl class="room">
+        <Room name="Instances" used={instances.wanted} size={instances.max}>
+          {shownCount(instances.wanted)} of {shownCount(instances.max)} that may run
+        </Room>
+        <Room name="Disk of the data directory" used={disk.size - disk.free} size={disk.size}>
+          {shownSize(disk.free)} of {shownSize(disk.size)} are free
+        </Room>
+      </dl>
+      <h2>Regions</h2>
+      <ul class="lines">
+        {regions.map(({ name, instances: all, healthy }) => (
+          <li key={name}>
+            <span class="step">
+              <StateMark {...(healthy === all ? FINE : UNWELL)} />
+              <b>
+                <Name>{name}</Name>
+              </b>
+              <span class="note">{healthText(all, healthy)}</span>
+            </span>
+          </li>
+        ))}
+      </ul>
+    </Page>
+  );
+}
+
+function healthText(all: number, healthy: number): string {
+  if (all === 0) return "Nothing runs there";
+  if (healthy < all) return `${healthy} of ${all} instances are healthy`;
+  return all === 1 ? "Its instance is healthy" : `${all} instances, all healthy`;
+}
+
+const FINE = { mark: "done", tone: "calm" } as const;
+const UNWELL = { mark: "retry", tone: "retry" } as const;
+
+type RoomProps = {
+  readonly name: string;
+  readonly used: number;
+  readonly size: number;
+  readonly children: ComponentChildren;
+};
+
+function Room({ name, used, size, children }: RoomProps): JSX.Element {
+  return (
+    <div>
+      <dt>{name}</dt>
+      <dd>
+        {children}
+        <meter aria-label={name} max={size} high={HIGH * size} optimum={0} value={used} />
+      </dd>
+    </div>
+  );
+}
+
+function headingOf({ instances, disk }: MachineView): string {
+  if (disk.free < (1 - HIGH) * disk.size) return "The disk of this machine is nearly full";
+  if (instances.wanted >= instances.max) return "No more instances may run on this machine";
+  return "This machine has room for more";
+}
+
+function shownSize(bytes: number): string {
+  return `${shownCount(Math.floor(bytes / BYTES_PER_GB))} GB`;
+}

@@ -1,0 +1,41 @@
+/** What visitors of an environment find, as a mark and in words. */
+import type { State } from "@holdfast/console";
+
+import { troubleWords } from "../../../model/instance-trouble.ts";
+import type { EnvironmentView } from "../../../operations/views.ts";
+
+/** `words` follow its name. */
+type Life = State & { readonly words: string };
+
+const NEVER: Life = {
+  word: "Nothing is live yet",
+  words: "has never been live",
+  mark: "wait",
+  tone: "calm",
+};
+const STOPPED: Life = { word: "Stopped by somebody", words: "is stopped", mark: "pause", tone: "calm" };
+const AWAITED: Life = {
+  word: "Visitors wait for the next version",
+  words: "is being replaced, and its visitors wait",
+  mark: "pause",
+  tone: "retry",
+};
+const ASLEEP: Life = {
+  word: "Sleeps",
+  words: "sleeps until somebody visits it",
+  mark: "pause",
+  tone: "calm",
+};
+export const DELETED: Life = { word: "Off the net", words: "is off the net", mark: "off", tone: "stop" };
+const LIVE: Life = { word: "Live", words: "is live", mark: "done", tone: "run" };
+
+export function lifeOf({ live, isStopped, awaited, instances }: EnvironmentView): Life {
+  const { all, healthy, trouble } = instances;
+  if (live === undefined) return NEVER;
+  if (isStopped) return STOPPED;
+  if (awaited !== undefined) return AWAITED;
+  if (all === 0) return ASLEEP;
+  if (trouble === undefined && healthy > 0) return LIVE;
+  const words = trouble === undefined ? "does not answer" : troubleWords(trouble);
+  return { word: `${words.charAt(0).toUpperCase()}${words.slice(1)}`, words, mark: "fail", tone: "stop" };
+}

@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { FAILURES } from "../../../model/failure-codes.ts";
+import type { DeploymentView, EnvironmentView } from "../../../operations/views.ts";
+import { needOf } from "./need.ts";
+
+const latest: DeploymentView = {
+  id: "shop-2",
+  project: "shop",
+  environment: "production",
+  environmentId: "env",
+  number: 2,
+  status: "ready",
+  isLive: true,
+  host: "shop-2.localhost",
+  source: { kind: "directory", directory: "/shop" },
+  trigger: "cli",
+  actor: "ada",
+  createdAt: 0,
+};
+const well: EnvironmentView = {
+  id: "env",
+  name: "production",
+  hosts: ["shop.localhost"],
+  live: "shop-2",
+  instances: { all: 2, healthy: 2 },
+  latest,
+  isStopped: false,
+};
+
+it("only what runs badly, has failed or is held needs somebody", () => {
+  assert.equal(needOf(well), undefined);
+  assert.equal(needOf({ ...well, isStopped: true, instances: { all: 0, healthy: 0 } }), undefined);
+  assert.match(needOf({ ...well, instances: { all: 2, healthy: 0 } })?.word ?? "", /None/);
+  assert.match(needOf({ ...well, instances: { all: 2, healthy: 1 } })?.word ?? "", /1 of its 2/);
+  const trouble = { kind: "end", reason: "exit code 1" } as const;
+  const crashing = { ...well, instances: { all: 1, healthy: 1, trouble } };
+  assert.equal(needOf(crashing)?.word, "It ends again and again: exit code 1.");
+  const failure = {
+    code: "build_command_failed",
+    message: "",
+    lines: [],
+    ...FAILURES.build_command_failed,
+  } as const;
+  const failed = { ...latest, status: "failed", isLive: false, failure } as const;
+  assert.match(needOf({ ...well, latest: failed })?.word ?? "", /own build failed/);
+  assert.match(needOf({ ...well, held: { upTo: 2, actor: "ada", at: 0 } })?.word ?? "", /rolled back/);
+});

@@ -1,0 +1,25 @@
+/** What of an environment needs somebody, as a mark and a sentence. The most urgent comes first. */
+import type { State } from "@holdfast/console";
+
+import { troubleWords } from "../../../model/instance-trouble.ts";
+import type { EnvironmentView } from "../../../operations/views.ts";
+import { isUnderWay } from "./deployment-state.ts";
+
+export function needOf(environment: EnvironmentView): State | undefined {
+  const { live, latest, instances, isStopped, held } = environment;
+  const { all, healthy, trouble } = instances;
+  const shouldRun = live !== undefined && !isStopped;
+  if (shouldRun && trouble !== undefined) return bad(`It ${troubleWords(trouble)}: ${trouble.reason}.`);
+  if (shouldRun && all > 0 && healthy === 0) return bad("None of its instances answers.");
+  if (latest?.status === "failed")
+    return bad(`Its newest deployment failed: ${latest.failure?.meaning ?? ""}`);
+  if (shouldRun && healthy < all && latest !== undefined && !isUnderWay(latest))
+    return bad(`${all - healthy} of its ${all} instances ${all - healthy === 1 ? "does" : "do"} not answer.`);
+  if (held === undefined) return undefined;
+  const word = "It was rolled back: what was deployed before that does not go live by itself.";
+  return { word, mark: "pause", tone: "retry" };
+}
+
+function bad(word: string): State {
+  return { word, mark: "fail", tone: "stop" };
+}

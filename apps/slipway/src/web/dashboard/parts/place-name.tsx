@@ -1,0 +1,22 @@
+import { Name } from "@holdfast/console";
+import type { JSX } from "preact";
+
+import { PRODUCTION } from "../../../model/production.ts";
+import type { DeploymentView } from "../../../operations/views.ts";
+
+type PlaceNameProps = Pick<DeploymentView, "project" | "environment">;
+
+/** "shop", and of a preview "shop next". */
+export function PlaceName({ project, environment }: PlaceNameProps): JSX.Element {
+  return (
+    <>
+      <Name>{project}</Name>
+      {environment !== PRODUCTION && (
+        <>
+          {" "}
+          <Name>{environment}</Name>
+        </>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,32 @@
+/** Where a deployment comes from. */
+import { linkTo, Name } from "@holdfast/console";
+import type { JSX } from "preact";
+
+import type { DeploymentSource } from "../../../model/deployment-source.ts";
+
+const COMMIT_CHARACTERS = 7;
+
+export function SourceText({ source }: { readonly source: DeploymentSource }): JSX.Element {
+  switch (source.kind) {
+    case "directory":
+      return <Name>{source.directory}</Name>;
+    case "upload":
+      return <>an upload</>;
+    case "git":
+      return (
+        <>
+          <Name>{source.branch}</Name> <code>{source.commit.slice(0, COMMIT_CHARACTERS)}</code>{" "}
+          {source.message !== undefined && <Name>{source.message.split("\n", 1)[0] ?? ""}</Name>}
+        </>
+      );
+    case "deployment":
+      return (
+        <>
+          the source of{" "}
+          <a href={linkTo(["deployments", source.deployment])}>
+            <Name>{source.deployment}</Name>
+          </a>
+        </>
+      );
+  }
+}

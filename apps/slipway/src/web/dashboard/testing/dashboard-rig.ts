@@ -1,0 +1,96 @@
+/** The dashboard in a browser, with the real API and operations over ports that remember. */
+import { execFileSync } from "node:child_process";
+import { appendFileSync, mkdirSync } from "node:fs";
+import { join } from "node:path";
+
+import { freePort, TemporaryDirectory } from "@holdfast/testkit";
+import type { Browser, BrowserContextOptions, Page } from "playwright-core";
+
+import { launch } from "../../../../../../packages/console/src/testing/browser.ts";
+import { findHardToUse, openTab } from "../../../../../../packages/console/src/testing/tabs.ts";
+import { World } from "../../../testing/world.ts";
+import { ApiServer } from "../../api/api-server.ts";
+import { productOf } from "../../api/testing/api-rig.ts";
+import { dashboardPage } from "../dashboard-page.ts";
+
+const ROOT = join(import.meta.dirname, "../../../../../..");
+
+export class DashboardRig implements AsyncDisposable {
+  readonly world: World;
+  readonly browser: Browser;
+  readonly #logs = new TemporaryDirectory();
+  /** What the browser complained about. */
+  readonly complaints: string[] = [];
+  #server: ApiServer;
+  #port = 0;
+
+  private constructor(world: World, browser: Browser) {
+    this.world = world;
+    this.browser = browser;
+    this.#server = serverOf(world, this.#logs.path);
+  }
+
+  static async start(): Promise<DashboardRig> {
+    execFileSync(process.execPath, [join(ROOT, "tools/package/library.mjs"), "dashboard"]);
+    const rig = new DashboardRig(await World.open(), await launch());
+    rig.#port = await freePort();
+    await rig.openServer();
+    return rig;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.browser.close();
+    await this.closeServer();
+    await this.world[Symbol.asyncDispose]();
+    this.#logs[Symbol.dispose]();
+  }
+
+  /** What a build or the instances in a region have printed. */
+  print(deployment: string, source: string, text: string): void {
+    const folder = join(this.#logs.path, deployment);
+    mkdirSync(folder, { recursive: true });
+    appendFileSync(join(folder, `${source}.log`), text);
+  }
+
+  get url(): string {
+    return `http://localhost:${this.#port}`;
+  }
+
+  closeServer(): Promise<void> {
+    return this.#server.close();
+  }
+
+  /** On the same port each time. */
+  async openServer(): Promise<void> {
+    this.#server = serverOf(this.world, this.#logs.path);
+    await this.#server.listen(this.#port);
+  }
+
+  /** A tab at the place behind "#". */
+  async open(hash: string, look?: BrowserContextOptions, blocked: readonly string[] = []): Promise<Page> {
+    const { browser, complaints } = this;
+    const page = await openTab({ browser, complaints, blocked, ...(look === undefined ? {} : { look }) });
+    await page.goto(`${this.url}/#${hash}`);
+    return page;
+  }
+
+  /** See `findHardToUse`. */
+  hardToUse(
+    paths: readonly string[],
+    prepare?: (page: Page, path: string) => Promise<void>,
+  ): Promise<readonly string[]> {
+    const open = (look: BrowserContextOptions): Promise<Page> =>
+      this.open("/", look, ["**/v1/events*", "**/logs*"]);
+    return findHardToUse(open, this.url, paths, prepare);
+  }
+}
+
+function serverOf(world: World, logs: string): ApiServer {
+  return new ApiServer({
+    product: productOf(world, logs),
+    page: dashboardPage,
+    onWarning: (message) => {
+      throw new Error(message);
+    },
+  });
+}

@@ -1,0 +1,156 @@
+/** Tokens, with which people and programs on other machines use this Slipway. */
+import { CopyButton, errorText, fieldOf, Name, Question } from "@holdfast/console";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import { ROLES, type Role } from "../../../model/roles.ts";
+import type { NewToken, TokenView } from "../../../operations/tokens.ts";
+import { Page } from "../frame/page.tsx";
+import { useAnswer, useDeed } from "../frame/session.ts";
+import { Doing, isBusy } from "../parts/doing.tsx";
+import { sendFrom } from "../parts/send-from.ts";
+import { At } from "../parts/times.tsx";
+
+const ALLOWS: Readonly<Record<Role, string>> = {
+  read: "see everything",
+  deploy: "deploy, switch versions, set variables",
+  admin: "everything, also delete projects",
+};
+
+export function TokensPage(): JSX.Element {
+  const { value: tokens, error } = useAnswer(
+    "tokens",
+    (api) => api.tokens(),
+    () => false, // No event speaks of them.
+  );
+  const { deed, perform } = useDeed("tokens");
+  const [made, setMade] = useState<NewToken>();
+  const [asked, setAsked] = useState<TokenView>();
+  const create = (event: SubmitEvent): void => {
+    event.preventDefault();
+    const form = event.target as HTMLFormElement;
+    const name = fieldOf(event, "name");
+    const role = ROLES.find((each) => each === fieldOf(event, "role")) ?? "deploy";
+    perform(`Making a token for ${name}`, async (api) =>
+      setMade(await sendFrom(form, api.createToken({ name, role }))),
+    );
+  };
+  const remove = ({ id, name }: TokenView): void => {
+    perform(
+      `Revoking ${name}`,
+      (api) => api.removeToken(id),
+      () => setMade((last) => (last?.id === id ? undefined : last)),
+    );
+  };
+  return (
+    <Page title="Tokens" heading="Tokens">
+      <p class="lead">
+        People and programs on other machines need one: to sign in here, for the commands and the API, and as
+        the password of <code>git push</code>.
+      </p>
+      {made !== undefined && <Made token={made} onEnd={() => setMade(undefined)} />}
+      {error !== undefined && <p class="problem">{errorText(error)}</p>}
+      <ul class="lines settings">
+        {tokens?.map((token) => (
+          <Row key={token.id} token={token} isOff={isBusy(deed)} onRevoke={() => setAsked(token)} />
+        ))}
+      </ul>
+      {tokens?.length === 0 && <p class="empty">There are none.</p>}
+      {tokens !== undefined && <NewTokenForm isOff={isBusy(deed)} onSubmit={create} />}
+      <Doing deed={deed} />
+      {asked !== undefined && (
+        <Question
+          title={`Revoke the token of ${asked.name}?`}
+          yes="Revoke it"
+          no="Keep it"
+          isFinal
+          onYes={() => remove(asked)}
+          onEnd={() => setAsked(undefined)}
+        >
+          <p>Whoever uses it is refused from then on. What was done with it stays.</p>
+        </Question>
+      )}
+    </Page>
+  );
+}
+
+type RowProps = {
+  readonly token: TokenView;
+  readonly isOff: boolean;
+  readonly onRevoke: () => void;
+};
+
+function Row({ token: { name, role, usedAt }, isOff, onRevoke }: RowProps): JSX.Element {
+  return (
+    <li>
+      <strong>
+        <Name>{name}</Name>
+      </strong>
+      <span>{role}</span>
+      <small>
+        {usedAt === undefined ? (
+          "never used"
+        ) : (
+          <>
+            last used <At time={usedAt} />
+          </>
+        )}
+      </small>
+      <button disabled={isOff} aria-label={`Revoke ${name}`} onClick={onRevoke}>
+        Revoke…
+      </button>
+    </li>
+  );
+}
+
+type NewTokenFormProps = {
+  readonly isOff: boolean;
+  readonly onSubmit: (event: SubmitEvent) => void;
+};
+
+function NewTokenForm({ isOff, onSubmit }: NewTokenFormProps): JSX.Element {
+  return (
+    <form class="setting" onSubmit={onSubmit}>
+      <label>
+        Who or what it is for
+        <input name="name" required placeholder="ci" autocomplete="off" spellcheck={false} />
+      </label>
+      <label>
+        It may
+        <select name="role">
+          {ROLES.map((role) => (
+            <option key={role} value={role} selected={role === "deploy"}>
+              {role}: {ALLOWS[role]}
+            </option>
+          ))}
+        </select>
+      </label>
+      <button class="main" disabled={isOff}>
+        Make it
+      </button>
+    </form>
+  );
+}
+
+type MadeProps = { readonly token: NewToken; readonly onEnd: () => void };
+
+function Made({ token: { name, token }, onEnd }: MadeProps): JSX.Element {
+  return (
+    <section class="notice" aria-label={`Token of ${name}`}>
+      <p role="status">
+        The token of{" "}
+        <b>
+          <Name>{name}</Name>
+        </b>
+        . Keep it: it is not shown again.
+      </p>
+      <pre tabIndex={0} aria-label="Token" dir="ltr">
+        {token}
+      </pre>
+      <div class="actions">
+        <CopyButton text={token} />
+        <button onClick={onEnd}>I have it</button>
+      </div>
+    </section>
+  );
+}

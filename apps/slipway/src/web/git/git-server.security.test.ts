@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import { Repositories } from "../../machine/repositories.ts";
+import { GitServer } from "./git-server.ts";
+
+test("a web page cannot push, and no name leads out of the folder of repositories", async () => {
+  const repositories = new Repositories(new TemporaryDirectory().path);
+  const fail = (): never => assert.fail("it was let in");
+  const server = new GitServer({ repositories, target: { prepare: fail, accept: fail }, onWarning: fail });
+  const push = (headers: Readonly<Record<string, string>>, project = "shop") =>
+    server.answer(
+      new Request(`http://127.0.0.1/git/${project}/git-receive-pack`, {
+        method: "POST",
+        headers,
+        body: "0000",
+      }),
+      "ada",
+    );
+  const type = "application/x-git-receive-pack-request";
+  assert.equal((await push({ "content-type": "text/plain" })).status, 403);
+  assert.equal((await push({ "content-type": type, origin: "http://evil.example" })).status, 403);
+  assert.equal((await push({ "content-type": type, "sec-fetch-site": "cross-site" })).status, 403);
+  assert.equal((await push({ "content-type": type }, "..%2Fx")).status, 404);
+  assert.equal((await push({ "content-type": type }, "--bare")).status, 404);
+  assert.throws(() => repositories.pathOf("../x"), /no name of a project/);
+});

@@ -1,0 +1,207 @@
+import { TerminalError, type Context, type RetryOptions } from "@holdfast/sdk";
+
+import type { Reader } from "../database/database.ts";
+import { transition } from "../database/transition.ts";
+import { RUNNING } from "../model/deployment-status.ts";
+import type { Address } from "../model/interfaces/region.ts";
+import { ownCommand, parsePlan, type Plan } from "../model/plan.ts";
+import { readVariables } from "./desired-state.ts";
+import { shownStep, type Ports } from "./machine.ts";
+import { regionNamed } from "./regions.ts";
+
+const VISIT_RETRY: RetryOptions = { attempts: 5, initial: "100ms", max: "1s" };
+const VISIT_TIMEOUT = "1m";
+const STATUS_SERVER_ERROR = 500;
+
+interface Facts {
+  readonly plan: Plan;
+  readonly host: string;
+  readonly environment: string;
+  /** It has never run: its release command is due. */
+  readonly isFirstTime: boolean;
+}
+
+/**
+ * Starts a deployment, and resolves when it is healthy and its front page answers. Nobody but Slipway has visited it by then. The
+ * caller gives it up if this fails.
+ */
+export async function bringUp(ctx: Context, ports: Ports, deployment: string): Promise<void> {
+  const facts = await ctx.run(`look at ${deployment}`, () => factsOf(ports, deployment));
+  const { plan } = facts;
+  if (facts.isFirstTime && plan.release !== undefined) await release(ctx, ports, deployment, facts);
+  await shownStep(ctx, ports, { deployment, name: "start", describe: () => plan.regions.join(", ") }, () =>
+    start(ports, deployment),
+  );
+  await untilHealthy(ctx, ports, deployment, plan);
+  await visit(ctx, ports, deployment, facts.host);
+}
+
+async function factsOf({ database, baseDomain, instancesMax }: Ports, deployment: string): Promise<Facts> {
+  const row = await database.read
+    .selectFrom("deployment")
+    .innerJoin("environment", "environment.id", "deployment.environmentId")
+    .select(["deployment.plan", "deployment.status", "environment.label", "environment.id"])
+    .where("deployment.id", "=", deployment)
+    .executeTakeFirst();
+  const plan = parsePlan(row?.plan ?? null);
+  if (row === undefined || plan === undefined) throw gone(deployment);
+  const isFirstTime = row.status === "queued" || row.status === "building";
+  // `start` looks, too. But what a release command changes stays changed, so it should not run for nothing.
+  if (isFirstTime && plan.release !== undefined) await assertRoom(database.read, deployment, instancesMax);
+  return { plan, host: `${row.label}.${baseDomain}`, environment: row.id, isFirstTime };
+}
+
+/** Runs, for example, the migrations of a new version. If it fails, the version before goes on. */
+function release(ctx: Context, ports: Ports, deployment: string, facts: Facts): Promise<void> {
+  const { plan, host, environment } = facts;
+  const { release: command = "", artifact, start: startCommand, folder } = plan;
+  return shownStep(
+    ctx,
+    ports,
+    {
+      deployment,
+      name: "release",
+      isOnce: true,
+      retry: { attempts: 1 },
+      describe: () => ownCommand(command),
+    },
+    async ({ signal }) => {
+      const row = await ports.database.read
+        .selectFrom("deployment")
+        .select("variables")
+        .where("id", "=", deployment)
+        .executeTakeFirstOrThrow();
+      const region = regionNamed(ports.regions, plan.regions[0] ?? "");
+      const own = readVariables(ports.secrets, row.variables, environment);
+      // It may compile something, such as the migration itself.
+      await ports.caches.use((caches) => {
+        const variables = { ...caches, ...own };
+        const spec = { deployment, host, artifact, start: startCommand, variables, files: environment };
+        return region.runOnce(folder === undefined ? spec : { ...spec, folder }, command, signal);
+      });
+    },
+  );
+}
+
+/** Makes the folder that it runs in. For an application with many dependencies, that takes longer than its start. */
+export async function unpack({ database, regions }: Ports, deployment: string): Promise<void> {
+  const row = await database.read
+    .selectFrom("deployment")
+    .select(["plan", "environmentId"])
+    .where("id", "=", deployment)
+    .executeTakeFirst();
+  const plan = parsePlan(row?.plan ?? null);
+  if (row === undefined || plan === undefined) throw gone(deployment);
+  const version = { deployment, artifact: plan.artifact, files: row.environmentId };
+  await Promise.all(plan.regions.map((name) => regionNamed(regions, name).prepare(version)));
+}
+
+/** From here on its instances are wanted, if there is room for them. */
+async function start(ports: Ports, deployment: string): Promise<void> {
+  const { database, clock, desired, instancesMax } = ports;
+  await unpack(ports, deployment); // Before, because the time to become healthy is limited.
+  await database.change(async (change) => {
+    await assertRoom(change, deployment, instancesMax);
+    const { status } = await change
+      .selectFrom("deployment")
+      .select("status")
+      .where("id", "=", deployment)
+      .executeTakeFirstOrThrow();
+    if (RUNNING.includes(status)) return;
+    const isStarted = await transition(change, {
+      deployment,
+      from: ["queued", "building", "stopped"],
+      to: "deploying",
+      at: clock.now(),
+    });
+    if (!isStarted) throw gone(deployment);
+  });
+  await desired.apply();
+}
+
+/** In the same transaction as the start: of two that fit only alone, one is refused. */
+async function assertRoom(reader: Reader, deployment: string, instancesMax: number): Promise<void> {
+  const others = await reader
+    .selectFrom("deployment")
+    .select(({ fn }) => fn.sum<number | null>("instances").as("sum"))
+    .where("status", "in", RUNNING)
+    .where("id", "!=", deployment)
+    .executeTakeFirstOrThrow();
+  const { instances } = await reader
+    .selectFrom("deployment")
+    .select("instances")
+    .where("id", "=", deployment)
+    .executeTakeFirstOrThrow();
+  const running = Number(others.sum ?? 0);
+  if (running + instances <= instancesMax) return;
+  throw new TerminalError(
+    `${deployment} needs ${instances} instances. ${running} run already, and ${instancesMax} are allowed on this machine.`,
+    { code: "quota_exceeded", status: 409 },
+  );
+}
+
+/** All regions at once. With "all but one", one of them may come later: its region goes on trying. */
+async function untilHealthy(ctx: Context, ports: Ports, deployment: string, plan: Plan): Promise<void> {
+  const failuresMax = plan.settings.ready === "all but one" && plan.regions.length > 1 ? 1 : 0;
+  let failures = 0;
+  const waits = plan.regions.map(async (name) => {
+    try {
+      await shownStep(
+        ctx,
+        ports,
+        { deployment, name: `healthy ${name}`, describe: addressText },
+        ({ signal }) => regionNamed(ports.regions, name).whenHealthy(deployment, signal),
+      );
+    } catch (error) {
+      failures += 1;
+      if (failures > failuresMax || !(error instanceof TerminalError)) throw error;
+    }
+  });
+  await Promise.all(waits);
+}
+
+function addressText({ host, port }: Address): string {
+  return `${host}:${port}`;
+}
+
+/** Asks for the front page as a visitor does: through the edge, by the host name, but before the host name leads there. */
+function visit(ctx: Context, ports: Ports, deployment: string, host: string): Promise<number> {
+  const { clock, database, edge } = ports;
+  return shownStep(
+    ctx,
+    ports,
+    {
+      deployment,
+      name: "visit",
+      retry: VISIT_RETRY,
+      timeout: VISIT_TIMEOUT,
+      describe: (status) => `http://${host} answers ${status}`,
+    },
+    async ({ signal, attempt }) => {
+      const isFine = await database.change((change) =>
+        transition(change, { deployment, from: ["deploying"], to: "verifying", at: clock.now() }),
+      );
+      if (!isFine && !(await isReady(ports, deployment))) throw gone(deployment);
+      const { status } = await edge.visit(host, signal, deployment);
+      if (status < STATUS_SERVER_ERROR) return status;
+      const message = `The front page of ${deployment} answers ${status}, so nobody was sent there.`;
+      if (attempt === VISIT_RETRY.attempts)
+        throw new TerminalError(message, { code: "smoke_failed", status: 422 });
+      throw new Error(message);
+    },
+  );
+}
+
+async function isReady({ database }: Ports, deployment: string): Promise<boolean> {
+  const row = await database.read
+    .selectFrom("deployment")
+    .select("status")
+    .where("id", "=", deployment)
+    .executeTakeFirst();
+  return row?.status === "ready";
+}
+
+/** Somebody has ended it meanwhile: its status says who and why. */
+function gone(deployment: string): TerminalError {
+  return new TerminalError(`${deployment} has been ended meanwhile.`, { code: "ended", status: 409 });
+}

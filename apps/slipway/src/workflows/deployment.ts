@@ -1,0 +1,222 @@
+import { TerminalError, workflow, type RetryOptions, type WorkflowContext } from "@holdfast/sdk";
+
+import type { ActivationRequest } from "../database/activate.ts";
+import { transition } from "../database/transition.ts";
+import type { DeploymentStatus } from "../model/deployment-status.ts";
+import type { Built } from "../model/interfaces/builder.ts";
+import { shownFiles, type Tree } from "../model/interfaces/tree-store.ts";
+import { parsePlan, planOf } from "../model/plan.ts";
+import { PRODUCTION } from "../model/production.ts";
+import { properties, schema } from "../model/schema.ts";
+import { bringUp } from "./bring-up.ts";
+import { readVariables } from "./desired-state.ts";
+import { failureOf, giveUp } from "./give-up.ts";
+import { shownStep, type Ports } from "./machine.ts";
+import { environmentActivate } from "./references.ts";
+
+export interface DeployRequest {
+  readonly deployment: string;
+}
+
+export interface DeployResult {
+  readonly deployment: string;
+  /** Host name of its environment. */
+  readonly host: string;
+  readonly artifact: string;
+  /** "held": it is ready, and has to be promoted, because its environment was rolled back meanwhile. */
+  readonly outcome: "live" | "held";
+  /** The deployment that was live before. */
+  readonly previous?: string;
+}
+
+/** After these, the upload is looked for: the message that it is complete may have been lost. */
+const UPLOAD_LOOKS = ["30s", "90s", "8m", "20m", "30m"] as const;
+/** For Slipway's own failures. A build that fails by itself is not repeated. */
+const BUILD_RETRY: RetryOptions = { attempts: 3, initial: "1s" };
+const SHOWN_DIGEST = "sha256:".length + 12;
+
+type Ctx = WorkflowContext<{ readonly uploaded: typeof uploadedTree }>;
+
+const deployRequest = schema<DeployRequest>(
+  "a request for a deployment",
+  (value): value is DeployRequest => typeof properties(value)["deployment"] === "string",
+);
+
+const uploadedTree = schema<Tree>("the description of a stored source", (value): value is Tree => {
+  const { digest, files, bytes } = properties(value);
+  return typeof digest === "string" && typeof files === "number" && typeof bytes === "number";
+});
+
+/**
+ * Brings a deployment on its way, from its source to its visitors. Every step is recorded, so after any interruption it goes on behind
+ * the last one that had ended. If it fails for good, its status says so, and all that runs of it follows from the status.
+ */
+export function defineDeployment(ports: Ports) {
+  return workflow(
+    "deployment",
+    { input: deployRequest, key: ({ deployment }) => deployment, promises: { uploaded: uploadedTree } },
+    async (ctx, { deployment }): Promise<DeployResult> => {
+      try {
+        await awaitSource(ctx, ports, deployment);
+        await build(ctx, ports, deployment);
+        const { environment, host, artifact, isBeside } = await ctx.run("look", () =>
+          placeOf(ports, deployment),
+        );
+        // Beside the live version, so that a slow start keeps nobody from switching. Versions that keep files start one after another.
+        if (isBeside) await bringUp(ctx, ports, deployment);
+        const request: ActivationRequest = {
+          id: deployment,
+          kind: "deploy",
+          deployment,
+          actor: "deployment",
+        };
+        const { outcome, from } = await ctx.call(environmentActivate, environment, request);
+        if (outcome === "superseded") throw superseded(deployment);
+        const previous = from === undefined || from === deployment ? {} : { previous: from };
+        return { deployment, host, artifact, outcome: outcome === "held" ? "held" : "live", ...previous };
+      } catch (error) {
+        await ctx.run("give up", () => giveUp(ports, deployment, failureOf(error)));
+        throw error;
+      }
+    },
+  );
+}
+
+/** The upload runs outside of this workflow. It may have ended already, or end within the hour. */
+async function awaitSource(ctx: Ctx, ports: Ports, deployment: string): Promise<void> {
+  const isThere = await ctx.run("look for the source", () => holdSource(ports, deployment));
+  if (isThere) return;
+  for (const patience of UPLOAD_LOOKS) {
+    const uploaded = await ctx.promise("uploaded").get({ timeout: patience });
+    if (uploaded.ok) return ctx.run("source", () => noteSource(ports, deployment, uploaded.value));
+    if (uploaded.reason === "rejected") {
+      throw new TerminalError(uploaded.error.message, { code: "source_not_found", status: 422 });
+    }
+    const found = await ctx.run("look for the upload", () => ports.uploads.find(deployment));
+    if (found !== null) return ctx.run("source", () => noteSource(ports, deployment, found));
+  }
+  throw new TerminalError("The source did not arrive within an hour.", {
+    code: "upload_expired",
+    status: 408,
+  });
+}
+
+/** Whether the source is known, as with the source of an earlier deployment. This one keeps it as well then. */
+async function holdSource({ database, store }: Ports, deployment: string): Promise<boolean> {
+  const row = await database.read
+    .selectFrom("deployment")
+    .select("sourceDigest")
+    .where("id", "=", deployment)
+    .executeTakeFirst();
+  const digest = row?.sourceDigest ?? null;
+  if (digest === null) return false;
+  if (await store.hold(digest, deployment)) return true;
+  throw new TerminalError("The source is no longer stored.", { code: "source_not_found", status: 410 });
+}
+
+async function noteSource({ database, clock }: Ports, deployment: string, { digest }: Tree): Promise<void> {
+  await database.change(async (change) => {
+    await change
+      .updateTable("deployment")
+      .set({ sourceDigest: digest })
+      .where("id", "=", deployment)
+      .execute();
+    await advance(change, deployment, "awaiting_upload", "queued", clock.now());
+  });
+}
+
+async function build(ctx: Ctx, ports: Ports, deployment: string): Promise<void> {
+  const { builder, database, clock, secrets, regions } = ports;
+  await shownStep(
+    ctx,
+    ports,
+    { deployment, name: "build", isOnce: true, retry: BUILD_RETRY, describe: describeBuild },
+    async ({ signal, idempotencyKey: key }): Promise<Built> => {
+      const row = await database.read
+        .selectFrom("deployment")
+        .innerJoin("environment", "environment.id", "deployment.environmentId")
+        .select(["deployment.sourceDigest", "deployment.source", "deployment.variables"])
+        .select(["deployment.trigger", "environment.id as environment", "environment.name"])
+        .where("deployment.id", "=", deployment)
+        .executeTakeFirstOrThrow();
+      const { folder } = properties(JSON.parse(row.source));
+      const built = await builder.build(
+        {
+          deployment,
+          source: row.sourceDigest ?? "",
+          key,
+          isFresh: row.trigger === "redeploy",
+          variables: readVariables(secrets, row.variables, row.environment),
+          priority: row.name === PRODUCTION ? "production" : "preview",
+          onBegin: () =>
+            database.change((change) => advance(change, deployment, "queued", "building", clock.now())),
+          ...(typeof folder === "string" ? { folder } : {}),
+        },
+        signal,
+      );
+      const plan = planOf(
+        built,
+        regions.map(({ name }) => name),
+      );
+      await database.change((change) =>
+        change
+          .updateTable("deployment")
+          .set({ plan: JSON.stringify(plan), instances: plan.regions.length * plan.settings.instances })
+          .where("id", "=", deployment)
+          .execute(),
+      );
+      return built;
+    },
+  );
+}
+
+function describeBuild({ artifact, isCached }: Built): string {
+  return `${shownFiles(artifact)}, ${artifact.digest.slice(0, SHOWN_DIGEST)}${isCached ? ", built before" : ""}`;
+}
+
+async function advance(
+  change: Parameters<typeof transition>[0],
+  deployment: string,
+  from: DeploymentStatus,
+  to: DeploymentStatus,
+  at: number,
+): Promise<void> {
+  const isOnItsWay = await transition(change, { deployment, from: [from], to, at });
+  if (isOnItsWay) return;
+  const { status } = await change
+    .selectFrom("deployment")
+    .select("status")
+    .where("id", "=", deployment)
+    .executeTakeFirstOrThrow();
+  // A step that is executed again finds what came of its first execution.
+  const isOver = status === "cancelled" || status === "superseded" || status === "failed";
+  if (isOver) throw new TerminalError(`${deployment} is ${status}.`, { code: "ended", status: 409 });
+}
+
+/** Where it goes, and whether it can start while the live version runs. */
+async function placeOf({ database, regions, baseDomain }: Ports, deployment: string) {
+  const row = await database.read
+    .selectFrom("deployment")
+    .innerJoin("environment", "environment.id", "deployment.environmentId")
+    .select(["environment.id", "environment.label", "environment.liveId", "deployment.plan"])
+    .where("deployment.id", "=", deployment)
+    .executeTakeFirstOrThrow();
+  const { liveId } = row;
+  const keeps = liveId === null ? [] : await Promise.all(regions.map((region) => region.keepsFiles(liveId)));
+  return {
+    environment: row.id,
+    host: `${row.label}.${baseDomain}`,
+    artifact: parsePlan(row.plan)?.artifact ?? "",
+    isBeside: !keeps.includes(true),
+  };
+}
+
+function superseded(deployment: string): TerminalError {
+  return new TerminalError(
+    `A newer deployment has been live already, so ${deployment} was not sent any visitors.`,
+    {
+      code: "superseded_by_newer",
+      status: 409,
+    },
+  );
+}

@@ -1,0 +1,155 @@
+import type { Database } from "../database/database.ts";
+import { RUNNING } from "../model/deployment-status.ts";
+import type { Edge, EdgeRoute } from "../model/interfaces/edge.ts";
+import type { InstanceSpec, Region } from "../model/interfaces/region.ts";
+import type { Secrets } from "../model/interfaces/secrets.ts";
+import { parsePlan } from "../model/plan.ts";
+
+/** All of the same moment have the same version. */
+type Route = Omit<EdgeRoute, "version">;
+
+export interface DesiredStateParts {
+  readonly database: Database;
+  readonly secrets: Secrets;
+  readonly regions: readonly Region[];
+  readonly edge: Edge;
+  /** What follows the label in the host names of deployments and environments: "localhost". */
+  readonly baseDomain: string;
+  readonly onWarning: (message: string) => void;
+}
+
+/**
+ * Tells regions and edge what the database says. What runs, and where visitors go, follows from it alone. So a change is a change of
+ * rows, and then `apply`. After a crash between the two, the next `apply` makes up for it.
+ */
+export class DesiredState {
+  readonly #parts: DesiredStateParts;
+  #generation = 0;
+  #running: Promise<void> = Promise.resolve();
+  /** Begins when `#running` has ended. Who asks meanwhile shares it. */
+  #next: Promise<void> | undefined = undefined;
+  /** Host names that led somewhere when the edge was last told. */
+  readonly #told = new Set<string>();
+
+  constructor(parts: DesiredStateParts) {
+    this.#parts = parts;
+  }
+
+  /** Resolves when everything that was committed before this call has been passed on. */
+  apply(): Promise<void> {
+    this.#next ??= this.#running.then(() => {
+      this.#next = undefined;
+      this.#running = this.#pass().catch((error: unknown) => {
+        this.#parts.onWarning(`Regions and edge were not told of a change: ${String(error)}`);
+      });
+      return this.#running;
+    });
+    return this.#next;
+  }
+
+  async #pass(): Promise<void> {
+    const { regions, edge } = this.#parts;
+    this.#generation += 1;
+    const wanted = await this.#wanted();
+    for (const region of regions) {
+      const instances = wanted.filter(({ where }) => where.includes(region.name)).map(({ spec }) => spec);
+      region.apply({ generation: this.#generation, instances });
+    }
+    const routes = await this.#routes(wanted.map(({ spec }) => spec));
+    for (const host of this.#told) if (!routes.has(host)) routes.set(host, { deployment: undefined });
+    this.#told.clear();
+    for (const [host, route] of routes) {
+      edge.route(host, { ...route, version: this.#generation });
+      if (route.deployment !== undefined) this.#told.add(host);
+    }
+  }
+
+  /** The deployments that have to run, and their regions. */
+  async #wanted(): Promise<readonly { readonly where: readonly string[]; readonly spec: InstanceSpec }[]> {
+    const { database, secrets, baseDomain, onWarning } = this.#parts;
+    const rows = await database.read
+      .selectFrom("deployment")
+      .innerJoin("environment", "environment.id", "deployment.environmentId")
+      .select(["deployment.id", "deployment.plan", "deployment.variables", "deployment.environmentId"])
+      .select(["environment.label", "environment.liveId", "environment.replacingId"])
+      .where("deployment.status", "in", RUNNING)
+      .orderBy("deployment.createdAt")
+      .orderBy("deployment.number")
+      .execute();
+    const running = new Set(rows.map(({ id }) => id));
+    return rows.flatMap((row) => {
+      // It gets the files of the one that it replaces, which has to end first.
+      const isTooEarly =
+        row.replacingId === row.id && row.liveId !== null && row.liveId !== row.id && running.has(row.liveId);
+      const plan = parsePlan(row.plan);
+      if (isTooEarly || plan === undefined) return [];
+      try {
+        const variables = readVariables(secrets, row.variables, row.environmentId);
+        const { artifact, start, folder, settings, regions: where } = plan;
+        const spec = {
+          deployment: row.id,
+          host: `${row.label}.${baseDomain}`,
+          artifact,
+          start,
+          count: settings.instances,
+          variables,
+          files: row.environmentId,
+          ...(folder === undefined ? {} : { folder }),
+          ...(settings.health === undefined ? {} : { health: settings.health }),
+        };
+        return [{ where, spec }];
+      } catch (error) {
+        onWarning(`${row.id} cannot run: ${error instanceof Error ? error.message : String(error)}`);
+        return [];
+      }
+    });
+  }
+
+  /** Where each host name leads. Deployments that run have one of their own, so that they can be seen before they are live. */
+  async #routes(running: readonly InstanceSpec[]): Promise<Map<string, Route>> {
+    const { database, baseDomain } = this.#parts;
+    const environments = await database.read
+      .selectFrom("environment")
+      .innerJoin("project", "project.id", "environment.projectId")
+      .leftJoin("deletion", "deletion.id", "project.deletionId")
+      .select(["environment.id", "environment.label", "environment.liveId", "environment.port"])
+      .select(["environment.isStopped", "environment.replacingId", "deletion.dueAt"])
+      .execute();
+    const domains = await database.read.selectFrom("domain").select(["host", "environmentId"]).execute();
+    const routes = new Map<string, Route>();
+    for (const { deployment } of running) routes.set(`${deployment}.${baseDomain}`, { deployment });
+    for (const row of environments) {
+      const route: Route = {
+        deployment: row.liveId ?? undefined,
+        ...stateOf(row),
+        ...(row.port === null ? {} : { port: row.port }),
+      };
+      routes.set(`${row.label}.${baseDomain}`, route);
+      const { port: _, ...others } = route;
+      for (const { host, environmentId } of domains) if (environmentId === row.id) routes.set(host, others);
+    }
+    return routes;
+  }
+}
+
+function stateOf(row: {
+  readonly dueAt: number | null;
+  readonly isStopped: number;
+  readonly replacingId: string | null;
+}): Pick<EdgeRoute, "state" | "reason"> {
+  if (row.dueAt !== null) {
+    const day = new Date(row.dueAt).toISOString().slice(0, "yyyy-mm-dd".length);
+    return { state: "offline", reason: `It is to be deleted on ${day}.` };
+  }
+  if (row.isStopped === 1) return { state: "offline", reason: "It was stopped." };
+  return row.replacingId === null ? {} : { state: "held" };
+}
+
+/** The variables that a deployment was begun with. */
+export function readVariables(
+  secrets: Secrets,
+  sealed: string,
+  environment: string,
+): Readonly<Record<string, string>> {
+  return sealed === "" ? {} : (JSON.parse(secrets.open(sealed, environment)) as Record<string, string>);
+}

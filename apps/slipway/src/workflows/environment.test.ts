@@ -1,0 +1,228 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { whenServed } from "../operations/when-served.ts";
+import { World } from "../testing/world.ts";
+import { liveText } from "../text/deployment-report.ts";
+
+const HOST = "shop.localhost";
+
+/** `first` is live and keeps files, so it ends before `second` starts. */
+async function beginReplacing(world: World) {
+  const [region] = world.ports.regions;
+  const first = await world.deploy();
+  region.keeping.add(first);
+  const second = await world.begin();
+  return { region, first, second };
+}
+
+describe("an environment", () => {
+  it("makes one switch of two hundred requests for the same deployment", async () => {
+    await using world = await World.open();
+    const first = await world.deploy();
+    const second = await world.deploy();
+    const { id, live } = await world.production();
+    assert.equal(live, second);
+    const clicks = Array.from({ length: 200 }, () => world.environments.promote(first, { actor: "ada" }));
+    const outcomes = (await Promise.all(clicks)).map(({ outcome }) => outcome);
+    assert.equal(outcomes.filter((outcome) => outcome === "switch").length, 1);
+    assert.equal(outcomes.filter((outcome) => outcome === "unchanged").length, 199);
+    assert.deepEqual(
+      (await world.views.history(id)).map(({ toId, routeVersion }) => [toId, routeVersion]),
+      [
+        [first, 3],
+        [second, 2],
+        [first, 1],
+      ],
+    );
+    await world.advance("1s");
+    assert.deepEqual(world.ports.regions[0].running, [first]);
+  });
+
+  it("is rolled back once, however often somebody clicks, and starts again what had stopped", async () => {
+    await using world = await World.open();
+    const first = await world.deploy();
+    await world.deploy();
+    const third = await world.deploy();
+    const { id } = await world.production();
+    const clicks = Array.from({ length: 20 }, () =>
+      world.environments.rollBack(id, { actor: "ada", seen: third }),
+    );
+    const switches = (await Promise.all(clicks)).filter(({ outcome }) => outcome === "switch");
+    assert.equal(switches.length, 1);
+    const live = (await world.production()).live;
+    assert.notEqual(live, third);
+    assert.notEqual(live, first);
+    assert.equal(await world.statusOf(live ?? ""), "ready");
+  });
+
+  it("does not lead to a deployment that was under way when it was rolled back, but to later ones", async () => {
+    await using world = await World.open();
+    const first = await world.deploy();
+    await world.deploy();
+    const late = await world.begin();
+    world.ports.regions[0].slow.add(late);
+    await world.advance("1s");
+    const { id } = await world.production();
+    await world.environments.rollBack(id, { actor: "ada", reason: "orders fail" });
+    world.ports.regions[0].slow.clear();
+    world.ports.regions[0].changed();
+    await world.advance("10s");
+    const { live, held } = await world.production();
+    assert.equal(live, first);
+    assert.deepEqual([held?.actor, held?.reason], ["ada", "orders fail"]);
+    assert.equal(await world.statusOf(late), "stopped");
+    await world.environments.promote(late, { actor: "ada" });
+    assert.equal((await world.production()).live, late);
+    assert.equal((await world.production()).held, undefined);
+    const next = await world.deploy();
+    assert.equal((await world.production()).live, next);
+  });
+
+  it("keeps a replaced version warm as long as its settings say", async () => {
+    await using world = await World.open();
+    world.ports.builder.settings = { keepWarmMs: 60_000 };
+    const first = await world.deploy();
+    const second = await world.deploy();
+    await world.advance("30s");
+    assert.deepEqual(world.ports.regions[0].running, [first, second]);
+    await world.environments.promote(first, { actor: "ada" });
+    await world.advance("10s");
+    await world.environments.promote(second, { actor: "ada" });
+    // The call of the first switch comes now, and finds that it has been live again since.
+    await world.advance("40s");
+    assert.deepEqual(world.ports.regions[0].running, [first, second]);
+    await world.advance("30s");
+    assert.deepEqual(world.ports.regions[0].running, [second]);
+  });
+
+  it("ends a version that keeps files before the next one starts, and holds its visitors", async () => {
+    await using world = await World.open();
+    const [region] = world.ports.regions;
+    const first = await world.deploy();
+    region.keeping.add(first);
+    const second = await world.deploy();
+    assert.deepEqual(region.history, [[first], [], [second]]);
+    assert.deepEqual(region.prepared.get(second), [first], "nobody waits until it is unpacked");
+    assert.deepEqual(
+      world.ports.edge.changes.filter((change) => change.startsWith(HOST)),
+      [`${HOST} -> nothing`, `${HOST} -> ${first}`, `${HOST} -> held`, `${HOST} -> ${second}`],
+    );
+  });
+
+  it("says that visitors wait while a version that keeps files is replaced", async () => {
+    await using world = await World.open();
+    const { region, first, second } = await beginReplacing(world);
+    region.slow.add(second);
+    await world.advance("1s");
+    assert.equal((await world.production()).awaited, second);
+    const live = await world.views.deployment(first);
+    assert.ok(live !== undefined);
+    assert.equal(liveText(live), `live, but its visitors wait for ${second}`);
+    await world.deployments.cancel(second, "ada");
+    await world.advance("10s");
+    assert.equal((await world.production()).awaited, undefined);
+  });
+
+  it("goes back to a version that keeps files when the next one fails", async () => {
+    await using world = await World.open();
+    const { region, first, second } = await beginReplacing(world);
+    region.broken.set(second, "the harbour is closed");
+    await world.advance("1m");
+    assert.equal((await world.views.deployment(second))?.failure?.code, "region_unhealthy");
+    assert.deepEqual(region.history, [[first], [], [second], [], [first]]);
+    assert.equal((await world.production()).live, first);
+    assert.equal(await world.statusOf(first), "ready");
+    assert.equal(world.ports.edge.changes.at(-1), `${HOST} -> ${first}`);
+  });
+
+  for (const end of ["fails", "is cancelled"] as const) {
+    it(`has all the time it needs to start the version before again when the next one ${end}`, async () => {
+      await using world = await World.open();
+      const { region, first, second } = await beginReplacing(world);
+      if (end === "fails") region.broken.set(second, "the harbour is closed");
+      else region.slow.add(second);
+      region.slow.add(first);
+      await world.advance("5s");
+      if (end === "is cancelled") await world.deployments.cancel(second, "ada");
+      await world.advance("5s");
+      assert.deepEqual(region.running, [first]);
+      await world.look();
+      await world.advance("10s");
+      await world.look();
+      region.slow.clear();
+      region.changed();
+      await world.advance("10s");
+      assert.deepEqual(region.running, [first]);
+      assert.equal(await world.statusOf(first), "ready");
+      assert.equal((await world.views.deployment(first))?.failure, undefined);
+    });
+  }
+
+  it("lets visitors in again when an operator kills a replacement", async () => {
+    await using world = await World.open();
+    const { region, first, second } = await beginReplacing(world);
+    region.slow.add(second);
+    await world.advance("1s");
+    assert.deepEqual(region.running, [second]);
+    const { invocationId } = await world.ports.database.read
+      .selectFrom("deployment")
+      .select("invocationId")
+      .where("id", "=", second)
+      .executeTakeFirstOrThrow();
+    // Ends the call that it waits for, too.
+    await world.engine.engine.propose({ kind: "kill", id: invocationId ?? "" });
+    await world.look();
+    await world.advance("10s");
+    assert.deepEqual(region.running, [first]);
+    assert.equal(world.ports.edge.routes.get(HOST)?.state, undefined);
+    assert.equal(await world.statusOf(second), "failed");
+  });
+
+  it("is stopped and started again by its user", async () => {
+    await using world = await World.open();
+    const live = await world.deploy();
+    const { id } = await world.production();
+    await world.environments.stop(id, "ada");
+    assert.deepEqual(world.ports.regions[0].running, []);
+    assert.equal(world.ports.edge.routes.get(HOST)?.state, "offline");
+    await world.environments.wake(id, { actor: "ada" });
+    assert.deepEqual(world.ports.regions[0].running, [live]);
+    assert.equal(world.ports.edge.routes.get(HOST)?.state, undefined);
+  });
+
+  it("knows why it could not start again, until it can", async () => {
+    await using world = await World.open();
+    const live = await world.deploy();
+    const { id } = await world.production();
+    await world.environments.stop(id, "ada");
+    world.ports.regions[0].broken.set(live, "the harbour is closed");
+    await assert.rejects(world.environments.wake(id, { actor: "ada" }));
+    const served = () =>
+      whenServed(world.core, world.views, { host: HOST, live }, AbortSignal.timeout(5_000));
+    await assert.rejects(served(), /the harbour is closed/);
+    world.ports.regions[0].broken.clear();
+    await world.environments.wake(id, { actor: "ada" });
+    await served();
+    assert.equal((await world.views.deployment(live))?.failure, undefined);
+  });
+
+  it("that is a preview is stopped when nobody visits it, and production is not", async () => {
+    await using world = await World.open();
+    const live = await world.deploy();
+    const preview = await world.deploy({ environment: "next" });
+    world.ports.edge.visits.set("shop-next.localhost", world.engine.clock.now());
+    await world.advance("59m");
+    await world.look();
+    assert.deepEqual(world.ports.regions[0].running, [live, preview]);
+    await world.advance("2m");
+    await world.look();
+    assert.deepEqual(world.ports.regions[0].running, [live]);
+    // Its visitors are not sent away: the next one starts it again.
+    assert.equal(world.ports.edge.routes.get("shop-next.localhost")?.deployment, preview);
+    const { environments } = world;
+    await Promise.all(Array.from({ length: 5 }, () => environments.wakeForVisitor(preview)));
+    await world.advance("5s");
+    assert.deepEqual(world.ports.regions[0].running, [live, preview]);
+  });
+});

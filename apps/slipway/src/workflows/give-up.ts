@@ -1,0 +1,40 @@
+import { CancelledError, TerminalError } from "@holdfast/sdk";
+
+import type { DeploymentFailure } from "../database/transition.ts";
+import { transition } from "../database/transition.ts";
+import { UNDER_WAY } from "../model/deployment-status.ts";
+import { isFailureCode } from "../model/failure-codes.ts";
+import { describeFailure } from "../model/failure.ts";
+import type { Ports } from "./machine.ts";
+
+/**
+ * Ends a deployment that cannot go on, and with it everything that runs of it. What was live before is only stopped: it can be started
+ * again. Changes nothing if the deployment has ended already, for example because somebody cancelled it.
+ */
+export async function giveUp(
+  ports: Pick<Ports, "database" | "clock" | "desired">,
+  deployment: string,
+  failure: DeploymentFailure,
+): Promise<void> {
+  const at = ports.clock.now();
+  await ports.database.change(async (change) => {
+    const row = await change
+      .selectFrom("deployment")
+      .select("liveAt")
+      .where("id", "=", deployment)
+      .executeTakeFirst();
+    if (row === undefined) return;
+    if (row.liveAt === null)
+      await transition(change, { deployment, from: UNDER_WAY, to: "failed", at, failure });
+    else
+      await transition(change, { deployment, from: ["deploying", "verifying"], to: "stopped", at, failure });
+  });
+  await ports.desired.apply();
+}
+
+export function failureOf(error: unknown): DeploymentFailure {
+  const { message, lines } = describeFailure(error);
+  if (error instanceof CancelledError) return { code: "engine_killed", message };
+  const code = error instanceof TerminalError && isFailureCode(error.code) ? error.code : "internal";
+  return { code, message, lines };
+}

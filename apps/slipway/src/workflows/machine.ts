@@ -1,0 +1,67 @@
+import type { Context, RunOptions, StepContext } from "@holdfast/sdk";
+
+import type { Database } from "../database/database.ts";
+import type { Builder } from "../model/interfaces/builder.ts";
+import type { Caches } from "../model/interfaces/caches.ts";
+import type { Certificates } from "../model/interfaces/certificates.ts";
+import type { Clock } from "../model/interfaces/clock.ts";
+import type { Edge } from "../model/interfaces/edge.ts";
+import type { ObjectStore } from "../model/interfaces/object-store.ts";
+import type { Region } from "../model/interfaces/region.ts";
+import type { Secrets } from "../model/interfaces/secrets.ts";
+import type { StepRecorder } from "../model/interfaces/step-recorder.ts";
+import type { TreeStore } from "../model/interfaces/tree-store.ts";
+import type { Uploads } from "../model/interfaces/uploads.ts";
+import type { Workspace } from "../model/interfaces/workspace.ts";
+import type { DesiredState } from "./desired-state.ts";
+
+/** What the durable part works with. */
+export interface Ports {
+  readonly database: Database;
+  readonly desired: DesiredState;
+  readonly clock: Clock;
+  readonly secrets: Secrets;
+  readonly builder: Builder;
+  readonly store: TreeStore;
+  readonly uploads: Uploads;
+  readonly objects: ObjectStore;
+  readonly edge: Edge;
+  /** Undefined if the edge does not listen for TLS. */
+  readonly certificates: Certificates | undefined;
+  readonly regions: readonly Region[];
+  readonly recorder: StepRecorder;
+  readonly workspace: Workspace;
+  readonly baseDomain: string;
+  readonly caches: Caches;
+  /** Most instances of all deployments that may run at a time. */
+  readonly instancesMax: number;
+}
+
+export interface ShownStep<Result> extends RunOptions<Result> {
+  readonly deployment: string;
+  readonly name: string;
+  /** Takes long or must not be repeated: even if the workflow begins again, its result is used. Its name is unique in the deployment. */
+  readonly isOnce?: boolean;
+  /** For people. */
+  readonly describe?: (result: Result) => string;
+}
+
+/**
+ * A step that people see on the deployment's page, with every attempt. Its result must fit in JSON.
+ *
+ * Steps without a line there are plain `ctx.run`.
+ */
+export function shownStep<Result>(
+  ctx: Context,
+  ports: Ports,
+  { deployment, name, isOnce = false, describe, ...options }: ShownStep<Result>,
+  work: (step: StepContext) => Promise<Result>,
+): Promise<Result> {
+  const execute = (step: StepContext): Promise<Result> =>
+    ports.recorder.record(
+      { deployment, name, key: isOnce ? `once:${name}` : step.idempotencyKey },
+      () => work(step),
+      describe,
+    );
+  return ctx.run(name, execute as never, options) as Promise<Result>;
+}

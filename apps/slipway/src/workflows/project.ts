@@ -1,0 +1,240 @@
+import { object, type ObjectContext } from "@holdfast/sdk";
+
+import { recordDeed } from "../database/audit.ts";
+import type { Change } from "../database/database.ts";
+import { appendEvent } from "../database/event-log.ts";
+import { transition } from "../database/transition.ts";
+import { RUNNING, UNDER_WAY } from "../model/deployment-status.ts";
+import type { Ports } from "./machine.ts";
+import { deleteDeployment } from "./preview.ts";
+import { environmentActivate, projectPurge } from "./references.ts";
+
+export interface DeletionRequest {
+  /** Given by the caller: the same id is the same deletion. */
+  readonly id: string;
+  /** When everything is deleted, ms since the epoch. Until then it can be restored. */
+  readonly dueAt: number;
+  readonly actor: string;
+  readonly reason?: string;
+}
+
+export type DeletionOutcome =
+  | { readonly kind: "scheduled"; readonly id: string; readonly dueAt: number }
+  /** It was to be deleted already: this changes nothing. */
+  | { readonly kind: "unchanged"; readonly id: string; readonly dueAt: number };
+
+/**
+ * A project, as far as its end is concerned. Its handlers run one at a time: of a restore and the deletion at the same moment, whichever
+ * comes first wins.
+ */
+export function defineProject(ports: Ports) {
+  const { database, desired, clock } = ports;
+  return object("project", {
+    /** Takes the project off the net, and plans to delete it. */
+    delete: async (ctx, request: DeletionRequest): Promise<DeletionOutcome> => {
+      const outcome = await ctx.run("schedule", async () => {
+        const scheduled = await database.change((change) => schedule(change, ctx.key, request, clock.now()));
+        await desired.apply();
+        return scheduled;
+      });
+      if (outcome.kind === "unchanged") return outcome;
+      const delay = `${Math.max(0, outcome.dueAt - (await ctx.date.now()))}ms` as const;
+      const purge = await ctx.send(projectPurge, ctx.key, outcome.id, { delay, id: outcome.id });
+      await ctx.run("note the call", () => noteCall(ports, outcome.id, purge.invocationId));
+      return outcome;
+    },
+
+    /** Takes the deletion back. Returns false if there is none, or if it is too late. */
+    restore: async (ctx, actor: string): Promise<boolean> => {
+      const restored = await ctx.run("restore", async () => {
+        const found = await database.change((change) => restore(change, ctx.key, actor, clock.now()));
+        await desired.apply();
+        return found;
+      });
+      if (restored === null) return false;
+      if (restored.call !== null) ctx.cancel(restored.call);
+      for (const { environment, live } of restored.stopped)
+        await wake(ctx, environment, live, restored.id, actor);
+      return true;
+    },
+
+    /** Deletes everything that belongs to the project. Each step can be repeated, and the rows go last. */
+    purge: async (ctx, deletion: string): Promise<void> => {
+      const deployments = await ctx.run("begin", () =>
+        database.change((change) => beginPurge(change, ctx.key, deletion)),
+      );
+      if (deployments === null) return;
+      for (const deployment of deployments) {
+        await ctx.run(`delete ${deployment}`, () => deleteDeployment(ports, deployment));
+      }
+      await ctx.run("delete files", () => deleteFiles(ports, ctx.key));
+      await ctx.run("delete rows", async () => {
+        await database.change((change) => deleteRows(change, ctx.key, deletion));
+        await desired.apply();
+      });
+    },
+  });
+}
+
+async function wake(
+  ctx: ObjectContext,
+  environment: string,
+  deployment: string,
+  deletion: string,
+  actor: string,
+): Promise<void> {
+  const id = `restore:${deletion}:${deployment}`;
+  await ctx.send(environmentActivate, environment, { id, kind: "wake", deployment, actor }, { id });
+}
+
+async function schedule(
+  change: Change,
+  projectId: string,
+  { id, dueAt, actor, reason }: DeletionRequest,
+  at: number,
+): Promise<DeletionOutcome> {
+  const project = await change
+    .selectFrom("project")
+    .leftJoin("deletion", "deletion.id", "project.deletionId")
+    .select(["project.name", "deletion.id as deletionId", "deletion.dueAt"])
+    .where("project.id", "=", projectId)
+    .executeTakeFirstOrThrow();
+  if (project.deletionId !== null) {
+    // The step may have been executed before: then this is its own work.
+    const kind = project.deletionId === id ? "scheduled" : "unchanged";
+    return { kind, id: project.deletionId, dueAt: project.dueAt ?? dueAt };
+  }
+  await change
+    .insertInto("deletion")
+    .values({
+      id,
+      projectId,
+      projectName: project.name,
+      state: "scheduled",
+      dueAt,
+      actor,
+      reason: reason ?? null,
+      createdAt: at,
+      invocationId: null,
+    })
+    .execute();
+  await change.updateTable("project").set({ deletionId: id }).where("id", "=", projectId).execute();
+  await grow(change, projectId);
+  await stopAll(change, projectId, at);
+  await appendEvent(change, {
+    at,
+    projectId,
+    kind: "deletion",
+    detail: { state: "scheduled", dueAt, actor },
+  });
+  const detail = { dueAt, ...(reason === undefined ? {} : { reason }) };
+  await recordDeed(change, { at, actor, action: "delete", target: project.name, detail });
+  return { kind: "scheduled", id, dueAt };
+}
+
+/** Its host names get another page. */
+async function grow(change: Change, projectId: string): Promise<void> {
+  await change
+    .updateTable("environment")
+    .set((row) => ({ routeVersion: row("routeVersion", "+", 1) }))
+    .where("projectId", "=", projectId)
+    .execute();
+}
+
+async function stopAll(change: Change, projectId: string, at: number): Promise<void> {
+  const running = await change
+    .selectFrom("deployment")
+    .innerJoin("environment", "environment.id", "deployment.environmentId")
+    .select(["deployment.id", "deployment.status", "deployment.liveAt"])
+    .where("environment.projectId", "=", projectId)
+    .where("deployment.status", "in", [...new Set([...UNDER_WAY, ...RUNNING])])
+    .execute();
+  const failure = { code: "project_deleted", message: "Its project is to be deleted." } as const;
+  for (const { id: deployment, status, liveAt } of running) {
+    const wasReady = status === "ready" || liveAt !== null;
+    await transition(
+      change,
+      wasReady
+        ? { deployment, from: [status], to: "stopped", at }
+        : { deployment, from: UNDER_WAY, to: "cancelled", at, failure },
+    );
+  }
+}
+
+async function noteCall({ database }: Ports, deletion: string, invocationId: string): Promise<void> {
+  await database.change((change) =>
+    change.updateTable("deletion").set({ invocationId }).where("id", "=", deletion).execute(),
+  );
+}
+
+/** Null when there is nothing to restore. */
+async function restore(change: Change, projectId: string, actor: string, at: number) {
+  const deletion = await change
+    .selectFrom("deletion")
+    .innerJoin("project", "project.deletionId", "deletion.id")
+    .select(["deletion.id", "deletion.state", "deletion.invocationId as call", "project.name"])
+    .where("project.id", "=", projectId)
+    .executeTakeFirst();
+  if (deletion?.state !== "scheduled") return null;
+  await change.updateTable("deletion").set({ state: "restored" }).where("id", "=", deletion.id).execute();
+  await change.updateTable("project").set({ deletionId: null }).where("id", "=", projectId).execute();
+  await grow(change, projectId);
+  await appendEvent(change, { at, projectId, kind: "deletion", detail: { state: "restored", actor } });
+  await recordDeed(change, { at, actor, action: "restore", target: deletion.name });
+  const environments = await change
+    .selectFrom("environment")
+    .select(["id as environment", "liveId"])
+    .where("projectId", "=", projectId)
+    .where("isStopped", "=", 0)
+    .execute();
+  const stopped = environments.flatMap(({ environment, liveId }) =>
+    liveId === null ? [] : [{ environment, live: liveId }],
+  );
+  return { id: deletion.id, call: deletion.call, stopped };
+}
+
+/** The deployments to delete. Null when the project was restored, or deleted by another call. */
+async function beginPurge(
+  change: Change,
+  projectId: string,
+  deletion: string,
+): Promise<readonly string[] | null> {
+  const row = await change.selectFrom("deletion").selectAll().where("id", "=", deletion).executeTakeFirst();
+  if (row?.state !== "scheduled" && row?.state !== "purging") return null;
+  await change.updateTable("deletion").set({ state: "purging" }).where("id", "=", deletion).execute();
+  const deployments = await change
+    .selectFrom("deployment")
+    .innerJoin("environment", "environment.id", "deployment.environmentId")
+    .select("deployment.id")
+    .where("environment.projectId", "=", projectId)
+    .execute();
+  return deployments.map(({ id }) => id);
+}
+
+async function deleteFiles({ database, workspace }: Ports, projectId: string): Promise<void> {
+  const environments = await database.read
+    .selectFrom("environment")
+    .select("id")
+    .where("projectId", "=", projectId)
+    .execute();
+  for (const { id } of environments) await workspace.removeFiles(id);
+}
+
+async function deleteRows(change: Change, projectId: string, deletion: string): Promise<void> {
+  const environments = await change
+    .selectFrom("environment")
+    .select("id")
+    .where("projectId", "=", projectId)
+    .execute();
+  const ids = environments.map(({ id }) => id);
+  if (ids.length > 0) {
+    const deployments = change.selectFrom("deployment").select("id").where("environmentId", "in", ids);
+    await change.deleteFrom("step").where("deploymentId", "in", deployments).execute();
+    for (const table of ["activation", "variable", "domain", "deployment"] as const)
+      await change.deleteFrom(table).where("environmentId", "in", ids).execute();
+    await change.deleteFrom("environment").where("id", "in", ids).execute();
+  }
+  await change.deleteFrom("event").where("projectId", "=", projectId).execute();
+  await change.deleteFrom("project").where("id", "=", projectId).execute();
+  await change.updateTable("deletion").set({ state: "done" }).where("id", "=", deletion).execute();
+}

@@ -1,0 +1,28 @@
+import type { Servable } from "@holdfast/sdk";
+
+import { defineDeployment } from "./deployment.ts";
+import { defineEnvironment } from "./environment.ts";
+import type { Ports } from "./machine.ts";
+import { defineProject } from "./project.ts";
+import { defineRetirement } from "./retirement.ts";
+
+export interface Services {
+  readonly deployment: ReturnType<typeof defineDeployment>;
+  readonly environment: ReturnType<typeof defineEnvironment>;
+  readonly project: ReturnType<typeof defineProject>;
+  readonly retirement: ReturnType<typeof defineRetirement>;
+}
+
+/** The durable part of Slipway, on the given ports. */
+export function defineServices(ports: Ports): Services {
+  return {
+    deployment: defineDeployment(ports),
+    environment: defineEnvironment(ports),
+    project: defineProject(ports),
+    retirement: defineRetirement(ports),
+  };
+}
+
+export function servablesOf({ deployment, environment, project, retirement }: Services): readonly Servable[] {
+  return [deployment, environment, project, retirement];
+}
