@@ -122,7 +122,7 @@ describe("the command line", () => {
   it("says what a switch waits for, and how to end that", async () => {
     await using rig = await CommandRig.open();
     const { world } = rig.api;
-    const [region] = world.ports.regions;
+    const [region] = world.machine.regions;
     const first = await world.deploy();
     const second = await world.deploy();
     region.keeping.add(second);
@@ -174,7 +174,7 @@ describe("the command line", () => {
     assert.match(output, /TOKEN +\(secret\)/);
     assert.match((await rig.run("env", "unset", "TOKEN")).output, /^TOKEN\./);
     assert.equal((await rig.run("env", "import", "no-such-file")).code, 2);
-    const { states } = rig.api.world.ports.certificates;
+    const { states } = rig.api.world.machine.certificates;
     const domain = ["domain", "add", "www.shop.example"];
     assert.match((await rig.run(...domain)).output, /leads there\. Its certificate is being ordered\./);
     states.set("www.shop.example", {
@@ -213,7 +213,7 @@ describe("the command line", () => {
     rig.isTerminal = true;
     assert.match((await rig.run("status")).output, new RegExp(`shop +production +live +${id} +http://shop`));
     assert.match((await rig.run("list")).output, new RegExp(`${id} +production +live`));
-    const [region] = rig.api.world.ports.regions;
+    const [region] = rig.api.world.machine.regions;
     region.ending.add(id);
     assert.match((await rig.run("status")).output, /shop +production +ends again and again/);
     assert.match((await rig.run("list")).output, /production +live, but it ends again and again/);

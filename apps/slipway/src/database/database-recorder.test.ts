@@ -9,7 +9,7 @@ it("a step that had ended before a crash is not executed again", async () => {
   await using world = await World.open();
   const deployment = await world.deploy();
   const news: StepNews[] = [];
-  const { database, clock } = world.ports;
+  const { database, clock } = world.machine;
   const open = (): DatabaseRecorder =>
     new DatabaseRecorder({ database, clock, onNews: (each) => void news.push(each) });
   const step = { deployment, name: "build", key: "k1" };

@@ -32,7 +32,7 @@ export function testDatabase(name: string, open: () => Promise<Dialect>): void {
         [first, second, first, second, first],
       );
       const late = await world.begin();
-      world.ports.regions[0].slow.add(late);
+      world.machine.regions[0].slow.add(late);
       await world.advance("1s");
       await world.deployments.cancel(late, "ada");
       assert.deepEqual(

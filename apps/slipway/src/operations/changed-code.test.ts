@@ -21,13 +21,13 @@ it("a deployment under way begins again when Slipway's code has changed, and is 
   await world.restart([before, ...servablesOf(services).slice(1)]);
   const id = await world.begin();
   await world.advance("1s");
-  await world.ports.database.change((change) =>
+  await world.machine.database.change((change) =>
     change.updateTable("deployment").set({ status: "building" }).where("id", "=", id).execute(),
   );
 
   await world.restart(servablesOf(services));
   await world.advance("2s");
-  const { invocationId } = await world.ports.database.read
+  const { invocationId } = await world.machine.database.read
     .selectFrom("deployment")
     .select("invocationId")
     .where("id", "=", id)

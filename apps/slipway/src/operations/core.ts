@@ -1,10 +1,10 @@
 import type { Holdfast } from "@holdfast/server";
 
-import type { Ports } from "../workflows/machine.ts";
+import type { Machine } from "../workflows/machine.ts";
 import type { Services } from "../workflows/services.ts";
 
 /** What operations work with: the database for what is, the engine for what is to happen. */
-export interface Core extends Ports {
+export interface Core extends Machine {
   readonly engine: Pick<Holdfast, "call" | "send" | "handle" | "promise" | "workflow" | "engine">;
   readonly services: Services;
 }

@@ -8,7 +8,7 @@ import { InstanceNews } from "./instance-news.ts";
 it("a change of instances is one event for each deployment that it concerns", async () => {
   await using world = await World.open();
   const id = await world.deploy();
-  const { database, clock } = world.ports;
+  const { database, clock } = world.machine;
   const instance = {
     deployment: id,
     index: 0,
@@ -19,7 +19,7 @@ it("a change of instances is one event for each deployment that it concerns", as
   };
   let instances: readonly Instance[] = [{ ...instance, status: "healthy" }];
   let changed = (): void => assert.fail("nobody listens");
-  const region = Object.assign(Object.create(world.ports.regions[0]) as (typeof world.ports.regions)[0], {
+  const region = Object.assign(Object.create(world.machine.regions[0]) as (typeof world.machine.regions)[0], {
     list: () => instances,
     onChange: (listener: () => void) => {
       changed = listener;

@@ -13,7 +13,7 @@ it("old deployments are deleted, but for the newest that were live", async () =>
   // The live one is kept anyway, and ten others.
   assert.deepEqual((await deleteOld(world.core)).toSorted(), ids.slice(0, 2).toSorted());
   assert.equal((await world.views.deployments()).length, 11);
-  assert.deepEqual(world.ports.store.released.toSorted(), ids.slice(0, 2).toSorted());
+  assert.deepEqual(world.machine.store.released.toSorted(), ids.slice(0, 2).toSorted());
 });
 
 it("a removal that was planned happens, unless the deployment is live again before", async () => {
@@ -21,7 +21,7 @@ it("a removal that was planned happens, unless the deployment is live again befo
   const removed = await world.deploy();
   const kept = await world.deploy();
   const live = await world.deploy();
-  await world.ports.database.change((change) =>
+  await world.machine.database.change((change) =>
     change
       .updateTable("deployment")
       .set({ removeAt: world.engine.clock.now() + 1_000 })

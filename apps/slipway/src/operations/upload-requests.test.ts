@@ -17,10 +17,10 @@ import { UploadRequests } from "./upload-requests.ts";
 async function openWorld() {
   const world = await World.open();
   const directory = new TemporaryDirectory();
-  const { ports } = world;
-  const objects = new FolderObjects(directory.file("uploads"), ports.secrets, () => ports.clock.now());
+  const { machine } = world;
+  const objects = new FolderObjects(directory.file("uploads"), machine.secrets, () => machine.clock.now());
   const store = await DirectoryStore.open(directory.file("store"));
-  const { database, recorder } = ports;
+  const { database, recorder } = machine;
   const sources = new LocalSources({
     database,
     recorder,
@@ -30,8 +30,8 @@ async function openWorld() {
     workDirectory: directory.path,
     dataDirectory: directory.path,
   });
-  // The services have these ports already.
-  Object.assign(ports, { objects, uploads: sources, store });
+  // The services have this machine already.
+  Object.assign(machine, { objects, uploads: sources, store });
 
   const application = new TemporaryDirectory();
   writeFileSync(application.file("server.js"), "listen()");
@@ -85,7 +85,7 @@ describe("a source that is sent from another machine", () => {
     await rig.world.advance("5s");
     assert.equal(await rig.world.statusOf(id), "ready");
     await rig.uploads.arrived(upload);
-    assert.equal(rig.world.ports.builder.builds.length, 1);
+    assert.equal(rig.world.machine.builder.builds.length, 1);
   });
 
   it("is found when nobody reports it", async () => {
@@ -108,7 +108,7 @@ describe("a source that is sent from another machine", () => {
     assert.equal((await rig.world.views.deployment(id))?.failure?.code, "upload_expired");
     await assert.rejects(send(), /time for this upload is over/);
     await rig.world.look();
-    const left = await rig.world.ports.database.read.selectFrom("upload").selectAll().execute();
+    const left = await rig.world.machine.database.read.selectFrom("upload").selectAll().execute();
     assert.deepEqual(left, []);
   });
 

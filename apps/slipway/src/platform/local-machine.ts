@@ -18,7 +18,7 @@ import { systemClock } from "../machine/system-clock.ts";
 import type { StepNews } from "../model/interfaces/step-news.ts";
 import type { BegunDeployment } from "../operations/deployments.ts";
 import { DesiredState } from "../workflows/desired-state.ts";
-import type { Ports } from "../workflows/machine.ts";
+import type { Machine } from "../workflows/machine.ts";
 import type { Config } from "./config.ts";
 
 /** Events of the platform, for display. */
@@ -30,8 +30,8 @@ export interface PlatformEvents {
   readonly onWarning: (message: string) => void;
 }
 
-/** The ports on this machine, with what only this machine has. */
-export interface LocalPorts extends Ports {
+/** The real machine, with what the workflows do not need to know. */
+export interface LocalMachine extends Machine {
   readonly edge: EdgeServer;
   readonly regions: readonly ProcessRegion[];
   readonly uploads: LocalSources;
@@ -43,8 +43,8 @@ export interface LocalPorts extends Ports {
   readonly dataDirectory: string;
 }
 
-/** Opens all ports, each with its own place in the data directory. */
-export async function openPorts(config: Config, events: PlatformEvents): Promise<LocalPorts> {
+/** Opens all parts of the machine, each with its own place in the data directory. */
+export async function openMachine(config: Config, events: PlatformEvents): Promise<LocalMachine> {
   const { dataDirectory: owner, environment, healthTimeoutMs, npm } = config;
   const clock = systemClock;
   const deploymentsDirectory = join(owner, "deployments");

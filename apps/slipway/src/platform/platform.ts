@@ -27,7 +27,7 @@ import { whenServed } from "../operations/when-served.ts";
 import type { DeployResult } from "../workflows/deployment.ts";
 import { defineServices, servablesOf } from "../workflows/services.ts";
 import type { Config } from "./config.ts";
-import { openPorts, type LocalPorts, type PlatformEvents } from "./local-machine.ts";
+import { openMachine, type LocalMachine, type PlatformEvents } from "./local-machine.ts";
 import { upgradeData } from "./upgrade/upgrade.ts";
 
 /**
@@ -75,14 +75,14 @@ export class Platform {
   readonly #closing = new AbortController();
   readonly #core: Core;
   readonly #engine: Holdfast;
-  readonly #ports: LocalPorts;
+  readonly #machine: LocalMachine;
   readonly #watch: Watch;
   readonly #news: InstanceNews;
 
   private constructor(parts: {
     readonly core: Core;
     readonly engine: Holdfast;
-    readonly ports: LocalPorts;
+    readonly machine: LocalMachine;
     readonly leftovers: number;
     readonly edgePort: number;
     readonly watch: Watch;
@@ -93,7 +93,7 @@ export class Platform {
     const { core } = parts;
     this.#core = core;
     this.#engine = parts.engine;
-    this.#ports = parts.ports;
+    this.#machine = parts.machine;
     this.#watch = parts.watch;
     this.#news = parts.news;
     this.leftovers = parts.leftovers;
@@ -109,8 +109,8 @@ export class Platform {
     this.secrets = core.secrets;
     this.uploads = new UploadRequests(core);
     const names = core.regions.map(({ name }) => name);
-    this.logs = new Logs(parts.ports.deploymentsDirectory, names, core.clock);
-    this.repositories = parts.ports.repositories;
+    this.logs = new Logs(parts.machine.deploymentsDirectory, names, core.clock);
+    this.repositories = parts.machine.repositories;
     core.certificates?.onChange((hosts) => {
       this.domains
         .certificatesChanged(hosts)
@@ -127,12 +127,12 @@ export class Platform {
   static async open(config: Config, events: PlatformEvents): Promise<Platform> {
     // 1. End processes of an earlier run, which could change the files that are read next.
     const leftovers = killLeftovers(config.dataDirectory);
-    const ports = await openPorts(config, events);
-    const upgrade = await upgradeData(ports);
+    const machine = await openMachine(config, events);
+    const upgrade = await upgradeData(machine);
     if (upgrade !== undefined) events.onWarning(upgrade);
 
-    // 2. All ports are ready, so interrupted workflows can continue.
-    const services = defineServices(ports);
+    // 2. The machine is ready, so interrupted workflows can continue.
+    const services = defineServices(machine);
     const opened = Promise.withResolvers<Core>();
     const engine = await Holdfast.open({
       dir: join(config.dataDirectory, "engine"),
@@ -148,19 +148,19 @@ export class Platform {
       },
       onWarning: events.onWarning,
     });
-    const core: Core = { ...ports, engine, services };
+    const core: Core = { ...machine, engine, services };
     opened.resolve(core);
 
-    const projects = await ports.database.read.selectFrom("project").select("name").execute();
-    await ports.repositories.keepOnly(projects.map(({ name }) => name));
+    const projects = await machine.database.read.selectFrom("project").select("name").execute();
+    await machine.repositories.keepOnly(projects.map(({ name }) => name));
 
     // 3. Start what has to run, and serve what is live.
-    await ports.desired.apply();
-    const edgePort = await ports.edge.listen(config.edgePort);
+    await machine.desired.apply();
+    const edgePort = await machine.edge.listen(config.edgePort);
     const watch = new Watch(core, events.onWarning);
     const news = new InstanceNews(core, events.onWarning);
     const { onDeployment, onWarning } = events;
-    return new Platform({ core, engine, ports, leftovers, edgePort, watch, news, onWarning, onDeployment });
+    return new Platform({ core, engine, machine, leftovers, edgePort, watch, news, onWarning, onDeployment });
   }
 
   /** Aborts when `close` begins. */
@@ -173,13 +173,13 @@ export class Platform {
   }
 
   machine(): Promise<MachineView> {
-    const { dataDirectory } = this.#ports;
+    const { dataDirectory } = this.#machine;
     return viewMachine(this.#core, { dataDirectory, urlOf: (host) => this.urlOf(host) });
   }
 
   /** Directory of a deployment's logs. */
   directoryOf(deployment: string): string {
-    return join(this.#ports.deploymentsDirectory, deployment);
+    return join(this.#machine.deploymentsDirectory, deployment);
   }
 
   /** The production of a project. Without a name, of the only one there is. */
@@ -194,7 +194,7 @@ export class Platform {
 
   /** Digest of a folder's present source. */
   digestOf(directory: string): Promise<string> {
-    return this.#ports.uploads.digestOf(directory);
+    return this.#machine.uploads.digestOf(directory);
   }
 
   /**
@@ -204,14 +204,14 @@ export class Platform {
    * @throws TerminalError that says why, if there is nothing that can be deployed.
    */
   async deploy({ directory, ...wanted }: FolderDeployment): Promise<BegunDeployment> {
-    const { name, folder } = findSource(directory, this.#ports.dataDirectory);
+    const { name, folder } = findSource(directory, this.#machine.dataDirectory);
     const source = { kind: "directory", directory, ...(folder === undefined ? {} : { folder }) } as const;
     return this.deployments.create({ ...wanted, name, origin: directory, source });
   }
 
   /** Takes a source that is sent from another machine. */
   async acceptUpload(upload: string, pass: string, content: AsyncIterable<Uint8Array>): Promise<void> {
-    await this.#ports.objects.accept(upload, pass, content);
+    await this.#machine.objects.accept(upload, pass, content);
   }
 
   /** Begins a deployment, or goes on with it after an interruption. */
@@ -234,10 +234,10 @@ export class Platform {
     this.#closing.abort();
     await this.#watch.close();
     await this.#news.close();
-    await this.#ports.edge.close(options);
+    await this.#machine.edge.close(options);
     // Close the engine first: its steps may wait for regions, which answer nothing once they are closed.
     await this.#engine.close();
-    await Promise.all(this.#ports.regions.map((region) => region.close(options)));
+    await Promise.all(this.#machine.regions.map((region) => region.close(options)));
     await this.#core.database.close();
   }
 }

@@ -1,4 +1,4 @@
-/** Ports that remember what the durable part asked for, around a real database in memory. */
+/** A machine that remembers what the durable part asked for, around a real database in memory. */
 
 import { TerminalError } from "@holdfast/sdk";
 import type { Dialect } from "kysely";
@@ -19,7 +19,7 @@ import type {
 import type { StepExecution, StepRecorder } from "../model/interfaces/step-recorder.ts";
 import type { Tree, TreeStore } from "../model/interfaces/tree-store.ts";
 import { DesiredState } from "../workflows/desired-state.ts";
-import type { Ports } from "../workflows/machine.ts";
+import type { Machine } from "../workflows/machine.ts";
 
 const PORT_BASE = 3000;
 const ADDRESS: Address = { host: "127.0.0.1", port: PORT_BASE };
@@ -248,7 +248,7 @@ export class FakeCertificates implements Certificates {
   }
 }
 
-export interface FakePorts extends Ports {
+export interface FakeMachine extends Machine {
   readonly certificates: FakeCertificates;
   readonly builder: FakeBuilder;
   readonly store: FakeStore;
@@ -262,10 +262,10 @@ export interface FakePorts extends Ports {
 }
 
 /** `now` is the time of the engine. */
-export async function fakePorts(
+export async function fakeMachine(
   now: () => number,
   dialect: Dialect = sqliteDialect(":memory:"),
-): Promise<FakePorts> {
+): Promise<FakeMachine> {
   const removed: string[] = [];
   const found = new Map<string, Tree>();
   const remove = (name: string): Promise<void> => {

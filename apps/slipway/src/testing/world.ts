@@ -1,4 +1,4 @@
-/** Slipway without processes: the durable part and its operations on a test engine, with ports that remember. */
+/** Slipway without processes: the durable part and its operations on a test engine, with a machine that remembers. */
 
 import type { Servable } from "@holdfast/protocol";
 import { createTestEngine, type TestEngine } from "@holdfast/server/testing";
@@ -12,15 +12,15 @@ import { Events } from "../operations/events.ts";
 import { Views } from "../operations/views.ts";
 import { Watch } from "../operations/watch.ts";
 import { defineServices, servablesOf } from "../workflows/services.ts";
-import { fakePorts, type FakePorts } from "./fake-machine.ts";
+import { fakeMachine, type FakeMachine } from "./fake-machine.ts";
 
 export class World implements AsyncDisposable {
-  readonly ports: FakePorts;
+  readonly machine: FakeMachine;
   engine: TestEngine;
   readonly #services: Core["services"];
 
-  private constructor(ports: FakePorts, services: Core["services"], engine: TestEngine) {
-    this.ports = ports;
+  private constructor(machine: FakeMachine, services: Core["services"], engine: TestEngine) {
+    this.machine = machine;
     this.#services = services;
     this.engine = engine;
   }
@@ -28,15 +28,15 @@ export class World implements AsyncDisposable {
   /** Without a dialect, with a database in memory. */
   static async open(dialect?: Dialect): Promise<World> {
     let now = (): number => 0;
-    const ports = await fakePorts(() => now(), dialect);
-    const services = defineServices(ports);
+    const machine = await fakeMachine(() => now(), dialect);
+    const services = defineServices(machine);
     const engine = await createTestEngine({ services: servablesOf(services) });
     now = () => engine.clock.now();
-    return new World(ports, services, engine);
+    return new World(machine, services, engine);
   }
 
   get core(): Core {
-    return { ...this.ports, engine: this.engine, services: this.#services };
+    return { ...this.machine, engine: this.engine, services: this.#services };
   }
 
   get deployments(): Deployments {
@@ -114,6 +114,6 @@ export class World implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.engine.close();
-    await this.ports.database.close();
+    await this.machine.database.close();
   }
 }

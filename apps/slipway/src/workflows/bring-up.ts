@@ -6,7 +6,7 @@ import { RUNNING } from "../model/deployment-status.ts";
 import type { Address } from "../model/interfaces/region.ts";
 import { ownCommand, parsePlan, type Plan } from "../model/plan.ts";
 import { readVariables } from "./desired-state.ts";
-import { shownStep, type Ports } from "./machine.ts";
+import { shownStep, type Machine } from "./machine.ts";
 import { regionNamed } from "./regions.ts";
 
 const VISIT_RETRY: RetryOptions = { attempts: 5, initial: "100ms", max: "1s" };
@@ -25,18 +25,18 @@ interface Facts {
  * Starts a deployment, and resolves when it is healthy and its front page answers. Nobody but Slipway has visited it by then. The
  * caller gives it up if this fails.
  */
-export async function bringUp(ctx: Context, ports: Ports, deployment: string): Promise<void> {
-  const facts = await ctx.run(`look at ${deployment}`, () => factsOf(ports, deployment));
+export async function bringUp(ctx: Context, machine: Machine, deployment: string): Promise<void> {
+  const facts = await ctx.run(`look at ${deployment}`, () => factsOf(machine, deployment));
   const { plan } = facts;
-  if (facts.isFirstTime && plan.release !== undefined) await release(ctx, ports, deployment, facts);
-  await shownStep(ctx, ports, { deployment, name: "start", describe: () => plan.regions.join(", ") }, () =>
-    start(ports, deployment),
+  if (facts.isFirstTime && plan.release !== undefined) await release(ctx, machine, deployment, facts);
+  await shownStep(ctx, machine, { deployment, name: "start", describe: () => plan.regions.join(", ") }, () =>
+    start(machine, deployment),
   );
-  await untilHealthy(ctx, ports, deployment, plan);
-  await visit(ctx, ports, deployment, facts.host);
+  await untilHealthy(ctx, machine, deployment, plan);
+  await visit(ctx, machine, deployment, facts.host);
 }
 
-async function factsOf({ database, baseDomain, instancesMax }: Ports, deployment: string): Promise<Facts> {
+async function factsOf({ database, baseDomain, instancesMax }: Machine, deployment: string): Promise<Facts> {
   const row = await database.read
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")
@@ -52,12 +52,12 @@ async function factsOf({ database, baseDomain, instancesMax }: Ports, deployment
 }
 
 /** Runs, for example, the migrations of a new version. If it fails, the version before goes on. */
-function release(ctx: Context, ports: Ports, deployment: string, facts: Facts): Promise<void> {
+function release(ctx: Context, machine: Machine, deployment: string, facts: Facts): Promise<void> {
   const { plan, host, environment } = facts;
   const { release: command = "", artifact, start: startCommand, folder } = plan;
   return shownStep(
     ctx,
-    ports,
+    machine,
     {
       deployment,
       name: "release",
@@ -66,15 +66,15 @@ function release(ctx: Context, ports: Ports, deployment: string, facts: Facts): 
       describe: () => ownCommand(command),
     },
     async ({ signal }) => {
-      const row = await ports.database.read
+      const row = await machine.database.read
         .selectFrom("deployment")
         .select("variables")
         .where("id", "=", deployment)
         .executeTakeFirstOrThrow();
-      const region = regionNamed(ports.regions, plan.regions[0] ?? "");
-      const own = readVariables(ports.secrets, row.variables, environment);
+      const region = regionNamed(machine.regions, plan.regions[0] ?? "");
+      const own = readVariables(machine.secrets, row.variables, environment);
       // It may compile something, such as the migration itself.
-      await ports.caches.use((caches) => {
+      await machine.caches.use((caches) => {
         const variables = { ...caches, ...own };
         const spec = { deployment, host, artifact, start: startCommand, variables, files: environment };
         return region.runOnce(folder === undefined ? spec : { ...spec, folder }, command, signal);
@@ -84,7 +84,7 @@ function release(ctx: Context, ports: Ports, deployment: string, facts: Facts): 
 }
 
 /** Makes the folder that it runs in. For an application with many dependencies, that takes longer than its start. */
-export async function unpack({ database, regions }: Ports, deployment: string): Promise<void> {
+export async function unpack({ database, regions }: Machine, deployment: string): Promise<void> {
   const row = await database.read
     .selectFrom("deployment")
     .select(["plan", "environmentId"])
@@ -97,9 +97,9 @@ export async function unpack({ database, regions }: Ports, deployment: string): 
 }
 
 /** From here on its instances are wanted, if there is room for them. */
-async function start(ports: Ports, deployment: string): Promise<void> {
-  const { database, clock, desired, instancesMax } = ports;
-  await unpack(ports, deployment); // Before, because the time to become healthy is limited.
+async function start(machine: Machine, deployment: string): Promise<void> {
+  const { database, clock, desired, instancesMax } = machine;
+  await unpack(machine, deployment); // Before, because the time to become healthy is limited.
   await database.change(async (change) => {
     await assertRoom(change, deployment, instancesMax);
     const { status } = await change
@@ -141,16 +141,16 @@ async function assertRoom(reader: Reader, deployment: string, instancesMax: numb
 }
 
 /** All regions at once. With "all but one", one of them may come later: its region goes on trying. */
-async function untilHealthy(ctx: Context, ports: Ports, deployment: string, plan: Plan): Promise<void> {
+async function untilHealthy(ctx: Context, machine: Machine, deployment: string, plan: Plan): Promise<void> {
   const failuresMax = plan.settings.ready === "all but one" && plan.regions.length > 1 ? 1 : 0;
   let failures = 0;
   const waits = plan.regions.map(async (name) => {
     try {
       await shownStep(
         ctx,
-        ports,
+        machine,
         { deployment, name: `healthy ${name}`, describe: addressText },
-        ({ signal }) => regionNamed(ports.regions, name).whenHealthy(deployment, signal),
+        ({ signal }) => regionNamed(machine.regions, name).whenHealthy(deployment, signal),
       );
     } catch (error) {
       failures += 1;
@@ -165,11 +165,11 @@ function addressText({ host, port }: Address): string {
 }
 
 /** Asks for the front page as a visitor does: through the edge, by the host name, but before the host name leads there. */
-function visit(ctx: Context, ports: Ports, deployment: string, host: string): Promise<number> {
-  const { clock, database, edge } = ports;
+function visit(ctx: Context, machine: Machine, deployment: string, host: string): Promise<number> {
+  const { clock, database, edge } = machine;
   return shownStep(
     ctx,
-    ports,
+    machine,
     {
       deployment,
       name: "visit",
@@ -181,7 +181,7 @@ function visit(ctx: Context, ports: Ports, deployment: string, host: string): Pr
       const isFine = await database.change((change) =>
         transition(change, { deployment, from: ["deploying"], to: "verifying", at: clock.now() }),
       );
-      if (!isFine && !(await isReady(ports, deployment))) throw gone(deployment);
+      if (!isFine && !(await isReady(machine, deployment))) throw gone(deployment);
       const { status } = await edge.visit(host, signal, deployment);
       if (status < STATUS_SERVER_ERROR) return status;
       const message = `The front page of ${deployment} answers ${status}, so nobody was sent there.`;
@@ -192,7 +192,7 @@ function visit(ctx: Context, ports: Ports, deployment: string, host: string): Pr
   );
 }
 
-async function isReady({ database }: Ports, deployment: string): Promise<boolean> {
+async function isReady({ database }: Machine, deployment: string): Promise<boolean> {
   const row = await database.read
     .selectFrom("deployment")
     .select("status")

@@ -11,7 +11,7 @@ describe("a deployment", () => {
     const id = await world.deploy();
     assert.equal(await world.statusOf(id), "ready");
     assert.equal((await world.production()).live, id);
-    const { edge, regions, recorder } = world.ports;
+    const { edge, regions, recorder } = world.machine;
     assert.equal(edge.routes.get(HOST)?.deployment, id);
     assert.deepEqual(
       regions.map(({ running }) => running),
@@ -28,7 +28,7 @@ describe("a deployment", () => {
     await using world = await World.open();
     const first = await world.deploy();
     const second = await world.deploy();
-    assert.deepEqual(world.ports.regions[0].history, [[first], [first, second], [second]]);
+    assert.deepEqual(world.machine.regions[0].history, [[first], [first, second], [second]]);
     assert.equal(await world.statusOf(first), "stopped");
     assert.equal((await world.production()).live, second);
   });
@@ -44,7 +44,7 @@ describe("a deployment", () => {
     });
     await world.advance("20s");
     assert.equal(await world.statusOf(id), "awaiting_upload");
-    world.ports.found.set(id, { digest: "sha256:found", files: 1, bytes: 1 });
+    world.machine.found.set(id, { digest: "sha256:found", files: 1, bytes: 1 });
     await world.advance("20s");
     assert.equal(await world.statusOf(id), "ready");
   });
@@ -80,21 +80,21 @@ describe("a deployment", () => {
     await using world = await World.open();
     const first = await world.deploy();
     const second = await world.begin();
-    world.ports.edge.brokenDeployments.add(second);
+    world.machine.edge.brokenDeployments.add(second);
     await world.advance("1m");
     const detail = await world.views.deployment(second);
     assert.equal(detail?.failure?.code, "smoke_failed");
     assert.equal((await world.production()).live, first);
-    assert.deepEqual(world.ports.regions[0].running, [first]);
+    assert.deepEqual(world.machine.regions[0].running, [first]);
     assert.deepEqual(
-      world.ports.edge.changes.filter((change) => change.startsWith(HOST)),
+      world.machine.edge.changes.filter((change) => change.startsWith(HOST)),
       [`${HOST} -> nothing`, `${HOST} -> ${first}`],
     );
   });
 
   it("goes on behind its last finished step after a crash", async () => {
     await using world = await World.open();
-    const [region] = world.ports.regions;
+    const [region] = world.machine.regions;
     const id = await world.begin();
     region.slow.add(id);
     await world.advance("1s");
@@ -104,18 +104,18 @@ describe("a deployment", () => {
     region.changed();
     await world.advance("5s");
     assert.equal(await world.statusOf(id), "ready");
-    assert.equal(world.ports.builder.builds.length, 1);
+    assert.equal(world.machine.builder.builds.length, 1);
   });
 
   it("asks for the regions and instances of its settings, and refuses unknown regions", async () => {
     await using world = await World.open();
-    world.ports.builder.settings = { regions: ["fra", "iad"], instances: 2 };
+    world.machine.builder.settings = { regions: ["fra", "iad"], instances: 2 };
     const both = await world.deploy();
     assert.deepEqual(
-      world.ports.regions.map(({ specs }) => specs.map(({ deployment, count }) => [deployment, count])),
+      world.machine.regions.map(({ specs }) => specs.map(({ deployment, count }) => [deployment, count])),
       [[[both, 2]], [[both, 2]]],
     );
-    world.ports.builder.settings = { regions: ["mars"] };
+    world.machine.builder.settings = { regions: ["mars"] };
     const lost = await world.views.deployment(await world.deploy());
     assert.equal(lost?.failure?.code, "no_region");
     assert.match(lost.failure.message, /There are: fra, iad/);
@@ -123,17 +123,17 @@ describe("a deployment", () => {
 
   it('is ready with "all but one" region, and the last one may come later', async () => {
     await using world = await World.open();
-    world.ports.builder.settings = { regions: ["fra", "iad"], ready: "all but one" };
+    world.machine.builder.settings = { regions: ["fra", "iad"], ready: "all but one" };
     const id = await world.begin();
-    world.ports.regions[1].broken.set(id, "the disk is full");
+    world.machine.regions[1].broken.set(id, "the disk is full");
     await world.advance("10s");
     assert.equal(await world.statusOf(id), "ready");
-    assert.deepEqual(world.ports.regions[1].running, [id]);
+    assert.deepEqual(world.machine.regions[1].running, [id]);
   });
 
   it("is refused when more instances would run than are allowed, and of two only one is", async () => {
     await using world = await World.open();
-    world.ports.builder.settings = { instances: 6 };
+    world.machine.builder.settings = { instances: 6 };
     const ids = [
       await world.begin({ name: "north", origin: "/north" }),
       await world.begin({ name: "south", origin: "/south" }),
@@ -146,19 +146,19 @@ describe("a deployment", () => {
 
   it("runs its release command once, and fails with it", async () => {
     await using world = await World.open();
-    world.ports.builder.release = "migrate";
+    world.machine.builder.release = "migrate";
     const first = await world.deploy();
-    assert.deepEqual(world.ports.regions[0].releases, [`${first}: migrate`]);
-    world.ports.regions[0].failingReleases.add("migrate");
+    assert.deepEqual(world.machine.regions[0].releases, [`${first}: migrate`]);
+    world.machine.regions[0].failingReleases.add("migrate");
     const second = await world.views.deployment(await world.deploy());
     assert.equal(second?.failure?.code, "release_failed");
-    world.ports.regions[0].failingReleases.clear();
+    world.machine.regions[0].failingReleases.clear();
     const third = await world.begin();
-    world.ports.regions[0].broken.set(third, "it ends at once");
+    world.machine.regions[0].broken.set(third, "it ends at once");
     await world.advance("10s");
     assert.match((await world.views.deployment(third))?.failure?.message ?? "", /stays changed/);
     const fourth = await world.begin();
-    world.ports.regions[0].slow.add(fourth);
+    world.machine.regions[0].slow.add(fourth);
     await world.advance("10s");
     await world.deployments.cancel(fourth, "ada");
     assert.match(
@@ -167,22 +167,22 @@ describe("a deployment", () => {
     );
     assert.equal((await world.production()).live, first);
 
-    world.ports.builder.settings = { instances: 100 };
+    world.machine.builder.settings = { instances: 100 };
     const huge = await world.deploy();
     assert.equal((await world.views.deployment(huge))?.failure?.code, "quota_exceeded");
-    assert.doesNotMatch(world.ports.regions[0].releases.join(), new RegExp(huge));
+    assert.doesNotMatch(world.machine.regions[0].releases.join(), new RegExp(huge));
   });
 
   it("can be cancelled until it is ready, and nothing of it is left", async () => {
     await using world = await World.open();
     const id = await world.begin();
-    world.ports.regions[0].slow.add(id);
+    world.machine.regions[0].slow.add(id);
     await world.advance("1s");
     assert.equal(await world.statusOf(id), "deploying");
     await world.deployments.cancel(id, "ada");
     await world.advance("1s");
     assert.equal(await world.statusOf(id), "cancelled");
-    assert.deepEqual(world.ports.regions[0].running, []);
+    assert.deepEqual(world.machine.regions[0].running, []);
     const next = await world.deploy();
     await assert.rejects(world.deployments.cancel(next, "ada"), /it is ready/);
   });
@@ -214,12 +214,12 @@ describe("a deployment", () => {
     await world.advance("10s");
     assert.equal((await world.production()).live, id);
     assert.deepEqual(
-      world.ports.builder.builds.map(({ source }) => source),
+      world.machine.builder.builds.map(({ source }) => source),
       ["sha256:source", "sha256:source"],
     );
     // As a crash between the row and the workflow leaves it.
     const forgotten = `${id}x`;
-    await world.ports.database.change(async (change) => {
+    await world.machine.database.change(async (change) => {
       const row = await change
         .selectFrom("deployment")
         .selectAll()
@@ -240,9 +240,9 @@ describe("a deployment", () => {
   it("that an operator killed is brought to an end", async () => {
     await using world = await World.open();
     const id = await world.begin();
-    world.ports.regions[0].slow.add(id);
+    world.machine.regions[0].slow.add(id);
     await world.advance("1s");
-    const { invocationId } = await world.ports.database.read
+    const { invocationId } = await world.machine.database.read
       .selectFrom("deployment")
       .select("invocationId")
       .where("id", "=", id)
@@ -251,7 +251,7 @@ describe("a deployment", () => {
     await world.look();
     const detail = await world.views.deployment(id);
     assert.equal(detail?.failure?.code, "engine_killed");
-    assert.deepEqual(world.ports.regions[0].running, []);
+    assert.deepEqual(world.machine.regions[0].running, []);
   });
 });
 
@@ -259,16 +259,16 @@ describe("a slow deployment", () => {
   it("does not take the place of a newer one", async () => {
     await using world = await World.open();
     const slow = await world.begin();
-    world.ports.regions[0].slow.add(slow);
+    world.machine.regions[0].slow.add(slow);
     await world.advance("1s");
     const fast = await world.deploy();
-    world.ports.regions[0].slow.clear();
-    world.ports.regions[0].changed();
+    world.machine.regions[0].slow.clear();
+    world.machine.regions[0].changed();
     await world.advance("10s");
     assert.equal((await world.production()).live, fast);
     assert.equal(await world.statusOf(slow), "superseded");
     const { failure } = (await world.views.deployment(slow)) ?? {};
     assert.match(failure?.message ?? "", /^shop-\w+ has taken its place\.$/);
-    assert.deepEqual(world.ports.regions[0].running, [fast]);
+    assert.deepEqual(world.machine.regions[0].running, [fast]);
   });
 });

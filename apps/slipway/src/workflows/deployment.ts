@@ -11,7 +11,7 @@ import { properties, schema } from "../model/schema.ts";
 import { bringUp } from "./bring-up.ts";
 import { readVariables } from "./desired-state.ts";
 import { failureOf, giveUp } from "./give-up.ts";
-import { shownStep, type Ports } from "./machine.ts";
+import { shownStep, type Machine } from "./machine.ts";
 import { environmentActivate } from "./references.ts";
 
 export interface DeployRequest {
@@ -51,19 +51,19 @@ const uploadedTree = schema<Tree>("the description of a stored source", (value):
  * Brings a deployment on its way, from its source to its visitors. Every step is recorded, so after any interruption it goes on behind
  * the last one that had ended. If it fails for good, its status says so, and all that runs of it follows from the status.
  */
-export function defineDeployment(ports: Ports) {
+export function defineDeployment(machine: Machine) {
   return workflow(
     "deployment",
     { input: deployRequest, key: ({ deployment }) => deployment, promises: { uploaded: uploadedTree } },
     async (ctx, { deployment }): Promise<DeployResult> => {
       try {
-        await awaitSource(ctx, ports, deployment);
-        await build(ctx, ports, deployment);
+        await awaitSource(ctx, machine, deployment);
+        await build(ctx, machine, deployment);
         const { environment, host, artifact, isBeside } = await ctx.run("look", () =>
-          placeOf(ports, deployment),
+          placeOf(machine, deployment),
         );
         // Beside the live version, so that a slow start keeps nobody from switching. Versions that keep files start one after another.
-        if (isBeside) await bringUp(ctx, ports, deployment);
+        if (isBeside) await bringUp(ctx, machine, deployment);
         const request: ActivationRequest = {
           id: deployment,
           kind: "deploy",
@@ -75,7 +75,7 @@ export function defineDeployment(ports: Ports) {
         const previous = from === undefined || from === deployment ? {} : { previous: from };
         return { deployment, host, artifact, outcome: outcome === "held" ? "held" : "live", ...previous };
       } catch (error) {
-        await ctx.run("give up", () => giveUp(ports, deployment, failureOf(error)));
+        await ctx.run("give up", () => giveUp(machine, deployment, failureOf(error)));
         throw error;
       }
     },
@@ -83,17 +83,17 @@ export function defineDeployment(ports: Ports) {
 }
 
 /** The upload runs outside of this workflow. It may have ended already, or end within the hour. */
-async function awaitSource(ctx: Ctx, ports: Ports, deployment: string): Promise<void> {
-  const isThere = await ctx.run("look for the source", () => holdSource(ports, deployment));
+async function awaitSource(ctx: Ctx, machine: Machine, deployment: string): Promise<void> {
+  const isThere = await ctx.run("look for the source", () => holdSource(machine, deployment));
   if (isThere) return;
   for (const patience of UPLOAD_LOOKS) {
     const uploaded = await ctx.promise("uploaded").get({ timeout: patience });
-    if (uploaded.ok) return ctx.run("source", () => noteSource(ports, deployment, uploaded.value));
+    if (uploaded.ok) return ctx.run("source", () => noteSource(machine, deployment, uploaded.value));
     if (uploaded.reason === "rejected") {
       throw new TerminalError(uploaded.error.message, { code: "source_not_found", status: 422 });
     }
-    const found = await ctx.run("look for the upload", () => ports.uploads.find(deployment));
-    if (found !== null) return ctx.run("source", () => noteSource(ports, deployment, found));
+    const found = await ctx.run("look for the upload", () => machine.uploads.find(deployment));
+    if (found !== null) return ctx.run("source", () => noteSource(machine, deployment, found));
   }
   throw new TerminalError("The source did not arrive within an hour.", {
     code: "upload_expired",
@@ -102,7 +102,7 @@ async function awaitSource(ctx: Ctx, ports: Ports, deployment: string): Promise<
 }
 
 /** Whether the source is known, as with the source of an earlier deployment. This one keeps it as well then. */
-async function holdSource({ database, store }: Ports, deployment: string): Promise<boolean> {
+async function holdSource({ database, store }: Machine, deployment: string): Promise<boolean> {
   const row = await database.read
     .selectFrom("deployment")
     .select("sourceDigest")
@@ -114,7 +114,7 @@ async function holdSource({ database, store }: Ports, deployment: string): Promi
   throw new TerminalError("The source is no longer stored.", { code: "source_not_found", status: 410 });
 }
 
-async function noteSource({ database, clock }: Ports, deployment: string, { digest }: Tree): Promise<void> {
+async function noteSource({ database, clock }: Machine, deployment: string, { digest }: Tree): Promise<void> {
   await database.change(async (change) => {
     await change
       .updateTable("deployment")
@@ -125,11 +125,11 @@ async function noteSource({ database, clock }: Ports, deployment: string, { dige
   });
 }
 
-async function build(ctx: Ctx, ports: Ports, deployment: string): Promise<void> {
-  const { builder, database, clock, secrets, regions } = ports;
+async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<void> {
+  const { builder, database, clock, secrets, regions } = machine;
   await shownStep(
     ctx,
-    ports,
+    machine,
     { deployment, name: "build", isOnce: true, retry: BUILD_RETRY, describe: describeBuild },
     async ({ signal, idempotencyKey: key }): Promise<Built> => {
       const row = await database.read
@@ -194,7 +194,7 @@ async function advance(
 }
 
 /** Where it goes, and whether it can start while the live version runs. */
-async function placeOf({ database, regions, baseDomain }: Ports, deployment: string) {
+async function placeOf({ database, regions, baseDomain }: Machine, deployment: string) {
   const row = await database.read
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")

@@ -9,7 +9,7 @@ const HOST = "shop.localhost";
 
 /** `first` is live and keeps files, so it ends before `second` starts. */
 async function beginReplacing(world: World) {
-  const [region] = world.ports.regions;
+  const [region] = world.machine.regions;
   const first = await world.deploy();
   region.keeping.add(first);
   const second = await world.begin();
@@ -36,7 +36,7 @@ describe("an environment", () => {
       ],
     );
     await world.advance("1s");
-    assert.deepEqual(world.ports.regions[0].running, [first]);
+    assert.deepEqual(world.machine.regions[0].running, [first]);
   });
 
   it("is rolled back once, however often somebody clicks, and starts again what had stopped", async () => {
@@ -61,12 +61,12 @@ describe("an environment", () => {
     const first = await world.deploy();
     await world.deploy();
     const late = await world.begin();
-    world.ports.regions[0].slow.add(late);
+    world.machine.regions[0].slow.add(late);
     await world.advance("1s");
     const { id } = await world.production();
     await world.environments.rollBack(id, { actor: "ada", reason: "orders fail" });
-    world.ports.regions[0].slow.clear();
-    world.ports.regions[0].changed();
+    world.machine.regions[0].slow.clear();
+    world.machine.regions[0].changed();
     await world.advance("10s");
     const { live, held } = await world.production();
     assert.equal(live, first);
@@ -81,31 +81,31 @@ describe("an environment", () => {
 
   it("keeps a replaced version warm as long as its settings say", async () => {
     await using world = await World.open();
-    world.ports.builder.settings = { keepWarmMs: 60_000 };
+    world.machine.builder.settings = { keepWarmMs: 60_000 };
     const first = await world.deploy();
     const second = await world.deploy();
     await world.advance("30s");
-    assert.deepEqual(world.ports.regions[0].running, [first, second]);
+    assert.deepEqual(world.machine.regions[0].running, [first, second]);
     await world.environments.promote(first, { actor: "ada" });
     await world.advance("10s");
     await world.environments.promote(second, { actor: "ada" });
     // The call of the first switch comes now, and finds that it has been live again since.
     await world.advance("40s");
-    assert.deepEqual(world.ports.regions[0].running, [first, second]);
+    assert.deepEqual(world.machine.regions[0].running, [first, second]);
     await world.advance("30s");
-    assert.deepEqual(world.ports.regions[0].running, [second]);
+    assert.deepEqual(world.machine.regions[0].running, [second]);
   });
 
   it("ends a version that keeps files before the next one starts, and holds its visitors", async () => {
     await using world = await World.open();
-    const [region] = world.ports.regions;
+    const [region] = world.machine.regions;
     const first = await world.deploy();
     region.keeping.add(first);
     const second = await world.deploy();
     assert.deepEqual(region.history, [[first], [], [second]]);
     assert.deepEqual(region.prepared.get(second), [first], "nobody waits until it is unpacked");
     assert.deepEqual(
-      world.ports.edge.changes.filter((change) => change.startsWith(HOST)),
+      world.machine.edge.changes.filter((change) => change.startsWith(HOST)),
       [`${HOST} -> nothing`, `${HOST} -> ${first}`, `${HOST} -> held`, `${HOST} -> ${second}`],
     );
   });
@@ -133,7 +133,7 @@ describe("an environment", () => {
     assert.deepEqual(region.history, [[first], [], [second], [], [first]]);
     assert.equal((await world.production()).live, first);
     assert.equal(await world.statusOf(first), "ready");
-    assert.equal(world.ports.edge.changes.at(-1), `${HOST} -> ${first}`);
+    assert.equal(world.machine.edge.changes.at(-1), `${HOST} -> ${first}`);
   });
 
   for (const end of ["fails", "is cancelled"] as const) {
@@ -165,7 +165,7 @@ describe("an environment", () => {
     region.slow.add(second);
     await world.advance("1s");
     assert.deepEqual(region.running, [second]);
-    const { invocationId } = await world.ports.database.read
+    const { invocationId } = await world.machine.database.read
       .selectFrom("deployment")
       .select("invocationId")
       .where("id", "=", second)
@@ -175,7 +175,7 @@ describe("an environment", () => {
     await world.look();
     await world.advance("10s");
     assert.deepEqual(region.running, [first]);
-    assert.equal(world.ports.edge.routes.get(HOST)?.state, undefined);
+    assert.equal(world.machine.edge.routes.get(HOST)?.state, undefined);
     assert.equal(await world.statusOf(second), "failed");
   });
 
@@ -184,11 +184,11 @@ describe("an environment", () => {
     const live = await world.deploy();
     const { id } = await world.production();
     await world.environments.stop(id, "ada");
-    assert.deepEqual(world.ports.regions[0].running, []);
-    assert.equal(world.ports.edge.routes.get(HOST)?.state, "offline");
+    assert.deepEqual(world.machine.regions[0].running, []);
+    assert.equal(world.machine.edge.routes.get(HOST)?.state, "offline");
     await world.environments.wake(id, { actor: "ada" });
-    assert.deepEqual(world.ports.regions[0].running, [live]);
-    assert.equal(world.ports.edge.routes.get(HOST)?.state, undefined);
+    assert.deepEqual(world.machine.regions[0].running, [live]);
+    assert.equal(world.machine.edge.routes.get(HOST)?.state, undefined);
   });
 
   it("knows why it could not start again, until it can", async () => {
@@ -196,12 +196,12 @@ describe("an environment", () => {
     const live = await world.deploy();
     const { id } = await world.production();
     await world.environments.stop(id, "ada");
-    world.ports.regions[0].broken.set(live, "the harbour is closed");
+    world.machine.regions[0].broken.set(live, "the harbour is closed");
     await assert.rejects(world.environments.wake(id, { actor: "ada" }));
     const served = () =>
       whenServed(world.core, world.views, { host: HOST, live }, AbortSignal.timeout(5_000));
     await assert.rejects(served(), /the harbour is closed/);
-    world.ports.regions[0].broken.clear();
+    world.machine.regions[0].broken.clear();
     await world.environments.wake(id, { actor: "ada" });
     await served();
     assert.equal((await world.views.deployment(live))?.failure, undefined);
@@ -211,18 +211,18 @@ describe("an environment", () => {
     await using world = await World.open();
     const live = await world.deploy();
     const preview = await world.deploy({ environment: "next" });
-    world.ports.edge.visits.set("shop-next.localhost", world.engine.clock.now());
+    world.machine.edge.visits.set("shop-next.localhost", world.engine.clock.now());
     await world.advance("59m");
     await world.look();
-    assert.deepEqual(world.ports.regions[0].running, [live, preview]);
+    assert.deepEqual(world.machine.regions[0].running, [live, preview]);
     await world.advance("2m");
     await world.look();
-    assert.deepEqual(world.ports.regions[0].running, [live]);
+    assert.deepEqual(world.machine.regions[0].running, [live]);
     // Its visitors are not sent away: the next one starts it again.
-    assert.equal(world.ports.edge.routes.get("shop-next.localhost")?.deployment, preview);
+    assert.equal(world.machine.edge.routes.get("shop-next.localhost")?.deployment, preview);
     const { environments } = world;
     await Promise.all(Array.from({ length: 5 }, () => environments.wakeForVisitor(preview)));
     await world.advance("5s");
-    assert.deepEqual(world.ports.regions[0].running, [live, preview]);
+    assert.deepEqual(world.machine.regions[0].running, [live, preview]);
   });
 });

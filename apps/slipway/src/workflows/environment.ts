@@ -8,7 +8,7 @@ import { RUNNING, type DeploymentStatus } from "../model/deployment-status.ts";
 import { parsePlan } from "../model/plan.ts";
 import { bringUp, unpack } from "./bring-up.ts";
 import { failureOf, giveUp } from "./give-up.ts";
-import { shownStep, type Ports } from "./machine.ts";
+import { shownStep, type Machine } from "./machine.ts";
 import { deleteDeployment, deletePreview, endPreview, isWorkedOn } from "./preview.ts";
 import { retirementStop } from "./references.ts";
 
@@ -38,19 +38,19 @@ interface View {
  * An environment of a project. Its handlers run one at a time, so no two switches of its visitors ever interleave, however many are
  * asked for at once.
  */
-export function defineEnvironment(ports: Ports) {
+export function defineEnvironment(machine: Machine) {
   return object("environment", {
     /** Leads the environment's visitors to a deployment, which is started for that if it does not run. */
     activate: async (ctx, request: ActivationRequest): Promise<Activation> => {
       for (let starts = 0; ; starts++) {
-        const view = await ctx.run("look", () => look(ports, ctx.key, request));
+        const view = await ctx.run("look", () => look(machine, ctx.key, request));
         if (view.decision === "unchanged" && request.kind !== "wake")
           return { outcome: "unchanged", to: request.deployment };
         const isStart = view.decision === "switch" || request.kind === "wake";
-        if (isStart && (!view.isUp || view.ending !== undefined)) await replace(ctx, ports, request, view);
-        const activation = await switchVisitors(ctx, ports, request);
+        if (isStart && (!view.isUp || view.ending !== undefined)) await replace(ctx, machine, request, view);
+        const activation = await switchVisitors(ctx, machine, request);
         if (activation.outcome !== "not running") {
-          await retire(ctx, ports, request, activation);
+          await retire(ctx, machine, request, activation);
           return activation;
         }
         if (starts === STARTS_MAX) throw unstable(request.deployment);
@@ -62,36 +62,36 @@ export function defineEnvironment(ports: Ports) {
      * starts it again.
      */
     stop: async (ctx, by: StoppedBy): Promise<void> => {
-      const live = await ctx.run("close", () => closeEnvironment(ports, ctx.key, by));
+      const live = await ctx.run("close", () => closeEnvironment(machine, ctx.key, by));
       if (live === null) return;
-      await lastRequests(ctx, ports, live);
-      await ctx.run("stop", () => stopLive(ports, live));
+      await lastRequests(ctx, machine, live);
+      await ctx.run("stop", () => stopLive(machine, live));
     },
 
     /** Ends a preview, and deletes everything of it. What is deployed into it meanwhile stays. */
     remove: async (ctx, actor: string): Promise<void> => {
-      const { deployments, calls } = await ctx.run("end", () => endPreview(ports, ctx.key, actor));
+      const { deployments, calls } = await ctx.run("end", () => endPreview(machine, ctx.key, actor));
       for (const call of calls) ctx.cancel(call);
       // Workflows write about their deployments until they have ended.
-      while (await ctx.run("look", () => isWorkedOn(ports, deployments))) await ctx.sleep(LOOK_AGAIN);
+      while (await ctx.run("look", () => isWorkedOn(machine, deployments))) await ctx.sleep(LOOK_AGAIN);
       for (const deployment of deployments)
-        await ctx.run(`delete ${deployment}`, () => deleteDeployment(ports, deployment));
-      const isGone = await ctx.run("delete rows", () => deletePreview(ports, ctx.key, deployments));
-      if (isGone) await ctx.run("delete files", () => ports.workspace.removeFiles(ctx.key));
+        await ctx.run(`delete ${deployment}`, () => deleteDeployment(machine, deployment));
+      const isGone = await ctx.run("delete rows", () => deletePreview(machine, ctx.key, deployments));
+      if (isGone) await ctx.run("delete files", () => machine.workspace.removeFiles(ctx.key));
     },
 
     /** After a replacement that was cut off, for example by an operator: starts again what was live, and lets its visitors in. */
     settle: async (ctx): Promise<void> => {
-      const { live, halfway } = await ctx.run("look", () => interruptedIn(ports, ctx.key));
+      const { live, halfway } = await ctx.run("look", () => interruptedIn(machine, ctx.key));
       for (const deployment of halfway)
-        await ctx.run(`give up ${deployment}`, () => giveUp(ports, deployment, CUT_OFF));
-      if (live !== null) await revive(ctx, ports, live);
+        await ctx.run(`give up ${deployment}`, () => giveUp(machine, deployment, CUT_OFF));
+      if (live !== null) await revive(ctx, machine, live);
     },
   });
 }
 
-async function look(ports: Ports, environment: string, request: ActivationRequest): Promise<View> {
-  const { database, regions } = ports;
+async function look(machine: Machine, environment: string, request: ActivationRequest): Promise<View> {
+  const { database, regions } = machine;
   const decision = await foresee(database.read, environment, request);
   const rows = await database.read
     .selectFrom("deployment")
@@ -108,13 +108,17 @@ async function look(ports: Ports, environment: string, request: ActivationReques
   return { decision, isUp, ...(keeps.includes(true) ? { ending: live.id } : {}) };
 }
 
-function switchVisitors(ctx: ObjectContext, ports: Ports, request: ActivationRequest): Promise<Activation> {
+function switchVisitors(
+  ctx: ObjectContext,
+  machine: Machine,
+  request: ActivationRequest,
+): Promise<Activation> {
   const { deployment } = request;
-  return shownStep(ctx, ports, { deployment, name: "switch", describe: describeSwitch }, async () => {
-    const activation = await ports.database.change((change) =>
-      activate(change, ctx.key, request, ports.clock.now()),
+  return shownStep(ctx, machine, { deployment, name: "switch", describe: describeSwitch }, async () => {
+    const activation = await machine.database.change((change) =>
+      activate(change, ctx.key, request, machine.clock.now()),
     );
-    await ports.desired.apply();
+    await machine.desired.apply();
     return activation;
   });
 }
@@ -130,30 +134,30 @@ function describeSwitch({ outcome, from, to }: Activation): string {
  */
 async function replace(
   ctx: ObjectContext,
-  ports: Ports,
+  machine: Machine,
   { deployment }: ActivationRequest,
   { ending }: View,
 ): Promise<void> {
   try {
     if (ending !== undefined) {
       // While the live one still has its visitors.
-      await shownStep(ctx, ports, { deployment, name: "unpack" }, () => unpack(ports, deployment));
-      await end(ctx, ports, ending, deployment);
+      await shownStep(ctx, machine, { deployment, name: "unpack" }, () => unpack(machine, deployment));
+      await end(ctx, machine, ending, deployment);
     }
-    await bringUp(ctx, ports, deployment);
+    await bringUp(ctx, machine, deployment);
   } catch (error) {
     await ctx.run(`give up ${deployment}`, async () => {
-      await giveUp(ports, deployment, failureOf(error));
-      if (ending !== undefined) await untilStopped(ports, deployment);
+      await giveUp(machine, deployment, failureOf(error));
+      if (ending !== undefined) await untilStopped(machine, deployment);
     });
-    if (ending !== undefined) await revive(ctx, ports, ending);
+    if (ending !== undefined) await revive(ctx, machine, ending);
     throw error;
   }
 }
 
 /** Ends the live version for the next one. From the first step on, the next one is not wanted before this one is gone. */
-async function end(ctx: ObjectContext, ports: Ports, ending: string, next: string): Promise<void> {
-  const { database, desired } = ports;
+async function end(ctx: ObjectContext, machine: Machine, ending: string, next: string): Promise<void> {
+  const { database, desired } = machine;
   await ctx.run("hold visitors", async () => {
     await database.change((change) =>
       change
@@ -164,19 +168,19 @@ async function end(ctx: ObjectContext, ports: Ports, ending: string, next: strin
     );
     await desired.apply();
   });
-  await lastRequests(ctx, ports, ending);
+  await lastRequests(ctx, machine, ending);
   await shownStep(
     ctx,
-    ports,
+    machine,
     { deployment: next, name: "end", describe: () => `${ending}, whose visitors wait` },
     async () => {
-      await stopLive(ports, ending);
-      await untilStopped(ports, ending);
+      await stopLive(machine, ending);
+      await untilStopped(machine, ending);
     },
   );
 }
 
-async function lastRequests(ctx: ObjectContext, { edge }: Ports, deployment: string): Promise<void> {
+async function lastRequests(ctx: ObjectContext, { edge }: Machine, deployment: string): Promise<void> {
   try {
     await ctx.run(`last requests of ${deployment}`, ({ signal }) => edge.whenDrained(deployment, signal), {
       timeout: DRAIN_BEFORE_REPLACEMENT,
@@ -189,7 +193,7 @@ async function lastRequests(ctx: ObjectContext, { edge }: Ports, deployment: str
 
 /** Returns what is live, if it has to be stopped. */
 async function closeEnvironment(
-  { database, desired, clock }: Ports,
+  { database, desired, clock }: Machine,
   environment: string,
   by: StoppedBy,
 ): Promise<string | null> {
@@ -216,7 +220,7 @@ async function closeEnvironment(
   return live?.status === "ready" ? live.id : null;
 }
 
-async function stopLive({ database, desired, clock }: Ports, deployment: string): Promise<void> {
+async function stopLive({ database, desired, clock }: Machine, deployment: string): Promise<void> {
   await database.change((change) =>
     transition(change, { deployment, from: ["ready"], to: "stopped", at: clock.now() }),
   );
@@ -224,12 +228,12 @@ async function stopLive({ database, desired, clock }: Ports, deployment: string)
 }
 
 /** What is live has to run again. If it cannot, its visitors are told so, and the next one tries to start it once more. */
-async function revive(ctx: ObjectContext, ports: Ports, live: string): Promise<void> {
-  const { database, desired, clock } = ports;
+async function revive(ctx: ObjectContext, machine: Machine, live: string): Promise<void> {
+  const { database, desired, clock } = machine;
   try {
-    await bringUp(ctx, ports, live);
+    await bringUp(ctx, machine, live);
   } catch (error) {
-    await ctx.run(`give up ${live}`, () => giveUp(ports, live, failureOf(error)));
+    await ctx.run(`give up ${live}`, () => giveUp(machine, live, failureOf(error)));
   }
   await ctx.run("let visitors in", async () => {
     await database.change(async (change) => {
@@ -245,7 +249,7 @@ async function revive(ctx: ObjectContext, ports: Ports, live: string): Promise<v
 }
 
 /** Runs alone in its environment: whatever is half-way now has nobody who works on it. */
-async function interruptedIn({ database }: Ports, environment: string) {
+async function interruptedIn({ database }: Machine, environment: string) {
   const row = await database.read
     .selectFrom("environment")
     .select(["liveId", "replacingId"])
@@ -262,25 +266,25 @@ async function interruptedIn({ database }: Ports, environment: string) {
   return { live: isHeld ? row.liveId : null, halfway: halfway.map(({ id }) => id) };
 }
 
-async function untilStopped({ regions }: Ports, deployment: string): Promise<void> {
+async function untilStopped({ regions }: Machine, deployment: string): Promise<void> {
   await Promise.all(regions.map((region) => region.whenStopped(deployment)));
 }
 
-/** One version works at a time: what nobody is sent to any more ends when its last requests have. */
+/** Stops the replaced version after its last requests. */
 async function retire(
   ctx: ObjectContext,
-  ports: Ports,
+  machine: Machine,
   { id }: ActivationRequest,
   { outcome, from, to }: Activation,
 ): Promise<void> {
   const replaced = outcome === "held" ? to : outcome === "switch" ? from : undefined;
   if (replaced === undefined) return;
-  const delay = await ctx.run("keep warm", () => keepWarmMs(ports, replaced));
+  const delay = await ctx.run("keep warm", () => keepWarmMs(machine, replaced));
   // The switch is its id, not the deployment: that may come back, and be replaced again.
   await ctx.send(retirementStop, { deployment: replaced, activation: id }, { delay: `${delay}ms`, id });
 }
 
-async function keepWarmMs({ database }: Ports, deployment: string): Promise<number> {
+async function keepWarmMs({ database }: Machine, deployment: string): Promise<number> {
   const row = await database.read
     .selectFrom("deployment")
     .select("plan")

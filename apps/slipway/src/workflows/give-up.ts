@@ -5,19 +5,19 @@ import { transition } from "../database/transition.ts";
 import { UNDER_WAY } from "../model/deployment-status.ts";
 import { isFailureCode } from "../model/failure-codes.ts";
 import { describeFailure } from "../model/failure.ts";
-import type { Ports } from "./machine.ts";
+import type { Machine } from "./machine.ts";
 
 /**
  * Ends a deployment that cannot go on, and with it everything that runs of it. What was live before is only stopped: it can be started
  * again. Changes nothing if the deployment has ended already, for example because somebody cancelled it.
  */
 export async function giveUp(
-  ports: Pick<Ports, "database" | "clock" | "desired">,
+  machine: Pick<Machine, "database" | "clock" | "desired">,
   deployment: string,
   failure: DeploymentFailure,
 ): Promise<void> {
-  const at = ports.clock.now();
-  await ports.database.change(async (change) => {
+  const at = machine.clock.now();
+  await machine.database.change(async (change) => {
     const row = await change
       .selectFrom("deployment")
       .select("liveAt")
@@ -29,7 +29,7 @@ export async function giveUp(
     else
       await transition(change, { deployment, from: ["deploying", "verifying"], to: "stopped", at, failure });
   });
-  await ports.desired.apply();
+  await machine.desired.apply();
 }
 
 export function failureOf(error: unknown): DeploymentFailure {

@@ -16,7 +16,7 @@ import type { Workspace } from "../model/interfaces/workspace.ts";
 import type { DesiredState } from "./desired-state.ts";
 
 /** What the durable part works with. */
-export interface Ports {
+export interface Machine {
   readonly database: Database;
   readonly desired: DesiredState;
   readonly clock: Clock;
@@ -53,12 +53,12 @@ export interface ShownStep<Result> extends RunOptions<Result> {
  */
 export function shownStep<Result>(
   ctx: Context,
-  ports: Ports,
+  machine: Machine,
   { deployment, name, isOnce = false, describe, ...options }: ShownStep<Result>,
   work: (step: StepContext) => Promise<Result>,
 ): Promise<Result> {
   const execute = (step: StepContext): Promise<Result> =>
-    ports.recorder.record(
+    machine.recorder.record(
       { deployment, name, key: isOnce ? `once:${name}` : step.idempotencyKey },
       () => work(step),
       describe,

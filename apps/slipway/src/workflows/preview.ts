@@ -3,10 +3,10 @@
 import { appendEvent } from "../database/event-log.ts";
 import { transition } from "../database/transition.ts";
 import { UNDER_WAY } from "../model/deployment-status.ts";
-import type { Ports } from "./machine.ts";
+import type { Machine } from "./machine.ts";
 
 /** Leads nobody there any more, and ends what runs. Returns its deployments, and the workflows that still work on some. */
-export async function endPreview({ database, desired, clock }: Ports, environment: string, actor: string) {
+export async function endPreview({ database, desired, clock }: Machine, environment: string, actor: string) {
   const at = clock.now();
   const ended = await database.change(async (change) => {
     const rows = await change
@@ -37,7 +37,7 @@ export async function endPreview({ database, desired, clock }: Ports, environmen
 }
 
 /** `Watch` notes the end of a workflow. */
-export async function isWorkedOn({ database }: Ports, deployments: readonly string[]): Promise<boolean> {
+export async function isWorkedOn({ database }: Machine, deployments: readonly string[]): Promise<boolean> {
   if (deployments.length === 0) return false;
   const row = await database.read
     .selectFrom("deployment")
@@ -50,7 +50,7 @@ export async function isWorkedOn({ database }: Ports, deployments: readonly stri
 }
 
 export async function deleteDeployment(
-  { regions, store, workspace }: Ports,
+  { regions, store, workspace }: Machine,
   deployment: string,
 ): Promise<void> {
   await Promise.all(regions.map((region) => region.whenStopped(deployment)));
@@ -60,7 +60,7 @@ export async function deleteDeployment(
 
 /** False: somebody has deployed into it meanwhile, so the environment stays. */
 export async function deletePreview(
-  { database, desired, clock }: Ports,
+  { database, desired, clock }: Machine,
   environment: string,
   deployments: readonly string[],
 ): Promise<boolean> {

@@ -11,15 +11,15 @@ describe("a project", () => {
     const live = await world.deploy();
     const { id: environment } = await world.production();
     await world.deletions.delete("shop", "ada");
-    assert.deepEqual(world.ports.regions[0].running, []);
-    assert.equal(world.ports.edge.routes.get(HOST)?.state, "offline");
+    assert.deepEqual(world.machine.regions[0].running, []);
+    assert.equal(world.machine.edge.routes.get(HOST)?.state, "offline");
     await world.advance("71h");
     assert.equal((await world.views.projects()).length, 1);
     await world.advance("2h");
     assert.deepEqual(await world.views.projects(), []);
-    assert.deepEqual(world.ports.removed, [live, environment]);
-    assert.deepEqual(world.ports.store.released, [live]);
-    assert.equal(world.ports.edge.routes.get(HOST)?.deployment, undefined);
+    assert.deepEqual(world.machine.removed, [live, environment]);
+    assert.deepEqual(world.machine.store.released, [live]);
+    assert.equal(world.machine.edge.routes.get(HOST)?.deployment, undefined);
     assert.equal(await world.statusOf(await world.deploy()), "ready");
   });
 
@@ -30,8 +30,8 @@ describe("a project", () => {
     await world.advance("71h59m59s");
     await world.deletions.restore("shop", "ada");
     await world.advance("1h");
-    assert.deepEqual(world.ports.regions[0].running, [live]);
-    assert.equal(world.ports.edge.routes.get(HOST)?.deployment, live);
+    assert.deepEqual(world.machine.regions[0].running, [live]);
+    assert.equal(world.machine.edge.routes.get(HOST)?.deployment, live);
     await assert.rejects(world.deletions.restore("shop", "ada"), /not to be deleted/);
 
     const { isOld } = await world.deletions.delete("shop", "ada");
@@ -47,7 +47,7 @@ describe("a project", () => {
     await using world = await World.open();
     await world.deploy();
     await world.deletions.delete("shop", "ada");
-    const { invocationId } = await world.ports.database.read
+    const { invocationId } = await world.machine.database.read
       .selectFrom("deletion")
       .select("invocationId")
       .executeTakeFirstOrThrow();
@@ -62,13 +62,13 @@ describe("a project", () => {
   it("ends what is under way when it is to be deleted", async () => {
     await using world = await World.open();
     const id = await world.begin();
-    world.ports.regions[0].slow.add(id);
+    world.machine.regions[0].slow.add(id);
     await world.advance("1s");
     await world.deletions.delete("shop", "ada");
     await world.advance("1s");
     const detail = await world.views.deployment(id);
     assert.deepEqual([detail?.status, detail?.failure?.code], ["cancelled", "project_deleted"]);
-    assert.deepEqual(world.ports.regions[0].running, []);
+    assert.deepEqual(world.machine.regions[0].running, []);
   });
 
   it("of the same name from another folder is refused, with the ways out", async () => {
@@ -100,11 +100,11 @@ describe("projects", () => {
     await using world = await World.open();
     await world.deploy({ name: "shop-api", origin: "/api" });
     await world.deploy({ name: "shop", origin: "/shop" });
-    const variables = world.ports.regions[0].specs.find(({ host }) => host === HOST)?.variables ?? {};
-    const port = world.ports.edge.routes.get("shop-api.localhost")?.port;
+    const variables = world.machine.regions[0].specs.find(({ host }) => host === HOST)?.variables ?? {};
+    const port = world.machine.edge.routes.get("shop-api.localhost")?.port;
     assert.ok(port !== undefined);
     assert.deepEqual(variables, { SHOP_API_URL: `http://127.0.0.1:${port}` });
     await world.deploy({ name: "shop-api", origin: "/api" });
-    assert.equal(world.ports.edge.routes.get("shop-api.localhost")?.port, port);
+    assert.equal(world.machine.edge.routes.get("shop-api.localhost")?.port, port);
   });
 });

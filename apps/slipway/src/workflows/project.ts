@@ -5,7 +5,7 @@ import type { Change } from "../database/database.ts";
 import { appendEvent } from "../database/event-log.ts";
 import { transition } from "../database/transition.ts";
 import { RUNNING, UNDER_WAY } from "../model/deployment-status.ts";
-import type { Ports } from "./machine.ts";
+import type { Machine } from "./machine.ts";
 import { deleteDeployment } from "./preview.ts";
 import { environmentActivate, projectPurge } from "./references.ts";
 
@@ -27,8 +27,8 @@ export type DeletionOutcome =
  * A project, as far as its end is concerned. Its handlers run one at a time: of a restore and the deletion at the same moment, whichever
  * comes first wins.
  */
-export function defineProject(ports: Ports) {
-  const { database, desired, clock } = ports;
+export function defineProject(machine: Machine) {
+  const { database, desired, clock } = machine;
   return object("project", {
     /** Takes the project off the net, and plans to delete it. */
     delete: async (ctx, request: DeletionRequest): Promise<DeletionOutcome> => {
@@ -40,7 +40,7 @@ export function defineProject(ports: Ports) {
       if (outcome.kind === "unchanged") return outcome;
       const delay = `${Math.max(0, outcome.dueAt - (await ctx.date.now()))}ms` as const;
       const purge = await ctx.send(projectPurge, ctx.key, outcome.id, { delay, id: outcome.id });
-      await ctx.run("note the call", () => noteCall(ports, outcome.id, purge.invocationId));
+      await ctx.run("note the call", () => noteCall(machine, outcome.id, purge.invocationId));
       return outcome;
     },
 
@@ -65,9 +65,9 @@ export function defineProject(ports: Ports) {
       );
       if (deployments === null) return;
       for (const deployment of deployments) {
-        await ctx.run(`delete ${deployment}`, () => deleteDeployment(ports, deployment));
+        await ctx.run(`delete ${deployment}`, () => deleteDeployment(machine, deployment));
       }
-      await ctx.run("delete files", () => deleteFiles(ports, ctx.key));
+      await ctx.run("delete files", () => deleteFiles(machine, ctx.key));
       await ctx.run("delete rows", async () => {
         await database.change((change) => deleteRows(change, ctx.key, deletion));
         await desired.apply();
@@ -161,7 +161,7 @@ async function stopAll(change: Change, projectId: string, at: number): Promise<v
   }
 }
 
-async function noteCall({ database }: Ports, deletion: string, invocationId: string): Promise<void> {
+async function noteCall({ database }: Machine, deletion: string, invocationId: string): Promise<void> {
   await database.change((change) =>
     change.updateTable("deletion").set({ invocationId }).where("id", "=", deletion).execute(),
   );
@@ -211,7 +211,7 @@ async function beginPurge(
   return deployments.map(({ id }) => id);
 }
 
-async function deleteFiles({ database, workspace }: Ports, projectId: string): Promise<void> {
+async function deleteFiles({ database, workspace }: Machine, projectId: string): Promise<void> {
   const environments = await database.read
     .selectFrom("environment")
     .select("id")

@@ -1,18 +1,18 @@
 import { CancelledError, service } from "@holdfast/sdk";
 
 import { stopUnvisited } from "../database/activate.ts";
-import type { Ports } from "./machine.ts";
+import type { Machine } from "./machine.ts";
 import type { Retirement } from "./references.ts";
 
 /** How long the last requests of a replaced version may take. Open connections such as WebSockets end then. */
 const DRAIN_TIMEOUT = "30s";
 
 /** Stops a deployment that has been replaced. It can be started again from its artifact. */
-export function defineRetirement(ports: Ports) {
-  const { database, desired, clock, edge } = ports;
+export function defineRetirement(machine: Machine) {
+  const { database, desired, clock, edge } = machine;
   return service("retirement", {
     stop: async (ctx, { deployment, activation }: Retirement): Promise<void> => {
-      const isDue = await ctx.run("is it due", () => isStillReplaced(ports, deployment, activation));
+      const isDue = await ctx.run("is it due", () => isStillReplaced(machine, deployment, activation));
       if (!isDue) return;
       try {
         await ctx.run("last requests", ({ signal }) => edge.whenDrained(deployment, signal), {
@@ -38,7 +38,7 @@ export function defineRetirement(ports: Ports) {
 
 /** It may have been live again since, and been replaced again: then a later call stops it, at its own time. */
 async function isStillReplaced(
-  { database }: Ports,
+  { database }: Machine,
   deployment: string,
   activation: string,
 ): Promise<boolean> {

@@ -2,7 +2,7 @@ import type { Servable } from "@holdfast/sdk";
 
 import { defineDeployment } from "./deployment.ts";
 import { defineEnvironment } from "./environment.ts";
-import type { Ports } from "./machine.ts";
+import type { Machine } from "./machine.ts";
 import { defineProject } from "./project.ts";
 import { defineRetirement } from "./retirement.ts";
 
@@ -13,13 +13,13 @@ export interface Services {
   readonly retirement: ReturnType<typeof defineRetirement>;
 }
 
-/** The durable part of Slipway, on the given ports. */
-export function defineServices(ports: Ports): Services {
+/** The durable part of Slipway, on the given machine. */
+export function defineServices(machine: Machine): Services {
   return {
-    deployment: defineDeployment(ports),
-    environment: defineEnvironment(ports),
-    project: defineProject(ports),
-    retirement: defineRetirement(ports),
+    deployment: defineDeployment(machine),
+    environment: defineEnvironment(machine),
+    project: defineProject(machine),
+    retirement: defineRetirement(machine),
   };
 }
 

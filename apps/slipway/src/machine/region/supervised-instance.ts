@@ -74,8 +74,8 @@ export class SupervisedInstance {
   #lastExit: InstanceExit | undefined = undefined;
   /** Starts in a row after which it never became healthy. */
   #failedStarts = 0;
-  /** Ends after it was healthy, since it was last well. */
-  #ends = 0;
+  /** Crashes since it last stayed healthy for a minute. */
+  #crashes = 0;
   /** Its present start takes longer than it may. */
   #isLate = false;
 
@@ -112,7 +112,7 @@ export class SupervisedInstance {
       if (this.#failedStarts > ACCIDENTS_MAX) return { kind: "start", reason: last };
       if (this.isHopeless || this.#isLate) return { kind: "start", reason: this.reason };
     }
-    return this.#ends > ACCIDENTS_MAX ? { kind: "end", reason: last } : undefined;
+    return this.#crashes > ACCIDENTS_MAX ? { kind: "end", reason: last } : undefined;
   }
 
   /** Its name in the folder of its deployment. */
@@ -149,7 +149,7 @@ export class SupervisedInstance {
       if (signal.aborted) return;
       this.failures = healthyMs >= STABLE_MS ? 0 : this.failures + 1;
       this.#failedStarts = healthyMs > 0 ? 0 : this.#failedStarts + 1;
-      if (healthyMs > 0) this.#ends += 1;
+      if (healthyMs > 0) this.#crashes += 1;
       this.#become("restarting", undefined);
       const wait = this.failures === 0 ? 0 : BACKOFF_MS * 2 ** (this.failures - 1);
       await clock.sleep(Math.min(wait, BACKOFF_MS_MAX), signal).catch(() => undefined);
@@ -181,7 +181,7 @@ export class SupervisedInstance {
     void later(healthTimeoutMs, () => (this.#isLate = healthySince === undefined));
     const onHealthy = (address: Address): void => {
       healthySince = clock.now();
-      void later(WELL_MS, () => (this.#ends = 0));
+      void later(WELL_MS, () => (this.#crashes = 0));
       this.#become("healthy", address);
       endTurn();
     };

@@ -27,7 +27,7 @@ describe("the API where others can reach it", () => {
     assert.equal(listed?.name, "ci");
     assert.ok(listed !== undefined && "usedAt" in listed);
     assert.ok((await local.audit()).some(({ actor, action }) => actor === "ci" && action === "stop"));
-    const stored = await world.ports.database.read.selectFrom("token").selectAll().execute();
+    const stored = await world.machine.database.read.selectFrom("token").selectAll().execute();
     assert.ok(!JSON.stringify([stored, await local.audit()]).includes(token));
     await local.removeToken(made.id);
     await assert.rejects(ci.projects(), { status: 401 });

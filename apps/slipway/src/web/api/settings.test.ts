@@ -32,9 +32,9 @@ describe("the API for settings", () => {
     );
     await client.removeVariable(SHOP, "COLOR");
     const id = await world.deploy();
-    const { variables } = world.ports.regions[0].specs.find(({ deployment }) => deployment === id) ?? {};
+    const { variables } = world.machine.regions[0].specs.find(({ deployment }) => deployment === id) ?? {};
     assert.deepEqual(variables, { GREETING: "good day", KEY: "hush" });
-    const { read } = world.ports.database;
+    const { read } = world.machine.database;
     const told = [...(await read.selectFrom("event").select("detail").execute()), ...(await client.audit())];
     assert.ok(!JSON.stringify(told).includes("hush"));
     for (const name of ["1A", "A-B", "PORT", "a b"])
@@ -47,16 +47,16 @@ describe("the API for settings", () => {
     const shop = await world.deploy();
     const blog = await world.deploy({ name: "blog", origin: "/blog" });
     assert.equal((await client.addDomain(SHOP, "Shop.Example.com.")).host, "shop.example.com");
-    assert.equal(world.ports.edge.routes.get("shop.example.com")?.deployment, shop);
+    assert.equal(world.machine.edge.routes.get("shop.example.com")?.deployment, shop);
     await assert.rejects(
       client.addDomain({ project: "blog" }, "shop.example.com"),
       /belongs to shop\/production/,
     );
     await client.removeDomain(SHOP, "shop.example.com");
-    assert.equal(world.ports.edge.routes.get("shop.example.com")?.deployment, undefined);
+    assert.equal(world.machine.edge.routes.get("shop.example.com")?.deployment, undefined);
     await world.advance("1s");
     await client.addDomain({ project: "blog" }, "shop.example.com");
-    assert.equal(world.ports.edge.routes.get("shop.example.com")?.deployment, blog);
+    assert.equal(world.machine.edge.routes.get("shop.example.com")?.deployment, blog);
     assert.deepEqual(await client.domains(SHOP), []);
     for (const host of ["https://a.example", "example", "10.0.0.1", "a..b", "x.localhost", "a.example:80"])
       await assert.rejects(client.addDomain(SHOP, host), { code: "invalid" });

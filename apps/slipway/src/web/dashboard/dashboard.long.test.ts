@@ -35,7 +35,7 @@ describe("the dashboard", IN_BROWSER, () => {
   });
 
   test("what has failed stands on top, with its sentence and what to do", async () => {
-    const { builder } = rig.world.ports;
+    const { builder } = rig.world.machine;
     builder.failure = new TerminalError(HOSTILE, { code: "build_command_failed" });
     failed = await rig.world.deploy({ name: "broken", origin: HOSTILE, actor: HOSTILE });
     builder.failure = undefined;
@@ -52,7 +52,7 @@ describe("the dashboard", IN_BROWSER, () => {
   });
 
   test("what ends again and again does not look live", async () => {
-    const { ending } = rig.world.ports.regions[0];
+    const { ending } = rig.world.machine.regions[0];
     ending.add(first);
     const page = await rig.open("/");
     await heading(page, "2 projects need you");
@@ -149,7 +149,7 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.getByLabel("Host name of yours").fill("shop.example.com");
     await page.getByRole("button", { name: "Add it" }).click();
     await page.getByText("Its certificate is being ordered").waitFor();
-    rig.world.ports.certificates.states.set("shop.example.com", {
+    rig.world.machine.certificates.states.set("shop.example.com", {
       problem: HOSTILE,
       hint: "Its DNS entry has to lead here.",
       retryAt: Date.now() + 3_600_000,
@@ -158,7 +158,7 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.getByText("No certificate: https does not work").waitFor();
     await page.getByRole("button", { name: "Order a certificate for shop.example.com now" }).click();
     await page.getByText("Its certificate is being ordered").waitFor();
-    rig.world.ports.certificates.states.set("shop.example.com", {
+    rig.world.machine.certificates.states.set("shop.example.com", {
       issuer: HOSTILE,
       validUntil: Date.now() + 86_400_000,
       problem: "It expires soon, and Slipway does not renew it.",

@@ -1,4 +1,4 @@
-/** The dashboard in a browser, with the real API and operations over ports that remember. */
+/** The dashboard in a browser, with the real API and operations over a machine that remembers. */
 import { execFileSync } from "node:child_process";
 import { appendFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
