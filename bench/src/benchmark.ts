@@ -9,8 +9,7 @@ import { LoadGenerator } from "./load/load-generator.ts";
 import { FloorMeter } from "./machine/floor.ts";
 import { describeMachine } from "./machine/machine.ts";
 import type { Options } from "./options.ts";
-import { scenarioLabel } from "./report/plots.ts";
-import type { ContenderRecord, Results, ScenarioRecord } from "./report/results.ts";
+import { scenarioLabel, type ContenderRecord, type Results, type ScenarioRecord } from "./report/results.ts";
 import { CellRunner } from "./run-cells.ts";
 import { allCells, takesPart } from "./scenarios/all-cells.ts";
 import type { Cell } from "./scenarios/cell.ts";
@@ -59,7 +58,6 @@ export async function runBenchmark(options: Options, listener: Listener): Promis
   const scenarios: ScenarioRecord[] = [];
   const resultsSoFar = (): Results => ({
     machine,
-    node: process.version,
     date,
     quick: options.quick,
     rounds: options.rounds,

@@ -1,5 +1,6 @@
 /** `npm run bench`. */
 import { execFileSync } from "node:child_process";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -7,7 +8,6 @@ import { atExit, runCommand } from "@holdfast/testkit";
 
 import { runBenchmark, scenarioNames, scenariosOf } from "./benchmark.ts";
 import { HELP, readOptions, type Options } from "./options.ts";
-import type { Results } from "./report/results.ts";
 import { headerText, scenarioText } from "./report/table.ts";
 import { readResults, resultsName, writeReport, writeResults } from "./report/write-report.ts";
 
@@ -22,7 +22,7 @@ async function main(): Promise<number> {
     return 0;
   }
   if (options.report !== undefined) {
-    report(readResults(options.report.split(",")), options);
+    report(options.report);
     return 0;
   }
   return measure(options);
@@ -54,12 +54,10 @@ async function measure(options: Options): Promise<number> {
   });
   forget();
   console.log(headerText(results));
-  if (options.out !== undefined) report(results, options);
-  const missed = results.scenarios.some(({ goals }) => goals.some(({ met }) => !met));
-  return options.strict && missed ? 1 : 0;
+  return 0;
 }
 
-function report(results: Results, { compare }: Options): void {
-  const earlier = compare === undefined ? undefined : readResults(compare.split(","));
-  for (const path of writeReport(results, earlier)) console.log(`wrote ${path}`);
+function report(directory: string): void {
+  const names = readdirSync(directory).toSorted();
+  writeReport(names.map((name) => readResults(join(directory, name))));
 }

@@ -1,20 +1,8 @@
 /** The command line of the benchmark. */
 import { parseOptions, readNames, readWhole } from "@holdfast/testkit";
 
-import type { ContenderName } from "./contenders/contender.ts";
+import { CONTENDER_NAMES, type ContenderName } from "./contenders/contender.ts";
 
-export const CONTENDER_NAMES: readonly ContenderName[] = [
-  "holdfast",
-  "holdfast-restate-sdk",
-  "restate",
-  "restate-tuned",
-  "dbos",
-  "openworkflow",
-  "holdfast-postgres",
-  "holdfast-postgres-standby",
-  "holdfast-nats",
-  "restate-cluster",
-];
 /** A tuned peer makes the quick run a third longer and says nothing about defaults. */
 const NOT_QUICK: readonly ContenderName[] = ["holdfast-restate-sdk", "restate-tuned"];
 const ROUNDS = 3;
@@ -27,7 +15,6 @@ const STORED_MIN = 10_000;
 export interface Options {
   readonly help: boolean;
   readonly quick: boolean;
-  readonly strict: boolean;
   readonly rounds: number;
   readonly contenders: readonly ContenderName[];
   /** Scenario names; empty: all. */
@@ -35,7 +22,6 @@ export interface Options {
   readonly json: string | undefined;
   readonly out: string | undefined;
   readonly report: string | undefined;
-  readonly compare: string | undefined;
   readonly postgres: string | undefined;
   /** Number of invocations that sleep at a time, for all contenders. Default: that of the scenario. */
   readonly sleepers: number | undefined;
@@ -50,7 +36,7 @@ export const HELP = `Measures Holdfast and its peers side by side and prints med
   npm run bench -- [options]
 
 It takes about half an hour on two cores. Measured only when they are named, because they take as long alone:
-sleepers, sleepers-delayed and stored-10m. So are slipway, which is no engine, and cluster: servers that share a log.
+sleepers, sleepers-delayed, and cluster (servers that share a log).
 
   --quick              the same, shorter and smaller: less than five minutes
   --only NAME[,NAME]   only these scenarios; --help lists them
@@ -58,13 +44,11 @@ sleepers, sleepers-delayed and stored-10m. So are slipway, which is no engine, a
   --rounds N           how often every measurement is repeated; default ${ROUNDS}
   --duration MS        length of one measurement; default ${DURATION_MS}, quick ${QUICK_DURATION_MS}
   --sleepers N         how many invocations sleep in the scenarios of that name
-  --stored N           how many completed invocations are in the store in the scenarios of that name
+  --stored N           how many completed invocations are in the store in the scenario of that name
   --postgres URL       the PostgreSQL that DBOS uses; default HOLDFAST_BENCH_POSTGRES, else one is started
   --json FILE          writes all results to FILE, after each scenario
-  --out DIR            writes results to DIR/NAME.json, and plots and tables to docs/
-  --report FILE[,FILE] makes plots and tables from results, measuring nothing; of several runs, their scenarios together
-  --compare FILE[,FILE] with --report or --out: adds a table of what became better or worse since these results
-  --strict             exit code 1 when a goal is missed
+  --out DIR            the same to DIR/NAME.json, named after the day and the machine
+  --report DIR         writes the tables of docs/performance.md from all results in DIR, measuring nothing
   --help`;
 
 export function readOptions(
@@ -75,14 +59,12 @@ export function readOptions(
   const values = parseOptions(args, {
     help: { type: "boolean", short: "h" },
     quick: { type: "boolean" },
-    strict: { type: "boolean" },
     rounds: { type: "string" },
     contenders: { type: "string" },
     only: { type: "string" },
     json: { type: "string" },
     out: { type: "string" },
     report: { type: "string" },
-    compare: { type: "string" },
     postgres: { type: "string" },
     duration: { type: "string" },
     sleepers: { type: "string" },
@@ -94,14 +76,12 @@ export function readOptions(
   return {
     help: values.help ?? false,
     quick,
-    strict: values.strict ?? false,
     rounds: readWhole("--rounds", values.rounds, 1, ROUNDS_MAX) ?? ROUNDS,
     contenders: values.contenders === undefined ? usual : contenders,
     only: readNames("scenario", values.only, scenarios),
     json: values.json,
     out: values.out,
     report: values.report,
-    compare: values.compare,
     postgres: values.postgres ?? variables["HOLDFAST_BENCH_POSTGRES"],
     sleepers: readWhole("--sleepers", values.sleepers, 1),
     stored: readWhole("--stored", values.stored, STORED_MIN),

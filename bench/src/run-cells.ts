@@ -7,7 +7,6 @@ import type { Stable } from "./contenders/stable.ts";
 import type { LoadGenerator } from "./load/load-generator.ts";
 import type { FloorMeter } from "./machine/floor.ts";
 import { combine, type RoundMeasurement } from "./report/figures.ts";
-import { goalsOf } from "./report/goals.ts";
 import { pairedRatio, type Spread } from "./report/ratio.ts";
 import { figuresOf, type Figures, type Outcome, type ScenarioRecord } from "./report/results.ts";
 import { takesPart } from "./scenarios/all-cells.ts";
@@ -33,7 +32,6 @@ export interface RunOptions {
 
 /** After a contender's turn, for what it does in the background. */
 const SETTLE_MS = 50;
-const MS_PER_SECOND = 1_000;
 const WARM_UP_MS = 5_000;
 const QUICK_WARM_UP_MS = 1_500;
 /** A contender is not measured again in a cell when it has taken so long, in all or in measurements of the usual length. */
@@ -87,13 +85,8 @@ export class CellRunner {
       }
     }
     const record = recordOf(cell, outcomes);
-    const judged = {
-      ...record,
-      seconds: (this.#now() - cellStartedAt) / MS_PER_SECOND,
-      goals: goalsOf(record, this.#options.floor.result()),
-    };
-    this.#records.push(judged);
-    return judged;
+    this.#records.push(record);
+    return record;
   }
 
   /** True if a contender has used up the time for measurements of one cell. */
@@ -168,7 +161,7 @@ function recordOf(
   };
   for (const [name, measured] of outcomes) {
     const outcome = Array.isArray(measured)
-      ? (combine(measured, cell.plotsLatency ?? false) ?? { failed: "nothing was measured" })
+      ? (combine(measured) ?? { failed: "nothing was measured" })
       : measured;
     if (name === "holdfast") {
       ours = outcome;
@@ -187,7 +180,5 @@ function recordOf(
     ...(ours === undefined ? {} : { holdfast: ours }),
     peers,
     ratio,
-    seconds: 0,
-    goals: [],
   };
 }

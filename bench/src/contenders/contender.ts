@@ -1,17 +1,20 @@
 /** What is measured: one interface for Holdfast and its peers. */
 import type { Address } from "../http/connection.ts";
 
-export type ContenderName =
-  | "holdfast"
-  | "holdfast-restate-sdk"
-  | "restate"
-  | "restate-tuned"
-  | "dbos"
-  | "openworkflow"
-  | "holdfast-postgres"
-  | "holdfast-postgres-standby"
-  | "holdfast-nats"
-  | "restate-cluster";
+export const CONTENDER_NAMES = [
+  "holdfast",
+  "holdfast-restate-sdk",
+  "restate",
+  "restate-tuned",
+  "dbos",
+  "openworkflow",
+  "holdfast-postgres",
+  "holdfast-postgres-standby",
+  "holdfast-nats",
+  "restate-cluster",
+] as const;
+
+export type ContenderName = (typeof CONTENDER_NAMES)[number];
 
 export type Role = "server" | "handlers";
 

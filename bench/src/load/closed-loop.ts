@@ -1,7 +1,6 @@
 /** N connections, each of which sends its next request when the answer to the last one is there. */
 import type { Exchange, HttpConnection } from "../http/connection.ts";
 import type { Response } from "../http/response-parser.ts";
-import type { Owed } from "./pauses.ts";
 import type { ClosedLoop } from "./plan.ts";
 import type { Recorder } from "./recorder.ts";
 
@@ -54,19 +53,18 @@ class ClosedRun {
   }
 
   /** The request that a connection sends next, unless it is time to stop. */
-  take(): { readonly request: PlannedRequest; readonly owed: Owed } | undefined {
+  take(): PlannedRequest | undefined {
     const exactly = this.#pace.operationsExactly;
     if (this.#isOver || (exactly !== undefined && this.#sent >= exactly)) return undefined;
     this.#sent += 1;
     this.#outstanding += 1;
-    const request = this.#loop.nextRequest();
-    return { request, owed: this.#loop.recorder.sent(performance.now()) };
+    return this.#loop.nextRequest();
   }
 
-  answered(response: Response, owed: Owed, expected: Buffer | undefined): void {
+  answered(response: Response, sentAtMs: number, expected: Buffer | undefined): void {
     this.#outstanding -= 1;
     const { recorder } = this.#loop;
-    const problem = recorder.take(response, owed, expected);
+    const problem = recorder.take(response, sentAtMs, expected);
     if (problem !== undefined) {
       this.fail(new Error(problem));
       return;
@@ -108,7 +106,7 @@ class ClosedRun {
 class Sender implements Exchange {
   readonly #run: ClosedRun;
   readonly #connection: HttpConnection;
-  #owed: Owed = { dueMs: 0 };
+  #sentAtMs = 0;
   #expected: Buffer | undefined;
 
   constructor(run: ClosedRun, connection: HttpConnection) {
@@ -119,13 +117,13 @@ class Sender implements Exchange {
   next(): void {
     const next = this.#run.take();
     if (next === undefined) return;
-    this.#owed = next.owed;
-    this.#expected = next.request.expected;
-    this.#connection.send(next.request.text, this);
+    this.#sentAtMs = performance.now();
+    this.#expected = next.expected;
+    this.#connection.send(next.text, this);
   }
 
   onResponse(response: Response): void {
-    this.#run.answered(response, this.#owed, this.#expected);
+    this.#run.answered(response, this.#sentAtMs, this.#expected);
     this.next();
   }
 

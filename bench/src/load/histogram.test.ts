@@ -46,14 +46,9 @@ describe("a histogram", () => {
     assert.equal(histogram.max, 2 ** 50);
   });
 
-  it("is the same after being sent as counts, and merges", () => {
+  it("is the same after being sent as counts", () => {
     const first = histogramOf([10, 1_000, 1_000_000]);
     const copy = Histogram.of(first.counts(), first.max);
     assert.deepEqual(copy.counts(), first.counts());
-    const merged = histogramOf([2_000_000]);
-    merged.merge(copy);
-    assert.equal(merged.total, 4);
-    assert.equal(merged.max, 2_000_000);
-    assert.deepEqual(merged.counts(), histogramOf([10, 1_000, 1_000_000, 2_000_000]).counts());
   });
 });

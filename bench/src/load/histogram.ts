@@ -9,7 +9,7 @@ const PART_BITS = 6;
 /** Up to 2^42 ns, more than an hour. */
 const POWERS = 42;
 
-/** Pairs of bucket and count: what is sent between processes and written into results. */
+/** Pairs of bucket and count: what is sent between processes. */
 export type HistogramCounts = ReadonlyArray<readonly [bucket: number, count: number]>;
 
 export class Histogram {
@@ -36,11 +36,6 @@ export class Histogram {
   record(nanoseconds: number): void {
     if (nanoseconds > this.#max) this.#max = nanoseconds;
     this.#add(bucketOf(nanoseconds), 1);
-  }
-
-  merge(other: Histogram): void {
-    for (const [bucket, count] of other.counts()) this.#add(bucket, count);
-    this.#max = Math.max(this.#max, other.#max);
   }
 
   /** The duration that a share of all durations does not exceed, e.g. 0.99. Zero when nothing was recorded. */

@@ -48,13 +48,12 @@ export function runOpenLoop(loop: Loop, pace: OpenLoop): Promise<void> {
 
   function send(connection: HttpConnection, dueAt: number): void {
     outstanding += 1;
-    const owed = loop.recorder.sent(dueAt);
     const { text, expected } = loop.nextRequest();
     connection.send(text, {
       onResponse: (response) => {
         outstanding -= 1;
         free.push(connection);
-        const problem = loop.recorder.take(response, owed, expected);
+        const problem = loop.recorder.take(response, dueAt, expected);
         if (problem === undefined) pump();
         else fail(new Error(problem));
       },

@@ -46,8 +46,6 @@ export interface LoadResult {
   readonly latency: { readonly counts: HistogramCounts; readonly max: number };
   /** Processor time of the generator in the measured part. */
   readonly generatorCpuMicros: number;
-  /** Longest time without an answer while one was owed, to a request that was sent or only due, in the measured part. */
-  readonly longestPauseMs: number;
 }
 
 export type LoadCommand = { readonly id: number; readonly plan: LoadPlan };

@@ -1,7 +1,6 @@
 /** Counts what is answered in the measured part of a plan. */
 import type { Response } from "../http/response-parser.ts";
 import { Histogram } from "./histogram.ts";
-import { Pauses, type Owed } from "./pauses.ts";
 import type { LoadResult } from "./plan.ts";
 
 const NS_PER_MS = 1e6;
@@ -9,7 +8,6 @@ const SHOWN_BODY_CHARACTERS = 300;
 
 export class Recorder {
   readonly #histogram = new Histogram();
-  readonly #pauses = new Pauses();
   #inAll = 0;
   #isMeasuring = false;
   #startedAt = 0;
@@ -24,14 +22,9 @@ export class Recorder {
     return this.#inAll;
   }
 
-  get measuringSinceMs(): number {
-    return this.#startedAt;
-  }
-
   begin(): void {
     this.#isMeasuring = true;
     this.#startedAt = performance.now();
-    this.#pauses.begin(this.#startedAt);
     this.#cpu = process.cpuUsage();
   }
 
@@ -41,21 +34,12 @@ export class Recorder {
     this.#cpu = process.cpuUsage(this.#cpu);
   }
 
-  /** Notes a request that is sent. Must be called for every request, in the order in which they are due. */
-  sent(dueMs: number): Owed {
-    return this.#pauses.owe(dueMs);
-  }
-
   /** Returns what is wrong with the answer, if something is. With `expected`, its body must be that. */
-  take(response: Response, owed: Owed, expected: Buffer | undefined): string | undefined {
+  take(response: Response, dueMs: number, expected: Buffer | undefined): string | undefined {
     const problem = problemOf(response, expected);
     if (problem !== undefined) return problem;
     this.#inAll += 1;
-    // What is answered after the end does not count, and what is answered before the beginning is owed no longer.
-    if (this.#endedAt !== 0) return undefined;
-    const now = performance.now();
-    this.#pauses.answered(owed, now);
-    if (this.#isMeasuring) this.#histogram.record((now - owed.dueMs) * NS_PER_MS);
+    if (this.#isMeasuring) this.#histogram.record((performance.now() - dueMs) * NS_PER_MS);
     return undefined;
   }
 
@@ -66,7 +50,6 @@ export class Recorder {
       elapsedMs: this.#endedAt - this.#startedAt,
       latency: { counts: this.#histogram.counts(), max: this.#histogram.max },
       generatorCpuMicros: this.#cpu.user + this.#cpu.system,
-      longestPauseMs: this.#pauses.longestMs,
     };
   }
 }

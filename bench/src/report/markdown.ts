@@ -1,153 +1,103 @@
-/** The tables of docs/performance.md, made from results. What stands around the markers is written by people. */
+/** The tables of docs/performance.md, made from the results of one or more runs. */
+import { CONTENDER_NAMES, type ContenderName } from "../contenders/contender.ts";
 import { megabytes, ratioText, shortNumber } from "./number-text.ts";
-import { figuresByName, scenarioLabel, type Plot } from "./plots.ts";
-import { figuresOf, type Figures, type Results, type ScenarioRecord } from "./results.ts";
-import { noFigures, peersOf } from "./table.ts";
+import { figuresOf, scenarioLabel, type Figures, type Results, type ScenarioRecord } from "./results.ts";
+import { extraText } from "./table.ts";
 
-const BEGIN = "<!-- figures: begin -->";
-const END = "<!-- figures: end -->";
+const DAY_CHARACTERS = "2026-03-01".length;
+/** Scenarios whose latency and cost are shown for every contender. */
+const IN_DETAIL = new Set(["empty @ 1", "empty @ 50", "steps-10 @ 1", "steps-10 @ 50", "payload @ 50"]);
 
-/** The document with everything between its markers replaced. */
-export function withFigures(document: string, figures: string): string {
-  const begin = document.indexOf(BEGIN);
-  const end = document.indexOf(END);
-  if (begin === -1 || end < begin) throw new Error(`the document lacks ${BEGIN} or ${END} behind it`);
-  return `${document.slice(0, begin + BEGIN.length)}\n\n${figures.trim()}\n\n${document.slice(end)}`;
-}
-
-/** `folder` is where the plots are, as seen from the document. */
-export function figuresMarkdown(results: Results, plots: readonly Plot[], folder: string): string {
+export function figuresMarkdown(runs: readonly Results[]): string {
+  const scenarios = runs.flatMap((run) => run.scenarios);
+  const isCluster = ({ name }: ScenarioRecord): boolean => name.startsWith("cluster-");
+  const isCompared = ({ ratio }: ScenarioRecord): boolean => Object.keys(ratio).length > 0;
   return [
-    machineSection(results),
-    contendersSection(results),
-    "### Goals",
-    goalsTable(results.scenarios),
-    "### Throughput",
-    ...plots.map(({ title, fileName }) => `![${title}](${folder}/${fileName})`),
-    throughputTable(results.scenarios.filter(({ unit }) => unit.endsWith("/s"))),
-    "### What an operation costs",
-    costTable(results.scenarios.filter(({ unit, name }) => unit.endsWith("/s") && name !== "embedded")),
-    "### Everything else",
-    otherTable(results.scenarios.filter(({ unit }) => !unit.endsWith("/s"))),
-    lacksSection(results.scenarios),
+    "### One server",
+    comparison(scenarios.filter((each) => isCompared(each) && !isCluster(each))),
+    "### Latency and cost of an operation",
+    costs(scenarios.filter((each) => IN_DETAIL.has(scenarioLabel(each)))),
+    "### Three servers",
+    comparison(scenarios.filter((each) => isCompared(each) && isCluster(each))),
+    "### Holdfast alone",
+    details(scenarios.filter((each) => !isCompared(each))),
+    "### Machines and versions",
+    machines(runs),
+    versions(runs),
   ].join("\n\n");
 }
 
-function machineSection({
-  machine,
-  date,
-  floor,
-  generator,
-  quick,
-  rounds,
-  scenarios,
-  missing = [],
-}: Results): string {
-  const apart = Map.groupBy(
-    scenarios.filter(({ measuredOn }) => measuredOn !== undefined),
-    ({ measuredOn }) => measuredOn,
-  );
-  const apartText = [...apart].map(([day, those]) => `${those.map(scenarioLabel).join(", ")} (${day})`);
-  return [
-    `Measured on ${date.slice(0, 10)}${quick ? ", a quick run" : ""}, ${rounds} rounds in one run.`,
-    ...(apartText.length === 0 ? [] : ["", `From runs of their own: ${apartText.join("; ")}.`]),
-    ...(missing.length === 0 ? [] : ["", `**The run ended before:** ${missing.join(", ")}.`]),
-    "",
-    "| | |",
-    "|---|---|",
-    `| processor | ${machine.cpu}, ${machine.cores} cores |`,
-    `| memory | ${megabytes(machine.memoryBytes)} |`,
-    `| system | ${machine.kernel}, ${machine.fileSystem}, Node ${machine.node} |`,
-    `| load before | ${shortNumber(machine.loadBefore)} |`,
-    `| write of 4 KiB with fdatasync | p50 ${shortNumber(floor.p50)} ms, p99 ${shortNumber(floor.p99)} ms, ${floor.samples} samples between the rounds |`,
-    `| load generator alone | ${shortNumber(generator.perSecond)} requests/s at ${generator.connections} connections, ${shortNumber(generator.cpuMicrosPerOp)} µs of CPU each |`,
-  ].join("\n");
+function comparison(scenarios: readonly ScenarioRecord[]): string {
+  const names = CONTENDER_NAMES.filter((name) => scenarios.some((each) => figuresFor(name, each)));
+  const rows = scenarios.map((scenario) => [
+    scenarioLabel(scenario),
+    scenario.unit,
+    ...names.map((name) => {
+      const figures = figuresFor(name, scenario);
+      const ratio = scenario.ratio[name];
+      if (figures === undefined) return "";
+      const { median, min, max } = figures;
+      if (ratio !== undefined) return `${shortNumber(median)} (${ratioText(ratio.median)})`;
+      return shortNumber(median) + (min === max ? "" : ` (${shortNumber(min)}–${shortNumber(max)})`);
+    }),
+  ]);
+  return table(["scenario", "unit", ...names], rows);
 }
 
-function contendersSection({ contenders }: Results): string {
-  const rows = Object.entries(contenders).map(([name, { version, present, reason, settings }]) => {
-    const set = Object.entries(settings).map(([setting, why]) => `\`${setting}\` (${why})`);
-    const what = present ? version : `absent: ${reason ?? ""}`;
-    return `| ${name} | ${what} | ${set.length === 0 ? "as it comes" : set.join("; ")} |`;
+function costs(scenarios: readonly ScenarioRecord[]): string {
+  const rows = scenarios.flatMap((scenario) =>
+    CONTENDER_NAMES.flatMap((name) => {
+      const figures = figuresFor(name, scenario);
+      if (figures === undefined) return [];
+      const { latency, cpuMicrosPerOp: cpu, bytesPerOp } = figures;
+      const numbers = [latency?.p50, latency?.p99, cpu?.server, cpu?.handlers, bytesPerOp];
+      return [[scenarioLabel(scenario), name, ...numbers.map((each) => shortNumber(each ?? Number.NaN))]];
+    }),
+  );
+  return table(
+    ["scenario", "contender", "p50 ms", "p99 ms", "server µs", "handlers µs", "bytes written"],
+    rows,
+  );
+}
+
+function details(scenarios: readonly ScenarioRecord[]): string {
+  const rows = scenarios.flatMap((scenario) =>
+    CONTENDER_NAMES.flatMap((name) => {
+      const figures = figuresFor(name, scenario);
+      if (figures === undefined) return [];
+      return [[scenario.name, name, `${shortNumber(figures.median)} ${scenario.unit}`, extraText(figures)]];
+    }),
+  );
+  return table(["scenario", "contender", "median", "more"], rows);
+}
+
+function machines(runs: readonly Results[]): string {
+  const rows = runs.map(({ date, quick, rounds, machine, floor, scenarios }) => [
+    date.slice(0, DAY_CHARACTERS) + (quick ? ", quick" : ""),
+    [...new Set(scenarios.map(({ name }) => name))].join(", "),
+    String(rounds),
+    `${machine.cpu}, ${machine.cores} cores, ${megabytes(machine.memoryBytes)}, ${machine.fileSystem}, Node ${machine.node}`,
+    shortNumber(machine.loadBefore),
+    `${shortNumber(floor.p50)} ms`,
+  ]);
+  return table(["run", "scenarios", "rounds", "machine", "load before", "`fdatasync`, p50"], rows);
+}
+
+function versions(runs: readonly Results[]): string {
+  const present = runs.flatMap(({ contenders }) =>
+    Object.entries(contenders).filter(([, each]) => each.present),
+  );
+  const rows = [...new Map(present)].map(([name, { version, settings }]) => {
+    const changed = Object.entries(settings).map(([setting, why]) => `\`${setting}\` (${why})`);
+    return [name, version, changed.join("; ")];
   });
-  return ["| contender | version | settings |", "|---|---|---|", ...rows].join("\n");
+  return table(["contender", "version", "settings that are not the default"], rows);
 }
 
-function goalsTable(scenarios: readonly ScenarioRecord[]): string {
-  const rows = scenarios.flatMap((scenario) =>
-    scenario.goals.map(
-      ({ text, met, value }) =>
-        `| ${scenarioLabel(scenario)} | ${text} | ${shortNumber(value)} | ${met ? "met" : "**missed**"} |`,
-    ),
-  );
-  return ["| scenario | goal | measured | |", "|---|---|---:|---|", ...rows].join("\n");
+function figuresFor(name: ContenderName, { holdfast, peers }: ScenarioRecord): Figures | undefined {
+  return figuresOf(name === "holdfast" ? holdfast : peers[name]);
 }
 
-function throughputTable(scenarios: readonly ScenarioRecord[]): string {
-  const rows = scenarios.flatMap((scenario) =>
-    measured(scenario).map(([name, figures]) => {
-      const ratio = Object.entries(scenario.ratio).find(([peer]) => peer === name)?.[1];
-      const times =
-        ratio === undefined
-          ? ""
-          : `${ratioText(ratio.median)} (${ratioText(ratio.min)}–${ratioText(ratio.max)})`;
-      const { latency } = figures;
-      const [p50, p99] =
-        latency === undefined ? ["", ""] : [shortNumber(latency.p50), shortNumber(latency.p99)];
-      return `| ${scenarioLabel(scenario)} | ${name} | ${shortNumber(figures.median)} | ${shortNumber(figures.min)}–${shortNumber(figures.max)} | ${p50} | ${p99} | ${times} |`;
-    }),
-  );
-  return [
-    "| scenario @ connections | contender | median per s | min–max | p50 ms | p99 ms | Holdfast is, times |",
-    "|---|---|---:|---:|---:|---:|---:|",
-    ...rows,
-  ].join("\n");
-}
-
-function costTable(scenarios: readonly ScenarioRecord[]): string {
-  const rows = scenarios.flatMap((scenario) =>
-    measured(scenario).map(([name, { cpuMicrosPerOp: cpu, residentBytes, ...figures }]) => {
-      const cells = [
-        cpu === undefined ? "" : shortNumber(cpu.server),
-        cpu === undefined ? "" : shortNumber(cpu.handlers),
-        residentBytes === undefined ? "" : megabytes(residentBytes.server),
-        figures.bytesPerOp === undefined ? "" : shortNumber(figures.bytesPerOp),
-        figures.bytesPerStep === undefined ? "" : shortNumber(figures.bytesPerStep),
-        figures.generatorCpuMicrosPerOp === undefined ? "" : shortNumber(figures.generatorCpuMicrosPerOp),
-      ];
-      return `| ${scenarioLabel(scenario)} | ${name} | ${cells.join(" | ")} |`;
-    }),
-  );
-  return [
-    "| scenario @ connections | contender | CPU server µs | CPU handlers µs | memory server | bytes written | per step | load generator µs |",
-    "|---|---|---:|---:|---:|---:|---:|---:|",
-    ...rows,
-  ].join("\n");
-}
-
-function otherTable(scenarios: readonly ScenarioRecord[]): string {
-  const rows = scenarios.flatMap((scenario) =>
-    measured(scenario).map(([name, { median, extra }]) => {
-      const more = Object.entries(extra ?? {}).map(([what, value]) => `${what} ${shortNumber(value)}`);
-      return `| ${scenarioLabel(scenario)} | ${name} | ${shortNumber(median)} ${scenario.unit} | ${more.join(", ")} |`;
-    }),
-  );
-  return ["| scenario | contender | median | more |", "|---|---|---:|---|", ...rows].join("\n");
-}
-
-function lacksSection(scenarios: readonly ScenarioRecord[]): string {
-  const lines = scenarios.flatMap((scenario) =>
-    peersOf(scenario).flatMap(([name, outcome]) =>
-      figuresOf(outcome) === undefined
-        ? [`- ${scenarioLabel(scenario)}, ${name}: ${noFigures(outcome)}`]
-        : [],
-    ),
-  );
-  return lines.length === 0 ? "" : ["Without figures:", "", ...new Set(lines)].join("\n");
-}
-
-function measured(scenario: ScenarioRecord): ReadonlyArray<readonly [string, Figures]> {
-  return figuresByName(scenario).flatMap(([name, figures]) =>
-    figures === undefined ? [] : [[name, figures]],
-  );
+function table(head: readonly string[], rows: ReadonlyArray<readonly string[]>): string {
+  return [head, head.map(() => "---"), ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
 }

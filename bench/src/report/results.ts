@@ -7,7 +7,6 @@ import type { Spread } from "./ratio.ts";
 
 export interface Results {
   readonly machine: Machine;
-  readonly node: string;
   readonly date: string;
   readonly quick: boolean;
   readonly rounds: number;
@@ -42,14 +41,9 @@ export interface ScenarioRecord {
   readonly connections: number;
   readonly unit: string;
   readonly better: "higher" | "lower";
-  /** The day of its run, in results that are put together from several. */
-  readonly measuredOn?: string;
-  /** How long measuring it took, for all contenders. */
-  readonly seconds: number;
   readonly holdfast?: Outcome;
   readonly peers: Readonly<Partial<Record<ContenderName, Outcome>>>;
   readonly ratio: Readonly<Partial<Record<ContenderName, Spread>>>;
-  readonly goals: readonly GoalRecord[];
 }
 
 /** Figures, or why there are none. */
@@ -58,15 +52,12 @@ export type Outcome = Figures | { readonly absent: string } | { readonly failed:
 /** Beside the value everything is the median over the rounds. */
 export interface Figures extends Spread, Omit<Measurement, "value" | "operations"> {
   readonly rounds: number;
-  readonly measurements: ReadonlyArray<Measurement & { readonly round: number }>;
-}
-
-export interface GoalRecord {
-  readonly text: string;
-  readonly met: boolean;
-  readonly value: number;
 }
 
 export function figuresOf(outcome: Outcome | undefined): Figures | undefined {
   return outcome !== undefined && "median" in outcome ? outcome : undefined;
+}
+
+export function scenarioLabel({ name, connections }: Pick<ScenarioRecord, "name" | "connections">): string {
+  return connections === 0 ? name : `${name} @ ${connections}`;
 }

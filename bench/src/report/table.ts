@@ -1,7 +1,7 @@
 /** The results as text for a terminal. */
 import type { ContenderName } from "../contenders/contender.ts";
 import { megabytes, ratioText, shortNumber } from "./number-text.ts";
-import { figuresOf, type Outcome, type Results, type ScenarioRecord } from "./results.ts";
+import { figuresOf, type Figures, type Outcome, type Results, type ScenarioRecord } from "./results.ts";
 
 const COLUMNS: readonly string[] = [
   "contender",
@@ -30,18 +30,15 @@ export function headerText(results: Omit<Results, "scenarios">): string {
 }
 
 export function scenarioText(scenario: ScenarioRecord): string {
-  const { name, title, connections, unit, goals } = scenario;
+  const { name, title, connections, unit } = scenario;
   const rows = [["holdfast", scenario.holdfast] as const, ...peersOf(scenario)].flatMap(([who, outcome]) =>
     outcome === undefined ? [] : [rowOf(who, outcome, scenario)],
   );
   const head = `${name}, ${connections === 1 ? "1 connection" : `${connections} connections`}: ${title} [${unit}]`;
-  const marks = goals.map(
-    ({ text, met, value }) => `  ${met ? "met   " : "MISSED"} ${text}: ${shortNumber(value)}`,
-  );
-  return [head, ...align([COLUMNS, ...rows]), ...extraLines(scenario), ...marks].join("\n");
+  return [head, ...align([COLUMNS, ...rows]), ...extraLines(scenario)].join("\n");
 }
 
-export function peersOf(scenario: ScenarioRecord): ReadonlyArray<readonly [ContenderName, Outcome]> {
+function peersOf(scenario: ScenarioRecord): ReadonlyArray<readonly [ContenderName, Outcome]> {
   return Object.entries(scenario.peers) as Array<[ContenderName, Outcome]>;
 }
 
@@ -64,18 +61,22 @@ function rowOf(name: string, outcome: Outcome, scenario: ScenarioRecord): readon
   ];
 }
 
-export function noFigures(outcome: Outcome): string {
+function noFigures(outcome: Outcome): string {
   if ("absent" in outcome) return `n/a: ${outcome.absent}`;
   return "failed" in outcome ? `FAILED: ${outcome.failed.split("\n")[0]}` : "";
 }
 
 function extraLines(scenario: ScenarioRecord): string[] {
   return [["holdfast", scenario.holdfast] as const, ...peersOf(scenario)].flatMap(([name, outcome]) => {
-    const extra = figuresOf(outcome)?.extra;
-    if (extra === undefined) return [];
-    const shown = Object.entries(extra).map(([what, value]) => `${what} ${shortNumber(value)}`);
-    return [`  ${name}: ${shown.join(", ")}`];
+    const figures = figuresOf(outcome);
+    return figures?.extra === undefined ? [] : [`  ${name}: ${extraText(figures)}`];
   });
+}
+
+export function extraText({ extra = {} }: Figures): string {
+  return Object.entries(extra)
+    .map(([what, value]) => `${what} ${shortNumber(value)}`)
+    .join(", ");
 }
 
 /** Cells of a row that holds only a remark are not aligned. */

@@ -9,8 +9,6 @@ import { longJournalCells } from "./long-journal.ts";
 import { openLoopCells } from "./open-loop-cells.ts";
 import { sendCells } from "./sends.ts";
 import { sleeperCells } from "./sleepers.ts";
-import { slipwayCells } from "./slipway.ts";
-import { stepCpuCells } from "./step-cpu.ts";
 import { storedCells } from "./stored.ts";
 
 /** Whether a contender is measured in a cell, or said to be unable to. */
@@ -21,14 +19,12 @@ export function takesPart({ name, scenarios }: Contender, cell: Cell): boolean {
 export const allCells: readonly Cell[] = [
   ...loadCells,
   ...sendCells,
-  ...stepCpuCells,
   ...openLoopCells,
   ...longJournalCells,
   ...sleeperCells,
   ...idleCells,
   ...embeddedCells,
   ...storedCells,
-  ...slipwayCells,
   ...clusterCells,
   ...memoryAfterCells,
 ];

@@ -24,7 +24,6 @@ const ALL: readonly ContenderName[] = ["holdfast", ...ON_SHARED_LOG, "restate-cl
 const WORKFLOW: Omit<LoadOptions, "connections"> = {
   request: { method: "POST", path: "/flow/{key}/run", body: String(STEPS) },
   expect: "55",
-  stepsPerOperation: STEPS,
 };
 const EMPTY: Omit<LoadOptions, "connections"> = {
   request: { method: "POST", path: "/bench/empty" },

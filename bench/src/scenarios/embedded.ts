@@ -1,4 +1,4 @@
-/** Scenario 14: the engine inside a program, 200 workflows of 10 steps at a time, on disk. */
+/** The engine inside a program, 200 workflows of 10 steps at a time, on disk. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 

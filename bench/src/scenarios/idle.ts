@@ -1,22 +1,13 @@
-/** Scenario 13: what a server costs that does nothing, before and after all work, and how soon it is there. */
-import { mkdtempSync } from "node:fs";
-import { join } from "node:path";
+/** What a server costs that does nothing, before and after all work, and how soon it is there. */
 import { setTimeout as wait } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
-
-import { Child, until } from "@holdfast/testkit";
 
 import type { RunningContender } from "../contenders/contender.ts";
 import { usageOf } from "../machine/usage.ts";
 import type { Cell, Stage } from "./cell.ts";
 import type { Measurement } from "./measurement.ts";
 
-const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 const MIB = 1024 * 1024;
 const SETTLE_MS = 2_000;
-const FIRST_LINE_MS_MAX = 60_000;
-/** What npm itself says before our program does begins with ">", and so does an empty line. */
-const PROGRESS = /^(?!>)(?=.*\S).+$/m;
 
 export const idleCells: readonly Cell[] = [
   {
@@ -37,17 +28,6 @@ export const idleCells: readonly Cell[] = [
     roundsMax: 3,
     quickRoundsMax: 1,
     measure: measureStartUp,
-  },
-  {
-    scenario: "npm-start",
-    title: "from npm start to its first line",
-    connections: 0,
-    unit: "ms",
-    better: "lower",
-    roundsMax: 3,
-    quickRoundsMax: 2,
-    lacks: (name) => (name === "holdfast" ? undefined : "it is Holdfast's own demonstration"),
-    measure: measureNpmStart,
   },
 ];
 
@@ -81,24 +61,4 @@ async function measureStartUp(stage: Stage): Promise<Measurement> {
   await running.killServer();
   await running.restartServer();
   return { value: emptyMs, extra: { againMs: running.readyMs } };
-}
-
-async function measureNpmStart(stage: Stage): Promise<Measurement> {
-  const place = mkdtempSync(join(stage.directory, "npm-start-"));
-  const child = new Child({
-    command: process.platform === "win32" ? "npm.cmd" : "npm",
-    args: ["start", "--", "--once", "--data", join(place, "data"), "--edge-port", "0", "--control-port", "0"],
-    logFile: join(place, "npm-start.log"),
-    directory: ROOT,
-  });
-  const startedAt = performance.now();
-  try {
-    const isUnderWay = (): boolean => PROGRESS.test(child.output);
-    await until(isUnderWay, "the first line of npm start", { msMax: FIRST_LINE_MS_MAX, pauseMs: 2 });
-    const firstLineMs = performance.now() - startedAt;
-    await until(() => child.exit !== undefined, "the end of npm start", { msMax: FIRST_LINE_MS_MAX });
-    return { value: firstLineMs, extra: { wholeMs: performance.now() - startedAt } };
-  } finally {
-    await child.stop();
-  }
 }

@@ -1,22 +1,13 @@
-/** The scenarios that are nothing but requests: scenarios 1 to 4, 6 to 9 and 15. */
-import type { ContenderName } from "../contenders/contender.ts";
-import type { RequestShape } from "../http/request-template.ts";
+/** The scenarios that are nothing but requests. */
 import type { Cell } from "./cell.ts";
-import { measureLoad } from "./measure-load.ts";
+import { measureLoad, type LoadOptions } from "./measure-load.ts";
 import { ordersJson } from "./orders.ts";
 
-interface LoadScenario {
+interface LoadScenario extends Omit<LoadOptions, "connections"> {
   readonly name: string;
   readonly title: string;
   readonly connections: readonly number[];
   readonly unit?: string;
-  readonly request: RequestShape;
-  readonly expect?: string;
-  readonly echoed?: readonly string[];
-  readonly keysMax?: number;
-  readonly steps?: number;
-  /** Peers that need half a minute for one round. */
-  readonly isSlow?: boolean;
 }
 
 const PAYLOAD_BYTES = 64 * 1024;
@@ -38,17 +29,6 @@ const SCENARIOS: readonly LoadScenario[] = [
     unit: "workflows/s",
     request: { method: "POST", path: "/flow/{key}/run", body: "10" },
     expect: "55",
-    steps: 10,
-  },
-  {
-    name: "steps-30",
-    title: "workflow of 30 durable steps, for what one more step costs",
-    connections: [200],
-    unit: "workflows/s",
-    request: { method: "POST", path: "/flow/{key}/run", body: "30" },
-    expect: "465",
-    steps: 30,
-    isSlow: true,
   },
   {
     name: "call",
@@ -101,28 +81,13 @@ const SCENARIOS: readonly LoadScenario[] = [
   },
 ];
 
-export function notInQuickRun(name: ContenderName, quick: boolean): string | undefined {
-  return quick && name !== "holdfast" ? "left out of the quick run" : undefined;
-}
-
-export const loadCells: readonly Cell[] = SCENARIOS.flatMap((scenario) =>
-  scenario.connections.map((connections) => ({
-    scenario: scenario.name,
-    title: scenario.title,
+export const loadCells: readonly Cell[] = SCENARIOS.flatMap(({ name, title, unit = "calls/s", ...load }) =>
+  load.connections.map((connections) => ({
+    scenario: name,
+    title,
     connections,
-    unit: scenario.unit ?? "calls/s",
+    unit,
     better: "higher" as const,
-    ...(scenario.isSlow === true ? { lacks: notInQuickRun } : {}),
-    measure: async (stage) => {
-      const { measurement } = await measureLoad(stage, {
-        request: scenario.request,
-        connections,
-        ...(scenario.expect === undefined ? {} : { expect: scenario.expect }),
-        ...(scenario.echoed === undefined ? {} : { echoed: scenario.echoed }),
-        ...(scenario.keysMax === undefined ? {} : { keysMax: scenario.keysMax }),
-        ...(scenario.steps === undefined ? {} : { stepsPerOperation: scenario.steps }),
-      });
-      return measurement;
-    },
+    measure: async (stage) => (await measureLoad(stage, { ...load, connections })).measurement,
   })),
 );

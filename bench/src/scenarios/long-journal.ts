@@ -1,4 +1,4 @@
-/** Scenario 10: one invocation of very many steps. Does a step cost more the more there were before it? */
+/** One invocation of very many steps. Does a step cost more the more there were before it? */
 import { setTimeout as wait } from "node:timers/promises";
 
 import { until } from "@holdfast/testkit";

@@ -14,7 +14,6 @@ export interface LoadOptions {
   readonly echoed?: readonly string[];
   readonly connections: number;
   readonly keysMax?: number;
-  readonly stepsPerOperation?: number;
   readonly pace?: ClosedLoop | OpenLoop;
   /** Instead of the contender that runs all the time. */
   readonly running?: RunningContender;
@@ -27,7 +26,6 @@ export interface MeasuredLoad {
 
 const NS_PER_MS = 1e6;
 const MS_PER_SECOND = 1_000;
-const MICROS_PER_MS = 1_000;
 
 export async function measureLoad(stage: Stage, options: LoadOptions): Promise<MeasuredLoad> {
   const running = options.running ?? (await stage.running());
@@ -61,12 +59,8 @@ export async function measureLoad(stage: Stage, options: LoadOptions): Promise<M
     operations: result.operations,
     latency: latencyOf(result),
     generatorCpuMicrosPerOp: result.generatorCpuMicros / result.operations,
-    generatorCpuShare: result.generatorCpuMicros / MICROS_PER_MS / result.elapsedMs,
     ...meter.perOperation(result.operations),
     ...(bytesPerOp === undefined ? {} : { bytesPerOp }),
-    ...(bytesPerOp === undefined || options.stepsPerOperation === undefined
-      ? {}
-      : { bytesPerStep: bytesPerOp / options.stepsPerOperation }),
   };
   return { result, measurement };
 }
@@ -87,7 +81,6 @@ export function latencyOf({ latency }: LoadResult): Latency {
     p99: at(0.99),
     p999: at(0.999),
     max: latency.max / NS_PER_MS,
-    counts: latency.counts,
   };
 }
 

@@ -1,5 +1,3 @@
-import type { HistogramCounts } from "../load/histogram.ts";
-
 /** What one contender was measured with in one round. */
 export interface Measurement {
   readonly value: number;
@@ -9,10 +7,7 @@ export interface Measurement {
   readonly cpuMicrosPerOp?: { readonly server: number; readonly handlers: number };
   readonly residentBytes?: { readonly server: number; readonly handlers: number };
   readonly bytesPerOp?: number;
-  readonly bytesPerStep?: number;
   readonly generatorCpuMicrosPerOp?: number;
-  /** Share of one processor that the generator used. */
-  readonly generatorCpuShare?: number;
   /** What is particular to a scenario, by name. */
   readonly extra?: Readonly<Record<string, number>>;
 }
@@ -22,6 +17,4 @@ export interface Latency {
   readonly p99: number;
   readonly p999: number;
   readonly max: number;
-  /** For plots: buckets of load/histogram.ts. */
-  readonly counts?: HistogramCounts;
 }

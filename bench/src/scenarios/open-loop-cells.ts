@@ -1,4 +1,4 @@
-/** Scenario 12: latency when requests come at half of what the contender can do, whether it is ready for them or not. */
+/** Latency when requests come at half of what the contender can do, whether it is ready for them or not. */
 import type { RequestShape } from "../http/request-template.ts";
 import type { Cell, Stage } from "./cell.ts";
 import { measureLoad } from "./measure-load.ts";
@@ -41,16 +41,15 @@ export const openLoopCells: readonly Cell[] = SCENARIOS.map((scenario) => ({
   scenario: scenario.name,
   title: scenario.title,
   connections: CONNECTIONS,
-  unit: "ms",
+  unit: "ms, p99",
   better: "lower",
   quickRoundsMax: 1,
-  plotsLatency: true,
   measure: (stage) => measureOpenLoop(stage, scenario),
 }));
 
 async function measureOpenLoop(stage: Stage, scenario: OpenLoopScenario): Promise<Measurement> {
   const perSecond = Math.max(1, (await peakOf(stage, scenario)) * SHARE_OF_PEAK);
-  const { result, measurement } = await measureLoad(stage, {
+  const { measurement } = await measureLoad(stage, {
     request: scenario.request,
     expect: scenario.expect,
     connections: CONNECTIONS,
@@ -61,12 +60,7 @@ async function measureOpenLoop(stage: Stage, scenario: OpenLoopScenario): Promis
       durationMs: stage.quick ? QUICK_DURATION_MS : DURATION_MS,
     },
   });
-  const { p50 = 0, p99 = 0, p999 = 0, max = 0 } = measurement.latency ?? {};
-  return {
-    ...measurement,
-    value: p99,
-    extra: { perSecond, p99OverP50: p99 / p50, p999, max, longestPauseMs: result.longestPauseMs },
-  };
+  return { ...measurement, value: measurement.latency?.p99 ?? 0, extra: { perSecond } };
 }
 
 /** As measured before, or measured now when only this scenario was asked for. */

@@ -1,4 +1,4 @@
-/** Scenario 5, one-way sends: how fast they are accepted, and how fast all of them have run. */
+/** One-way sends: how fast they are accepted, and how fast all of them have run. */
 import { until } from "@holdfast/testkit";
 
 import type { Cell, Stage } from "./cell.ts";

@@ -1,4 +1,4 @@
-/** Scenario 11: very many invocations that sleep. What they cost, whether a crash forgets any, whether all wake. */
+/** Very many invocations that sleep. What they cost, whether a crash forgets any, whether all wake. */
 import { setTimeout as wait } from "node:timers/promises";
 
 import { until } from "@holdfast/testkit";
@@ -8,7 +8,6 @@ import type { RequestShape } from "../http/request-template.ts";
 import { directoryBytes, LogMeter } from "../machine/directory-bytes.ts";
 import { usageOf } from "../machine/usage.ts";
 import type { Cell, Stage } from "./cell.ts";
-import { notInQuickRun } from "./load-cells.ts";
 import { measureLoad } from "./measure-load.ts";
 import type { Measurement } from "./measurement.ts";
 import { post } from "./post.ts";
@@ -58,7 +57,7 @@ export const sleeperCells: readonly Cell[] = [
     better: "lower",
     roundsMax: 1,
     isApart: true,
-    lacks: notInQuickRun,
+    lacks: (name, quick) => (quick && name !== "holdfast" ? "left out of the quick run" : undefined),
     measure: (stage) => measureSleepers(stage, "delay"),
   },
 ];

@@ -17,6 +17,7 @@ import type { Measurement } from "./measurement.ts";
 import { warmUp } from "./warm-up.ts";
 
 const FILL = fileURLToPath(new URL("../handlers/holdfast-fill.ts", import.meta.url));
+const STORED = 1_000_000;
 const QUICK_STORED = 20_000;
 const CONNECTIONS = 50;
 const PAGE = 50;
@@ -45,22 +46,17 @@ const LISTS: Readonly<Record<string, string>> = {
 };
 
 export const storedCells: readonly Cell[] = [
-  storedCell("stored", "a million", 1_000_000),
-  { ...storedCell("stored-10m", "ten million", 10_000_000), isApart: true },
-];
-
-function storedCell(scenario: string, howMany: string, stored: number): Cell {
-  return {
-    scenario,
-    title: `empty handler with ${howMany} completed invocations in the store, as a share of the rate without`,
+  {
+    scenario: "stored",
+    title: "empty handler with a million completed invocations in the store, as a share of the rate without",
     connections: CONNECTIONS,
     unit: "ratio",
     better: "higher",
     roundsMax: 1,
     lacks: (name) => (name === "holdfast" ? undefined : "filling its store would take hours"),
-    measure: (stage) => measureStored(stage, stage.stored ?? (stage.quick ? QUICK_STORED : stored)),
-  };
-}
+    measure: (stage) => measureStored(stage, stage.stored ?? (stage.quick ? QUICK_STORED : STORED)),
+  },
+];
 
 async function measureStored(stage: Stage, stored: number): Promise<Measurement> {
   const full = await stage.fresh();
