@@ -8,6 +8,7 @@ import { object, serve, service, TerminalError } from "@holdfast/sdk";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { Holdfast } from "../embedded/holdfast.ts";
+import { families } from "../metrics/families.ts";
 import { readMetrics } from "../metrics/testing/read-metrics.ts";
 import { loadConfig } from "./config.ts";
 import { startServer, type RunningServer } from "./server.ts";
@@ -176,6 +177,16 @@ test("a scrape needs the admin token, and gets OpenMetrics if it asks for that",
     "application/openmetrics-text; version=1.0.0; charset=utf-8",
   );
   assert.match(await open.text(), /\n# EOF\n$/);
+});
+
+test("every metric is measured", async (t) => {
+  const server = await start(t, new TemporaryDirectory().path);
+  assert.equal(await call(server, "/shop/pay"), 200);
+  const text = await (await fetch(`${server.adminUrl}/metrics`)).text();
+  // These need a shared log or a backup: `prometheus.long.test.ts` has both.
+  const expected = Object.keys(families).filter((name) => !/^holdfast_(cluster|backup)_/.test(name));
+  const missing = expected.filter((name) => !text.includes(`# TYPE ${name} `));
+  assert.deepEqual(missing, [], "no sample() has these names");
 });
 
 test("an engine inside a program has them too", async () => {
