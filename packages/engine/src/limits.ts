@@ -3,18 +3,11 @@
  * "engine-started" carries these values, and they are kept with the tables: a replay uses the values of the first application,
  * whatever the configuration is today.
  */
-import type { RetryPolicy } from "@holdfast/protocol";
+import { eachDuration, type HandlerDurations, type RetryPolicy } from "@holdfast/protocol";
 
-export type FoldSettings = {
-  /** Used if neither the handler nor the service has its own. */
+/** The durations and the retry policy are used if neither the handler nor the service has its own. */
+export type FoldSettings = HandlerDurations & {
   readonly retryPolicy: RetryPolicy;
-  /** Silence of a session after which the handler is asked to suspend. */
-  readonly inactivityTimeoutMs: number;
-  /** Time that it then has until the attempt is aborted. */
-  readonly abortTimeoutMs: number;
-  readonly journalRetentionMs: number;
-  readonly idempotencyRetentionMs: number;
-  readonly workflowRetentionMs: number;
   /** Most entries in one journal. A longer one pauses the invocation, because replays would take longer and longer. */
   readonly journalEntriesMax: number;
   /** Largest journal, in bytes. */
@@ -98,11 +91,7 @@ export const defaultFoldSettings: FoldSettings = {
     maxAttempts: 70,
     onMaxAttempts: "pause",
   },
-  inactivityTimeoutMs: 60_000,
-  abortTimeoutMs: 600_000,
-  journalRetentionMs: 24 * 3_600_000,
-  idempotencyRetentionMs: 24 * 3_600_000,
-  workflowRetentionMs: 24 * 3_600_000,
+  ...eachDuration(({ defaultMs }) => defaultMs),
   journalEntriesMax: 1_000_000,
   journalBytesMax: 1024 * 1024 * 1024,
   stateValueBytesMax: 32 * 1024 * 1024,

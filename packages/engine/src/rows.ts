@@ -7,6 +7,8 @@ import type {
   EndpointManifest,
   Failure,
   HandlerKind,
+  HandlerDurations,
+  HandlerFlags,
   HandlerOptions,
   InvocationStatus,
   KeptKeys,
@@ -328,17 +330,11 @@ export type MetaRow = {
   settingsJson: string;
 };
 
-export type HandlerSettings = {
-  readonly retryPolicy: RetryPolicy;
-  readonly inactivityTimeoutMs: number;
-  readonly abortTimeoutMs: number;
-  /** True if the abort timeout is the default and was not set: then a running step may take longer. */
-  readonly isAbortDefault: boolean;
-  readonly journalRetentionMs: number;
-  readonly idempotencyRetentionMs: number;
-  readonly workflowRetentionMs: number;
-  readonly lazyState: boolean;
-  readonly ingressPrivate: boolean;
-};
+export type HandlerSettings = HandlerDurations &
+  HandlerFlags & {
+    readonly retryPolicy: RetryPolicy;
+    /** True if the abort timeout is the default and was not set: then a running step may take longer. */
+    readonly isAbortDefault: boolean;
+  };
 
 export type { AwaitingSet, EndpointManifest, Failure, InvocationStatus };

@@ -3,8 +3,9 @@
  * Times are ISO dates in UTC with milliseconds; durations are whole milliseconds with the unit in the name.
  */
 
+import type { HandlerDurations, RetryPolicy } from "./handler-options.ts";
 import type { InvocationStatus, WaitReason } from "./invocation-filter.ts";
-import type { EndpointManifest, HandlerKind, RetryPolicy, ServiceKind } from "./manifest.ts";
+import type { EndpointManifest, HandlerKind, ServiceKind } from "./manifest.ts";
 
 /** One page of a list. Pass `nextCursor` as `cursor` to get the next page. It is absent on the last page. */
 export type Page<Item> = {
@@ -101,7 +102,7 @@ export type ServiceInfo = {
 };
 
 /** A handler with its options as they apply, including defaults. */
-export type HandlerInfo = {
+export type HandlerInfo = Omit<HandlerDurations, "workflowRetentionMs"> & {
   readonly name: string;
   readonly kind: HandlerKind;
   readonly public: boolean;
@@ -112,10 +113,6 @@ export type HandlerInfo = {
   readonly inputContentType?: string;
   readonly outputSchema?: unknown;
   readonly promises?: Readonly<Record<string, unknown>>;
-  readonly inactivityTimeoutMs: number;
-  readonly abortTimeoutMs: number;
-  readonly journalRetentionMs: number;
-  readonly idempotencyRetentionMs: number;
   readonly workflowRetentionMs?: number;
   readonly lazyState: boolean;
   readonly retryPolicy: RetryPolicy;

@@ -102,15 +102,24 @@ export {
   type EndpointManifest,
   type HandlerKind,
   type HandlerManifest,
-  type HandlerOptions,
   type InputRule,
   type OutputRule,
   type RestateEndpoint,
-  type RetryPolicy,
   type ServiceKind,
   type ServiceManifest,
   TERM_HEADER,
 } from "./manifest.ts";
+export {
+  DURATIONS,
+  eachDuration,
+  eachFlag,
+  FLAG_OPTIONS,
+  shownDurations,
+  type HandlerDurations,
+  type HandlerFlags,
+  type HandlerOptions,
+  type RetryPolicy,
+} from "./handler-options.ts";
 
 export {
   PARTITION_KEY_BYTES,

@@ -1,5 +1,6 @@
 /** The manifest of an endpoint: its services, and the protocols that it speaks. Served as JSON at GET {base}/discover. */
 
+import type { HandlerOptions } from "./handler-options.ts";
 import type { SchemaFingerprints } from "./message.ts";
 
 /** Media type of the manifest. Versioned by the number in it. */
@@ -30,29 +31,6 @@ export type ServiceKind = "service" | "object" | "workflow";
 
 /** `run` is a workflow's main handler; `shared` runs beside others; `exclusive` is one at a time per key. Plain services have `plain`. */
 export type HandlerKind = "plain" | "exclusive" | "shared" | "run";
-
-/** Durations are whole milliseconds. Absent means: the next level's value (handler, then service, then server default). */
-export type HandlerOptions = {
-  readonly inactivityTimeoutMs?: number;
-  readonly abortTimeoutMs?: number;
-  readonly journalRetentionMs?: number;
-  readonly idempotencyRetentionMs?: number;
-  /** Workflow run handlers only. */
-  readonly workflowRetentionMs?: number;
-  readonly lazyState?: boolean;
-  /** Not callable through the ingress, only from other handlers. */
-  readonly ingressPrivate?: boolean;
-  readonly retryPolicy?: Partial<RetryPolicy>;
-};
-
-export type RetryPolicy = {
-  readonly initialIntervalMs: number;
-  readonly factor: number;
-  readonly maxIntervalMs: number;
-  /** Counts the first attempt. */
-  readonly maxAttempts: number;
-  readonly onMaxAttempts: "pause" | "kill";
-};
 
 /** What a handler of a Restate SDK requires of requests. Absent: nothing. */
 export type InputRule = {

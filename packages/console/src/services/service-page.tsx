@@ -1,5 +1,11 @@
 /** One service: its handlers with the options in force, and a form to call each. */
-import { formatDuration, shownLine, type HandlerInfo, type ServiceInfo } from "@holdfast/protocol";
+import {
+  formatDuration,
+  shownDurations,
+  shownLine,
+  type HandlerInfo,
+  type ServiceInfo,
+} from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -88,19 +94,16 @@ function Handler({ service, handler }: HandlerProps): JSX.Element {
 }
 
 function Options({ handler }: { readonly handler: HandlerInfo }): JSX.Element {
-  const { retryPolicy, inactivityTimeoutMs, abortTimeoutMs, journalRetentionMs } = handler;
-  const { initialIntervalMs, factor, maxIntervalMs, maxAttempts, onMaxAttempts } = retryPolicy;
+  const { initialIntervalMs, factor, maxIntervalMs, maxAttempts, onMaxAttempts } = handler.retryPolicy;
   const growth = factor === 1 ? "" : `, ×${factor} up to ${formatDuration(maxIntervalMs)}`;
   const options = [
     ["Tries again after", `${formatDuration(initialIntervalMs)}${growth}`],
     ["After the last try", `${onMaxAttempts} after ${maxAttempts ?? "any number of"} tries`],
-    ["Leaves the process after", `${formatDuration(inactivityTimeoutMs)} without work`],
-    ["Is ended after", `${formatDuration(abortTimeoutMs)} more`],
-    ["Journal is kept", formatDuration(journalRetentionMs)],
-    handler.workflowRetentionMs === undefined
-      ? ["Idempotency key holds", formatDuration(handler.idempotencyRetentionMs)]
-      : ["Result is kept", formatDuration(handler.workflowRetentionMs)],
-  ] as const;
+    ...[...shownDurations(handler).values()].map(({ words: [before, behind = ""], text }) => [
+      before,
+      text + behind,
+    ]),
+  ];
   return (
     <dl>
       {options.map(([name, value]) => (

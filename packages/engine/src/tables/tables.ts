@@ -1,5 +1,7 @@
 /** All tables of a partition, their keys, and the data in memory that is derived from them. */
 import {
+  eachDuration,
+  eachFlag,
   isRestateEndpoint,
   type HandlerManifest,
   type HandlerOptions,
@@ -377,19 +379,10 @@ function resolveSettings(
       ...definedOptions(service.retryPolicy ?? {}),
       ...definedOptions(handler.retryPolicy ?? {}),
     },
-    inactivityTimeoutMs:
-      handler.inactivityTimeoutMs ?? service.inactivityTimeoutMs ?? defaults.inactivityTimeoutMs,
-    abortTimeoutMs: abortTimeoutMs ?? defaults.abortTimeoutMs,
+    ...eachDuration(({ field }) => handler[field] ?? service[field] ?? defaults[field]),
+    ...eachFlag((name) => handler[name] ?? service[name] ?? false),
     isAbortDefault:
       abortTimeoutMs === undefined && defaults.abortTimeoutMs === defaultFoldSettings.abortTimeoutMs,
-    journalRetentionMs:
-      handler.journalRetentionMs ?? service.journalRetentionMs ?? defaults.journalRetentionMs,
-    idempotencyRetentionMs:
-      handler.idempotencyRetentionMs ?? service.idempotencyRetentionMs ?? defaults.idempotencyRetentionMs,
-    workflowRetentionMs:
-      handler.workflowRetentionMs ?? service.workflowRetentionMs ?? defaults.workflowRetentionMs,
-    lazyState: handler.lazyState ?? service.lazyState ?? false,
-    ingressPrivate: handler.ingressPrivate ?? service.ingressPrivate ?? false,
   };
 }
 

@@ -1,5 +1,11 @@
 /** Options of services and handlers, and their form in the manifest. */
-import type { Duration, HandlerOptions, RetryPolicy } from "@holdfast/protocol";
+import {
+  eachDuration,
+  eachFlag,
+  type Duration,
+  type HandlerOptions,
+  type RetryPolicy,
+} from "@holdfast/protocol";
 
 import type { RetryOptions } from "../context.ts";
 import { intervalMs, milliseconds } from "./durations.ts";
@@ -51,13 +57,8 @@ export function manifestOptions(options: ExecutionOptions): HandlerOptions {
   const retry = options.retry ?? undefined;
   const retryPolicy = retry === undefined ? undefined : manifestRetryPolicy(retry);
   return withoutUndefined({
-    inactivityTimeoutMs: milliseconds(options.inactivityTimeout, "inactivityTimeout"),
-    abortTimeoutMs: milliseconds(options.abortTimeout, "abortTimeout"),
-    journalRetentionMs: milliseconds(options.journalRetention, "journalRetention"),
-    idempotencyRetentionMs: milliseconds(options.idempotencyRetention, "idempotencyRetention"),
-    workflowRetentionMs: milliseconds(options.workflowRetention, "workflowRetention"),
-    lazyState: options.lazyState,
-    ingressPrivate: options.ingressPrivate,
+    ...eachDuration(({ name }) => milliseconds(options[name], name)),
+    ...eachFlag((name) => options[name]),
     retryPolicy,
   });
 }

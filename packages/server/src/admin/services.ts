@@ -1,7 +1,13 @@
 /** Routes of `/services`: lists services and handlers with all effective options. The responses also have Restate's fields. */
 
-import type { ServiceRow } from "@holdfast/engine";
-import type { HandlerInfo, HandlerManifest, ServiceInfo } from "@holdfast/protocol";
+import type { HandlerSettings, ServiceRow } from "@holdfast/engine";
+import {
+  DURATIONS,
+  type HandlerDurations,
+  type HandlerInfo,
+  type HandlerManifest,
+  type ServiceInfo,
+} from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { findService } from "../ingress/addressing.ts";
@@ -72,12 +78,14 @@ function handlerInfo(engine: EngineAccess, row: ServiceRow, handler: HandlerMani
     ...(inputRule?.contentType === undefined ? {} : { inputContentType: inputRule.contentType }),
     ...(outputSchema === undefined ? {} : { outputSchema }),
     ...(promises === undefined ? {} : { promises }),
-    inactivityTimeoutMs: settings.inactivityTimeoutMs,
-    abortTimeoutMs: settings.abortTimeoutMs,
-    journalRetentionMs: settings.journalRetentionMs,
-    idempotencyRetentionMs: settings.idempotencyRetentionMs,
-    ...(handler.kind === "run" ? { workflowRetentionMs: settings.workflowRetentionMs } : {}),
+    ...durationsOf(handler, settings),
     lazyState: settings.lazyState,
     retryPolicy: settings.retryPolicy,
   };
+}
+
+/** Those that apply to the handler. */
+function durationsOf({ kind }: HandlerManifest, settings: HandlerSettings): HandlerDurations {
+  const applying = DURATIONS.filter(({ isOfWorkflows }) => isOfWorkflows !== true || kind === "run");
+  return Object.fromEntries(applying.map(({ field }) => [field, settings[field]])) as HandlerDurations;
 }

@@ -1,6 +1,8 @@
 /** Checks manifests of endpoints. Nothing in them is used unchecked. */
 
 import {
+  DURATIONS,
+  FLAG_OPTIONS,
   HANDLER_NAME,
   HoldfastError,
   isReservedName,
@@ -122,22 +124,14 @@ function handlerProblem(service: string, kind: ServiceKind, handler: unknown): s
   return optionsProblem(`handler "${service}/${name}"`, handler);
 }
 
-const DURATIONS = [
-  "inactivityTimeoutMs",
-  "abortTimeoutMs",
-  "journalRetentionMs",
-  "idempotencyRetentionMs",
-  "workflowRetentionMs",
-] as const;
-
 function optionsProblem(owner: string, options: Json): string | undefined {
-  for (const name of DURATIONS) {
+  for (const { field: name } of DURATIONS) {
     const value = options[name];
     if (value !== undefined && !(Number.isSafeInteger(value) && (value as number) >= 0)) {
       return `${owner} has ${name} ${shown(value)}; it must be a whole number of milliseconds`;
     }
   }
-  for (const name of ["lazyState", "ingressPrivate"]) {
+  for (const name of FLAG_OPTIONS) {
     if (options[name] !== undefined && typeof options[name] !== "boolean")
       return `${owner} has a ${name} that is not true or false`;
   }

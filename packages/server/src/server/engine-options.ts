@@ -1,6 +1,7 @@
 /** The settings of a server's engine, from its configuration. */
 
 import { defaultFoldSettings, type FoldSettings } from "@holdfast/engine";
+import { eachDuration } from "@holdfast/protocol";
 
 import { systemClock } from "../base/clock.ts";
 import { endpointsOf } from "../embedded/endpoints.ts";
@@ -72,7 +73,7 @@ export function endFailed({ onFailed }: ServerOptions, log: ServerLog, reason: E
   onFailed(reason);
 }
 
-export function foldSettings(values: Config): FoldSettings {
+function foldSettings(values: Config): FoldSettings {
   return {
     ...defaultFoldSettings,
     retryPolicy: {
@@ -82,11 +83,7 @@ export function foldSettings(values: Config): FoldSettings {
       maxAttempts: values["retry.maxAttempts"],
       onMaxAttempts: values["retry.onMaxAttempts"] === "kill" ? "kill" : "pause",
     },
-    inactivityTimeoutMs: values["session.inactivityTimeout"],
-    abortTimeoutMs: values["session.abortTimeout"],
-    journalRetentionMs: values["retention.journal"],
-    idempotencyRetentionMs: values["retention.idempotency"],
-    workflowRetentionMs: values["retention.workflow"],
+    ...eachDuration(({ setting }) => values[setting]),
     journalEntriesMax: values["limits.journalEntriesMax"],
     journalBytesMax: values["limits.journalBytesMax"],
     stateValueBytesMax: values["limits.stateValueBytesMax"],

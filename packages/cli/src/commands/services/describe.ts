@@ -1,4 +1,4 @@
-import { formatDuration, type HandlerInfo, type ServiceInfo } from "@holdfast/protocol";
+import { formatDuration, shownDurations, type HandlerInfo, type ServiceInfo } from "@holdfast/protocol";
 
 import { curlLine } from "../../calling/curl-line.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
@@ -34,16 +34,9 @@ function show(service: ServiceInfo, ingressUrl: string, out: Output): void {
     ...Object.entries(metadata ?? {}).map(([key, value]) => [`Metadata ${key}`, value] as const),
   ]);
   out.heading("Handlers");
+  const titles = ["NAME", "KIND", "RETRY", ...shownDurations(handlers[0] ?? {}).keys()];
   out.table(
-    [
-      { title: "NAME" },
-      { title: "KIND" },
-      { title: "RETRY" },
-      { title: "INACTIVITY" },
-      { title: "ABORT" },
-      { title: "JOURNAL KEPT" },
-      { title: "IDEMPOTENCY" },
-    ],
+    titles.map((title) => ({ title })),
     handlers.map(handlerRow),
   );
   const callable = handlers.filter((handler) => handler.public);
@@ -59,9 +52,6 @@ function handlerRow(handler: HandlerInfo): readonly Cell[] {
     handler.public ? handler.name : { text: `${handler.name} (private)`, style: "dim" },
     handler.kind,
     `${formatDuration(initialIntervalMs)}${growth}, ${onMaxAttempts} after ${maxAttempts}`,
-    formatDuration(handler.inactivityTimeoutMs),
-    formatDuration(handler.abortTimeoutMs),
-    formatDuration(handler.journalRetentionMs),
-    formatDuration(handler.workflowRetentionMs ?? handler.idempotencyRetentionMs),
+    ...[...shownDurations(handler).values()].map(({ text }) => text),
   ];
 }

@@ -1,0 +1,20 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+
+import { formatDuration } from "./duration.ts";
+import { DURATIONS, FLAG_OPTIONS } from "./handler-options.ts";
+
+test("docs/sdk.md has every option with its default", () => {
+  const page = readFileSync(new URL("../../../docs/sdk.md", import.meta.url), "utf8");
+  const rows = page.split("\n").map((line) => line.split("|"));
+  for (const [name, value] of [
+    ...DURATIONS.map(({ name, defaultMs }) => [name, formatDuration(defaultMs)]),
+    ...FLAG_OPTIONS.map((name) => [name, "false"]),
+  ]) {
+    assert.ok(
+      rows.some(([, names, values]) => names?.includes(`\`${name}\``) && values?.includes(`\`${value}\``)),
+      `The table of options in docs/sdk.md lacks the row | \`${name}\` | \`${value}\` | … |`,
+    );
+  }
+});
