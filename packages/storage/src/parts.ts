@@ -12,6 +12,7 @@ export {
   encodeSegmentHeader,
   isSpareFileName,
   parseSegmentFileName,
+  SEGMENT_BYTES_DEFAULT,
   SEGMENT_HEADER_BYTES,
   segmentFileName,
 } from "./log/segment.ts";

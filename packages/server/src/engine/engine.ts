@@ -53,7 +53,7 @@ import type { EngineAccess, EngineHealth } from "./engine-access.ts";
 import { measureDeployments, measureDisk, measureWaiting } from "./measure.ts";
 import { SpareTime } from "./spare-time.ts";
 
-const RETENTION_INTERVAL_MS = 5_000;
+export const RETENTION_INTERVAL_MS = 5_000;
 /** How long the leader of a shared log waits for steps that it can hand over, ms. Callers at all servers wait meanwhile. */
 const SHARED_HAND_OVER_MS = 500;
 

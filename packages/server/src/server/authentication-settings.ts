@@ -1,7 +1,5 @@
 /** Creates the authentication from the configuration. Settings that cannot work fail at the start. */
 
-import { HoldfastError } from "@holdfast/protocol";
-
 import type { Clock } from "../base/clock.ts";
 import { isLoopbackAddress } from "../http/access.ts";
 import { authenticator, type Authenticate } from "../ingress/auth/authenticator.ts";
@@ -14,7 +12,7 @@ import type { TokenVerifier } from "../ingress/auth/principal.ts";
 import { refusalLog } from "../ingress/auth/refusal-log.ts";
 import { StaticTokens } from "../ingress/auth/static-tokens.ts";
 import { networkCheck } from "../invoker/network-rules.ts";
-import type { Config } from "./config.ts";
+import { invalidSetting, type Config } from "./config.ts";
 
 /** Returns undefined if anyone may call. Throws `config-invalid`. */
 export function authenticationOf(
@@ -49,10 +47,11 @@ function jwtVerifier(
     algorithms: values["ingress.jwt.algorithms"].map(algorithm),
     clockSkewMs: values["ingress.jwt.clockSkew"],
   };
-  if (rules.issuer === "") throw invalid("ingress.jwt.issuer", "ingress.auth is jwt, so it must be set");
+  if (rules.issuer === "")
+    throw invalidSetting("ingress.jwt.issuer", "ingress.auth is jwt, so it must be set");
   if (rules.audiences.length === 0)
-    throw invalid("ingress.jwt.audiences", "ingress.auth is jwt, so there must be one");
-  if (rules.algorithms.length === 0) throw invalid("ingress.jwt.algorithms", "there must be one");
+    throw invalidSetting("ingress.jwt.audiences", "ingress.auth is jwt, so there must be one");
+  if (rules.algorithms.length === 0) throw invalidSetting("ingress.jwt.algorithms", "there must be one");
   const { onWarning, onRefused } = told;
   const keys = new KeySet({ fetchKeys: () => fetchJson(url), elapsed: () => clock.elapsed(), onWarning });
   return new JwtVerifier(rules, keys, () => clock.now(), onRefused);
@@ -62,18 +61,15 @@ function jwtVerifier(
 function keysUrl(text: string): URL {
   const key = "ingress.jwt.jwksUrl";
   const url = URL.parse(text);
-  if (url === null) throw invalid(key, "ingress.auth is jwt, so it must be the address of the issuer's keys");
-  if (url.username !== "" || url.password !== "") throw invalid(key, "it takes no user or password");
+  if (url === null)
+    throw invalidSetting(key, "ingress.auth is jwt, so it must be the address of the issuer's keys");
+  if (url.username !== "" || url.password !== "") throw invalidSetting(key, "it takes no user or password");
   if (url.protocol === "https:" || (url.protocol === "http:" && isLoopbackAddress(url.hostname))) return url;
-  throw invalid(key, "it must begin with https://");
+  throw invalidSetting(key, "it must begin with https://");
 }
 
 function algorithm(name: string): JwtAlgorithm {
   const known = jwtAlgorithm(name);
   if (known !== undefined) return known;
-  throw invalid("ingress.jwt.algorithms", `"${name}" is none of ${jwtAlgorithms.join(", ")}`);
-}
-
-function invalid(key: string, reason: string): HoldfastError {
-  return new HoldfastError("config-invalid", { key, reason });
+  throw invalidSetting("ingress.jwt.algorithms", `"${name}" is none of ${jwtAlgorithms.join(", ")}`);
 }

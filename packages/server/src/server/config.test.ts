@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { rmSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 
-import { HoldfastError } from "@holdfast/protocol";
+import { DURATIONS, HoldfastError } from "@holdfast/protocol";
 import { assertGenerated, TemporaryDirectory } from "@holdfast/testkit";
 
-import { limitsOf, loadConfig, type ConfigInput } from "./config.ts";
+import { loadConfig, type ConfigInput } from "./config.ts";
 import { configurationDocument } from "./configuration-document.ts";
 import { environmentName, settings } from "./settings.ts";
 
@@ -167,13 +167,21 @@ test("a secret is not repeated in the error about it", () => {
   assert.doesNotMatch(refusal({ arguments: { "admin.token": 12_345 } }).message, /12345/);
 });
 
-test("every limit has a name, a key, a meaning and an error", () => {
-  const limits = limitsOf(loadConfig());
-  assert.ok(limits.length > 10);
-  for (const limit of limits) {
-    assert.ok(limit.configKey in settings);
-    assert.ok(limit.meaning !== "" && limit.code !== "");
-  }
+test("every setting is read by the server", () => {
+  const sources = readdirSync(import.meta.dirname)
+    .filter((name) => /^(?!settings\.ts|restate-environment\.ts)[\w-]+\.ts$/.test(name))
+    .map((name) => readFileSync(join(import.meta.dirname, name), "utf8"))
+    .join();
+  // What both ports have is read with the name of the port in front: `${source}.host`.
+  const forms = (key: string): string[] => [
+    `"${key}"`,
+    key.replace(/^(ingress|admin)/, "}") + "`",
+    `values.${key}`,
+  ];
+  const unread = Object.keys(settings)
+    .filter((key) => !DURATIONS.some(({ setting }) => setting === key))
+    .filter((key) => !forms(key).some((form) => sources.includes(form)));
+  assert.deepEqual(unread, [], 'no file in packages/server/src/server reads values["KEY"] of these');
 });
 
 test("what Kubernetes sets for a service called holdfast is no mistake of the operator", () => {

@@ -103,6 +103,11 @@ function invalid(reason: string, hint?: string): HoldfastError {
   return new HoldfastError("config-invalid", {}, hint === undefined ? { message } : { message, hint });
 }
 
+/** For a value that can be read, but cannot work. */
+export function invalidSetting(key: SettingKey, reason: string): HoldfastError {
+  return new HoldfastError("config-invalid", { key, reason });
+}
+
 function settingFor(key: string, where: string): Setting {
   if (Object.hasOwn(settings, key)) return settings[key as SettingKey];
   const suggestion = closestName(key, Object.keys(settings));

@@ -12,7 +12,6 @@ import { systemClock } from "../base/clock.ts";
 import type { Engine } from "../engine/engine.ts";
 import { allowedHosts, isLoopbackAddress, type AccessRules } from "../http/access.ts";
 import type { HttpHandler } from "../http/exchange.ts";
-import type { ReceiveBudget } from "../http/receive-budget.ts";
 import type { Authenticate } from "../ingress/auth/authenticator.ts";
 import { createIngress } from "../ingress/ingress.ts";
 import { PROTOCOL_VERSION_DEFAULT, protocolVersions } from "../invoker/restate/protocol-versions.ts";
@@ -55,10 +54,11 @@ export async function serveEngine(
     { engine, listeners, store, tls, backups, cluster },
     { values, log, opened },
   );
-  return {
-    ingress: ingressHandler(engine, values, { authenticate, budget, onDefect: log.defect }),
-    admin: adminHandler(engine, config, {
-      ingressUrl: listeners.ingress.server.url,
+  const ingress = createIngress(engine, { ...ingressSettings(values), authenticate, budget }, log.defect);
+  const admin = createAdmin(
+    engine,
+    {
+      ...adminSettings(engine, config, listeners.ingress.server.url),
       budget,
       queries,
       ...watch,
@@ -67,10 +67,11 @@ export async function serveEngine(
       onAction: (action) => logOperator(log, action),
       closing: listeners.closing,
       hourly: (run) => opened.adopt(startHourly(run), clearInterval),
-      onDefect: log.defect,
       ...(cluster === undefined ? {} : { cluster }),
-    }),
-  };
+    },
+    log.defect,
+  );
+  return { ingress, admin };
 }
 
 /** What fails is tried again an hour later: the disk may be full. */
@@ -93,35 +94,19 @@ export function accessRules(values: Config): { readonly ingress: AccessRules; re
   };
 }
 
-function ingressHandler(
-  engine: Engine,
-  values: Config,
-  {
-    onDefect,
-    ...parts
-  }: {
-    readonly authenticate: Authenticate | undefined;
-    readonly budget: ReceiveBudget;
-    readonly onDefect: (error: unknown) => void;
-  },
-): HttpHandler {
+function ingressSettings(values: Config) {
   const rules = accessRules(values).ingress;
-  return createIngress(
-    engine,
-    {
-      ...parts,
-      bodyBytesMax: values["ingress.bodyBytesMax"],
-      keyBytesMax: values["ingress.keyBytesMax"],
-      idempotencyKeyBytesMax: values["ingress.idempotencyKeyBytesMax"],
-      jsonDepthMax: values["ingress.jsonDepthMax"],
-      waitingCallsMax: values["ingress.waitingCallsMax"],
-      storedHeaders: values["ingress.storedHeaders"],
-      corsOrigins: values["ingress.corsOrigins"],
-      hosts: rules.hosts,
-      refuseCrossSite: rules.refuseCrossSite,
-    },
-    onDefect,
-  );
+  return {
+    bodyBytesMax: values["ingress.bodyBytesMax"],
+    keyBytesMax: values["ingress.keyBytesMax"],
+    idempotencyKeyBytesMax: values["ingress.idempotencyKeyBytesMax"],
+    jsonDepthMax: values["ingress.jsonDepthMax"],
+    waitingCallsMax: values["ingress.waitingCallsMax"],
+    storedHeaders: values["ingress.storedHeaders"],
+    corsOrigins: values["ingress.corsOrigins"],
+    hosts: rules.hosts,
+    refuseCrossSite: rules.refuseCrossSite,
+  };
 }
 
 function queryHost(values: Config): QueryHost {
@@ -141,48 +126,26 @@ export function adminHosts(values: Config): readonly string[] {
   return allowedHosts(values["admin.host"], values["admin.hosts"]);
 }
 
-function adminHandler(
-  engine: Engine,
-  config: LoadedConfig,
-  {
-    ingressUrl,
-    onDefect,
-    ...parts
-  }: Required<
-    Pick<
-      AdminSettings,
-      "budget" | "queries" | "problems" | "disk" | "meters" | "backup" | "onAction" | "hourly" | "closing"
-    >
-  > &
-    Pick<AdminSettings, "cluster"> & {
-      readonly ingressUrl: string;
-      readonly onDefect: (error: unknown) => void;
-    },
-): HttpHandler {
+function adminSettings(engine: Engine, config: LoadedConfig, ingressUrl: string) {
   const { values } = config;
-  return createAdmin(
-    engine,
-    {
-      ...parts,
-      token: values["admin.token"] === "" ? undefined : values["admin.token"],
-      tokens: readAdminTokens(values["admin.tokens"]),
-      audit: { keptMs: values["audit.keptFor"], entriesMax: values["audit.entriesMax"] },
-      hosts: adminHosts(values),
-      bodyBytesMax: values["admin.bodyBytesMax"],
-      keyBytesMax: values["ingress.keyBytesMax"],
-      idempotencyKeyBytesMax: values["ingress.idempotencyKeyBytesMax"],
-      jsonDepthMax: values["ingress.jsonDepthMax"],
-      startedAt: Date.now(),
-      version: {
-        ...versionInfo(ingressUrl, values["restate.protocolVersionMax"]),
-        ...(engine.identityKey === undefined ? {} : { identityKey: engine.identityKey }),
-        ...(engine.restateIdentityKey === undefined ? {} : { restateIdentityKey: engine.restateIdentityKey }),
-      },
-      limits: limitsOf(config),
-      config: configEntries(config),
+  return {
+    token: values["admin.token"] === "" ? undefined : values["admin.token"],
+    tokens: readAdminTokens(values["admin.tokens"]),
+    audit: { keptMs: values["audit.keptFor"], entriesMax: values["audit.entriesMax"] },
+    hosts: adminHosts(values),
+    bodyBytesMax: values["admin.bodyBytesMax"],
+    keyBytesMax: values["ingress.keyBytesMax"],
+    idempotencyKeyBytesMax: values["ingress.idempotencyKeyBytesMax"],
+    jsonDepthMax: values["ingress.jsonDepthMax"],
+    startedAt: Date.now(),
+    version: {
+      ...versionInfo(ingressUrl, values["restate.protocolVersionMax"]),
+      ...(engine.identityKey === undefined ? {} : { identityKey: engine.identityKey }),
+      ...(engine.restateIdentityKey === undefined ? {} : { restateIdentityKey: engine.restateIdentityKey }),
     },
-    onDefect,
-  );
+    limits: limitsOf(config),
+    config: configEntries(config),
+  };
 }
 
 export function versionInfo(

@@ -1,10 +1,14 @@
 /**
  * Every setting of the server, in one table: its key, its default, what it means, and which error a violated limit gives.
- * `config.ts` reads values for it, `docs/configuration.md` and `GET /limits` are made from it.
+ * `config.ts` reads values for it, `docs/configuration.md` and `GET /limits` are made from it. An engine inside a program has the
+ * same defaults, so those of the engine are taken from there.
  */
 
+import { defaultFoldSettings as fold } from "@holdfast/engine";
 import type { ErrorCode } from "@holdfast/protocol";
+import { SEGMENT_BYTES_DEFAULT } from "@holdfast/storage/parts";
 
+import { defaultEngineLimits as engine, RETENTION_INTERVAL_MS } from "../engine/engine.ts";
 import { jwtAlgorithms } from "../ingress/auth/jwt.ts";
 import {
   PROTOCOL_VERSION_DEFAULT,
@@ -12,6 +16,7 @@ import {
   PROTOCOL_VERSION_MIN,
 } from "../invoker/restate/protocol-versions.ts";
 import { LOG_LEVELS } from "../logging/log-line.ts";
+import { defaultCheckpointThresholds as checkpoint } from "../partition/checkpointer.ts";
 
 export type SettingUnit = "bytes" | "ms" | "count";
 
@@ -53,28 +58,32 @@ const HOUR = 60 * MINUTE;
 const DAY = 24 * HOUR;
 const YEAR = 365 * DAY;
 
+const retry = fold.retryPolicy;
+
+function text(defaultValue: string, meaning: string): TextSetting {
+  return { type: "text", default: defaultValue, meaning };
+}
+
+function list(defaultValue: readonly string[], meaning: string, of?: ListSetting["of"]): ListSetting {
+  return { type: "list", default: defaultValue, meaning, ...(of && { of }) };
+}
+
+function choice(defaultValue: string, choices: readonly string[], meaning: string): ChoiceSetting {
+  return { type: "choice", default: defaultValue, choices, meaning };
+}
+
+function secret<Kind extends Setting>(setting: Kind): Kind {
+  return { ...setting, isSecret: true };
+}
+
 function bytes(defaultValue: number, meaning: string, code?: ErrorCode): NumberSetting {
   const range = { min: 1, max: 1024 * GIB };
-  return {
-    type: "number",
-    unit: "bytes",
-    default: defaultValue,
-    meaning,
-    ...range,
-    ...(code === undefined ? {} : { code }),
-  };
+  return { type: "number", unit: "bytes", default: defaultValue, meaning, ...range, ...(code && { code }) };
 }
 
 function count(defaultValue: number, meaning: string, code?: ErrorCode): NumberSetting {
   const range = { min: 1, max: 1_000_000_000 };
-  return {
-    type: "number",
-    unit: "count",
-    default: defaultValue,
-    meaning,
-    ...range,
-    ...(code === undefined ? {} : { code }),
-  };
+  return { type: "number", unit: "count", default: defaultValue, meaning, ...range, ...(code && { code }) };
 }
 
 /** A limit with a least value below which nothing would work. */
@@ -93,37 +102,28 @@ function port(defaultPort: number, meaning: string): NumberSetting {
 }
 
 export const settings = {
-  data: {
-    type: "text",
-    default: "holdfast-data",
-    meaning: "Directory of log and checkpoints. One process at a time",
-  },
+  data: text("holdfast-data", "Directory of log and checkpoints. One process at a time"),
 
-  "ingress.host": { type: "text", default: "127.0.0.1", meaning: "Address the ingress listens on" },
+  "ingress.host": text("127.0.0.1", "Address the ingress listens on"),
   "ingress.port": port(8080, "Port of the ingress; 0 takes a free one"),
-  "ingress.hosts": {
-    type: "list",
-    of: "host",
-    default: [],
-    meaning: "More names that the Host header may have. Empty, and not on a loopback address: any name",
-  },
-  "ingress.tls.certFile": {
-    type: "text",
-    default: "",
-    meaning:
-      "Certificate of the ingress in PEM, followed by those that lead to its authority. The port then accepts only https",
-  },
-  "ingress.tls.keyFile": {
-    type: "text",
-    default: "",
-    meaning: "Private key of that certificate, PEM without a passphrase. Empty: it is in the same file",
-  },
-  "ingress.tls.minVersion": {
-    type: "choice",
-    default: "tlsv1.2",
-    choices: ["tlsv1.2", "tlsv1.3"],
-    meaning: "Oldest version of TLS that clients may use",
-  },
+  "ingress.hosts": list(
+    [],
+    "More names that the Host header may have. Empty, and not on a loopback address: any name",
+    "host",
+  ),
+  "ingress.tls.certFile": text(
+    "",
+    "Certificate of the ingress in PEM, followed by those that lead to its authority. The port then accepts only https",
+  ),
+  "ingress.tls.keyFile": text(
+    "",
+    "Private key of that certificate, PEM without a passphrase. Empty: it is in the same file",
+  ),
+  "ingress.tls.minVersion": choice(
+    "tlsv1.2",
+    ["tlsv1.2", "tlsv1.3"],
+    "Oldest version of TLS that clients may use",
+  ),
   "ingress.bodyBytesMax": bytes(10 * MIB, "Body of one request", "body-too-large"),
   "ingress.receivingBytesMax": bytes(
     256 * MIB,
@@ -140,15 +140,9 @@ export const settings = {
   "ingress.waitingCallsMax": count(100_000, "Calls waiting for their result at a time", "overloaded"),
   "ingress.requestTimeout": duration(60 * SECOND, "Time for a request to arrive", SECOND),
   "ingress.idleTimeout": duration(75 * SECOND, "Time until an idle connection is closed", SECOND),
-  "ingress.corsOrigins": {
-    type: "list",
-    of: "origin",
-    default: [],
-    meaning: 'Origins whose pages may call; "*" for all',
-  },
-  "ingress.storedHeaders": {
-    type: "list",
-    default: [
+  "ingress.corsOrigins": list([], 'Origins whose pages may call; "*" for all', "origin"),
+  "ingress.storedHeaders": list(
+    [
       "content-type",
       "traceparent",
       "tracestate",
@@ -162,34 +156,21 @@ export const settings = {
       "!x-api-key",
       "!x-auth-*",
     ],
-    meaning: "Request headers that are stored in the journal and given to handlers. Credentials never are",
-  },
+    "Request headers that are stored in the journal and given to handlers. Credentials never are",
+  ),
 
-  "ingress.auth": {
-    type: "choice",
-    default: "off",
-    choices: ["off", "token", "jwt"],
-    meaning:
-      "Who may call: everyone (off), callers with one of ingress.tokens (token), or with a signed JWT (jwt)",
-  },
-  "ingress.tokens": {
-    type: "list",
-    default: [],
-    isSecret: true,
-    meaning: "Callers and their tokens, each as NAME=SHA256 with the token's hash in hex",
-  },
-  "ingress.jwt.jwksUrl": {
-    type: "text",
-    default: "",
-    meaning: "Address of the issuer's public keys; https, or http on this machine",
-  },
-  "ingress.jwt.issuer": { type: "text", default: "", meaning: "The iss that every token must have" },
-  "ingress.jwt.audiences": { type: "list", default: [], meaning: "A token's aud must be one of them" },
-  "ingress.jwt.algorithms": {
-    type: "list",
-    default: jwtAlgorithms,
-    meaning: "Algorithms that a token may be signed with",
-  },
+  "ingress.auth": choice(
+    "off",
+    ["off", "token", "jwt"],
+    "Who may call: everyone (off), callers with one of ingress.tokens (token), or with a signed JWT (jwt)",
+  ),
+  "ingress.tokens": secret(
+    list([], "Callers and their tokens, each as NAME=SHA256 with the token's hash in hex"),
+  ),
+  "ingress.jwt.jwksUrl": text("", "Address of the issuer's public keys; https, or http on this machine"),
+  "ingress.jwt.issuer": text("", "The iss that every token must have"),
+  "ingress.jwt.audiences": list([], "A token's aud must be one of them"),
+  "ingress.jwt.algorithms": list(jwtAlgorithms, "Algorithms that a token may be signed with"),
   "ingress.jwt.clockSkew": duration(60 * SECOND, "Accepted difference to the issuer's clock"),
   "ingress.principalRateMax": count(
     10_000,
@@ -197,70 +178,52 @@ export const settings = {
     "rate-limited",
   ),
   "ingress.authFailuresMax": count(60, "Invalid tokens a minute from one address", "rate-limited"),
-  "ingress.trustedProxies": {
-    type: "list",
-    default: [],
-    meaning:
-      'Proxies whose X-Forwarded-For says what that address is: "loopback", "private", addresses, blocks such as 10.1.0.0/16',
-  },
+  "ingress.trustedProxies": list(
+    [],
+    'Proxies whose X-Forwarded-For says what that address is: "loopback", "private", addresses, blocks such as 10.1.0.0/16',
+  ),
 
-  "admin.host": {
-    type: "text",
-    default: "127.0.0.1",
-    meaning:
-      "Address the admin API listens on. Addresses other than loopback need a token (admin.token, admin.tokens) or admin.open",
-  },
+  "admin.host": text(
+    "127.0.0.1",
+    "Address the admin API listens on. Addresses other than loopback need a token (admin.token, admin.tokens) or admin.open",
+  ),
   "admin.port": port(9070, "Port of the admin API; 0 takes a free one"),
-  "admin.hosts": {
-    type: "list",
-    of: "host",
-    default: [],
-    meaning: "More names that the Host header may have",
-  },
-  "admin.token": {
-    type: "text",
-    default: "",
-    isSecret: true,
-    meaning:
+  "admin.hosts": list([], "More names that the Host header may have", "host"),
+  "admin.token": secret(
+    text(
+      "",
       "Bearer token of the role admin. Without it and admin.tokens, admin requests need none, on loopback addresses only",
-  },
-  "admin.tokens": {
-    type: "list",
-    default: [],
-    isSecret: true,
-    meaning:
+    ),
+  ),
+  "admin.tokens": secret(
+    list(
+      [],
       "Tokens of people and programs, each as NAME:ROLE=SHA256 with the token's hash in hex; roles are viewer, operator and admin (docs/http.md#who-may-what)",
-  },
-  "admin.open": {
-    type: "choice",
-    default: "off",
-    choices: ["off", "on"],
-    meaning:
-      "Allows other machines to use the admin API without a token. They can register code and read everything: for tests only",
-  },
-  "admin.tls.certFile": {
-    type: "text",
-    default: "",
-    meaning: "Certificate of the admin API, like ingress.tls.certFile. It may be the same file",
-  },
-  "admin.tls.keyFile": {
-    type: "text",
-    default: "",
-    meaning: "Private key of that certificate, PEM without a passphrase. Empty: it is in the same file",
-  },
-  "admin.tls.minVersion": {
-    type: "choice",
-    default: "tlsv1.2",
-    choices: ["tlsv1.2", "tlsv1.3"],
-    meaning: "Oldest version of TLS that clients may use",
-  },
-  "admin.http2": {
-    type: "choice",
-    default: "off",
-    choices: ["off", "on"],
-    meaning:
-      "Accepts HTTP/2 as well: with TLS, and from clients that begin with it without TLS, as the test harness for Rust does",
-  },
+    ),
+  ),
+  "admin.open": choice(
+    "off",
+    ["off", "on"],
+    "Allows other machines to use the admin API without a token. They can register code and read everything: for tests only",
+  ),
+  "admin.tls.certFile": text(
+    "",
+    "Certificate of the admin API, like ingress.tls.certFile. It may be the same file",
+  ),
+  "admin.tls.keyFile": text(
+    "",
+    "Private key of that certificate, PEM without a passphrase. Empty: it is in the same file",
+  ),
+  "admin.tls.minVersion": choice(
+    "tlsv1.2",
+    ["tlsv1.2", "tlsv1.3"],
+    "Oldest version of TLS that clients may use",
+  ),
+  "admin.http2": choice(
+    "off",
+    ["off", "on"],
+    "Accepts HTTP/2 as well: with TLS, and from clients that begin with it without TLS, as the test harness for Rust does",
+  ),
   "admin.bodyBytesMax": bytes(10 * MIB, "Body of one admin request", "body-too-large"),
   "admin.connectionsMax": count(1_000, "Open connections", "overloaded"),
 
@@ -282,143 +245,120 @@ export const settings = {
   "query.runningMax": count(2, "Queries running at a time, each in a process of its own"),
   "query.waitingMax": count(16, "More queries that may wait", "overloaded"),
 
-  "ids.secret": {
-    type: "text",
-    default: "",
-    isSecret: true,
-    meaning:
+  "ids.secret": secret(
+    text(
+      "",
       "Makes ids that are derived from idempotency keys unguessable. A server with another one than its data does not start",
-  },
-  "ids.formerSecret": {
-    type: "text",
-    default: "",
-    isSecret: true,
-    meaning:
+    ),
+  ),
+  "ids.formerSecret": secret(
+    text(
+      "",
       "To change ids.secret: the one before, or none if there was none. Keys that were used with it go on counting (docs/http.md#change-the-secret-of-ids)",
-  },
+    ),
+  ),
 
-  "deployments.allowedNetworks": {
-    type: "list",
-    default: [],
-    meaning:
-      'Addresses that deployments may have: "loopback", "private", addresses, blocks such as 10.1.0.0/16. Empty: all that are not denied',
-  },
-  "deployments.deniedNetworks": {
-    type: "list",
-    default: [],
-    meaning:
-      'Addresses that they may not have. In production, deny "loopback" and "private", or set the allowed ones',
-  },
+  "deployments.allowedNetworks": list(
+    [],
+    'Addresses that deployments may have: "loopback", "private", addresses, blocks such as 10.1.0.0/16. Empty: all that are not denied',
+  ),
+  "deployments.deniedNetworks": list(
+    [],
+    'Addresses that they may not have. In production, deny "loopback" and "private", or set the allowed ones',
+  ),
 
-  "identity.sign": {
-    type: "choice",
-    default: "on",
-    choices: ["on", "off"],
-    meaning: "Signs requests to handlers, so that they can accept only this engine (identityKeys of serve)",
-  },
-  "identity.keyFile": {
-    type: "text",
-    default: "",
-    meaning: "Ed25519 private key, PEM, mode 0600; created if it is missing. Empty: identity.pem in data",
-  },
+  "identity.sign": choice(
+    "on",
+    ["on", "off"],
+    "Signs requests to handlers, so that they can accept only this engine (identityKeys of serve)",
+  ),
+  "identity.keyFile": text(
+    "",
+    "Ed25519 private key, PEM, mode 0600; created if it is missing. Empty: identity.pem in data",
+  ),
 
-  "tracing.endpoint": {
-    type: "text",
-    default: "",
-    meaning:
-      "Collector to which spans of every invocation are sent over OTLP: http://host:4317 for gRPC, http://host:4318/v1/traces for HTTP (or otlp+http://host:4318). Empty: none",
-  },
-  "tracing.headers": {
-    type: "list",
-    default: [],
-    isSecret: true,
-    meaning: "Headers of requests to the collector, NAME=VALUE each",
-  },
-  "tracing.serviceName": {
-    type: "text",
-    default: "holdfast",
-    meaning: "Name of the server in traces (service.name)",
-  },
+  "tracing.endpoint": text(
+    "",
+    "Collector to which spans of every invocation are sent over OTLP: http://host:4317 for gRPC, http://host:4318/v1/traces for HTTP (or otlp+http://host:4318). Empty: none",
+  ),
+  "tracing.headers": secret(list([], "Headers of requests to the collector, NAME=VALUE each")),
+  "tracing.serviceName": text("holdfast", "Name of the server in traces (service.name)"),
 
-  "logging.level": {
-    type: "choice",
-    default: "info",
-    choices: LOG_LEVELS,
-    meaning: "Least severe lines of the server's messages on stderr",
-  },
-  "logging.format": {
-    type: "choice",
-    default: "auto",
-    choices: ["auto", "text", "json"],
-    meaning: "Their form. auto: text on a terminal, JSON elsewhere",
-  },
+  "logging.level": choice("info", LOG_LEVELS, "Least severe lines of the server's messages on stderr"),
+  "logging.format": choice(
+    "auto",
+    ["auto", "text", "json"],
+    "Their form. auto: text on a terminal, JSON elsewhere",
+  ),
 
-  "log.url": {
-    type: "text",
-    default: "",
-    isSecret: true,
-    meaning:
+  "log.url": secret(
+    text(
+      "",
       "Address of a log that several servers share, so that another one goes on when a machine dies (docs/cluster.md): postgres://…, nats://…. Empty: the log is in data",
-  },
-  "log.segmentBytes": bytes(64 * MIB, "Size of a log segment"),
-  "batch.bytesMax": bytes(1 * MIB, "Size at which a batch of records is written without waiting for more"),
+    ),
+  ),
+  "log.segmentBytes": bytes(SEGMENT_BYTES_DEFAULT, "Size of a log segment"),
+  "batch.bytesMax": bytes(
+    engine.batchBytesMax,
+    "Size at which a batch of records is written without waiting for more",
+  ),
   "batch.pendingBytesMax": bytes(
-    64 * MIB,
+    engine.pendingBytesMax,
     "Accepted data that is not yet durable; more is refused",
     "overloaded",
   ),
-  "checkpoint.dirtyRows": count(20_000, "Changed rows after which a checkpoint is taken"),
-  "checkpoint.logBytes": bytes(32 * MIB, "Log size since the last checkpoint after which one is taken"),
-  "checkpoint.interval": duration(10 * SECOND, "Longest time from a change to the next checkpoint", 100),
+  "checkpoint.dirtyRows": count(checkpoint.dirtyRows, "Changed rows after which a checkpoint is taken"),
+  "checkpoint.logBytes": bytes(
+    checkpoint.logBytes,
+    "Log size since the last checkpoint after which one is taken",
+  ),
+  "checkpoint.interval": duration(
+    checkpoint.intervalMs,
+    "Longest time from a change to the next checkpoint",
+    100,
+  ),
 
-  "cluster.name": {
-    type: "text",
-    default: "",
-    meaning: "Name of this server among those with the same log.url. Empty: that of the machine",
-  },
-  "cluster.host": {
-    type: "text",
-    default: "",
-    meaning:
-      "Address at which the other servers reach this one. Empty: the one with which it has reached the shared log",
-  },
+  "cluster.name": text(
+    "",
+    "Name of this server among those with the same log.url. Empty: that of the machine",
+  ),
+  "cluster.host": text(
+    "",
+    "Address at which the other servers reach this one. Empty: the one with which it has reached the shared log",
+  ),
   "cluster.port": port(0, "Port for the other servers; 0 takes a free one"),
   "cluster.takeOverAfter": duration(
     1_500,
     "Time without a sign of the leading server after which another one takes over",
     SECOND,
   ),
-  "cluster.checkpoints": {
-    type: "text",
-    default: "",
-    meaning:
-      "Where checkpoints are kept that outlive all servers: s3://bucket/prefix (with backup.endpoint and backup.region). Empty: in the system of the shared log",
-  },
+  "cluster.checkpoints": text(
+    "",
+    "Where checkpoints are kept that outlive all servers: s3://bucket/prefix (with backup.endpoint and backup.region). Empty: in the system of the shared log",
+  ),
 
-  "backup.to": {
-    type: "text",
-    default: "",
-    meaning:
-      "Where backups are kept that the server makes by itself: s3://bucket/prefix, or a directory. Empty: it makes none",
-  },
+  "backup.to": text(
+    "",
+    "Where backups are kept that the server makes by itself: s3://bucket/prefix, or a directory. Empty: it makes none",
+  ),
   "backup.interval": duration(1 * DAY, "Time from one backup to the next", MINUTE),
   "backup.keep": count(7, "Backups that are kept; the oldest are removed"),
-  "backup.endpoint": {
-    type: "text",
-    default: "",
-    meaning: "Address of the S3-compatible store. Empty: AWS_ENDPOINT_URL, or AWS",
-  },
-  "backup.region": { type: "text", default: "", meaning: "Its region. Empty: AWS_REGION, or us-east-1" },
+  "backup.endpoint": text("", "Address of the S3-compatible store. Empty: AWS_ENDPOINT_URL, or AWS"),
+  "backup.region": text("", "Its region. Empty: AWS_REGION, or us-east-1"),
   "backup.rateMax": bytes(64 * MIB, "Bytes a second that a backup reads, so that the server stays quick"),
 
-  "session.messageBytesMax": bytes(32 * MIB, "One message between engine and handler", "message-too-large"),
-  "session.attemptsMax": count(100_000, "Attempts running at a time; more wait"),
+  "session.messageBytesMax": bytes(
+    engine.messageBytesMax,
+    "One message between engine and handler",
+    "message-too-large",
+  ),
+  "session.attemptsMax": count(engine.attemptsMax, "Attempts running at a time; more wait"),
   "session.inactivityTimeout": duration(
-    1 * MINUTE,
+    fold.inactivityTimeoutMs,
     "Time without a message after which a handler is asked to suspend",
   ),
   "session.abortTimeout": duration(
-    10 * MINUTE,
+    fold.abortTimeoutMs,
     "Time after that until its attempt is aborted. With the default, a running step may take longer",
   ),
   "session.drainTimeout": duration(
@@ -435,56 +375,67 @@ export const settings = {
     meaning:
       "Newest version of Restate's service protocol to use with its SDKs, 5 to 7. Invocations keep the version they started with",
   },
-  "restate.environment": {
-    type: "choice",
-    default: "off",
-    choices: ["off", "on"],
-    meaning: "Reads the environment variables of Restate's test harnesses (docs/test-harnesses.md)",
-  },
+  "restate.environment": choice(
+    "off",
+    ["off", "on"],
+    "Reads the environment variables of Restate's test harnesses (docs/test-harnesses.md)",
+  ),
 
-  "retry.initialInterval": duration(500, "Wait before the second attempt"),
+  "retry.initialInterval": duration(retry.initialIntervalMs, "Wait before the second attempt"),
   "retry.factor": {
     type: "number",
     unit: "count",
-    default: 2,
+    default: retry.factor,
     min: 1,
     max: 100,
     meaning: "Growth of the wait with each attempt",
   },
-  "retry.maxInterval": duration(1 * MINUTE, "Longest wait between attempts"),
-  "retry.maxAttempts": count(70, "Attempts without progress before retry.onMaxAttempts applies"),
+  "retry.maxInterval": duration(retry.maxIntervalMs, "Longest wait between attempts"),
+  "retry.maxAttempts": count(
+    retry.maxAttempts,
+    "Attempts without progress before retry.onMaxAttempts applies",
+  ),
   "retry.crashesMax": count(
-    20,
+    engine.crashesMax,
     "Crashes of the engine in a row after which an invocation that ran in each, and finished no step, is suspected of causing them",
   ),
-  "retry.onMaxAttempts": {
-    type: "choice",
-    default: "pause",
-    choices: ["pause", "kill"],
-    meaning: "After the last attempt: pause the invocation until it is resumed, or end it as failed",
-  },
+  "retry.onMaxAttempts": choice(
+    retry.onMaxAttempts,
+    ["pause", "kill"],
+    "After the last attempt: pause the invocation until it is resumed, or end it as failed",
+  ),
 
-  "retention.journal": duration(1 * DAY, "How long a completed invocation and its journal are kept"),
-  "retention.idempotency": duration(1 * DAY, "How long a result is kept for its idempotency key"),
+  "retention.journal": duration(
+    fold.journalRetentionMs,
+    "How long a completed invocation and its journal are kept",
+  ),
+  "retention.idempotency": duration(
+    fold.idempotencyRetentionMs,
+    "How long a result is kept for its idempotency key",
+  ),
   "retention.workflow": duration(
-    1 * DAY,
+    fold.workflowRetentionMs,
     "How long a workflow's result, state and promises are kept, and promises that were settled before it started",
   ),
   "retention.diskBudgetBytes": bytes(
-    20 * GIB,
+    engine.diskBudgetBytes,
     "Disk space for completed invocations. The oldest are removed first, but none that an idempotency key or workflow needs",
   ),
-  "retention.interval": duration(5 * SECOND, "Time between two searches for expired invocations", 100),
+  "retention.interval": duration(
+    RETENTION_INTERVAL_MS,
+    "Time between two searches for expired invocations",
+    100,
+  ),
 
   "limits.journalEntriesMax": count(
-    1_000_000,
+    fold.journalEntriesMax,
     "Entries of one journal; a longer one pauses its invocation",
     "journal-too-long",
   ),
-  "limits.journalBytesMax": bytes(1 * GIB, "Bytes of one journal", "journal-too-long"),
-  "limits.stateValueBytesMax": bytes(32 * MIB, "One state value", "message-too-large"),
-  "limits.stateBytesMax": bytes(256 * MIB, "All state of one key", "message-too-large"),
-  "limits.inboxMax": count(1_000_000, "Invocations waiting for one object key", "overloaded"),
+  "limits.journalBytesMax": bytes(fold.journalBytesMax, "Bytes of one journal", "journal-too-long"),
+  "limits.stateValueBytesMax": bytes(fold.stateValueBytesMax, "One state value", "message-too-large"),
+  "limits.stateBytesMax": bytes(fold.stateBytesMax, "All state of one key", "message-too-large"),
+  "limits.inboxMax": count(fold.inboxMax, "Invocations waiting for one object key", "overloaded"),
 } as const satisfies Record<string, Setting>;
 
 export type SettingKey = keyof typeof settings;

@@ -2,11 +2,9 @@
 
 import type { SecureVersion } from "node:tls";
 
-import { HoldfastError } from "@holdfast/protocol";
-
 import { RenewedCertificate } from "../http/renewed-certificate.ts";
 import type { TlsOptions } from "../http/tls-front.ts";
-import type { Config } from "./config.ts";
+import { invalidSetting, type Config } from "./config.ts";
 
 export type ListenerTls = {
   /** Undefined: without TLS. */
@@ -24,14 +22,14 @@ export async function openTls(values: Config, opened: AsyncDisposableStack): Pro
     const files = { certFile: values[certKey], keyFile: values[keyKey] };
     if (files.certFile === "") {
       if (files.keyFile === "") return undefined;
-      throw invalid(certKey, `it is empty, but ${keyKey} is set`);
+      throw invalidSetting(certKey, `it is empty, but ${keyKey} is set`);
     }
     const isSame = ({ files: { certFile, keyFile } }: RenewedCertificate): boolean =>
       certFile === files.certFile && keyFile === files.keyFile;
     let certificate = certificates.find(isSame);
     if (certificate === undefined) {
       certificate = await RenewedCertificate.open(files).catch((error: Error) => {
-        throw invalid(certKey, error.message);
+        throw invalidSetting(certKey, error.message);
       });
       opened.use(certificate);
       certificates.push(certificate);
@@ -43,7 +41,3 @@ export async function openTls(values: Config, opened: AsyncDisposableStack): Pro
 
 /** Settings are read in lower case. */
 const VERSIONS: Readonly<Record<string, SecureVersion>> = { "tlsv1.2": "TLSv1.2", "tlsv1.3": "TLSv1.3" };
-
-function invalid(key: string, reason: string): HoldfastError {
-  return new HoldfastError("config-invalid", { key, reason });
-}

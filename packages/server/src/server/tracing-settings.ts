@@ -2,14 +2,12 @@
 
 import { validateHeaderName, validateHeaderValue } from "node:http";
 
-import { HoldfastError } from "@holdfast/protocol";
-
 import packageJson from "../../package.json" with { type: "json" };
 import type { Clock } from "../base/clock.ts";
 import { GrpcSender } from "../tracing/grpc-sender.ts";
 import { HttpSender } from "../tracing/http-sender.ts";
 import { SpanExporter, type SpanSender } from "../tracing/span-exporter.ts";
-import type { Config } from "./config.ts";
+import { invalidSetting, type Config } from "./config.ts";
 
 const OVER_HTTP = /^otlp\+(?=https?:)/;
 const PATH = "/v1/traces";
@@ -31,9 +29,15 @@ export function spanExporterOf(
 function senderTo(endpoint: string, headers: Readonly<Record<string, string>>): SpanSender {
   const url = URL.parse(endpoint.replace(OVER_HTTP, ""));
   if (url === null || !["http:", "https:"].includes(url.protocol))
-    throw invalid("tracing.endpoint", "it must begin with http://, https://, otlp+http:// or otlp+https://");
+    throw invalidSetting(
+      "tracing.endpoint",
+      "it must begin with http://, https://, otlp+http:// or otlp+https://",
+    );
   if (url.username !== "" || url.password !== "")
-    throw invalid("tracing.endpoint", "it is shown to operators: credentials belong into tracing.headers");
+    throw invalidSetting(
+      "tracing.endpoint",
+      "it is shown to operators: credentials belong into tracing.headers",
+    );
   if (url.pathname !== "/") return new HttpSender(url, headers);
   if (!OVER_HTTP.test(endpoint)) return new GrpcSender(url, headers);
   url.pathname = PATH;
@@ -51,13 +55,9 @@ function headersOf(entries: readonly string[]): Readonly<Record<string, string>>
         validateHeaderValue(name, value);
       } catch {
         // Not repeated: it may be a secret without its name.
-        throw invalid("tracing.headers", `number ${index + 1} is not NAME=VALUE`);
+        throw invalidSetting("tracing.headers", `number ${index + 1} is not NAME=VALUE`);
       }
       return [name, value];
     }),
   );
-}
-
-function invalid(key: string, reason: string): HoldfastError {
-  return new HoldfastError("config-invalid", { key, reason });
 }
