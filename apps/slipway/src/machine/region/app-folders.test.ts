@@ -58,6 +58,15 @@ function write(folder: string, files: Files): void {
   }
 }
 
+it("nothing is unpacked ahead while the regions delete what an earlier Slipway has left", async (t) => {
+  const { folders, has } = open(t);
+  const prepared = folders.prepare({ deployment: "v2", artifact: "v2", files: "shop" });
+  await folders.deleteFiles("shop"); // It would delete what was unpacked: work for one environment is done in order.
+  folders.sorted("fra");
+  await prepared;
+  assert.equal(has("v2", "server.js"), "listen()");
+});
+
 describe("files that an application creates where it runs", () => {
   it("are there in the next version, and again after a roll back", async (t) => {
     const { start, stop, app, has, folders, directory } = open(t);
@@ -112,6 +121,7 @@ describe("files that an application creates where it runs", () => {
   it("are not touched while the next version is unpacked", async (t) => {
     const { start, stop, app, has, folders } = open(t);
     await start("v1");
+    folders.sorted("fra");
     await folders.prepare({ deployment: "v2", artifact: "v2", files: "shop" });
     assert.equal(has("v2", "server.js"), "listen()");
     write(app("v1"), { "notes.db": "written meanwhile" });

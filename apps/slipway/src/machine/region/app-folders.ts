@@ -69,7 +69,9 @@ export class AppFolders {
   }
 
   /** Unpacks the artifact of a deployment, so that its first instance starts at once. */
-  prepare(spec: VersionSpec): Promise<void> {
+  async prepare(spec: VersionSpec): Promise<void> {
+    // After a crash, workflows go on while the regions sort. These would take a half-unpacked folder for a leftover, and delete it.
+    await this.whenSorted;
     return this.#alone(spec.files ?? spec.deployment, () => this.#unpack(spec));
   }
 
