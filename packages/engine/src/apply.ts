@@ -3,12 +3,11 @@
  * no I/O except reading rows of the newest checkpoint. The same records give the same tables on every machine, so a replay after
  * a crash restores the state before it.
  */
-import { unreachable } from "./assert.ts";
 import type { Effect, Outcome } from "./effect.ts";
 import type { LogRecord, RecordBody } from "./record.ts";
+import { applyAction } from "./records/actions.ts";
 import { loseAttempt } from "./records/attempt-lost.ts";
 import { applyAttemptMessages } from "./records/attempt-messages/attempt-messages.ts";
-import { cancelInvocation } from "./records/cancel.ts";
 import { changeLimitRules } from "./records/change-limit-rules.ts";
 import { completePromiseFromOutside } from "./records/complete-promise.ts";
 import { configureService } from "./records/configure-service.ts";
@@ -16,15 +15,9 @@ import { startEngine } from "./records/engine-started.ts";
 import { expireInvocations } from "./records/expire.ts";
 import { invoke } from "./records/invoke.ts";
 import { keepDocuments } from "./records/keep-documents.ts";
-import { killInvocation } from "./records/kill.ts";
 import { patchState } from "./records/patch-state.ts";
-import { pauseRunning } from "./records/pause.ts";
-import { purgeInvocation } from "./records/purge.ts";
 import { registerDeployment } from "./records/register-deployment.ts";
 import { removeDeployment } from "./records/remove-deployment.ts";
-import { rescheduleInvocation } from "./records/reschedule.ts";
-import { restartInvocation } from "./records/restart.ts";
-import { resumeInvocation } from "./records/resume.ts";
 import { sendSignal } from "./records/signal.ts";
 import { fireTimers } from "./records/timers-fired.ts";
 import { updateDeployment } from "./records/update-deployment.ts";
@@ -78,20 +71,6 @@ function applyBody(fold: Fold, body: RecordBody): Outcome {
       return sendSignal(fold, body, body.result, body.cause);
     case "complete-promise":
       return completePromiseFromOutside(fold, body);
-    case "cancel":
-      return cancelInvocation(fold, body.id);
-    case "kill":
-      return killInvocation(fold, body.id);
-    case "pause":
-      return pauseRunning(fold, body.id);
-    case "resume":
-      return resumeInvocation(fold, body);
-    case "restart":
-      return restartInvocation(fold, body);
-    case "purge":
-      return purgeInvocation(fold, body);
-    case "reschedule":
-      return rescheduleInvocation(fold, body.id, body.startAt);
     case "expire":
       return expireInvocations(fold, body);
     case "register-deployment":
@@ -109,6 +88,6 @@ function applyBody(fold: Fold, body: RecordBody): Outcome {
     case "keep-documents":
       return OK;
     default:
-      return unreachable(body, "record kind");
+      return applyAction(fold, body);
   }
 }

@@ -46,6 +46,9 @@ export { fullBucket, isAnyWaitingForSlot } from "./rules/limit-buckets.ts";
 export { bucketName, ruleFor } from "./rules/limit-rules.ts";
 export { keptUnclaimedUntil } from "./rules/unclaimed-promises.ts";
 export type {
+  ActionFieldTypes,
+  ActionRecord,
+  ActionRecords,
   CarryOver,
   DocumentChange,
   LimitRuleChange,
@@ -55,7 +58,8 @@ export type {
   SessionMessage,
 } from "./record.ts";
 export { deploymentAt } from "./rules/deployments.ts";
-export { previewRecord, type ActionRecord } from "./records/preview.ts";
+export { previewRecord } from "./records/actions.ts";
+export { ACTION_KINDS, ACTION_RECORDS, actionFieldsOf, actionRecord, isActionRecord } from "./record.ts";
 export { canWaitAgain } from "./records/restart-waits.ts";
 export { IN_PROCESS_SCHEME } from "./rows.ts";
 export { refuseUnseeded, usesRestateSdk } from "./rules/restate.ts";

@@ -2,7 +2,7 @@
  * The records of a partition's log: everything that can change its state. Each carries the time at which it was proposed and
  * every id that it introduces. Applying it needs nothing else: no clock, no random numbers, no I/O.
  */
-import type { EndpointManifest, Message, Result } from "@holdfast/protocol";
+import type { EndpointManifest, InvocationAction, Message, Result } from "@holdfast/protocol";
 
 import type { FoldSettings } from "./limits.ts";
 import type { Inheritance, InvocationSource, LimitRule, ServiceOverrides, Target } from "./rows.ts";
@@ -84,23 +84,93 @@ export type CompletePromiseRecord = {
   readonly result: Result;
 };
 
-export type CancelRecord = { readonly kind: "cancel"; readonly id: string };
-export type KillRecord = { readonly kind: "kill"; readonly id: string };
-export type PauseRecord = { readonly kind: "pause"; readonly id: string };
-export type ResumeRecord = {
-  readonly kind: "resume";
-  readonly id: string;
-  /** Continue on this deployment; `undefined` keeps the pinned one. */
+/** The kinds of fields in the records of actions, each with its type. The codec, the audit and the tests know what to do with each. */
+export type ActionFieldTypes = {
+  readonly text: string;
+  readonly flag: boolean;
+  readonly count: number;
+  /** By the engine's clock, ms. */
+  readonly time: number;
+  /** Milliseconds. */
+  readonly duration: number;
+  /** `undefined` keeps the pinned one. */
   readonly deployment: string | undefined;
+  /** Completion id of a command of the invocation. */
+  readonly completion: number;
+  readonly result: Result;
 };
-export type RestartRecord = {
-  readonly kind: "restart";
-  readonly id: string;
-  readonly newId: string;
-  /** Keep the journal up to and including the command with this index; 0 keeps the input alone. */
-  readonly fromCommand: number;
-  readonly deployment: string | undefined;
-  /** Takes the place of that command's recorded result. */
+
+type ActionLayout = {
+  /** The action that proposes it. */
+  readonly action: InvocationAction;
+  /** On disk: the next number that no kind has, here or in `codec/record-codec.ts`. */
+  readonly code: number;
+  /** Stored in this order, behind the id of the invocation. */
+  readonly fields: Readonly<Record<string, keyof ActionFieldTypes>>;
+};
+
+/** The records of operators' actions on an invocation, by their kind. A row never changes: logs hold what it describes. */
+export const ACTION_RECORDS = {
+  cancel: { action: "cancel", code: 7, fields: {} },
+  kill: { action: "kill", code: 8, fields: {} },
+  pause: { action: "pause", code: 9, fields: {} },
+  resume: { action: "resume", code: 10, fields: { deployment: "deployment" } },
+  // It keeps the journal up to and including the command `fromCommand`; 0 keeps the input alone.
+  restart: {
+    action: "restart",
+    code: 11,
+    fields: { newId: "text", fromCommand: "count", deployment: "deployment" },
+  },
+  purge: { action: "purge", code: 12, fields: { journalOnly: "flag" } },
+  reschedule: { action: "reschedule", code: 13, fields: { startAt: "time" } },
+} as const satisfies Readonly<Record<string, ActionLayout>> & {
+  readonly [Kind in OtherRecord["kind"]]?: "another record has this kind: choose another name";
+};
+
+type Typed<Fields extends ActionLayout["fields"]> = {
+  readonly [Name in keyof Fields]: ActionFieldTypes[Fields[Name]];
+};
+
+/** The type of each row's records. */
+export type ActionRecords = {
+  readonly [Kind in keyof typeof ACTION_RECORDS]: { readonly kind: Kind; readonly id: string } & Typed<
+    (typeof ACTION_RECORDS)[Kind]["fields"]
+  > &
+    (Kind extends "restart" ? RestartRest : unknown);
+};
+export type ActionRecord = ActionRecords[keyof ActionRecords];
+
+export const ACTION_KINDS = Object.keys(ACTION_RECORDS) as ReadonlyArray<ActionRecord["kind"]>;
+
+export function isActionRecord(body: RecordBody): body is ActionRecord {
+  return Object.hasOwn(ACTION_RECORDS, body.kind);
+}
+
+/** The fields of a record of an action, in their order. */
+export function actionFieldsOf(
+  record: ActionRecord,
+): ReadonlyArray<{ readonly type: keyof ActionFieldTypes; readonly name: string; readonly value: unknown }> {
+  const values: Readonly<Record<string, unknown>> = record;
+  const { fields }: ActionLayout = ACTION_RECORDS[record.kind];
+  return Object.entries(fields).map(([name, type]) => ({ type, name, value: values[name] }));
+}
+
+/** A record of an action. `valueOf` is asked for each field, in their order. */
+export function actionRecord(
+  kind: ActionRecord["kind"],
+  id: string,
+  valueOf: { readonly [Type in keyof ActionFieldTypes]: () => ActionFieldTypes[Type] },
+): ActionRecord {
+  const { fields }: ActionLayout = ACTION_RECORDS[kind];
+  const values = Object.entries(fields).map(([name, type]) => [name, valueOf[type]()] as const);
+  return { kind, id, ...Object.fromEntries(values) } as ActionRecord;
+}
+
+export type RestartRecord = ActionRecords["restart"];
+
+/** What later formats have added to a restart. */
+type RestartRest = {
+  /** Takes the place of the recorded result of the last kept command. */
   readonly result?: Result;
   readonly carryOver?: CarryOver;
 };
@@ -113,8 +183,7 @@ export type CarryOver = {
   readonly callees: ReadonlyArray<readonly [old: string, restarted: string]>;
   readonly inherited: Inheritance;
 };
-export type PurgeRecord = { readonly kind: "purge"; readonly id: string; readonly journalOnly: boolean };
-export type RescheduleRecord = { readonly kind: "reschedule"; readonly id: string; readonly startAt: number };
+
 /** Removes these invocations if their retention has passed, or (`budget`) to free space. */
 export type ExpireRecord = {
   readonly kind: "expire";
@@ -184,7 +253,9 @@ export type PatchStateRecord = {
 /** Changes nothing by itself: for documents that go with no other record. */
 export type KeepDocumentsRecord = { readonly kind: "keep-documents" };
 
-export type RecordBody =
+export type RecordBody = ActionRecord | OtherRecord;
+
+type OtherRecord =
   | EngineStartedRecord
   | InvokeRecord
   | AttemptMessagesRecord
@@ -192,13 +263,6 @@ export type RecordBody =
   | TimersFiredRecord
   | SignalRecord
   | CompletePromiseRecord
-  | CancelRecord
-  | KillRecord
-  | PauseRecord
-  | ResumeRecord
-  | RestartRecord
-  | PurgeRecord
-  | RescheduleRecord
   | ExpireRecord
   | RegisterDeploymentRecord
   | RemoveDeploymentRecord

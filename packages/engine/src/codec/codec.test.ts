@@ -25,6 +25,7 @@ import { decodeChunk, encodeChunk } from "./journal-codec.ts";
 import {
   decodeRecords,
   encodeRecord,
+  KIND_CODES,
   RECORD_FORMAT_VERSION,
   RECORD_KINDS,
   RecordVersionError,
@@ -87,6 +88,16 @@ const CODECS: ReadonlyArray<Codec<unknown>> = [
   codec("documents", anyDocument, encodeDocument, decodeDocument),
   codec("limits", anyLimitRules, encodeLimitRules, decodeLimitRules),
 ];
+
+test("the kinds of records have the codes from 0 on, each its own", () => {
+  for (const [index, kind] of RECORD_KINDS.entries()) {
+    assert.equal(
+      KIND_CODES[kind],
+      index,
+      `give the newest kind the code ${RECORD_KINDS.length - 1}: ACTION_RECORDS in record.ts, or codec/record-codec.ts`,
+    );
+  }
+});
 
 test("the generated records cover every kind", () => {
   const kinds = new Set(fc.sample(anyBody, { numRuns: 1_000, seed: 1 }).map(({ kind }) => kind));

@@ -3,13 +3,13 @@
  * and are read for ever: when this test fails, a format has changed and needs a version of its own beside this one.
  */
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 
 import { IS_UPDATING } from "@holdfast/testkit";
 
 import type { FoldSettings } from "../limits.ts";
-import type { LogRecord, RecordBody } from "../record.ts";
+import { ACTION_KINDS, actionRecord, type LogRecord, type RecordBody } from "../record.ts";
 import type { Invocation, BucketRow, LimitRulesRow } from "../rows.ts";
 import { bytesOf, endpoint, object, service, workflow } from "../testing/handlers.ts";
 import { BinaryWriter } from "./binary.ts";
@@ -349,6 +349,22 @@ function recordSample(body: RecordBody, index: number, more: Pick<LogRecord, "do
   };
 }
 
+/** A sample of the row of `ACTION_RECORDS`. No two fields have the same number, so that their order shows. */
+function actionSample(kind: (typeof ACTION_KINDS)[number]): Sample {
+  let made = 0;
+  const body = actionRecord(kind, "inv_1", {
+    text: () => `text ${++made}`,
+    flag: () => ++made % 2 === 1,
+    count: () => ++made,
+    time: () => AT + ++made,
+    duration: () => 1_000 + ++made,
+    deployment: () => `dp_${++made}`,
+    completion: () => ++made,
+    result: () => ({ kind: "value", value: bytesOf(`result ${++made}`) }),
+  });
+  return { ...recordSample(body, 0), name: `action ${kind}` };
+}
+
 const SAMPLES: readonly Sample[] = [
   ...BODIES.map((body, index) => recordSample(body, index)),
   recordSample(configuring, BODIES.length),
@@ -394,6 +410,7 @@ const SAMPLES: readonly Sample[] = [
   recordSample(edited, BODIES.length + 2 + SCOPED_BODIES.length),
   { name: "document", bytes: encodeDocument({ text: "{}" }), value: { text: "{}" }, decode: decodeDocument },
   ...WITH_DOCUMENTS.map((body, index) => recordSample(body, BODIES.length + 5 + index, { documents })),
+  ...ACTION_KINDS.map(actionSample),
 ];
 
 test("there is a sample of every kind of record", () => {
@@ -403,19 +420,16 @@ test("there is a sample of every kind of record", () => {
 
 test("every kind of record and row is written as it was when its format was new, and older formats are read", () => {
   const lines = readFileSync(FIXTURE, "utf8").trimEnd().split("\n");
-  const text = SAMPLES.map(({ name, bytes }, index) =>
-    bytes === undefined ? `${lines[index]}\n` : `${name}: ${Buffer.from(bytes).toString("hex")}\n`,
-  ).join("");
-  // Lines are only ever added: what stands there may be on somebody's disk.
-  const added = text.split("\n").slice(lines.length, -1);
-  if (IS_UPDATING) {
-    lines.push(...added);
-    writeFileSync(FIXTURE, `${lines.join("\n")}\n`);
-  } else assert.deepEqual(added, [], "these samples are new: run this test with UPDATE=1 in front");
-  for (const [index, { name, value, decode }] of SAMPLES.entries()) {
-    const [storedName, hex = ""] = (lines[index] ?? "").split(": ");
-    assert.equal(storedName, name);
+  const stored = new Map(lines.map((line) => line.split(": ")));
+  for (const { name, bytes, value, decode } of SAMPLES) {
+    const written = bytes === undefined ? undefined : Buffer.from(bytes).toString("hex");
+    // Lines are only ever added: what stands there may be on somebody's disk.
+    if (IS_UPDATING && !stored.has(name)) appendFileSync(FIXTURE, `${name}: ${written}\n`);
+    else assert.ok(stored.has(name), `"${name}" is new: run this test with UPDATE=1 in front`);
+    const hex = stored.get(name) ?? written;
     assert.deepEqual(decode(Uint8Array.from(Buffer.from(hex, "hex"))), value, name);
+    assert.equal(written ?? hex, hex, name);
+    stored.delete(name);
   }
-  assert.equal(text, `${lines.join("\n")}\n`);
+  assert.deepEqual([...stored.keys()], [], "these have lost their samples");
 });

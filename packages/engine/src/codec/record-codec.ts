@@ -8,17 +8,22 @@
  */
 import type { EndpointManifest, FlowControl } from "@holdfast/protocol";
 
-import { unreachable } from "../assert.ts";
 import { defaultFoldSettings, type FoldSettings } from "../limits.ts";
-import type {
-  CarryOver,
-  DocumentChange,
-  LimitRuleChange,
-  LogRecord,
-  PatchStateRecord,
-  RecordBody,
-  RestartRecord,
-  SessionMessage,
+import {
+  ACTION_KINDS,
+  ACTION_RECORDS,
+  actionFieldsOf,
+  actionRecord,
+  type ActionFieldTypes,
+  type ActionRecord,
+  type CarryOver,
+  type DocumentChange,
+  type LimitRuleChange,
+  type LogRecord,
+  type PatchStateRecord,
+  type RecordBody,
+  type RestartRecord,
+  type SessionMessage,
 } from "../record.ts";
 import type { ServiceOverrides } from "../rows.ts";
 import { BinaryReader, type BinaryWriter, DecodeError } from "./binary.ts";
@@ -32,8 +37,8 @@ const WITH_RESULT = 3;
 const WITH_DOCUMENTS = 4;
 const WITH_CARRY_OVER = 5;
 
-/** Codes on disk. A new kind goes to the end and gets the next number. */
-const KIND_CODES = {
+/** Codes on disk, beside those of `ACTION_RECORDS`. A new kind gets the next number that neither has. */
+const OTHER_CODES = {
   "engine-started": 0,
   invoke: 1,
   "attempt-messages": 2,
@@ -41,13 +46,6 @@ const KIND_CODES = {
   "timers-fired": 4,
   signal: 5,
   "complete-promise": 6,
-  cancel: 7,
-  kill: 8,
-  pause: 9,
-  resume: 10,
-  restart: 11,
-  purge: 12,
-  reschedule: 13,
   expire: 14,
   "register-deployment": 15,
   "remove-deployment": 16,
@@ -56,9 +54,17 @@ const KIND_CODES = {
   "update-deployment": 19,
   "change-limit-rules": 20,
   "keep-documents": 21,
-} as const satisfies Readonly<Record<RecordBody["kind"], number>>;
+} as const satisfies Readonly<Record<Exclude<RecordBody, ActionRecord>["kind"], number>>;
 
-export const RECORD_KINDS = Object.keys(KIND_CODES) as ReadonlyArray<RecordBody["kind"]>;
+export const KIND_CODES = {
+  ...OTHER_CODES,
+  ...Object.fromEntries(ACTION_KINDS.map((kind) => [kind, ACTION_RECORDS[kind].code])),
+} as Readonly<Record<RecordBody["kind"], number>>;
+
+/** The index of a kind is its code. */
+export const RECORD_KINDS = (Object.keys(KIND_CODES) as Array<RecordBody["kind"]>).toSorted(
+  (a, b) => KIND_CODES[a] - KIND_CODES[b],
+);
 
 export class RecordVersionError extends Error {
   override readonly name = "RecordVersionError";
@@ -196,29 +202,6 @@ type OperatorBody = Exclude<RecordBody, { kind: HandlerSideKind }>;
 
 function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
   switch (body.kind) {
-    case "cancel":
-    case "kill":
-    case "pause":
-      writer.string(body.id);
-      return;
-    case "resume":
-      writer.string(body.id);
-      writer.optionalString(body.deployment);
-      return;
-    case "restart":
-      writer.string(body.id);
-      writer.string(body.newId);
-      writer.uint(body.fromCommand);
-      writer.optionalString(body.deployment);
-      return;
-    case "purge":
-      writer.string(body.id);
-      writer.bool(body.journalOnly);
-      return;
-    case "reschedule":
-      writer.string(body.id);
-      writer.uint(body.startAt);
-      return;
     case "expire":
       writeStrings(writer, body.ids);
       writer.bool(body.budget);
@@ -256,8 +239,36 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
     case "keep-documents":
       return;
     default:
-      unreachable(body, "record kind");
+      writeAction(writer, body);
   }
+}
+
+function writeAction(writer: BinaryWriter, record: ActionRecord): void {
+  const write: { readonly [Type in keyof ActionFieldTypes]: (value: ActionFieldTypes[Type]) => void } = {
+    text: (value) => writer.string(value),
+    flag: (value) => writer.bool(value),
+    count: (value) => writer.uint(value),
+    time: (value) => writer.uint(value),
+    duration: (value) => writer.uint(value),
+    deployment: (value) => writer.optionalString(value),
+    completion: (value) => writer.uint(value),
+    result: (value) => writeResult(writer, value),
+  };
+  writer.string(record.id);
+  for (const { type, value } of actionFieldsOf(record)) write[type](value as never);
+}
+
+function readAction(reader: BinaryReader, kind: ActionRecord["kind"]): ActionRecord {
+  return actionRecord(kind, reader.string(), {
+    text: () => reader.string(),
+    flag: () => reader.bool(),
+    count: () => reader.uint(),
+    time: () => reader.uint(),
+    duration: () => reader.uint(),
+    deployment: () => reader.optionalString(),
+    completion: () => reader.uint(),
+    result: () => readResult(reader),
+  });
 }
 
 function writeDocuments(writer: BinaryWriter, documents: readonly DocumentChange[]): void {
@@ -417,24 +428,6 @@ function readSignal(reader: BinaryReader): RecordBody {
 
 function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): RecordBody {
   switch (kind) {
-    case "cancel":
-    case "kill":
-    case "pause":
-      return { kind, id: reader.string() };
-    case "resume":
-      return { kind, id: reader.string(), deployment: reader.optionalString() };
-    case "restart":
-      return {
-        kind,
-        id: reader.string(),
-        newId: reader.string(),
-        fromCommand: reader.uint(),
-        deployment: reader.optionalString(),
-      };
-    case "purge":
-      return { kind, id: reader.string(), journalOnly: reader.bool() };
-    case "reschedule":
-      return { kind, id: reader.string(), startAt: reader.uint() };
     case "expire":
       return { kind, ids: readStrings(reader), budget: reader.bool() };
     case "register-deployment":
@@ -467,6 +460,8 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
       };
     case "keep-documents":
       return { kind };
+    default:
+      return readAction(reader, kind);
   }
 }
 

@@ -1,12 +1,12 @@
 /** Removes a completed invocation, or only its journal, when an operator asks for it. */
 import type { Outcome } from "../effect.ts";
-import type { PurgeRecord } from "../record.ts";
+import type { ActionRecords } from "../record.ts";
 import { forgetInvocation } from "../rules/completion.ts";
 import type { Fold } from "../rules/fold.ts";
 import { notFound } from "../rules/refusals.ts";
 import type { Tables } from "../tables/tables.ts";
 
-export function purgeInvocation(fold: Fold, record: PurgeRecord): Outcome {
+export function purgeInvocation(fold: Fold, record: ActionRecords["purge"]): Outcome {
   const outcome = previewPurge(fold.tables, record);
   const known = fold.tables.invocations.get(record.id);
   if (!outcome.ok || known === undefined) return outcome;
@@ -15,7 +15,7 @@ export function purgeInvocation(fold: Fold, record: PurgeRecord): Outcome {
   return outcome;
 }
 
-export function previewPurge(tables: Tables, { id }: PurgeRecord): Outcome {
+export function previewPurge(tables: Tables, { id }: ActionRecords["purge"]): Outcome {
   const known = tables.invocations.get(id);
   if (known === undefined) return notFound(id);
   if (known.status !== "completed") {

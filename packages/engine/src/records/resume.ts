@@ -1,6 +1,6 @@
 /** Resumes an invocation, on its own deployment or on another one. */
 import type { Outcome } from "../effect.ts";
-import type { ResumeRecord } from "../record.ts";
+import type { ActionRecords } from "../record.ts";
 import type { Invocation } from "../rows.ts";
 import { pin, startAttempt } from "../rules/attempt-start.ts";
 import { refuseDeployment } from "../rules/deployments.ts";
@@ -10,7 +10,7 @@ import { notFound, hasCompleted, notStarted } from "../rules/refusals.ts";
 import type { Tables } from "../tables/tables.ts";
 
 /** Starts an attempt now, for a paused, suspended or backing-off invocation. */
-export function resumeInvocation(fold: Fold, record: ResumeRecord): Outcome {
+export function resumeInvocation(fold: Fold, record: ActionRecords["resume"]): Outcome {
   const outcome = previewResume(fold.tables, record);
   if (!outcome.ok || outcome.detail?.unchanged === true) return outcome;
   const { id, deployment } = record;
@@ -25,7 +25,7 @@ export function resumeInvocation(fold: Fold, record: ResumeRecord): Outcome {
   return outcome;
 }
 
-export function previewResume(tables: Tables, { id, deployment }: ResumeRecord): Outcome {
+export function previewResume(tables: Tables, { id, deployment }: ActionRecords["resume"]): Outcome {
   const known = tables.invocations.get(id);
   if (known === undefined) return notFound(id);
   if (known.status === "completed") return hasCompleted(id);

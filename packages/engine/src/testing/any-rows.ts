@@ -3,7 +3,7 @@ import { INVOCATION_STATUSES, type Failure, type RetryPolicy, type Result } from
 import fc from "fast-check";
 
 import { defaultFoldSettings, type FoldSettings } from "../limits.ts";
-import type { LogRecord, RecordBody } from "../record.ts";
+import { ACTION_KINDS, actionRecord, type ActionRecord, type LogRecord, type RecordBody } from "../record.ts";
 import type {
   AwaitingSet,
   Break,
@@ -191,6 +191,22 @@ const overrides: fc.Arbitrary<ServiceOverrides> = fc
   )
   .map((options) => JSON.parse(JSON.stringify(options)) as ServiceOverrides);
 
+function anyAction(kind: ActionRecord["kind"]): fc.Arbitrary<RecordBody> {
+  const values = fc.record({ id: anyText, text: anyText, flag: fc.boolean(), number, optionalText, result });
+  return values.map((some) =>
+    actionRecord(kind, some.id, {
+      text: () => some.text,
+      flag: () => some.flag,
+      count: () => some.number,
+      time: () => some.number,
+      duration: () => some.number,
+      deployment: () => some.optionalText,
+      completion: () => some.number,
+      result: () => some.result,
+    }),
+  );
+}
+
 export const anyBody: fc.Arbitrary<RecordBody> = fc.oneof(
   body("engine-started", { epoch: number, settings }),
   body("invoke", {
@@ -226,16 +242,10 @@ export const anyBody: fc.Arbitrary<RecordBody> = fc.oneof(
     cause: anyText,
   }),
   inAnyScope(body("complete-promise", { service: anyText, key: anyText, name: anyText, result })),
-  body("cancel", { id: anyText }),
-  body("kill", { id: anyText }),
-  body("pause", { id: anyText }),
-  body("resume", { id: anyText, deployment: optionalText }),
-  body("restart", restart),
+  ...ACTION_KINDS.map(anyAction),
   body("restart", { ...restart, result }),
   body("restart", { ...restart, carryOver }),
   body("restart", { ...restart, carryOver, result }),
-  body("purge", { id: anyText, journalOnly: fc.boolean() }),
-  body("reschedule", { id: anyText, startAt: number }),
   body("expire", { ids: texts, budget: fc.boolean() }),
   body("register-deployment", {
     id: anyText,

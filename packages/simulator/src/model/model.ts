@@ -11,15 +11,14 @@ import type { DocumentChange, LogRecord, OutcomeDetail, RecordBody } from "@hold
 import { decodeMessage, MessageType, ProtocolError, type InputCommand } from "@holdfast/protocol";
 
 import { attemptLost, attemptMessages } from "./attempts.ts";
-import { reschedule } from "./calls.ts";
-import { answer, kill, start, startAttempt, startReady } from "./lifecycle.ts";
+import { answer, start, startAttempt, startReady } from "./lifecycle.ts";
 import { changeLimitRules } from "./limit-buckets.ts";
 import { ModelState, Refused, type ModelEffect } from "./model-state.ts";
 import { patchState } from "./object-state.ts";
-import { expireAll, pause, purge, restart, resume } from "./operators.ts";
+import { act, expireAll } from "./operators.ts";
 import { completePromise } from "./promises.ts";
 import { configure, register, remove, update } from "./services.ts";
-import { cancelOne, signal } from "./signals.ts";
+import { signal } from "./signals.ts";
 import { invoke } from "./submit.ts";
 import { forgetUnclaimed } from "./unclaimed.ts";
 
@@ -68,20 +67,6 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
       return signal(state, body);
     case "complete-promise":
       return completePromise(state, body);
-    case "cancel":
-      return cancelOne(state, body.id);
-    case "kill":
-      return kill(state, state.live(body.id));
-    case "pause":
-      return pause(state, body);
-    case "resume":
-      return resume(state, body);
-    case "restart":
-      return restart(state, body);
-    case "purge":
-      return purge(state, body);
-    case "reschedule":
-      return reschedule(state, state.live(body.id), body.startAt);
     case "expire":
       return expireAll(state, body);
     case "register-deployment":
@@ -99,8 +84,7 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
     case "keep-documents":
       return;
     default:
-      body satisfies never;
-      return;
+      return act(state, body);
   }
 }
 

@@ -1,21 +1,44 @@
 /** Actions of operators, and retention (docs/http.md "Actions"). */
 
-import type { RecordBody } from "@holdfast/engine";
+import { unreachable, type ActionRecord, type RecordBody } from "@holdfast/engine";
 import { MessageType, type JournalMessage } from "@holdfast/protocol";
 
-import { waitFor } from "./calls.ts";
+import { reschedule, waitFor } from "./calls.ts";
 import { carriedOver, heirOf } from "./inheritance.ts";
 import { calleeOf, isNotification, prefixOf, withResult } from "./journal.ts";
-import { abort, expire, forgetInvocation, startAttempt } from "./lifecycle.ts";
+import { abort, expire, forgetInvocation, kill, startAttempt } from "./lifecycle.ts";
 import { latest, Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { awaitPromise } from "./promises.ts";
 import { pause as hold } from "./retry.ts";
 import { deploymentServing, requireVersion, serviceOf } from "./services.ts";
+import { cancelOne } from "./signals.ts";
 import { submit } from "./submit.ts";
 
 type RecordOf<Kind extends RecordBody["kind"]> = Extract<RecordBody, { readonly kind: Kind }>;
 
 const DAY_MS = 24 * 3_600_000;
+
+/** What the record of an action comes to. */
+export function act(state: ModelState, record: ActionRecord) {
+  switch (record.kind) {
+    case "cancel":
+      return cancelOne(state, record.id);
+    case "kill":
+      return kill(state, state.live(record.id));
+    case "pause":
+      return pause(state, record);
+    case "resume":
+      return resume(state, record);
+    case "restart":
+      return restart(state, record);
+    case "purge":
+      return purge(state, record);
+    case "reschedule":
+      return reschedule(state, state.live(record.id), record.startAt);
+    default:
+      return unreachable(record, "action without a case in model/operators.ts");
+  }
+}
 
 /** One that has begun and has no outcome. */
 function begun(state: ModelState, id: string): ModelInvocation {
@@ -24,7 +47,7 @@ function begun(state: ModelState, id: string): ModelInvocation {
   return invocation;
 }
 
-export function pause(state: ModelState, { id }: RecordOf<"pause">) {
+function pause(state: ModelState, { id }: RecordOf<"pause">) {
   const invocation = begun(state, id);
   if (invocation.status === "paused") return { unchanged: true };
   abort(state, invocation);
@@ -33,7 +56,7 @@ export function pause(state: ModelState, { id }: RecordOf<"pause">) {
 }
 
 /** Goes on now, with its failures counted anew. */
-export function resume(state: ModelState, { id, deployment }: RecordOf<"resume">) {
+function resume(state: ModelState, { id, deployment }: RecordOf<"resume">) {
   const invocation = begun(state, id);
   if (invocation.status === "running" || invocation.status === "ready") {
     if (deployment === undefined || deployment === invocation.deployment) return { unchanged: true };
@@ -55,7 +78,7 @@ export function resume(state: ModelState, { id, deployment }: RecordOf<"resume">
  * A new invocation with the same input, or behind a prefix of the journal. The old one stays as it is. For a workflow the new one is
  * the run of its key from now on. What was asked in the prefix and not answered is asked again.
  */
-export function restart(state: ModelState, record: RecordOf<"restart">) {
+function restart(state: ModelState, record: RecordOf<"restart">) {
   const { newId, fromCommand, carryOver } = record;
   const old = state.invocation(record.id);
   if (old.status === "scheduled" || old.status === "queued") throw new Refused("invocation-not-started");
@@ -64,7 +87,8 @@ export function restart(state: ModelState, record: RecordOf<"restart">) {
   if (newest !== undefined && newest !== old.id) throw new Refused("restart-unsupported");
   if (old.journal.length === 0) throw new Refused("journal-gone");
   const commands = old.journal.filter((entry) => !isNotification(entry)).length;
-  if (fromCommand >= commands) throw new Refused("restart-point-invalid");
+  if (fromCommand >= commands || (fromCommand === 0 && record.result !== undefined))
+    throw new Refused("restart-point-invalid");
   const restateVersion = fromCommand === 0 ? 0 : old.restateVersion;
   // Up to version 5 random numbers follow from the id, which is a new one.
   if (restateVersion !== 0 && restateVersion <= 5) throw new Refused("restart-unsupported");
@@ -127,7 +151,7 @@ function askAgain(
   }
 }
 
-export function purge(state: ModelState, { id, journalOnly }: RecordOf<"purge">): void {
+function purge(state: ModelState, { id, journalOnly }: RecordOf<"purge">): void {
   const invocation = state.invocation(id);
   if (invocation.status !== "completed") throw new Refused("invocation-not-completed");
   if (journalOnly) invocation.journal = [];

@@ -1,0 +1,52 @@
+/**
+ * What the records of operators' actions do. `preview` tells the outcome without changing anything, for dry runs. `apply` makes the same
+ * check before it changes something.
+ */
+import type { Outcome } from "../effect.ts";
+import type { ActionRecord, ActionRecords } from "../record.ts";
+import type { Fold } from "../rules/fold.ts";
+import type { Tables } from "../tables/tables.ts";
+import { cancelInvocation, previewCancel } from "./cancel.ts";
+import { killInvocation, previewKill } from "./kill.ts";
+import { pauseRunning, previewPause } from "./pause.ts";
+import { previewPurge, purgeInvocation } from "./purge.ts";
+import { previewReschedule, rescheduleInvocation } from "./reschedule.ts";
+import { previewRestart, restartInvocation } from "./restart.ts";
+import { previewResume, resumeInvocation } from "./resume.ts";
+
+type Rule<Body> = {
+  preview(tables: Tables, record: Body): Outcome;
+  apply(fold: Fold, record: Body): Outcome;
+};
+
+const RULES: { readonly [Kind in keyof ActionRecords]: Rule<ActionRecords[Kind]> } = {
+  cancel: {
+    preview: (tables, { id }) => previewCancel(tables, id),
+    apply: (fold, { id }) => cancelInvocation(fold, id),
+  },
+  kill: {
+    preview: (tables, { id }) => previewKill(tables, id),
+    apply: (fold, { id }) => killInvocation(fold, id),
+  },
+  pause: {
+    preview: (tables, { id }) => previewPause(tables, id),
+    apply: (fold, { id }) => pauseRunning(fold, id),
+  },
+  resume: { preview: previewResume, apply: resumeInvocation },
+  restart: { preview: previewRestart, apply: restartInvocation },
+  purge: { preview: previewPurge, apply: purgeInvocation },
+  reschedule: {
+    preview: (tables, { id }) => previewReschedule(tables, id),
+    apply: (fold, { id, startAt }) => rescheduleInvocation(fold, id, startAt),
+  },
+};
+
+export function previewRecord(tables: Tables, record: ActionRecord): Outcome {
+  const rule: Rule<ActionRecord> = RULES[record.kind];
+  return rule.preview(tables, record);
+}
+
+export function applyAction(fold: Fold, record: ActionRecord): Outcome {
+  const rule: Rule<ActionRecord> = RULES[record.kind];
+  return rule.apply(fold, record);
+}
