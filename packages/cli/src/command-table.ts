@@ -1,4 +1,6 @@
 /** All commands. Each is loaded when it is used, so that it does not slow down the others. */
+import { ACTION_NAMES, actionInfo } from "@holdfast/protocol";
+
 import type { Command } from "./command.ts";
 
 export type CommandEntry = {
@@ -89,41 +91,11 @@ const invocations: readonly CommandEntry[] = [
     summary: "wait for the outcome of an invocation",
     load: async () => (await import("./commands/invocations/attach.ts")).attach,
   },
-  {
-    name: "cancel",
-    summary: "cancel invocations; their handlers can clean up",
-    load: async () => (await import("./commands/invocations/cancel.ts")).cancel,
-  },
-  {
-    name: "kill",
-    summary: "end invocations at once, without any cleanup",
-    load: async () => (await import("./commands/invocations/kill.ts")).kill,
-  },
-  {
-    name: "pause",
-    summary: "pause invocations until they are resumed",
-    load: async () => (await import("./commands/invocations/pause.ts")).pause,
-  },
-  {
-    name: "resume",
-    summary: "continue paused invocations, and retry failed ones now",
-    load: async () => (await import("./commands/invocations/resume.ts")).resume,
-  },
-  {
-    name: "restart",
-    summary: "start new invocations with the input of completed ones",
-    load: async () => (await import("./commands/invocations/restart.ts")).restart,
-  },
-  {
-    name: "purge",
-    summary: "delete completed invocations, or only their journals",
-    load: async () => (await import("./commands/invocations/purge.ts")).purge,
-  },
-  {
-    name: "reschedule",
-    summary: "change the start of invocations that have not started",
-    load: async () => (await import("./commands/invocations/reschedule.ts")).reschedule,
-  },
+  ...ACTION_NAMES.map((name) => ({
+    name,
+    summary: actionInfo(name).summary,
+    load: async () => (await import("./commands/invocations/action.ts")).actionCommand(name),
+  })),
 ];
 
 const jobs: readonly CommandEntry[] = [

@@ -61,6 +61,7 @@ test("a mistake in the words ends with 2, on stderr, with what was probably mean
     [["invocations", "list", "--limit", "0"], /not a whole number of at least 1/],
     [["invocations", "cancel"], /needs ids or a filter/],
     [["invocations", "kill", "inv_1a", "greeter"], /Ids cannot be combined/],
+    [["invocations", "kill", "inv_1a", "--after", "1h"], /Ids cannot be combined with --after$/m],
     [["invocations", "kill", "greeter", "counter"], /two addresses/],
     [["invocations", "kill", "inv_1a", "inv_1b"], /needs a confirmation: Kill 2 invocations\?/],
     [["invocations", "reschedule", "inv_1a", "--at", "soon"], /not a time/],

@@ -1,31 +1,9 @@
 /** Bodies of the admin API for actions on one invocation, and on many. */
 
 import type { JournalEntryInfo } from "./admin.ts";
+import type { InvocationAction, InvocationActionRequest } from "./invocation-actions.ts";
 import type { InvocationFilter } from "./invocation-filter.ts";
 import type { Identity } from "./roles.ts";
-
-export type InvocationAction = "cancel" | "kill" | "pause" | "resume" | "restart" | "purge" | "reschedule";
-
-/** `POST` or `PATCH /invocations/{id}/{action}`; fields that an action does not know are refused. */
-export type InvocationActionRequest = {
-  /** resume, restart: deployment to run on. Default: keep for resume, latest for restart. */
-  readonly deployment?: "keep" | "latest" | (string & {});
-  /**
-   * restart: keep the journal up to and including this command, or all that succeeded before the step that "failed". Default 0, the
-   * input only.
-   */
-  readonly fromCommand?: RestartFrom;
-  /** restart: keep the journal up to and including this command, with this value in place of its result. */
-  readonly result?: { readonly command: number; readonly value: unknown };
-  /** restart: only answer with the `plan`. For bulk actions: report what the action would do, and change nothing. */
-  readonly dryRun?: boolean;
-  /** purge: keep the outcome. */
-  readonly journalOnly?: boolean;
-  /** reschedule: the new start, as an ISO date. Without `at` and `delay`, the invocation starts now. */
-  readonly at?: string;
-  /** reschedule: the new start as a duration from now. */
-  readonly delay?: string;
-};
 
 export type InvocationActionResponse = {
   readonly id: string;
@@ -37,10 +15,11 @@ export type InvocationActionResponse = {
   readonly outcome: "done" | "requested" | "unchanged";
   /** restart: the new invocation. */
   readonly newInvocationId?: string;
-  /** restart from the failed step: why it begins where it does. */
+  /** What there is to know beside the outcome, such as why a restart from the failed step begins where it does. */
   readonly reason?: string;
-  /** restart with `dryRun`: what it would do. Nothing has changed. */
+  /** True after a dry run: nothing has changed. */
   readonly dryRun?: boolean;
+  /** restart with `dryRun`: what it would do. */
   readonly plan?: RestartPlan;
 };
 
@@ -69,6 +48,8 @@ export type BulkRequest = Omit<InvocationActionRequest, "result"> & {
   readonly action: InvocationAction;
   /** Needs at least one condition. */
   readonly filter: InvocationFilter;
+  /** Report what the action would do, and change nothing. */
+  readonly dryRun?: boolean;
   /** Largest number of invocations to change. */
   readonly limit?: number;
   /** restart: also restart invocations that another restarted one calls again, and those that were restarted before. */
@@ -105,9 +86,3 @@ export type BulkProgress = {
   /** Reason for an early end: an operator stopped it, or this error occurred. */
   readonly stopped?: string;
 };
-
-/**
- * The last command that a restart keeps. "failed" keeps what still holds, and repeats the failures that ended the run. "all-failed"
- * repeats those as well after which the handler went on.
- */
-export type RestartFrom = number | "failed" | "all-failed";

@@ -304,13 +304,22 @@ export type {
 export type {
   BulkProgress,
   BulkRequest,
-  InvocationAction,
-  InvocationActionRequest,
   InvocationActionResponse,
-  RestartFrom,
   RestartPlan,
   RestartStep,
 } from "./admin-actions.ts";
+export {
+  ACTION_NAMES,
+  actionFields,
+  actionInfo,
+  type ActionField,
+  type ActionFieldKinds,
+  type ActionOffer,
+  type ActionValues,
+  type InvocationAction,
+  type InvocationActionRequest,
+  type RestartFrom,
+} from "./invocation-actions.ts";
 export {
   COUNTED_BY,
   INVOCATION_FILTERS,

@@ -1,6 +1,8 @@
 /** Markers for invocations, locks, timers and operators, found in the durable records. */
 
 import {
+  ACTION_KINDS,
+  isActionRecord,
   objectKeyOf,
   timerDue,
   type Invocation,
@@ -39,9 +41,7 @@ export const RECORD_MARKERS = [
   "kill: took awaited callees along",
   "kill: of a holder while others queued",
   "operator: paused and resumed",
-  "operator: restarted",
-  "operator: purged",
-  "operator: rescheduled",
+  ...ACTION_KINDS.map((kind) => `operator: ${kind} was accepted` as const),
   "operator: changed state",
   "promise: settled before its workflow was called",
   "promise: settled before anybody waited",
@@ -54,13 +54,6 @@ export const RECORD_MARKERS = [
 ] as const;
 
 export type RecordMarker = (typeof RECORD_MARKERS)[number];
-
-const OPERATOR_MARKERS = {
-  restart: "operator: restarted",
-  purge: "operator: purged",
-  reschedule: "operator: rescheduled",
-  "patch-state": "operator: changed state",
-} as const;
 
 /** How late a timer is that fires in a catch-up, ms. */
 const LATE_MS = 5_000;
@@ -91,6 +84,7 @@ export class RecordMarkers {
     const { body } = step.record;
     const { outcome } = step;
     const code = outcome.ok ? "" : outcome.code;
+    if (outcome.ok && isActionRecord(body)) this.#reach(`operator: ${body.kind} was accepted`);
     switch (body.kind) {
       case "attempt-messages":
         if (code === "stale-attempt")
@@ -121,11 +115,8 @@ export class RecordMarkers {
       case "resume":
         if (outcome.ok && this.#before(body.id) === "paused") this.#reach("operator: paused and resumed");
         return;
-      case "restart":
-      case "purge":
-      case "reschedule":
       case "patch-state":
-        if (outcome.ok) this.#reach(OPERATOR_MARKERS[body.kind]);
+        if (outcome.ok) this.#reach("operator: changed state");
         return;
       case "expire":
         if (step.removed.length > 0) this.#reach("retention: removed an invocation");
@@ -136,21 +127,13 @@ export class RecordMarkers {
         if (outcome.ok && this.#deployments++ > 0 && this.#running.size > 0)
           this.#reach("deployment: a new one while invocations ran on the old");
         return;
-      case "change-limit-rules":
-        return;
       case "signal":
         this.#ofSignal(step, body.id);
         return;
       case "complete-promise":
         if (outcome.ok) this.#ofPromise(step, body);
         return;
-      case "engine-started":
-      case "pause":
-      case "remove-deployment":
-      case "configure-service":
-      case "update-deployment":
-      case "keep-documents":
-        return;
+      default:
     }
   }
 

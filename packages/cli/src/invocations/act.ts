@@ -1,26 +1,29 @@
 /** Applies one action to one invocation, to several, or to all that match a filter. */
-import type { Client, InvocationAdmin } from "@holdfast/client";
-import type {
-  BulkRequest,
-  InvocationAction,
-  InvocationActionResponse,
-  InvocationStatus,
+import type { Client } from "@holdfast/client";
+import {
+  actionFields,
+  actionInfo,
+  type BulkRequest,
+  type InvocationAction,
+  type InvocationActionRequest,
+  type InvocationActionResponse,
 } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import { confirmOption, changeOptions, type Context, type OptionSpecs, type ValuesOf } from "../command.ts";
+import { confirmOption, changeOptions, type OptionSpecs, type ValuesOf } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { failureOf } from "../failure.ts";
 import type { Output } from "../output/output.ts";
 import { shownLine } from "../output/shown-text.ts";
-import { connectTo } from "../shared/connect-to.ts";
+import { fullTime } from "../output/time.ts";
 import { readCount } from "../shared/read-option.ts";
 import { noteRest, runBulk, type Report } from "./bulk-run.ts";
 import { filterOptions } from "./filter-options.ts";
+import { planText } from "./restart-plan.ts";
 import { selectionOf, type Selection } from "./selection.ts";
 import { summaryColumns, summaryRow } from "./summary-table.ts";
 
-export const actionOptions = {
+export const selectionOptions = {
   ...filterOptions,
   limit: { type: "string", short: "n", value: "N", help: "at most N invocations" },
   "dry-run": { type: "boolean", help: "show what would be done, and do nothing" },
@@ -28,26 +31,16 @@ export const actionOptions = {
   ...changeOptions,
 } as const satisfies OptionSpecs;
 
-export type ActionValues = ValuesOf<typeof actionOptions>;
+type SelectionValues = ValuesOf<typeof selectionOptions>;
 
-/** The differences between the commands. */
-export type Action = {
+/** An action as it was typed, and where it goes. */
+type Action = {
   readonly name: InvocationAction;
-  /** Past tense for messages: "cancelled". */
-  readonly past: string;
-  /** Meaning of the result `unchanged`, for messages. */
-  readonly unchanged: string;
-  /** Statuses that allow the action. A filter without a status selects these. */
-  readonly appliesTo: readonly InvocationStatus[];
-  readonly request: Omit<BulkRequest, "action" | "filter">;
-  perform(invocations: InvocationAdmin, id: string): Promise<InvocationActionResponse>;
-  /**
-   * Warnings to show before the action is applied to a single invocation, one per line; in a dry run everything that it would do.
-   */
-  caution?(invocations: InvocationAdmin, id: string, isDryRun: boolean): Promise<readonly string[]>;
+  /** The fields that were given, for one invocation or for many. */
+  readonly fields: Readonly<Record<string, unknown>>;
+  readonly client: Client;
+  readonly out: Output;
 };
-
-type Deed = { readonly action: Action; readonly client: Client; readonly out: Output };
 
 type Job = {
   readonly requests: readonly BulkRequest[];
@@ -65,61 +58,82 @@ const LOOKUPS = 20;
 
 export async function act(
   action: Action,
-  { args, options, out, environment }: Omit<Context, "options"> & { readonly options: ActionValues },
+  args: readonly string[],
+  options: SelectionValues,
 ): Promise<ExitCode> {
-  const client = connectTo(options, environment);
+  const { client, out } = action;
   const selection = await selectionOf(args, options, { client, now: out.now });
-  const deed: Deed = { action, client, out };
   if (selection.kind === "filter")
-    return onFilter(deed, filterJob(action, selection, args, options), options);
+    return onFilter(action, filterJob(action, selection, args, options), options);
   const { ids } = selection;
   const [only = "", other] = ids;
-  if (other === undefined) return onOne(deed, only, options);
-  if (options["dry-run"]) return dryRun(deed, await namedJob(deed, ids));
+  if (other === undefined) return onOne(action, only, options);
+  if (options["dry-run"]) return dryRun(action, await namedJob(action, ids));
   const question = questionFor(action, ids.length);
   if (!options.yes && !(await out.confirm(question))) return declined(out);
-  return onEach(deed, await namedJob(deed, ids));
+  return onEach(action, await namedJob(action, ids));
 }
 
 function questionFor({ name }: Action, count: number): string {
   return `${capitalized(name)} ${count} ${count === 1 ? "invocation" : "invocations"}?`;
 }
 
-async function onOne(deed: Deed, id: string, options: ActionValues): Promise<ExitCode> {
-  const { action, client, out } = deed;
+async function onOne(action: Action, id: string, options: SelectionValues): Promise<ExitCode> {
+  const { client, out } = action;
   const { invocations } = client.admin;
   const isAsked = out.isInteractive && !options.yes;
   const isDryRun = options["dry-run"];
-  const cautions = isDryRun || isAsked ? ((await action.caution?.(invocations, id, isDryRun)) ?? []) : [];
+  const cautions =
+    action.name === "restart" && (isDryRun || isAsked)
+      ? planText(await invocations.restart(id, { ...fieldsFor(action, "one"), dryRun: true }), isDryRun)
+      : [];
   for (const caution of cautions) out.note(shownLine(caution));
   if (isDryRun) {
     const { id: whole } = await invocations.get(id);
-    return dryRun(deed, { requests: [requestOf(action, { ids: [whole] })], unknown: [] });
+    return dryRun(action, { requests: [requestOf(action, { ids: [whole] })], unknown: [] });
   }
   if (cautions.length > 0 && !(await out.confirm(`${capitalized(action.name)} it?`))) return declined(out);
-  const response = await action.perform(invocations, id);
-  out.result(response, () => out.print(sentence(action, response)));
+  await actOnOne(action, id);
   return ExitCode.ok;
 }
 
-function sentence({ name, past, unchanged }: Action, response: InvocationActionResponse): string {
-  const { id, outcome, newInvocationId, reason } = response;
-  if (newInvocationId !== undefined && outcome === "unchanged")
-    return `${id} ${unchanged} as ${newInvocationId}`;
-  if (newInvocationId !== undefined)
-    return `${id} ${past} as ${newInvocationId}${reason === undefined ? "" : `: ${shownLine(reason)}`}`;
+export async function actOnOne(action: Action, id: string): Promise<void> {
+  const { name, client, out } = action;
+  const response = await client.admin.invocations.act(id, name, fieldsFor(action, "one"));
+  out.result(response, () => out.print(sentence(action, response)));
+}
+
+function fieldsFor({ name, fields }: Action, about: "one" | "many"): InvocationActionRequest {
+  const known = actionFields(name, about).filter(([field]) => field in fields);
+  return Object.fromEntries(known.map(([field]) => [field, fields[field]]));
+}
+
+/** "cancelled", "rescheduled to 12:00" */
+function pastOf({ name, fields, out }: Action): string {
+  const { past, fields: known } = actionInfo(name);
+  const [, time] = Object.entries(fields).find(([field]) => known[field]?.kind === "time") ?? [];
+  return typeof time === "string" ? `${past} to ${fullTime(time, out.now)}` : past;
+}
+
+function sentence(action: Action, response: InvocationActionResponse): string {
+  const { name } = action;
+  const { unchanged } = actionInfo(name);
+  const { id, outcome, newInvocationId, reason, dryRun: isDryRun } = response;
+  const as = newInvocationId === undefined ? "" : ` as ${newInvocationId}`;
+  const done = `${pastOf(action)}${as}${reason === undefined ? "" : `: ${shownLine(reason)}`}`;
+  if (isDryRun === true) return `${id} would be ${done}`;
   switch (outcome) {
     case "done":
-      return `${id} ${past}`;
+      return `${id} ${done}`;
     case "requested":
       return `${id}: ${name} requested; it takes effect at the handler's next wait`;
     case "unchanged":
-      return `${id} ${unchanged}`;
+      return `${id} ${unchanged}${as}`;
   }
 }
 
-function requestOf({ name, request }: Action, filter: BulkRequest["filter"]): BulkRequest {
-  return { ...request, action: name, filter };
+function requestOf(action: Action, filter: BulkRequest["filter"]): BulkRequest {
+  return { ...fieldsFor(action, "many"), action: action.name, filter };
 }
 
 /**
@@ -130,7 +144,7 @@ function filterJob(
   action: Action,
   { filter }: Selection & { readonly kind: "filter" },
   args: readonly string[],
-  options: ActionValues,
+  options: SelectionValues,
 ): Job {
   if (args.length === 0 && Object.keys(filter).length === 0) {
     throw usageError(`Which invocations? holdfast invocations ${action.name} needs ids or a filter`, {
@@ -138,7 +152,10 @@ function filterJob(
     });
   }
   const limit = options.limit === undefined ? undefined : readCount(options.limit, "--limit", 0);
-  const request = requestOf(action, { ...filter, status: filter.status ?? action.appliesTo });
+  const request = requestOf(action, {
+    ...filter,
+    status: filter.status ?? actionInfo(action.name).appliesTo,
+  });
   return {
     requests: [{ ...request, ...(limit === undefined ? {} : { limit }) }],
     unknown: [],
@@ -147,12 +164,12 @@ function filterJob(
 }
 
 /** Looks up the complete ids. An unknown id is reported with the others, and does not stop them. */
-async function namedJob({ action, client }: Deed, ids: readonly string[]): Promise<Job> {
+async function namedJob(action: Action, ids: readonly string[]): Promise<Job> {
   const found: Array<{ readonly id: string; readonly createdAt: string }> = [];
   const unknown: Array<Report["failed"][number]> = [];
   const lookUp = async (id: string): Promise<void> => {
     try {
-      found.push(await client.admin.invocations.get(id));
+      found.push(await action.client.admin.invocations.get(id));
     } catch (error) {
       const { error: code, message, exitCode } = failureOf(error);
       if (exitCode === ExitCode.unreachable) throw error;
@@ -168,55 +185,55 @@ async function namedJob({ action, client }: Deed, ids: readonly string[]): Promi
   return { requests, unknown };
 }
 
-async function onFilter(deed: Deed, job: Job, options: ActionValues): Promise<ExitCode> {
-  const { action, out } = deed;
-  if (options["dry-run"]) return dryRun(deed, job);
+async function onFilter(action: Action, job: Job, options: SelectionValues): Promise<ExitCode> {
+  const { out } = action;
+  if (options["dry-run"]) return dryRun(action, job);
   if (!options.yes) {
-    const plan = await preview(deed, job);
-    if (plan.matched === 0) return nothing(deed, job);
+    const plan = await preview(action, job);
+    if (plan.matched === 0) return nothing(action, job);
     if (out.isInteractive) {
-      await showMatches(deed, job);
+      await showMatches(action, job);
       noteRest(plan, out);
     }
     if (!(await out.confirm(questionFor(action, plan.done)))) return declined(out);
   }
-  return onEach(deed, job);
+  return onEach(action, job);
 }
 
-async function onEach(deed: Deed, job: Job): Promise<ExitCode> {
+async function onEach(action: Action, job: Job): Promise<ExitCode> {
   const { requests, unknown } = job;
-  const { action, client, out } = deed;
+  const { client, out } = action;
   const report = await runBulk(client, out, requests, unknown);
-  if (report.matched === 0 && !out.isJson) return nothing(deed, job);
+  if (report.matched === 0 && !out.isJson) return nothing(action, job);
   out.result(report, () => {
     // If ids were given, each result is shown.
     const isNamed = requests.every(({ filter }) => filter.ids !== undefined);
     for (const { id, newInvocationId } of (isNamed ? report.restarted : undefined) ?? [])
-      out.print(`${id} ${action.past} as ${newInvocationId}`);
-    out.print(`${report.done} of ${report.matched} ${action.past}.`);
+      out.print(`${id} ${pastOf(action)} as ${newInvocationId}`);
+    out.print(`${report.done} of ${report.matched} ${pastOf(action)}.`);
     noteRest(report, out);
   });
   return report.failedCount > 0 || report.stopped !== undefined ? ExitCode.failed : ExitCode.ok;
 }
 
-function preview({ client, out }: Deed, { requests, unknown }: Job): Promise<Report> {
+function preview({ client, out }: Action, { requests, unknown }: Job): Promise<Report> {
   const asked = requests.map((request) => ({ ...request, dryRun: true }));
   return runBulk(client, out, asked, unknown);
 }
 
-async function dryRun(deed: Deed, job: Job): Promise<ExitCode> {
-  const { action, out } = deed;
-  const plan = await preview(deed, job);
-  if (plan.matched === 0 && !out.isJson) return nothing(deed, job);
-  if (!out.isJson) await showMatches(deed, job);
+async function dryRun(action: Action, job: Job): Promise<ExitCode> {
+  const { out } = action;
+  const plan = await preview(action, job);
+  if (plan.matched === 0 && !out.isJson) return nothing(action, job);
+  if (!out.isJson) await showMatches(action, job);
   out.result(plan, () => {
-    out.print(`${plan.done} would be ${action.past}.`);
+    out.print(`${plan.done} would be ${pastOf(action)}.`);
     noteRest(plan, out);
   });
   return ExitCode.ok;
 }
 
-async function showMatches({ client, out }: Deed, { requests }: Job): Promise<void> {
+async function showMatches({ client, out }: Action, { requests }: Job): Promise<void> {
   const [request] = requests;
   if (request === undefined) return;
   const { ids, ...filter } = request.filter;
@@ -232,12 +249,13 @@ async function showMatches({ client, out }: Deed, { requests }: Job): Promise<vo
   if (items.length === MATCHES_SHOWN) out.print("…");
 }
 
-function nothing({ action, out }: Deed, { hasUsualStatuses = false }: Job): ExitCode {
+function nothing(action: Action, { hasUsualStatuses = false }: Job): ExitCode {
+  const { out } = action;
   const looked = hasUsualStatuses
-    ? ` Without --status, only ${action.appliesTo.join(", ")} ones are looked for.`
+    ? ` Without --status, only ${actionInfo(action.name).appliesTo.join(", ")} ones are looked for.`
     : "";
   out.result({ action: action.name, matched: 0, done: 0, failedCount: 0, failed: [], finished: true }, () =>
-    out.print(`No invocation matches: nothing was ${action.past}.${looked}`),
+    out.print(`No invocation matches: nothing was ${pastOf(action)}.${looked}`),
   );
   return ExitCode.ok;
 }

@@ -42,6 +42,11 @@ export const filterOptions = Object.fromEntries(
 
 export type FilterValues = ValuesOf<FilterOptions>;
 
+/** "after" for "createdAfter". */
+export function optionOfFilter(filter: string): string | undefined {
+  return withOption.find(({ name }) => name === filter)?.option;
+}
+
 export function filterOf(options: FilterValues, now: number): InvocationFilter {
   const values: Readonly<Record<string, string | readonly string[] | undefined>> = options;
   const filter: Record<string, unknown> = {};

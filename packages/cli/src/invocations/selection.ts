@@ -5,7 +5,7 @@ import type { InvocationFilter, ServiceInfo } from "@holdfast/protocol";
 import { CliError, usageError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
-import { filterOf, type FilterValues } from "./filter-options.ts";
+import { filterOf, optionOfFilter, type FilterValues } from "./filter-options.ts";
 
 export type Selection =
   | { readonly kind: "ids"; readonly ids: readonly string[] }
@@ -26,8 +26,8 @@ export async function selectionOf(
   const [address, other] = args.filter((arg) => !arg.startsWith(ID_PREFIX));
   if (ids.length > 0) {
     if (address !== undefined) throw mixed(`"${address}"`);
-    const [option] = Object.keys(filter);
-    if (option !== undefined) throw mixed(`--${option}`);
+    const [name] = Object.keys(filter);
+    if (name !== undefined) throw mixed(`--${optionOfFilter(name)}`);
     return { kind: "ids", ids: [...new Set(ids)] };
   }
   if (other !== undefined) {

@@ -43,7 +43,20 @@ export interface FailureOptions {
   readonly until?: Date;
 }
 
-export class InvocationAdmin {
+/** "a-name" as "aName". */
+type MethodName<Name> = Name extends `${infer First}-${infer Rest}`
+  ? `${First}${Capitalize<MethodName<Rest>>}`
+  : Name;
+
+/** Every action has a method. */
+type ActionMethods = {
+  [Action in InvocationAction as MethodName<Action>]: (
+    id: string,
+    options: never,
+  ) => Promise<InvocationActionResponse>;
+};
+
+export class InvocationAdmin implements ActionMethods {
   readonly #transport: Transport;
 
   constructor(transport: Transport) {
@@ -132,25 +145,22 @@ export class InvocationAdmin {
 
   /** Cancels an invocation: the next wait of its handler throws, so that it can clean up. */
   cancel(id: string): Promise<InvocationActionResponse> {
-    return this.#act(id, "cancel");
+    return this.act(id, "cancel");
   }
 
   /** Ends an invocation at once. Its handler cannot clean up. */
   kill(id: string): Promise<InvocationActionResponse> {
-    return this.#act(id, "kill");
+    return this.act(id, "kill");
   }
 
   /** Pauses an invocation until it is resumed. */
   pause(id: string): Promise<InvocationActionResponse> {
-    return this.#act(id, "pause");
+    return this.act(id, "pause");
   }
 
   /** Resumes a paused invocation, on its own deployment or on another one. */
-  resume(
-    id: string,
-    options: Pick<InvocationActionRequest, "deployment"> = {},
-  ): Promise<InvocationActionResponse> {
-    return this.#act(id, "resume", options);
+  resume(id: string, options: InvocationActionRequest<"resume"> = {}): Promise<InvocationActionResponse> {
+    return this.act(id, "resume", options);
   }
 
   /**
@@ -159,19 +169,13 @@ export class InvocationAdmin {
    *
    * @example await admin.invocations.restart(id, { fromCommand: "failed" });
    */
-  restart(
-    id: string,
-    options: Pick<InvocationActionRequest, "deployment" | "fromCommand" | "result" | "dryRun"> = {},
-  ): Promise<InvocationActionResponse> {
-    return this.#act(id, "restart", options);
+  restart(id: string, options: InvocationActionRequest<"restart"> = {}): Promise<InvocationActionResponse> {
+    return this.act(id, "restart", options);
   }
 
   /** Deletes an invocation that has ended. */
-  purge(
-    id: string,
-    options: Pick<InvocationActionRequest, "journalOnly"> = {},
-  ): Promise<InvocationActionResponse> {
-    return this.#act(id, "purge", options);
+  purge(id: string, options: InvocationActionRequest<"purge"> = {}): Promise<InvocationActionResponse> {
+    return this.act(id, "purge", options);
   }
 
   /** Moves the start of an invocation that has not started. Without `at` and `delay` it starts now. */
@@ -180,10 +184,19 @@ export class InvocationAdmin {
     options: { readonly at?: Date; readonly delay?: Duration } = {},
   ): Promise<InvocationActionResponse> {
     const { at, delay } = options;
-    return this.#act(id, "reschedule", {
+    return this.act(id, "reschedule", {
       ...(at === undefined ? {} : { at: at.toISOString() }),
       ...(delay === undefined ? {} : { delay }),
     });
+  }
+
+  /** Any action by its name, with the body that the admin API takes. */
+  act<Action extends InvocationAction>(
+    id: string,
+    action: Action,
+    request?: InvocationActionRequest<Action>,
+  ): Promise<InvocationActionResponse> {
+    return this.#transport.exchange("PATCH", ["invocations", id, action], request ?? {});
   }
 
   /** Applies one action to all matching invocations. Returns at once: `bulkProgress` tells how far it has got. */
@@ -223,14 +236,6 @@ export class InvocationAdmin {
   /** Stops a bulk action. Invocations that it has not reached stay as they are. */
   stopBulk(bulkId: string): Promise<BulkProgress> {
     return this.#transport.json(["invocations", "bulk", bulkId], { method: "DELETE" });
-  }
-
-  #act(
-    id: string,
-    action: InvocationAction,
-    request: InvocationActionRequest = {},
-  ): Promise<InvocationActionResponse> {
-    return this.#transport.exchange("PATCH", ["invocations", id, action], request);
   }
 }
 

@@ -1,5 +1,6 @@
 /** What an operator can do with an invocation. What cannot be undone is asked for once more. */
 import type { InvocationAction, InvocationActionResponse, InvocationDetail } from "@holdfast/client";
+import { ACTION_NAMES, actionInfo, type ActionOffer } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -8,74 +9,41 @@ import { Question } from "../parts/question.tsx";
 import { withReason } from "../parts/reason-field.tsx";
 import type { Restart } from "./run-again.tsx";
 
-type Offer = {
-  readonly name: string;
-  readonly action: Extract<InvocationAction, "cancel" | "kill" | "pause" | "resume" | "reschedule">;
-  /** The most likely next step. */
-  readonly isMain?: boolean;
-  /** Asked before, because it cannot be undone. */
-  readonly question?: {
-    readonly title: string;
-    readonly text: string;
-    readonly yes: string;
-    readonly no: string;
-  };
-};
+type Offer = ActionOffer & { readonly action: InvocationAction };
 
-const CANCEL: Offer = {
-  name: "Cancel…",
-  action: "cancel",
-  question: {
-    title: "Cancel this invocation?",
-    text: "The next wait of its handler throws, so that it can undo what it has done. What it calls is cancelled as well.",
-    yes: "Cancel it",
-    no: "Let it go on",
-  },
-};
-const KILL: Offer = {
-  name: "Kill…",
-  action: "kill",
-  question: {
-    title: "Kill this invocation?",
-    text: "It ends at once, with all that it waits for, and its undo steps do not run. Cancel lets it clean up.",
-    yes: "Kill it",
-    no: "Let it go on",
-  },
-};
-const PAUSE: Offer = { name: "Pause", action: "pause" };
+const OFFERS: readonly Offer[] = ACTION_NAMES.flatMap((action) =>
+  actionInfo(action).offers.map((offer) => ({ ...offer, action })),
+).toSorted((a, b) => placeOf(a) - placeOf(b));
 
-function offersFor({ status, cancelRequested }: InvocationDetail): readonly Offer[] {
-  const ends = cancelRequested === true ? [KILL] : [CANCEL, KILL];
-  switch (status) {
-    case "completed":
-      return [];
-    case "paused":
-      return [{ name: "Resume", action: "resume", isMain: true }, ...ends];
-    case "backing-off":
-      return [{ name: "Try now", action: "resume", isMain: true }, PAUSE, ...ends];
-    case "scheduled":
-      return [{ name: "Start now", action: "reschedule", isMain: true }, ...ends];
-    case "running":
-    case "suspended":
-      return [PAUSE, ...ends];
-    case "queued":
-    case "ready":
-      return ends;
-  }
+/** From the most likely to the last resort. */
+function placeOf({ look, question }: ActionOffer): number {
+  if (look !== undefined) return look === "main" ? 0 : 4;
+  return question === undefined ? 1 : question.inputs === undefined ? 3 : 2;
 }
 
-const DONE: Readonly<Record<Offer["action"], string>> = {
-  cancel: "Cancelled.",
-  kill: "Killed.",
-  pause: "Paused.",
-  resume: "It goes on.",
-  reschedule: "It starts.",
-};
-
-function said({ action, outcome }: InvocationActionResponse): string {
+function said({ done }: Offer, { outcome, reason }: InvocationActionResponse): string {
   if (outcome === "unchanged") return "There was nothing to do.";
   if (outcome === "requested") return "Asked for. It takes effect at the handler's next wait.";
-  return DONE[action as Offer["action"]];
+  return reason === undefined ? done : `${done} (${reason})`;
+}
+
+/** The fields that were typed into a dialog. An empty input gives none. */
+function fieldsOf({ action }: Offer, typed: Readonly<Record<string, string>>): Record<string, unknown> {
+  const fields: Record<string, unknown> = {};
+  for (const [name, text] of Object.entries(typed)) {
+    const kind = actionInfo(action).fields[name]?.kind;
+    if (text !== "")
+      fields[name] = kind === "value" || kind === "count" || kind === "flag" ? jsonOf(text) : text;
+  }
+  return fields;
+}
+
+function jsonOf(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    throw new Error(`Nothing was done: ${text} is not JSON. A text needs its double quotes.`);
+  }
 }
 
 const FROM_FAILED: Restart = {
@@ -102,12 +70,20 @@ function Offers({ detail, onDone, onRestart }: ActionsProps): JSX.Element {
   const [message, setMessage] = useState("");
   const [asked, setAsked] = useState<Offer>();
   const [isBusy, setIsBusy] = useState(false);
+  const [typed, setTyped] = useState<Readonly<Record<string, string>>>({});
+  const isAdmin = useMay("admin");
+  const offers = OFFERS.filter(
+    ({ action, statuses, when }) =>
+      statuses.includes(detail.status) &&
+      when?.(detail) !== false &&
+      (isAdmin || actionInfo(action).role !== "admin"),
+  );
 
-  const perform = async ({ action }: Offer, reason = ""): Promise<void> => {
+  const perform = async (offer: Offer, reason = ""): Promise<void> => {
     setIsBusy(true);
     try {
-      const response = await withReason(admin, reason).invocations[action](detail.id);
-      setMessage(said(response));
+      const { invocations } = withReason(admin, reason);
+      setMessage(said(offer, await invocations.act(detail.id, offer.action, fieldsOf(offer, typed))));
     } catch (error) {
       setMessage(errorText(error));
     } finally {
@@ -117,10 +93,10 @@ function Offers({ detail, onDone, onRestart }: ActionsProps): JSX.Element {
   };
   return (
     <div class="actions">
-      {offersFor(detail).map((offer) => (
+      {offers.map((offer) => (
         <button
           key={offer.name}
-          class={offer.isMain === true ? "main" : offer.action === "kill" ? "final" : undefined}
+          class={offer.look}
           disabled={isBusy}
           onClick={() => (offer.question === undefined ? void perform(offer) : setAsked(offer))}
         >
@@ -135,9 +111,24 @@ function Offers({ detail, onDone, onRestart }: ActionsProps): JSX.Element {
           isFinal
           takesReason
           onYes={(reason) => void perform(asked, reason)}
-          onEnd={() => setAsked(undefined)}
+          onEnd={() => {
+            setAsked(undefined);
+            setTyped({});
+          }}
         >
           <p>{asked.question.text}</p>
+          {Object.entries(asked.question.inputs ?? {}).map(([name, label]) => (
+            <label key={name} class="why-field">
+              {label}
+              <input
+                name={name}
+                required={actionInfo(asked.action).fields[name]?.isRequired === true}
+                autocomplete="off"
+                spellcheck={false}
+                onInput={({ currentTarget }) => setTyped({ ...typed, [name]: currentTarget.value })}
+              />
+            </label>
+          ))}
         </Question>
       )}
     </div>

@@ -24,7 +24,7 @@ import { TimeSpent } from "./time-spent.tsx";
 
 /** Quick enough to watch it work. */
 const EVERY_MS = 400;
-const DEEDS_SHOWN = 10;
+const AUDIT_ENTRIES_SHOWN = 10;
 
 export function InvocationPage({ id }: { readonly id: string }): JSX.Element {
   const { admin } = useSession();
@@ -73,7 +73,7 @@ export function InvocationPage({ id }: { readonly id: string }): JSX.Element {
       {value.blockedBy !== undefined && <Blockers by={value.blockedBy} />}
       <Facts detail={value} now={at} />
       <Failure detail={value} />
-      <Deeds detail={value} now={at} />
+      <WhoDidWhat detail={value} now={at} />
       <TimeSpent detail={value} now={at} />
       <h2>
         Journal{" "}
@@ -111,7 +111,7 @@ function Failure({
 }
 
 /** What operators did to it. */
-function Deeds({
+function WhoDidWhat({
   detail,
   now,
 }: {
@@ -121,7 +121,7 @@ function Deeds({
   const { admin } = useSession();
   const { id, status, scheduledAt, restartedAs, cancelRequested } = detail;
   const { value } = useAnswer(
-    () => admin.audit({ contains: id, limit: DEEDS_SHOWN }),
+    () => admin.audit({ contains: id, limit: AUDIT_ENTRIES_SHOWN }),
     [id, status, scheduledAt, restartedAs, String(cancelRequested)],
   );
   if (value === undefined || value.items.length === 0) return null;

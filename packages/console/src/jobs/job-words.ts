@@ -1,22 +1,12 @@
 /** What a job does and how far it is, in words. */
 import type { BulkProgress } from "@holdfast/client";
-import type { InvocationAction } from "@holdfast/protocol";
+import { actionInfo } from "@holdfast/protocol";
 
 import { shownCount } from "../parts/names.tsx";
 
-const NAMES: Readonly<Record<InvocationAction, string>> = {
-  cancel: "Cancel",
-  kill: "Kill",
-  pause: "Pause",
-  resume: "Resume",
-  restart: "Run again",
-  purge: "Purge",
-  reschedule: "Reschedule",
-};
-
 /** "Cancel 412 invocations" */
 export function jobHeading({ action, matched }: BulkProgress): string {
-  return `${NAMES[action]} ${shownCount(matched)} ${matched === 1 ? "invocation" : "invocations"}`;
+  return `${actionInfo(action).title} ${shownCount(matched)} ${matched === 1 ? "invocation" : "invocations"}`;
 }
 
 export function jobSentence({ finished, stopped, failedCount }: BulkProgress): string {

@@ -1,8 +1,6 @@
 /** What can be done with many invocations at once. */
 import type { BulkRequest, InvocationFilter } from "@holdfast/client";
-import type { InvocationStatus } from "@holdfast/protocol";
-
-import { OPEN_STATUSES } from "./open-statuses.ts";
+import { actionInfo, type InvocationStatus } from "@holdfast/protocol";
 
 export type BulkOffer = {
   /** On the button. */
@@ -28,7 +26,7 @@ export const TRY_NOW: BulkOffer = {
 export const START_NOW: BulkOffer = {
   name: "Start now",
   request: { action: "reschedule" },
-  statuses: ["scheduled"],
+  statuses: actionInfo("reschedule").appliesTo,
   toDo: (what) => `Start ${what} now`,
   done: "started",
 };
@@ -36,7 +34,7 @@ export const MOVE_START: BulkOffer = {
   name: "Move the start",
   // To begin with: someone may choose another time.
   request: { action: "reschedule", delay: "1d" },
-  statuses: ["scheduled"],
+  statuses: actionInfo("reschedule").appliesTo,
   toDo: (what) => `Move the start of ${what}`,
   done: "moved",
   warning: "All of them start at the same time.",
@@ -44,14 +42,14 @@ export const MOVE_START: BulkOffer = {
 export const PAUSE: BulkOffer = {
   name: "Pause",
   request: { action: "pause" },
-  statuses: ["ready", "running", "backing-off", "suspended"],
+  statuses: actionInfo("pause").appliesTo,
   toDo: (what) => `Pause ${what}`,
   done: "paused",
 };
 export const RESUME: BulkOffer = {
   name: "Resume",
   request: { action: "resume" },
-  statuses: ["paused"],
+  statuses: actionInfo("resume").appliesTo,
   toDo: (what) => `Resume ${what}`,
   done: "resumed",
 };
@@ -67,7 +65,7 @@ export const MOVE: BulkOffer = {
 export const CANCEL: BulkOffer = {
   name: "Cancel",
   request: { action: "cancel" },
-  statuses: OPEN_STATUSES,
+  statuses: actionInfo("cancel").appliesTo,
   toDo: (what) => `Cancel ${what}`,
   done: "cancelled",
   warning:
@@ -76,7 +74,7 @@ export const CANCEL: BulkOffer = {
 export const KILL: BulkOffer = {
   name: "Kill",
   request: { action: "kill" },
-  statuses: OPEN_STATUSES,
+  statuses: actionInfo("kill").appliesTo,
   toDo: (what) => `Kill ${what}`,
   done: "killed",
   warning: "They end at once, with all that they wait for, and no undo step runs. Cancel lets them clean up.",
@@ -84,7 +82,7 @@ export const KILL: BulkOffer = {
 export const RUN_AGAIN: BulkOffer = {
   name: "Run again",
   request: { action: "restart" },
-  statuses: ["completed"],
+  statuses: actionInfo("restart").appliesTo,
   toDo: (what) => `Run ${what} again`,
   done: "run again",
   warning:

@@ -1,6 +1,6 @@
 /** HTTP API for operators. Every route is a function from a request to an answer. This file connects them to the server. */
 
-import { HoldfastError, roleCovers } from "@holdfast/protocol";
+import { HoldfastError } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { checkAccess, refuseSimplePost, type AccessRules } from "../http/access.ts";
@@ -9,6 +9,7 @@ import { readBody } from "../http/request-body.ts";
 import { readPath } from "../http/request-path.ts";
 import { sendError, sendJson } from "../http/response.ts";
 import { refusalOfPath, Router, type Found } from "../http/router.ts";
+import { actOnInvocation, getBulk, listBulk, startBulk, stopBulk } from "./action-routes.ts";
 import type { AdminSettings } from "./admin-settings.ts";
 import { AuditLog, type AuditLimits } from "./audit-log.ts";
 import { listAudit } from "./audit-route.ts";
@@ -24,17 +25,7 @@ import { getDeployment, listDeployments, removeDeployment } from "./deployments.
 import type { AdminExchange, AdminRoute, AdminScope } from "./exchange.ts";
 import { getFailures } from "./failures.ts";
 import { getInvocationCounts } from "./invocation-counts.ts";
-import {
-  actOnInvocation,
-  getBulk,
-  getInvocation,
-  getJournal,
-  getPayload,
-  listBulk,
-  listInvocations,
-  startBulk,
-  stopBulk,
-} from "./invocations.ts";
+import { getInvocation, getJournal, getPayload, listInvocations } from "./invocations.ts";
 import { deleteLimitRule, listLimitRules } from "./limit-rules.ts";
 import { getMetrics } from "./metrics-route.ts";
 import { getQueue, listObjects } from "./objects.ts";
@@ -49,7 +40,7 @@ import { patchesInvocation } from "./restate/invocations.ts";
 import { putRulesInEitherForm } from "./restate/limit-rules.ts";
 import { RestateRefusal, sendRefusal } from "./restate/refusal.ts";
 import { restateRoutes } from "./restate/routes.ts";
-import { roleFor } from "./route-roles.ts";
+import { requireRole, roleFor } from "./route-roles.ts";
 import { getConfig, getHealth, getIdentity, getLimits, getVersion } from "./server-info.ts";
 import { getService, listServices } from "./services.ts";
 import { clearState, getState, listState, patchState, putState } from "./state.ts";
@@ -161,9 +152,7 @@ export function createAdmin(
       const found = findRoute(method, segments);
       const { handler, params } = found;
       form = found.form;
-      const needed = roleFor(found.operation, query);
-      if (!roleCovers(identity.role, needed))
-        throw new HoldfastError("role-required", { needed, role: identity.role });
+      requireRole(identity, roleFor(found.operation, query));
       const theirs = mayChange(method, segments)
         ? auditedEngine(engine, audit, known, (entry) => settings.onAction?.(changeAction(entry)))
         : engine;

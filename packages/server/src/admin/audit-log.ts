@@ -11,8 +11,11 @@ import type { EngineAccess } from "../engine/engine-access.ts";
 import { linkedTo, sweepLinks } from "./audit-links.ts";
 import type { Operator } from "./operators.ts";
 
-/** What was done, and to what. */
-export type Deed = Pick<AuditEntry, "action" | "target" | "detail" | "value" | "invocationId" | "jobId">;
+/** The part of an entry that says what was done, and to what. */
+export type AuditEntryText = Pick<
+  AuditEntry,
+  "action" | "target" | "detail" | "value" | "invocationId" | "jobId"
+>;
 
 export type AuditLimits = {
   /** Entries are removed after this time, ms. */
@@ -47,7 +50,11 @@ export class AuditLog {
   }
 
   /** The entry for a change that is about to be proposed. `auditDocument` makes what has to go with it. */
-  entryOf(operator: Operator, { target, detail, value, ...deed }: Deed, outcome = "done"): AuditEntry {
+  entryOf(
+    operator: Operator,
+    { target, detail, value, ...told }: AuditEntryText,
+    outcome = "done",
+  ): AuditEntry {
     const at = this.#engine.now();
     this.#made += 1;
     const id = auditId(at, this.#made, this.#engine.tables.meta.epoch);
@@ -55,7 +62,7 @@ export class AuditLog {
       id,
       at: iso(at),
       ...operator,
-      ...deed,
+      ...told,
       target: shortText(target, TEXT_LENGTH_MAX),
       ...(detail === undefined ? {} : { detail: shortText(detail, TEXT_LENGTH_MAX) }),
       ...(value === undefined ? {} : { value: shortText(value, TEXT_LENGTH_MAX) }),

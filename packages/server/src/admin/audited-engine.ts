@@ -5,8 +5,8 @@ import type { AuditEntry } from "@holdfast/protocol";
 
 import { auditDocument } from "../engine/audit-entry.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { deedOf } from "./audit-deeds.ts";
 import type { AuditLog } from "./audit-log.ts";
+import { entryTextOf } from "./audit-words.ts";
 import type { Operator } from "./operators.ts";
 
 /** `onDone` is called when a change is durable. */
@@ -17,8 +17,8 @@ export function auditedEngine(
   onDone: (entry: AuditEntry) => void,
 ): EngineAccess {
   const entryFor = (body: RecordBody): AuditEntry | undefined => {
-    const deed = deedOf(engine.tables, body);
-    return deed === undefined ? undefined : audit.entryOf(operator, deed);
+    const told = entryTextOf(engine.tables, body);
+    return told === undefined ? undefined : audit.entryOf(operator, told);
   };
   const withEntry = (
     entry: AuditEntry | undefined,

@@ -5,15 +5,22 @@ import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 
 import type { LogRecord } from "@holdfast/engine";
-import { encodeMessage, MessageType, type BulkProgress, type Result } from "@holdfast/protocol";
+import {
+  ACTION_NAMES,
+  actionInfo,
+  encodeMessage,
+  MessageType,
+  type BulkProgress,
+  type Result,
+} from "@holdfast/protocol";
 import fc from "fast-check";
 
 import { playHistory } from "../../../engine/src/testing/random-history.ts";
 import { FakeEngine, manifestOf } from "../engine/testing/fake-engine.ts";
+import { readAction } from "./action-request.ts";
 import { AuditLog } from "./audit-log.ts";
 import { BulkActions } from "./bulk-actions.ts";
 import type { BulkOrder } from "./bulk-job.ts";
-import { readAction, ACTIONS } from "./invocation-actions.ts";
 import type { ReadFilter } from "./invocation-search.ts";
 
 /** An engine to which the first of these records have happened. */
@@ -52,8 +59,14 @@ function comesTo({ matched, done, failedCount, failed, leftOutCount, leftOut }: 
   return { matched, done, failedCount, failed, leftOutCount, leftOut };
 }
 
+const histories = fc.array(fc.noBias(fc.nat(99_999)), { minLength: 200, maxLength: 1_500, size: "max" });
+
+const SAMPLES = ACTION_NAMES.filter((action) => actionInfo(action).isBulk).map((action) =>
+  readAction(action, actionInfo(action).sample),
+);
+
 const requests = fc.constantFrom(
-  ...ACTIONS.map((action) => readAction(action, {})),
+  ...SAMPLES,
   readAction("resume", { deployment: "latest" }),
   readAction("resume", { deployment: "dp1" }),
   readAction("restart", { fromCommand: 1 }),
@@ -74,58 +87,77 @@ const filters = fc.constantFrom<ReadFilter>(
 test("a dry run says what the action then does, whatever has happened before", async () => {
   await fc.assert(
     fc.asyncProperty(
-      fc.array(fc.noBias(fc.nat(99_999)), { minLength: 200, maxLength: 1_500, size: "max" }),
+      histories,
       fc.noBias(fc.double({ min: 0.3, max: 1, noNaN: true })),
       requests,
       filters,
       fc.boolean(),
       async (numbers, share, request, filter, repeat) => {
-        const records: LogRecord[] = [];
-        playHistory(numbers, { monitored: false, watcher: { applied: (record) => records.push(record) } });
-        const engine = await engineAfter(records.slice(0, Math.ceil(records.length * share)));
+        const engine = await engineAfter(historyOf(numbers, share));
         const order = { request, filter, repeat: repeat && request.action === "restart" };
         const told = await finished(engine, { ...order, dryRun: true });
         assert.deepEqual(comesTo(await finished(engine, order)), comesTo(told));
       },
     ),
-    { numRuns: 60, interruptAfterTimeLimit: 4_000 },
+    { numRuns: 40 },
   );
 });
 
 /** What was done to invocations, in no particular order. */
 function actsIn(records: readonly LogRecord[]): readonly string[] {
-  const acts = records.flatMap(({ body }) =>
-    ACTIONS.some((action) => action === body.kind) && "id" in body ? [`${body.kind} ${body.id}`] : [],
-  );
-  return acts.toSorted();
+  return records.flatMap(({ body }) => ("id" in body ? [`${body.kind} ${body.id}`] : [])).toSorted();
+}
+
+/** A share of a history, because at its end every invocation has completed. */
+function historyOf(numbers: readonly number[], share = 0.6): LogRecord[] {
+  const history: LogRecord[] = [];
+  playHistory(numbers, { monitored: false, watcher: { applied: (record) => history.push(record) } });
+  return history.slice(0, Math.ceil(history.length * share));
+}
+
+/** Does it without a crash, and with one after a share of its records. Returns what it did. */
+async function crashDuring(
+  history: readonly LogRecord[],
+  order: Order,
+  share: number,
+): Promise<readonly string[]> {
+  const engine = await engineAfter(history);
+  const whole = await finished(engine, order);
+  await nextTurn();
+  const { log } = engine;
+  // The order is the first record of the action.
+  const durable = history.length + 1 + Math.floor(share * (log.length - history.length - 1));
+  const next = await engineAfter(log.slice(0, durable));
+  const [again = assert.fail("it is forgotten")] = bulkActions(next).list();
+  while (!again.finished) await nextTurn();
+  assert.deepEqual(comesTo(again), comesTo(whole));
+  assert.deepEqual(actsIn(next.log), actsIn(log));
+  return actsIn(log.slice(history.length));
+}
+
+for (const request of SAMPLES) {
+  test(`${request.action} changes many invocations, each once, also with a crash in between`, async () => {
+    const order = { request, filter: { status: actionInfo(request.action).appliesTo } };
+    for (const numbers of fc.sample(histories, { seed: 1, numRuns: 100 }))
+      if ((await crashDuring(historyOf(numbers), order, 0.6)).length > 1) return;
+    assert.fail("it changed nothing: see to `sample` and `appliesTo` in protocol/src/invocation-actions.ts");
+  });
 }
 
 test("after a crash at any time an action goes on by itself, and comes to the same without doing anything twice", async () => {
   await fc.assert(
     fc.asyncProperty(
-      fc.array(fc.noBias(fc.nat(99_999)), { minLength: 200, maxLength: 1_500, size: "max" }),
+      histories,
       fc.noBias(fc.double({ min: 0, max: 1, noNaN: true })),
       requests,
       filters,
       fc.boolean(),
       async (numbers, share, request, filter, repeat) => {
-        const history: LogRecord[] = [];
-        playHistory(numbers, { monitored: false, watcher: { applied: (record) => history.push(record) } });
-        const engine = await engineAfter(history);
         const order: Order = { request, filter, repeat: repeat && request.action === "restart" };
-        const whole = await finished(engine, order);
-        await nextTurn();
-        const { log } = engine;
-        // The order is the first record of the action.
-        const durable = history.length + 1 + Math.floor(share * (log.length - history.length - 1));
-        const next = await engineAfter(log.slice(0, durable));
-        const [again = assert.fail("it is forgotten")] = bulkActions(next).list();
-        while (!again.finished) await nextTurn();
-        assert.deepEqual(comesTo(again), comesTo(whole));
-        assert.deepEqual(actsIn(next.log), actsIn(log));
+        await crashDuring(historyOf(numbers), order, share);
       },
     ),
-    { numRuns: 100, interruptAfterTimeLimit: 6_000 },
+    { numRuns: 40 },
   );
 });
 

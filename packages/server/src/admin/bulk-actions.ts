@@ -9,9 +9,9 @@ import { HoldfastError, type BulkProgress } from "@holdfast/protocol";
 import { iso } from "../base/shown-time.ts";
 import { auditDocument } from "../engine/audit-entry.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { orderDetail } from "./audit-deeds.ts";
 import { auditLink } from "./audit-links.ts";
 import type { AuditLog } from "./audit-log.ts";
+import { orderDetail } from "./audit-words.ts";
 import {
   filterText,
   forgottenJob,
@@ -111,7 +111,7 @@ export class BulkActions {
     const orderedAt = this.#engine.now();
     // Uses the source of deployment ids, for a random id.
     const id = this.#engine.deploymentId().replace("dp_", "bulk_");
-    const deed = {
+    const told = {
       action: `${request.action} many`,
       target: filterText(filter),
       jobId: id,
@@ -120,7 +120,7 @@ export class BulkActions {
     return {
       order: { ...order, request: this.#withFixedTime(order) },
       orderedAt,
-      audit: this.#deps.audit.entryOf(operator, deed, "begun"),
+      audit: this.#deps.audit.entryOf(operator, told, "begun"),
       progress: {
         id,
         action: request.action,
@@ -156,8 +156,8 @@ export class BulkActions {
     if (job.progress.finished) return job.progress;
     job.progress.stopped = "stopped by an operator";
     if (job.order.dryRun) return job.progress;
-    const deed = { action: `stop ${job.audit.action}`, target: job.audit.target, jobId: job.progress.id };
-    const entry = this.#deps.audit.entryOf(operator, deed);
+    const told = { action: `stop ${job.audit.action}`, target: job.audit.target, jobId: job.progress.id };
+    const entry = this.#deps.audit.entryOf(operator, told);
     await this.#keep([jobDocument(job), auditDocument(entry)]);
     this.#deps.onAction(changeAction(entry));
     return job.progress;

@@ -16,8 +16,8 @@ import {
 } from "@holdfast/protocol";
 
 import { iso } from "../base/shown-time.ts";
+import type { ActionRequest } from "./action-request.ts";
 import type { BulkPlan } from "./bulk-plan.ts";
-import type { ActionRequest } from "./invocation-actions.ts";
 import type { ReadFilter } from "./invocation-search.ts";
 import type { Operator } from "./operators.ts";
 

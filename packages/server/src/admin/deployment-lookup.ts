@@ -1,6 +1,6 @@
 /** Finds deployments: all of them, or one by its id or a prefix of it. */
 
-import type { DeploymentRow, Tables } from "@holdfast/engine";
+import type { DeploymentRow, Invocation, Tables } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
 const ID_PREFIX = /^dp_1[0-9A-Za-z]{0,22}$/;
@@ -28,4 +28,14 @@ export function wholeDeploymentId(tables: Tables, given: string, removed: readon
   if (candidates.length > 1)
     throw new HoldfastError("deployment-id-ambiguous", { prefix: given, candidates });
   return candidates[0] ?? given;
+}
+
+/** `wanted`: "keep", "latest" or an id. Returns undefined if it keeps its deployment, and has none yet. */
+export function deploymentFor(tables: Tables, row: Readonly<Invocation>, wanted: string): string | undefined {
+  if (wanted === "keep") return row.deployment;
+  if (wanted !== "latest") return wholeDeploymentId(tables, wanted);
+  const { service } = row.target;
+  const latest = tables.service(service)?.deployment;
+  if (latest === undefined) throw new HoldfastError("service-not-found", { service });
+  return latest;
 }

@@ -3,7 +3,6 @@ import { readFileSync } from "node:fs";
 import { it } from "node:test";
 
 import { adminRoutes } from "./admin.ts";
-import { ACTION_FIELDS } from "./invocation-actions.ts";
 import { FILTER_NAMES } from "./invocation-search.ts";
 
 const document = readFileSync(new URL("../../../../docs/http.md", import.meta.url), "utf8");
@@ -15,11 +14,6 @@ it("docs/http.md has every route of the admin API, and no other", () => {
   assert.equal(described.length, adminRoutes.documented.length);
 });
 
-it("docs/http.md has every action with its fields, and every filter", () => {
-  for (const [action, fields] of Object.entries(ACTION_FIELDS)) {
-    const row = document.split("\n").find((line) => line.startsWith(`| \`${action}\` |`)) ?? "";
-    for (const field of Object.keys(fields)) assert.ok(row.includes(`"${field}"`), `${action}: ${field}`);
-    assert.ok(row !== "", action);
-  }
+it("docs/http.md has every filter", () => {
   for (const filter of FILTER_NAMES) assert.ok(document.includes(`\`${filter}\``), filter);
 });

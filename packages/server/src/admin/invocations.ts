@@ -1,7 +1,6 @@
-/** `/invocations`: list, one with its journal, actions, bulk actions. */
+/** `/invocations`: lists, and one with its journal. */
 
 import {
-  closestName,
   HoldfastError,
   INVOCATION_SORTS,
   SORT_DIRECTIONS,
@@ -13,22 +12,13 @@ import {
 } from "@holdfast/protocol";
 import type { InvocationOrder } from "@holdfast/storage";
 
-import { boolean, count, invalid, oneOf, readFields, required } from "../http/json-request.ts";
-import { pathNotFound } from "../http/request-path.ts";
+import { invalid, oneOf } from "../http/json-request.ts";
 import { sendBytes } from "../http/response.ts";
 import { blockedBy } from "./blocking-chain.ts";
 import { openDecisions } from "./decisions.ts";
-import { jsonOf, param, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
-import {
-  ACTION_FIELDS,
-  ACTIONS,
-  isAction,
-  performAction,
-  previewAction,
-  readAction,
-} from "./invocation-actions.ts";
+import { param, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 import { requireInvocation, withWholeIds } from "./invocation-lookup.ts";
-import { FILTER_NAMES, findPage, readFilter, readQueryFilter } from "./invocation-search.ts";
+import { FILTER_NAMES, findPage, readQueryFilter } from "./invocation-search.ts";
 import { detailOf, summaryOf, waitContextOf } from "./invocation-view.ts";
 import { journalPage, PAGE_ENTRIES_MAX } from "./journal-page.ts";
 import { decodeEntry } from "./journal-view.ts";
@@ -36,7 +26,6 @@ import { detailTo, shownTo } from "./payloads.ts";
 
 const PAGE_DEFAULT = 50;
 const PAGE_MAX = 1_000;
-const BULK_LIMIT_DEFAULT = 1_000_000;
 
 export async function listInvocations(exchange: AdminExchange): Promise<AdminAnswer> {
   const { engine } = exchange;
@@ -126,86 +115,4 @@ export function getPayload(exchange: AdminExchange): AdminAnswer | undefined {
     throw invalid(`entry ${index} has neither a value nor a failure`, { field: "index" });
   sendBytes(res, 200, "application/octet-stream", [value]);
   return undefined;
-}
-
-export async function actOnInvocation(exchange: AdminExchange): Promise<AdminAnswer> {
-  const action = param(exchange, "action");
-  const query = readQuery(exchange, ...(action === "resume" ? (["deployment"] as const) : []));
-  if (!isAction(action)) {
-    const meant = closestName(action, ACTIONS);
-    const { details } = pathNotFound(["invocations", param(exchange, "id"), action]);
-    throw new HoldfastError("not-found", details, {
-      hint: meant === undefined ? `Actions are ${ACTIONS.join(", ")}.` : `Did you mean "${meant}"?`,
-    });
-  }
-  const row = requireInvocation(exchange.engine, param(exchange, "id"));
-  // Clients of Restate name the deployment in the query.
-  const request = { ...query, ...readAction(action, jsonOf(exchange)) };
-  if (request.dryRun === true) return { body: previewAction(exchange.engine, row, request) };
-  const response = await performAction(exchange.engine, row, request);
-  return { status: response.outcome === "requested" ? 202 : 200, body: response };
-}
-
-export async function startBulk(exchange: AdminExchange): Promise<AdminAnswer> {
-  readQuery(exchange);
-  const value = jsonOf(exchange);
-  const actionOf = readFields(pick(value, ["action"]), { action: oneOf(...ACTIONS) });
-  const action = required(actionOf.action, "action");
-  const own = ["action", "filter", "dryRun", "limit", "repeat", "includeCancelled"] as const;
-  const given = readFields(value, {
-    action: oneOf(...ACTIONS),
-    filter: (filter: unknown, path: string) => readFilter(filter, path),
-    dryRun: boolean,
-    limit: count,
-    repeat: boolean,
-    includeCancelled: boolean,
-    ...ACTION_FIELDS[action],
-  });
-  const filter = withWholeIds(exchange.engine, required(given.filter, "filter"));
-  if (Object.keys(filter).length === 0) {
-    throw invalid(
-      '"filter" must have at least one condition, so that nothing is done to everything by mistake',
-    );
-  }
-  for (const field of ["repeat", "includeCancelled"] as const) {
-    if (given[field] !== undefined && action !== "restart")
-      throw invalid(`"${field}" belongs to restarts`, { field });
-  }
-  const request = readAction(action, omit(value, own));
-  const { dryRun = false, limit = BULK_LIMIT_DEFAULT, repeat = false, includeCancelled = false } = given;
-  const progress = await exchange.bulk.start({
-    request: repeat ? { ...request, repeat } : request,
-    filter,
-    dryRun,
-    limit,
-    repeat,
-    includeCancelled,
-    operator: exchange.operator,
-  });
-  return { status: 202, body: progress, headers: ["location", `/invocations/bulk/${progress.id}`] };
-}
-
-export function listBulk(exchange: AdminExchange): AdminAnswer {
-  return { body: { items: exchange.bulk.list() } };
-}
-
-export function getBulk(exchange: AdminExchange): AdminAnswer {
-  return { body: exchange.bulk.get(param(exchange, "id")) };
-}
-
-export async function stopBulk(exchange: AdminExchange): Promise<AdminAnswer> {
-  return { body: await exchange.bulk.stop(param(exchange, "id"), exchange.operator) };
-}
-
-function pick(value: unknown, names: readonly string[]): unknown {
-  return filterFields(value, (name) => names.includes(name));
-}
-
-function omit(value: unknown, names: readonly string[]): unknown {
-  return filterFields(value, (name) => !names.includes(name));
-}
-
-function filterFields(value: unknown, isWanted: (name: string) => boolean): unknown {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
-  return Object.fromEntries(Object.entries(value).filter(([name]) => isWanted(name)));
 }

@@ -3,7 +3,7 @@
  * admin, and fails a test.
  */
 
-import type { Role } from "@holdfast/protocol";
+import { HoldfastError, roleCovers, type Identity, type Role } from "@holdfast/protocol";
 
 /** What it shows is without payloads for viewers: see `payloads.ts`, and `hidesPayloads` of queries. */
 const VIEWER = [
@@ -64,6 +64,7 @@ const OPERATOR = [
   "POST /awakeables/{id}/{verb}",
   "POST /services/{service}/promises/{key}/{name}/{verb}",
   "POST /internal/services/{service}/serdes/{direction}/{serde}",
+  // The row of an action may ask for more.
   "POST /invocations/bulk",
   "DELETE /invocations/bulk/{id}",
   "POST /invocations/{id}/{action}",
@@ -116,4 +117,8 @@ export function roleFor(operation: string, query: string): Role {
     operation === NEEDS_ADMIN_BY_FORCE &&
     new URLSearchParams(query).getAll("force").some((value) => value !== "false");
   return isForced ? "admin" : (decidedRole(operation) ?? "admin");
+}
+
+export function requireRole({ role }: Identity, needed: Role): void {
+  if (!roleCovers(role, needed)) throw new HoldfastError("role-required", { needed, role });
 }

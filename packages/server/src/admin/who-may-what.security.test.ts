@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { after, before, describe, it } from "node:test";
 
-import type { Role } from "@holdfast/protocol";
+import { actionInfo, type Role } from "@holdfast/protocol";
 import { object, service, TerminalError, workflow } from "@holdfast/sdk";
 import { z } from "zod";
 
@@ -148,6 +148,14 @@ describe("every route", () => {
       }
     }
     assert.ok(refused > 40, `${refused}`);
+  });
+
+  it("of actions asks for the role in the action's row, for one and for many", async (t) => {
+    t.mock.property(actionInfo("purge"), "role", "admin");
+    const many = { action: "purge", filter: { service: "nobody" }, dryRun: true };
+    assert.equal((await ask("operator", `POST /invocations/${invocations[0]}/purge`, {})).status, 403);
+    assert.equal((await ask("operator", "POST /invocations/bulk", many)).status, 403);
+    assert.equal((await ask("admin", "POST /invocations/bulk", many)).status, 202);
   });
 
   it("shows viewers no payload, and operators those that there are", async () => {

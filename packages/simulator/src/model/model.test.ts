@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import {
+  ACTION_KINDS,
   defaultFoldSettings,
   type Effect,
   type LogRecord,
@@ -76,7 +77,7 @@ test("those histories hold every kind of record and every message of a handler, 
   for (const numbers of fc.sample(historiesOf(1_500), { seed: 7, numRuns: 100 }))
     playWideHistory(numbers, note);
   const missing = [...expectedKinds(), ...sdkMessages()].filter((name) => !seen.has(name));
-  assert.deepEqual(missing, []);
+  assert.deepEqual(missing, [], "testing/wide-history.ts never comes to these");
 });
 
 /** Records that are never refused, and those that may be. */
@@ -87,13 +88,7 @@ const MAY_BE_REFUSED: ReadonlyArray<RecordBody["kind"]> = [
   "attempt-lost",
   "signal",
   "complete-promise",
-  "cancel",
-  "kill",
-  "pause",
-  "resume",
-  "restart",
-  "purge",
-  "reschedule",
+  ...ACTION_KINDS,
   "register-deployment",
   "remove-deployment",
   "patch-state",

@@ -5,12 +5,17 @@
  */
 
 import {
+  ACTION_KINDS,
+  ACTION_RECORDS,
+  actionRecord,
   defaultFoldSettings,
+  type ActionRecord,
   type DocumentChange,
   type LimitRuleChange,
   type RecordBody,
 } from "@holdfast/engine";
 import {
+  actionInfo,
   encodeMessage,
   ErrorBehavior,
   formatAwakeableId,
@@ -286,30 +291,34 @@ class WideHistory {
   }
 
   #operator(): void {
-    const id = this.#id();
-    const deployment = this.#oneOf([undefined, this.#deployment()]);
-    const done = this.#ids("completed");
-    const again = done.length > 0 && this.#below(3) < 2 ? this.#oneOf(done) : id;
-    const newId = this.#newId();
-    const restart = (fromCommand: number): RecordBody => {
-      return { kind: "restart", id: again, newId: `${newId}~${this.#made}`, fromCommand, deployment };
-    };
-    const edited = { ...restart(1 + this.#below(3)), result: this.#result() } as RecordBody;
-    const bodies: readonly RecordBody[] = [
-      { kind: "cancel", id },
-      { kind: "kill", id },
-      { kind: "pause", id },
-      { kind: "resume", id, deployment },
-      { kind: "resume", id, deployment },
-      restart(this.#below(4)),
-      restart(0),
-      edited,
-      { kind: "purge", id, journalOnly: this.#below(2) === 1 },
-      { kind: "reschedule", id, startAt: this.#time() },
-      { kind: "expire", ids: [...this.#ids(), "nobody"], budget: this.#below(3) === 2 },
-      { kind: "keep-documents" },
-    ];
-    this.#apply(this.#oneOf(bodies), this.#documents());
+    const kind = this.#oneOf([
+      ...ACTION_KINDS,
+      "resume",
+      "restart",
+      "restart",
+      "expire",
+      "keep-documents",
+    ] as const);
+    const budget = this.#below(3) === 2;
+    if (kind === "expire") this.#apply({ kind, ids: [...this.#ids(), "nobody"], budget }, this.#documents());
+    else this.#apply(kind === "keep-documents" ? { kind } : this.#action(kind), this.#documents());
+  }
+
+  /** Mostly for an invocation that the action applies to. */
+  #action(kind: ActionRecord["kind"]): ActionRecord {
+    const fitting = actionInfo(ACTION_RECORDS[kind].action).appliesTo.flatMap((status) => this.#ids(status));
+    const id = fitting.length > 0 && this.#below(3) < 2 ? this.#oneOf(fitting) : this.#id();
+    const record = actionRecord(kind, id, {
+      text: () => `${this.#newId()}~${this.#made}`,
+      flag: () => this.#below(2) === 1,
+      count: () => this.#oneOf([0, 0, 1, 2, 3]),
+      time: () => this.#time(),
+      duration: () => this.#oneOf([0, 30, 2_000, FOREVER]),
+      deployment: () => this.#oneOf([undefined, this.#deployment()]),
+      completion: () => this.#oneOf([...(this.world.tables.invocations.get(id)?.open.keys() ?? []), 1]),
+      result: () => this.#result(),
+    });
+    return record.kind === "restart" && this.#below(3) === 2 ? { ...record, result: this.#result() } : record;
   }
 
   #deployments(): void {

@@ -4,6 +4,7 @@
  */
 
 import {
+  actionInfo,
   encodeValue,
   FIRST_AWAKEABLE_SIGNAL,
   formatAwakeableId,
@@ -11,6 +12,7 @@ import {
   IngressHeader,
   parseAwakeableId,
   type BulkProgress,
+  type InvocationAction,
 } from "@holdfast/protocol";
 
 import { describeObjectOperation, type ObjectOperation } from "../invariants/linearizability.ts";
@@ -149,12 +151,8 @@ export class Clients {
   }
 
   /** An operator's action on an invocation. */
-  act(
-    id: string,
-    verb: "cancel" | "kill" | "pause" | "resume" | "restart" | "purge" | "reschedule",
-    how?: RestartHow,
-  ): void {
-    const body = how === undefined ? (verb === "reschedule" ? '{"delay":"1s"}' : "{}") : RESTARTS[how];
+  act(id: string, verb: InvocationAction, how?: RestartHow): void {
+    const body = how === undefined ? JSON.stringify(actionInfo(verb).sample) : RESTARTS[how];
     this.#ask({
       verb,
       to: ADMIN,

@@ -3,12 +3,13 @@
  * seed. A failing plan is shrunk by removing parts, which changes nothing about the others.
  */
 
-import type { FlowControl } from "@holdfast/protocol";
+import { ACTION_NAMES, type FlowControl, type InvocationAction } from "@holdfast/protocol";
 
 import { FRESH_KEY, PROMISE_NAMES, THING_KEYS, type Program, type Target } from "../programs/program.ts";
 import type { ServicesVersion } from "../programs/services.ts";
 import type { Random } from "../random.ts";
 import type { ClusterFault } from "./cluster/cluster-fault.ts";
+import { drawActions } from "./plan-actions.ts";
 import { drawAgain } from "./plan-again.ts";
 import { drawTuning, SMALL_JOURNAL_ENTRIES, type Tuning } from "./tuning.ts";
 
@@ -28,7 +29,7 @@ export type OperationBody =
   | { readonly kind: "again"; readonly of: number }
   | { readonly kind: "attach" | "output" | "status"; readonly of: number }
   | {
-      readonly kind: "cancel" | "kill" | "pause" | "resume" | "restart" | "purge" | "reschedule";
+      readonly kind: InvocationAction;
       readonly of: number;
       readonly how?: RestartHow;
     }
@@ -215,6 +216,7 @@ function drawOperations(random: Random, span: number, drawProgram: ProgramSource
   if (random.chance(0.2)) add(random.below(span), { kind: "stray", bytes: [...random.bytes(RAW_ID_BYTES)] });
   drawBounces(random.fork("bounces"), span, add);
   drawSagas(random.fork("sagas"), span, add);
+  drawActions(random.fork("actions"), span, add);
   return operations.sort((a, b) => a.at - b.at || a.id - b.id);
 }
 
@@ -381,15 +383,7 @@ function drawFollowUps(
   if (random.chance(0.5)) add(later(), { kind: random.pick(["attach", "output", "status"] as const), of });
   if (random.chance(0.08)) drawPolls(random, later(), of, add);
   if (random.chance(0.35)) {
-    const kind = random.pick([
-      "cancel",
-      "kill",
-      "pause",
-      "resume",
-      "restart",
-      "purge",
-      "reschedule",
-    ] as const);
+    const kind = random.pick(ACTION_NAMES);
     const at = later();
     const how = random.fork("how").pick([undefined, "from the failed step", "with another result"] as const);
     add(at, { kind, of, ...(kind !== "restart" || how === undefined ? {} : { how }) });

@@ -70,11 +70,11 @@ export const describe: Command = defineCommand({
         begun,
         isFull ? Number.POSITIVE_INFINITY : isTimed ? TIMED_ENTRIES_MAX : 0,
       );
-      const [entries, deeds] = out.isJson
+      const [entries, audit] = out.isJson
         ? [[], []]
-        : await Promise.all([isFull ? detail.journal : endsOf(client, detail), deedsOf(client, detail.id)]);
+        : await Promise.all([isFull ? detail.journal : endsOf(client, detail), auditOf(client, detail.id)]);
       out.result(detail, () => {
-        show(detail, deeds, out);
+        show(detail, audit, out);
         if (detail.blockedBy !== undefined) showBlockers(detail.blockedBy, out);
         showJournal(detail, entries, out);
         showEvents(detail.events, out);
@@ -98,7 +98,7 @@ async function endsOf(
 }
 
 /** What operators did to it, the oldest first. */
-async function deedsOf({ admin }: Client, id: string): Promise<readonly AuditEntry[]> {
+async function auditOf({ admin }: Client, id: string): Promise<readonly AuditEntry[]> {
   try {
     return (await admin.audit({ contains: id, limit: DEEDS_SHOWN })).items.toReversed();
   } catch (error) {
@@ -116,13 +116,13 @@ function printPayload(bytes: Uint8Array, out: Output): void {
   out.print(shownLines(text));
 }
 
-function deedText({ action, detail, name, from, at, reason }: AuditEntry, now: number): string {
+function auditText({ action, detail, name, from, at, reason }: AuditEntry, now: number): string {
   const what = detail === undefined ? action : `${action} (${detail})`;
   const why = reason === undefined ? "" : `: ${reason}`;
   return shownLine(`${what} by ${name ?? from ?? "the server"}, ${relativeTime(at, now)}${why}`);
 }
 
-function show(detail: InvocationDetail, deeds: readonly AuditEntry[], out: Output): void {
+function show(detail: InvocationDetail, audit: readonly AuditEntry[], out: Output): void {
   const { now } = out;
   const { attempt, retryCount } = detail;
   const retries = retryCount > 0 ? `, ${retryCount} failed since the last progress` : "";
@@ -147,7 +147,7 @@ function show(detail: InvocationDetail, deeds: readonly AuditEntry[], out: Outpu
     ["Restarted from", detail.restartedFrom],
     ["Restarted as", detail.restartedAs],
     ["Cancel", detail.cancelRequested === true ? "requested" : undefined],
-    ...deeds.map((deed) => ["Operator", deedText(deed, now)] as const),
+    ...audit.map((entry) => ["Operator", auditText(entry, now)] as const),
     ...waitsOf(detail).map((wait) => ["Waits for", waitText(wait, now)] as const),
     ["Waits", detail.waitingForCount === undefined ? undefined : `${detail.waitingForCount} in all`],
     ["Failure", failureCell(detail.failure, detail)],

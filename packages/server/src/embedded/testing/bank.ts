@@ -2,10 +2,11 @@
 import { TerminalError, type Context, type RunOptions } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
+import type { ActionRequest } from "../../admin/action-request.ts";
 import { AuditLog } from "../../admin/audit-log.ts";
 import { BulkActions } from "../../admin/bulk-actions.ts";
 import type { BulkOrder } from "../../admin/bulk-job.ts";
-import { performAction, type ActionRequest } from "../../admin/invocation-actions.ts";
+import { performAction } from "../../admin/invocation-actions.ts";
 import type { TestEngine } from "../test-engine.ts";
 import { rowOf } from "./semantics-rig.ts";
 

@@ -1,11 +1,21 @@
 /** What a record of an operator does, in the words of the record of who did what. Call before the record is applied. */
 
-import { deploymentAt, objectKeyOf, type LimitRule, type RecordBody, type Tables } from "@holdfast/engine";
-import { formatAwakeableId, shortText, type Result } from "@holdfast/protocol";
+import {
+  ACTION_RECORDS,
+  actionFieldsOf,
+  deploymentAt,
+  objectKeyOf,
+  type ActionFieldTypes,
+  type ActionRecord,
+  type LimitRule,
+  type RecordBody,
+  type Tables,
+} from "@holdfast/engine";
+import { formatAwakeableId, formatDuration, shortText, type Result } from "@holdfast/protocol";
 
 import { iso } from "../base/shown-time.ts";
-import type { Deed } from "./audit-log.ts";
-import type { ActionRequest } from "./invocation-actions.ts";
+import type { ActionRequest } from "./action-request.ts";
+import type { AuditEntryText } from "./audit-log.ts";
 import { targetText } from "./invocation-view.ts";
 
 type Of<Kind> = Extract<RecordBody, { readonly kind: Kind }>;
@@ -18,18 +28,10 @@ const MESSAGE_LENGTH_MAX = 200;
 const utf8 = new TextDecoder();
 
 /** Undefined for what is no change by an operator. */
-export function deedOf(tables: Tables, body: RecordBody): Deed | undefined {
+export function entryTextOf(tables: Tables, body: RecordBody): AuditEntryText | undefined {
   switch (body.kind) {
-    case "cancel":
-    case "kill":
-    case "pause":
-      return ofInvocation(tables, body.kind, body.id);
-    case "resume":
-      return { ...ofInvocation(tables, "resume", body.id), ...detail(movedTo(tables, body)) };
     case "restart":
       return ofRestart(tables, body);
-    case "reschedule":
-      return { ...ofInvocation(tables, "reschedule", body.id), ...detail(`to ${iso(body.startAt)}`) };
     case "purge":
       return ofInvocation(tables, body.journalOnly ? "purge journal" : "purge", body.id);
     case "complete-promise": {
@@ -38,15 +40,15 @@ export function deedOf(tables: Tables, body: RecordBody): Deed | undefined {
     }
     case "signal": {
       const which = body.index === undefined ? body.name : formatAwakeableId(body.id, body.index);
-      const deed = ofInvocation(tables, `${verbOf(body.result)} awakeable`, body.id);
-      return { ...deed, ...settled(body.result, which) };
+      const told = ofInvocation(tables, `${verbOf(body.result)} awakeable`, body.id);
+      return { ...told, ...settled(body.result, which) };
     }
     case "patch-state":
       return ofState(tables, body);
     case "invoke": {
       const when = body.startAt > 0 && `starts at ${iso(body.startAt)}`;
-      const deed = { action: "send", target: targetText(body.target), invocationId: body.id };
-      return { ...deed, ...detail(inScope(body.target), when) };
+      const told = { action: "send", target: targetText(body.target), invocationId: body.id };
+      return { ...told, ...detail(inScope(body.target), when) };
     }
     case "register-deployment":
     case "update-deployment":
@@ -63,25 +65,55 @@ export function deedOf(tables: Tables, body: RecordBody): Deed | undefined {
     case "expire":
     case "keep-documents":
       return undefined;
+    default:
+      return ofAction(tables, body);
   }
 }
 
 /** The options of an action on many. */
-export function orderDetail({ action: _action, at, ...options }: ActionRequest): Pick<Deed, "detail"> {
+export function orderDetail({
+  action: _action,
+  at,
+  ...options
+}: ActionRequest): Pick<AuditEntryText, "detail"> {
   return detail(at !== undefined && `to ${iso(at)}`, ...pairs(options));
 }
 
-function ofInvocation(tables: Tables, action: string, id: string): Deed {
+function ofInvocation(tables: Tables, action: string, id: string): AuditEntryText {
   const row = tables.invocations.get(id);
   return { action, target: row === undefined ? id : targetText(row.target), invocationId: id };
 }
 
-function movedTo(tables: Tables, { id, deployment }: Of<"resume" | "restart">): Part {
+function ofAction(tables: Tables, body: ActionRecord): AuditEntryText {
+  const { id } = body;
+  const fields = actionFieldsOf(body);
+  const words: {
+    readonly [Type in keyof ActionFieldTypes]: (value: ActionFieldTypes[Type], name: string) => Part;
+  } = {
+    text: (value, name) => `${name} ${value}`,
+    flag: (value, name) => value && name,
+    count: (value, name) => `${name} ${value}`,
+    time: (value) => `to ${iso(value)}`,
+    duration: (value) => formatDuration(value),
+    deployment: (value) => movedTo(tables, id, value),
+    completion: (value) => tables.invocations.get(id)?.open.get(value)?.detail,
+    // The detail is shown to viewers, and goes to the server's log.
+    result: () => undefined,
+  };
+  const result = fields.find(({ type }) => type === "result")?.value as Result | undefined;
+  return {
+    ...ofInvocation(tables, ACTION_RECORDS[body.kind].action, id),
+    ...detail(...fields.map(({ type, name, value }) => words[type](value as never, name))),
+    ...(result?.kind === "value" ? { value: beginningOf(result.value) } : {}),
+  };
+}
+
+function movedTo(tables: Tables, id: string, deployment: string | undefined): Part {
   const before = tables.invocations.get(id)?.deployment;
   return deployment !== undefined && deployment !== before && `on ${deployment}`;
 }
 
-function ofRestart(tables: Tables, body: Of<"restart">): Deed {
+function ofRestart(tables: Tables, body: Of<"restart">): AuditEntryText {
   const { id, newId, fromCommand, result } = body;
   const kept =
     result === undefined
@@ -89,13 +121,13 @@ function ofRestart(tables: Tables, body: Of<"restart">): Deed {
       : `with another result of command ${fromCommand}`;
   return {
     ...ofInvocation(tables, "restart", id),
-    ...detail(`as ${newId}`, kept, movedTo(tables, body)),
+    ...detail(`as ${newId}`, kept, movedTo(tables, id, body.deployment)),
     ...(result?.kind === "value" ? { value: beginningOf(result.value) } : {}),
   };
 }
 
 /** The record has the whole state, also what stays as it is. */
-function ofState(tables: Tables, body: Of<"patch-state">): Deed {
+function ofState(tables: Tables, body: Of<"patch-state">): AuditEntryText {
   const before = tables.objects.get(objectKeyOf(body))?.state ?? new Map<string, Uint8Array>();
   const after = new Map(body.entries);
   const changed = body.entries.filter(([name, value]) => {
@@ -120,7 +152,7 @@ function ofState(tables: Tables, body: Of<"patch-state">): Deed {
 function ofDeployment(
   tables: Tables,
   body: Of<"register-deployment" | "update-deployment" | "remove-deployment">,
-): Deed | undefined {
+): AuditEntryText | undefined {
   const before = tables.deployments.get(body.id)?.url;
   if (body.kind === "remove-deployment") {
     const action = body.force ? "remove deployment by force" : "remove deployment";
@@ -150,7 +182,7 @@ function ofDeployment(
   };
 }
 
-function ofLimits({ limitRules }: Tables, { changes }: Of<"change-limit-rules">): Deed {
+function ofLimits({ limitRules }: Tables, { changes }: Of<"change-limit-rules">): AuditEntryText {
   const parts = changes.map(({ pattern, rule }) => {
     const before = limitRules.get(pattern);
     const told = [rule && ruleText(rule), before && `was ${ruleText(before)}`].filter(
@@ -178,7 +210,7 @@ function verbOf({ kind }: Result): string {
   return kind === "failure" ? "reject" : "resolve";
 }
 
-function settled(result: Result, which: Part): Pick<Deed, "detail" | "value"> {
+function settled(result: Result, which: Part): Pick<AuditEntryText, "detail" | "value"> {
   return {
     ...detail(which, result.kind === "failure" && shortText(result.failure.message, MESSAGE_LENGTH_MAX)),
     ...(result.kind === "value" && result.value.length > 0 ? { value: beginningOf(result.value) } : {}),
@@ -200,7 +232,7 @@ function beginningOf(value: Uint8Array): string {
   return value.length > VALUE_BYTES_MAX ? `${text}… (${value.length} bytes)` : text;
 }
 
-function detail(...parts: readonly Part[]): Pick<Deed, "detail"> {
+function detail(...parts: readonly Part[]): Pick<AuditEntryText, "detail"> {
   const text = parts.filter(Boolean).join("; ");
   return text === "" ? {} : { detail: text };
 }

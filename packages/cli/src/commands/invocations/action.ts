@@ -1,0 +1,47 @@
+/** The commands of all actions on invocations, made from their rows in the protocol's table. */
+import { actionInfo, type InvocationAction } from "@holdfast/protocol";
+
+import { changeOptions, defineCommand, type Command } from "../../command.ts";
+import { act, actOnOne, selectionOptions } from "../../invocations/act.ts";
+import { fieldOptions, readFields } from "../../invocations/action-options.ts";
+import { ADDRESS_HELP } from "../../invocations/selection.ts";
+import { connectTo } from "../../shared/connect-to.ts";
+
+export function actionCommand(name: InvocationAction): Command {
+  const { description, isBulk } = actionInfo(name);
+  const examples = actionInfo(name).examples.map(([rest, help]) => ({
+    line: `holdfast invocations ${name} ${rest}`,
+    help,
+  }));
+  const own = fieldOptions(name);
+  if (!isBulk) {
+    return defineCommand({
+      description,
+      args: [{ name: "id", help: "id of the invocation, or its first characters (inv_1…)" }],
+      options: { ...own, ...changeOptions },
+      examples,
+      run: async (context) => {
+        const { args, options, out, environment } = context;
+        const fields = await readFields(name, context);
+        await actOnOne({ name, fields, client: connectTo(options, environment), out }, args[0] ?? "");
+      },
+    });
+  }
+  return defineCommand({
+    description,
+    args: [{ name: "invocation", help: ADDRESS_HELP, optional: true, many: true }],
+    // Its own options come first in the help, and take the place of filters with the same name.
+    options: { ...own, ...selectionOptions, ...(own as object) },
+    examples,
+    run: async (context) => {
+      const { args, options, out, environment } = context;
+      const fields = await readFields(name, context);
+      const others = Object.fromEntries(Object.entries(options).filter(([option]) => !(option in own)));
+      return act(
+        { name, fields, client: connectTo(options, environment), out },
+        args,
+        others as typeof options,
+      );
+    },
+  });
+}

@@ -1,0 +1,93 @@
+/** The options that stand for the fields of an action. */
+import {
+  actionInfo,
+  parseInstant,
+  type ActionField,
+  type ActionValues,
+  type InvocationAction,
+} from "@holdfast/protocol";
+
+import { usageError } from "../cli-error.ts";
+import type { Context, OptionSpec, OptionSpecs } from "../command.ts";
+import { parseJson, readJson } from "../shared/json-input.ts";
+import { readDuration, readIndex } from "../shared/read-option.ts";
+
+type Given = Pick<Context, "args" | "environment"> & { readonly options: Readonly<Record<string, unknown>> };
+
+type Reader = {
+  /** In the help. */
+  readonly placeholder: string;
+  readonly read: (text: string, option: string, given: Given) => unknown;
+};
+
+const READERS: Readonly<Record<Exclude<keyof ActionValues, "flag">, Reader>> = {
+  text: { placeholder: "TEXT", read: (text) => text },
+  count: { placeholder: "N", read: readIndex },
+  time: { placeholder: "TIME", read: readTime },
+  duration: { placeholder: "DURATION", read: readDuration },
+  value: { placeholder: "JSON", read: (text, _, { environment }) => readJson(text, "value", environment) },
+  deployment: { placeholder: "DEPLOYMENT", read: (text) => text },
+  restartPoint: {
+    placeholder: "N|failed|all-failed",
+    read: (text, option) => (text === "failed" || text === "all-failed" ? text : readIndex(text, option)),
+  },
+  editedResult: { placeholder: "N=JSON", read: readEdit },
+};
+
+function withOption(action: InvocationAction): ReadonlyArray<ActionField & { name: string; option: string }> {
+  return Object.entries(actionInfo(action).fields).flatMap(([name, { option, ...field }]) =>
+    option === undefined ? [] : { ...field, name, option },
+  );
+}
+
+export function fieldOptions(action: InvocationAction): OptionSpecs {
+  const specs = withOption(action).map(({ option, kind, help }): [string, OptionSpec] => [
+    option,
+    kind === "flag" ? { type: "boolean", help } : { type: "string", value: READERS[kind].placeholder, help },
+  ]);
+  return Object.fromEntries(specs);
+}
+
+/** The fields whose options were given, as a request has them. */
+export async function readFields(
+  action: InvocationAction,
+  given: Given,
+): Promise<Readonly<Record<string, unknown>>> {
+  const fields: Record<string, unknown> = {};
+  for (const { name, option, kind, help, isRequired = false } of withOption(action)) {
+    const text = given.options[option];
+    if (text === true) fields[name] = true;
+    else if (typeof text === "string" && kind !== "flag")
+      fields[name] = await READERS[kind].read(text, `--${option}`, given);
+    if (isRequired && fields[name] === undefined)
+      throw usageError(`holdfast invocations ${action} needs --${option}`, { hint: `--${option}: ${help}.` });
+  }
+  const [one = "", other = ""] = actionInfo(action).notBoth ?? [];
+  if (!(one in fields && other in fields)) return fields;
+  const optionOf = (name: string): string => `--${actionInfo(action).fields[name]?.option}`;
+  throw usageError(`Give ${optionOf(one)} or ${optionOf(other)}, not both`);
+}
+
+function readTime(text: string, option: string): string {
+  const ms = parseInstant(text);
+  if (ms !== undefined) return new Date(ms).toISOString();
+  throw usageError(`${option} "${text}" is not a time that exists and can be read in one way only`, {
+    hint: "Write 2026-11-24T06:00:00Z, or use --delay 3d.",
+  });
+}
+
+function readEdit(edit: string, _: string, { args, options }: Given): ActionValues["editedResult"] {
+  const [, number, text = ""] = /^(\d{1,15})=(.*)$/s.exec(edit) ?? [];
+  if (number === undefined) {
+    throw usageError(`--edit "${edit}" is not N=JSON`, {
+      hint: `Give the number of a command, as shown by describe, and its new result: --edit 3='{"ok":true}'.`,
+    });
+  }
+  const [id = "", other] = args;
+  if (other !== undefined || !id.startsWith("inv_"))
+    throw usageError("--edit changes one invocation: give its id, and no other");
+  const value = parseJson(text, `result of command ${number}`);
+  if (options["from"] !== undefined)
+    throw usageError("--edit N keeps the journal up to command N: leave out --from");
+  return { command: Number(number), value };
+}

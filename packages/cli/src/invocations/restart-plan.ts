@@ -1,0 +1,29 @@
+/** Shows what a restart would keep and do again. */
+import type { InvocationActionResponse, RestartStep } from "@holdfast/protocol";
+
+const SHOWN_MAX = 10;
+
+/** What would be done. Unless in a dry run, only if something that has succeeded would be repeated. */
+export function planText({ reason, plan }: InvocationActionResponse, isDryRun: boolean): readonly string[] {
+  if (plan === undefined) return [];
+  const { kept, keptCount, again, againCount } = plan;
+  if (!isDryRun && !again.some(({ succeeded }) => succeeded)) return [];
+  return [
+    ...(reason === undefined
+      ? []
+      : [`Begins ${plan.fromCommand === 0 ? "at the input" : "again"}: ${reason}`]),
+    ...stepLines("Kept:", kept, keptCount),
+    ...stepLines("Done again:", again, againCount),
+  ];
+}
+
+function stepLines(title: string, steps: readonly RestartStep[], count: number): readonly string[] {
+  if (count === 0) return [];
+  const lines = steps
+    .slice(0, SHOWN_MAX)
+    .map(
+      ({ commandIndex, type, name, detail, failure }) =>
+        `  ${commandIndex}  ${detail ?? `${type} ${name ?? ""}`}${failure === undefined ? "" : `  failed: ${failure}`}`,
+    );
+  return [title, ...lines, ...(count > lines.length ? [`  … and ${count - lines.length} more`] : [])];
+}

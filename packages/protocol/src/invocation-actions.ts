@@ -1,0 +1,350 @@
+/**
+ * The actions of operators on invocations. The admin API, the client, the command line, the console, the pages and the simulator all
+ * take them from this table. docs/hacking.md has the recipe for another one.
+ */
+
+import type { InvocationDetail } from "./admin-details.ts";
+import type { InvocationStatus } from "./invocation-filter.ts";
+import type { Role } from "./roles.ts";
+
+export type ActionInfo = {
+  /** In the console's list of jobs: "Cancel". */
+  readonly title: string;
+  /** One line, for the list of commands and the pages. */
+  readonly summary: string;
+  /** A paragraph, for the command's help and its page. */
+  readonly description: string;
+  /** Behind an id or a number: "killed". */
+  readonly past: string;
+  /** Behind an id, if there was nothing to do: "is already paused". */
+  readonly unchanged: string;
+  /** A filter without a status selects these. The fold decides what it refuses. */
+  readonly appliesTo: readonly InvocationStatus[];
+  /** Who may do it. Viewers never may. */
+  readonly role: Exclude<Role, "viewer">;
+  /** True if it can be done to all that match a filter. */
+  readonly isBulk: boolean;
+  /** The fields of the request's body, in the order of the command's help. */
+  readonly fields: Readonly<Record<string, ActionField>>;
+  /** Two fields that exclude each other. */
+  readonly notBoth?: readonly [one: string, other: string, why?: string];
+  /** A body that is accepted for an invocation to which the action applies. The simulator and tests send it. */
+  readonly sample: Readonly<Record<string, unknown>>;
+  /** For the help: what follows `holdfast invocations NAME`, and what that does. */
+  readonly examples: ReadonlyArray<readonly [line: string, help: string]>;
+  /** Buttons on the console's page of an invocation. */
+  readonly offers: readonly ActionOffer[];
+};
+
+export type ActionField = {
+  readonly kind: keyof ActionValues;
+  readonly help: string;
+  /** On the command line, without the dashes. It takes the place of a filter with the same name. */
+  readonly option?: string;
+  readonly isRequired?: boolean;
+  /** Set if the field is only for a request about one invocation, or only for one about many. */
+  readonly only?: "one" | "many";
+};
+
+/** The kinds of fields, each with its type in a request. */
+export type ActionValues = {
+  readonly text: string;
+  readonly flag: boolean;
+  readonly count: number;
+  /** An ISO date. */
+  readonly time: string;
+  /** "90s", "3d". */
+  readonly duration: string;
+  /** Any value in its stored JSON form, null included. */
+  readonly value: unknown;
+  readonly deployment: "keep" | "latest" | (string & {});
+  readonly restartPoint: RestartFrom;
+  readonly editedResult: { readonly command: number; readonly value: unknown };
+};
+
+/**
+ * The last command that a restart keeps. "failed" keeps what still holds, and repeats the failures that ended the run. "all-failed"
+ * repeats those as well after which the handler went on.
+ */
+export type RestartFrom = number | "failed" | "all-failed";
+
+export type ActionOffer = {
+  /** On the button. */
+  readonly name: string;
+  readonly statuses: readonly InvocationStatus[];
+  /** A condition beside the status. */
+  readonly when?: (detail: InvocationDetail) => boolean;
+  /** The most likely next step, or the last resort. */
+  readonly look?: "main" | "final";
+  /** Said afterwards. */
+  readonly done: string;
+  /** Asked before. `inputs`: the fields that the dialog asks for, with their labels. */
+  readonly question?: {
+    readonly title: string;
+    readonly text: string;
+    readonly yes: string;
+    readonly no: string;
+    readonly inputs?: Readonly<Record<string, string>>;
+  };
+};
+
+const OPEN = ["scheduled", "queued", "ready", "running", "backing-off", "suspended", "paused"] as const;
+const BY_ID = ["inv_1bcDe", "one invocation, by the first characters of its id"] as const;
+
+const INVOCATION_ACTIONS = {
+  cancel: {
+    title: "Cancel",
+    summary: "cancel invocations; their handlers can clean up",
+    description:
+      "The handler's next wait throws a CancelledError, so that it can clean up. Invocations that it has called and still waits for " +
+      "are cancelled too. An invocation that has not started ends at once; a paused one, or one that backs off, runs again to clean up.",
+    past: "asked to cancel",
+    unchanged: "is already being cancelled",
+    appliesTo: OPEN,
+    role: "operator",
+    isBulk: true,
+    fields: {},
+    sample: {},
+    examples: [
+      BY_ID,
+      ["counter/visits", "all invocations of one key; asks first"],
+      ["mail --after 1h -y --json", "for scripts"],
+    ],
+    offers: [
+      {
+        name: "Cancel…",
+        statuses: OPEN,
+        when: ({ cancelRequested }) => cancelRequested !== true,
+        done: "Cancelled.",
+        question: {
+          title: "Cancel this invocation?",
+          text: "The next wait of its handler throws, so that it can undo what it has done. What it calls is cancelled as well.",
+          yes: "Cancel it",
+          no: "Let it go on",
+        },
+      },
+    ],
+  },
+  kill: {
+    title: "Kill",
+    summary: "end invocations at once, without any cleanup",
+    description:
+      "The handler cannot clean up, and its undo steps do not run: use this for invocations that do not react to cancel. Invocations " +
+      "that it has called and waits for are killed too; those that it has sent continue.",
+    past: "killed",
+    unchanged: "has already ended",
+    appliesTo: OPEN,
+    role: "operator",
+    isBulk: true,
+    fields: {},
+    sample: {},
+    examples: [
+      BY_ID,
+      ["mail/send --status backing-off --dry-run", "see what would be killed"],
+      ["--deployment dp_1cPQ -y", "everything bound to a deployment"],
+    ],
+    offers: [
+      {
+        name: "Kill…",
+        statuses: OPEN,
+        look: "final",
+        done: "Killed.",
+        question: {
+          title: "Kill this invocation?",
+          text: "It ends at once, with all that it waits for, and its undo steps do not run. Cancel lets it clean up.",
+          yes: "Kill it",
+          no: "Let it go on",
+        },
+      },
+    ],
+  },
+  pause: {
+    title: "Pause",
+    summary: "pause invocations until they are resumed",
+    description:
+      "Ends a running attempt: a step that is running will be executed again. An exclusive handler of an object keeps the lock of its key.",
+    past: "paused",
+    unchanged: "is already paused",
+    appliesTo: ["ready", "running", "backing-off", "suspended"],
+    role: "operator",
+    isBulk: true,
+    fields: {},
+    sample: {},
+    examples: [BY_ID, ["mail --status backing-off", "stop the retries of a service"]],
+    offers: [{ name: "Pause", statuses: ["running", "backing-off", "suspended"], done: "Paused." }],
+  },
+  resume: {
+    title: "Resume",
+    summary: "continue paused invocations, and retry failed ones now",
+    description:
+      "Also retries invocations that are backing off. By default, an invocation continues on the deployment that started it. The " +
+      "code of another one must match the journal so far.",
+    past: "resumed",
+    unchanged: "is already running",
+    appliesTo: ["paused"],
+    role: "operator",
+    isBulk: true,
+    fields: {
+      deployment: {
+        kind: "deployment",
+        option: "on",
+        help: "deployment to continue on: keep (the old one, default), latest, or an id",
+      },
+    },
+    sample: {},
+    examples: [
+      BY_ID,
+      ["mail --on latest -y", "all of a service, on the newest code"],
+      ["--status backing-off --service mail", "retry now"],
+    ],
+    offers: [
+      { name: "Resume", statuses: ["paused"], look: "main", done: "It goes on." },
+      { name: "Try now", statuses: ["backing-off"], look: "main", done: "It goes on." },
+    ],
+  },
+  restart: {
+    title: "Run again",
+    summary: "start new invocations with the input of completed ones",
+    description:
+      "Starts a new invocation with the same input; the old one keeps its outcome. The new one does everything again, or with --from " +
+      "only a part. Of a workflow it is the next run, with the same state and promises. If you restart several, those are skipped " +
+      "that another one of them calls again, those that were restarted before, and those that were cancelled or killed.",
+    past: "restarted",
+    unchanged: "was already restarted",
+    appliesTo: ["completed"],
+    role: "operator",
+    isBulk: true,
+    fields: {
+      fromCommand: {
+        kind: "restartPoint",
+        option: "from",
+        help: "keep the journal up to command N, as numbered by describe; failed: keep what has succeeded, and do what is missing; all-failed: also repeat the failures after which the handler went on",
+      },
+      result: {
+        kind: "editedResult",
+        option: "edit",
+        only: "one",
+        help: "keep the journal up to command N, and go on as if that had returned this value",
+      },
+      deployment: {
+        kind: "deployment",
+        option: "on",
+        help: "deployment to run on: latest (default), keep (the old one), or an id",
+      },
+      dryRun: {
+        kind: "flag",
+        only: "one",
+        help: "only answer with the plan: what is kept, and what is done again",
+      },
+      repeat: {
+        kind: "flag",
+        option: "repeat",
+        only: "many",
+        help: "do not skip those whose work would then be done twice",
+      },
+      includeCancelled: {
+        kind: "flag",
+        option: "include-cancelled",
+        only: "many",
+        help: "do not skip those that were cancelled or killed",
+      },
+    },
+    notBoth: ["fromCommand", "result", "a restart with a result goes on from its command"],
+    sample: {},
+    examples: [
+      ["inv_1bcDe", "again, from the beginning"],
+      [
+        "deploy --result failure --after 1h --from failed",
+        "everything that failed in the last hour, each from its failed step",
+      ],
+      [`inv_1bcDe --edit 3='{"ok":true}'`, "from command 3 on, with another result for it"],
+    ],
+    // The console has a dialog of its own, which shows the plan.
+    offers: [],
+  },
+  purge: {
+    title: "Purge",
+    summary: "delete completed invocations, or only their journals",
+    description:
+      "Deletes the result, the idempotency key and the journal. The same key then starts a new invocation. The server does this by " +
+      "itself when the retention has passed.",
+    past: "purged",
+    unchanged: "had nothing to purge",
+    appliesTo: ["completed"],
+    role: "operator",
+    isBulk: true,
+    fields: {
+      journalOnly: {
+        kind: "flag",
+        option: "journal-only",
+        help: "keep the result, and delete only the journal",
+      },
+    },
+    sample: {},
+    examples: [
+      BY_ID,
+      ["mail --before 2h -y", "those of a service that are older than two hours"],
+      ["mail --journal-only -y", "free space, but keep the results"],
+    ],
+    offers: [],
+  },
+  reschedule: {
+    title: "Reschedule",
+    summary: "change the start of invocations that have not started",
+    description: "Without --at and --delay, the invocations start now.",
+    past: "rescheduled",
+    unchanged: "already had this start",
+    appliesTo: ["scheduled"],
+    role: "operator",
+    isBulk: true,
+    fields: {
+      at: { kind: "time", option: "at", help: "start at this time: 2026-11-24T06:00:00Z" },
+      delay: { kind: "duration", option: "delay", help: "start after this time: 90s, 3d" },
+    },
+    notBoth: ["at", "delay"],
+    sample: { delay: "1s" },
+    examples: [
+      ["inv_1bcDe --delay 3d", "three days from now"],
+      ["cleanup/remove", "all of a handler, now; asks first"],
+    ],
+    offers: [{ name: "Start now", statuses: ["scheduled"], look: "main", done: "It starts." }],
+  },
+} as const satisfies Readonly<Record<string, ActionInfo>>;
+
+export type InvocationAction = keyof typeof INVOCATION_ACTIONS;
+
+export const ACTION_NAMES = Object.keys(INVOCATION_ACTIONS) as readonly InvocationAction[];
+
+/** The row of an action, with the type that all rows have. */
+export function actionInfo(action: InvocationAction): ActionInfo {
+  return INVOCATION_ACTIONS[action];
+}
+
+/** The fields of an action's request about one invocation, or about many. */
+export function actionFields(
+  action: InvocationAction,
+  about: "one" | "many",
+): ReadonlyArray<readonly [name: string, field: ActionField]> {
+  return Object.entries(actionInfo(action).fields).filter(([, { only = about }]) => only === about);
+}
+
+type FieldsOf<Action extends InvocationAction> = (typeof INVOCATION_ACTIONS)[Action]["fields"];
+
+/** Every field of the table as a pair of name and kind, without those that only a request about many has. */
+export type ActionFieldKinds<Action extends InvocationAction = InvocationAction> = {
+  [Each in Action]: {
+    [Name in keyof FieldsOf<Each>]: FieldsOf<Each>[Name] extends { readonly only: "many" }
+      ? never
+      : FieldsOf<Each>[Name] extends { readonly kind: infer Kind extends keyof ActionValues }
+        ? { name: Name & string; kind: Kind }
+        : never;
+  }[keyof FieldsOf<Each>];
+}[Action];
+
+/**
+ * Body of `POST` or `PATCH /invocations/{id}/{action}`. Without `Action` it has the fields of all actions; the server refuses those that
+ * an action does not know.
+ */
+export type InvocationActionRequest<Action extends InvocationAction = InvocationAction> = {
+  readonly [Field in ActionFieldKinds<Action> as Field["name"]]?: ActionValues[Field["kind"]];
+};

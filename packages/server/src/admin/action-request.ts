@@ -1,0 +1,86 @@
+/** Reads the body of a request for an action, by the action's row in the protocol's table. */
+
+import {
+  actionFields,
+  actionInfo,
+  HoldfastError,
+  parseDuration,
+  type ActionFieldKinds,
+  type ActionValues,
+  type InvocationAction,
+} from "@holdfast/protocol";
+
+import {
+  anything,
+  boolean,
+  count,
+  instant,
+  invalid,
+  oneOf,
+  readFields,
+  required,
+  text,
+  type Field,
+} from "../http/json-request.ts";
+
+/** What the kinds of fields are read as. Times and durations are milliseconds. */
+type ReadValues = Omit<ActionValues, "time" | "duration"> & {
+  readonly time: number;
+  readonly duration: number;
+};
+
+/** An action with its checked fields. A duration has "Ms" behind its name. Bulk actions are stored in this form. */
+export type ActionRequest = {
+  readonly action: InvocationAction;
+  /** Restarts it from the failed step although it was restarted before. */
+  readonly repeat?: boolean;
+} & {
+  readonly [
+    Each in ActionFieldKinds as Each["kind"] extends "duration" ? `${Each["name"]}Ms` : Each["name"]
+  ]?: ReadValues[Each["kind"]];
+};
+
+const READERS: { readonly [Kind in keyof ActionValues]: Field<ReadValues[Kind]> } = {
+  text,
+  flag: boolean,
+  count,
+  time: instant,
+  duration: (value, path) => {
+    const delay = text(value, path);
+    const ms = parseDuration(delay);
+    if (ms === undefined) throw new HoldfastError("delay-invalid", { delay });
+    return ms;
+  },
+  value: anything,
+  deployment: text,
+  restartPoint: (value, path) =>
+    typeof value === "string" ? oneOf("failed", "all-failed")(value, path) : count(value, path),
+  editedResult: (given, path) => {
+    const { command } = readFields(given, { command: count, value: anything }, path);
+    const { value } = given as { readonly value?: unknown };
+    return { command: required(command, `${path}.command`), value: required(value, `${path}.value`) };
+  },
+};
+
+/** The readers of an action's fields, for `readFields`. */
+export function actionShape(
+  action: InvocationAction,
+  about: "one" | "many",
+): Readonly<Record<string, Field<unknown>>> {
+  return Object.fromEntries(actionFields(action, about).map(([name, { kind }]) => [name, READERS[kind]]));
+}
+
+export function readAction(action: InvocationAction, body: unknown): ActionRequest {
+  const read = readFields(body, actionShape(action, "one"));
+  const request: Record<string, unknown> = { action };
+  for (const [name, { kind, isRequired = false }] of actionFields(action, "one")) {
+    // Unlike in other fields, null counts in a value.
+    const value = kind === "value" ? (body as Record<string, unknown> | undefined)?.[name] : read[name];
+    if (isRequired) required(value, name);
+    if (value !== undefined) request[kind === "duration" ? `${name}Ms` : name] = value;
+  }
+  const [one = "", other = "", why] = actionInfo(action).notBoth ?? [];
+  if (one in read && other in read)
+    throw invalid(`give "${one}" or "${other}", not both${why === undefined ? "" : `: ${why}`}`);
+  return request as ActionRequest;
+}

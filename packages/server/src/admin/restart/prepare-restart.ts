@@ -1,0 +1,59 @@
+/** Works out the records of a restart from what an operator asks for. */
+
+import type { Invocation } from "@holdfast/engine";
+import { HoldfastError, type InvocationActionResponse } from "@holdfast/protocol";
+
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import type { ActionRequest } from "../action-request.ts";
+import { deploymentFor } from "../deployment-lookup.ts";
+import { failureOf, newestOf } from "./history.ts";
+import { restartFrom, restartFromFailure, type Restart } from "./restart-records.ts";
+
+const utf8 = new TextEncoder();
+
+export function prepareRestart(
+  engine: EngineAccess,
+  given: Readonly<Invocation>,
+  request: ActionRequest,
+): Restart {
+  const { fromCommand = 0, result } = request;
+  const deployment = deploymentFor(engine.tables, given, request.deployment ?? "latest");
+  if (result !== undefined) {
+    const edited = { kind: "value", value: utf8.encode(JSON.stringify(result.value)) } as const;
+    return restartFrom(engine, given, { deployment, fromCommand: result.command, result: edited });
+  }
+  if (typeof fromCommand === "number") return restartFrom(engine, given, { deployment, fromCommand });
+  const row = toContinue(engine, given, request);
+  // Without a failure or a journal there is no failed step. The fold says why it cannot be restarted at all.
+  if (row.status !== "completed" || row.journalLength === 0)
+    return restartFrom(engine, row, { deployment, fromCommand: 0 });
+  if (failureOf(row) !== undefined)
+    return restartFromFailure(engine, row, deployment, fromCommand === "all-failed");
+  throw new HoldfastError("restart-point-invalid", {
+    invocationId: row.id,
+    from: "its failed step",
+    reason: "it did not fail",
+  });
+}
+
+/** The answer if an earlier restart is doing the work, or has done it. */
+export function restartedBefore(
+  engine: EngineAccess,
+  row: Readonly<Invocation>,
+  request: ActionRequest,
+): InvocationActionResponse | undefined {
+  if (typeof request.fromCommand !== "string") return undefined;
+  const newest = toContinue(engine, row, request);
+  if (newest === row || failureOf(newest) !== undefined) return undefined;
+  const reason = "that was asked for before";
+  return { id: row.id, action: "restart", outcome: "unchanged", newInvocationId: newest.id, reason };
+}
+
+/** What a restart from the failed step applies to: asking twice must not do the rest of the work twice. */
+function toContinue(
+  { tables }: EngineAccess,
+  row: Readonly<Invocation>,
+  request: ActionRequest,
+): Readonly<Invocation> {
+  return request.repeat === true || row.target.kind === "run" ? row : newestOf(tables, row);
+}
