@@ -8,5 +8,5 @@ export { type BytePipe, NativeConnection } from "./endpoint/native-connection.ts
 export { ProgramTable } from "./endpoint/program-table.ts";
 export { Terms } from "./node/terms.ts";
 export { type Environment, systemEnvironment } from "./replay/environment.ts";
-export { LeftExecutions } from "./replay/left-executions.ts";
+export { LeftExecutions } from "./replay/executions.ts";
 export { createTurns, systemDefer } from "./replay/turns.ts";

@@ -81,7 +81,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ],
     ["context.ts", "the types of `ctx`"],
     ["durable.ts", "the type of values that can be stored"],
-    ["standard-schema.ts", "the types of schemas"],
+    ["standard-schema.ts", "the types of schemas, and how one is run"],
     ["errors.ts", "errors that handlers throw and catch"],
   ],
   "packages/client": [

@@ -5,14 +5,18 @@ import { certainSchemaOf } from "../definition/certain-schema.ts";
 import { promisesFingerprint } from "../definition/definition.ts";
 import { traitsOf } from "../definition/schema-traits.ts";
 import { TerminalError } from "../errors.ts";
-import { AttemptOver } from "../replay/attempt-over.ts";
+import { hash32 } from "../replay/commands.ts";
 import type { ValuePlace } from "../replay/environment.ts";
-import { hash32 } from "../replay/input-hash.ts";
-import type { Reader } from "../replay/operation.ts";
+import { AttemptOver } from "../replay/failure.ts";
+import type { Reader } from "../replay/operations.ts";
 import type { Session } from "../replay/session.ts";
 import { readWithoutValue } from "../replay/stored-values.ts";
-import { describeIssues } from "../replay/validate.ts";
-import type { SchemaRecord, StandardIssue, StandardSchema } from "../standard-schema.ts";
+import {
+  describeIssues,
+  type SchemaRecord,
+  type StandardIssue,
+  type StandardSchema,
+} from "../standard-schema.ts";
 import { issuesOfForm } from "./schema-change.ts";
 import { misfitText, readThroughSchema, waitForPerson, type StoredValue } from "./schema-value.ts";
 
@@ -116,11 +120,11 @@ export class CheckedWaits {
 
   #refuse({ what, wasOther }: Source, issues: readonly StandardIssue[], value: unknown): TerminalError {
     const session = this.#session;
-    if (!session.notes.isReplaying || session.notes.isCancelAhead) {
+    if (!session.notes.isReplaying || session.isCancelAhead) {
       const answer = wasOther();
       const misfits = answer === "no" ? [] : issuesOfForm(issues, value, answer === "yes");
       // The wait stays open, and the cancel ends it.
-      if (misfits.length > 0 && session.notes.isCancelAhead) throw new AttemptOver();
+      if (misfits.length > 0 && session.isCancelAhead) throw new AttemptOver();
       if (misfits.length > 0) waitForPerson(session, what, misfits);
     }
     // An earlier SDK left no note. Only the replay tells whether its schema refused the value too.

@@ -29,7 +29,7 @@ import type { DefinedHandler } from "../definition/definition.ts";
 import { waitMs } from "../definition/durations.ts";
 import { UsageError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
-import type { Operation, Reader } from "../replay/operation.ts";
+import type { Operation, Reader } from "../replay/operations.ts";
 import type { Session } from "../replay/session.ts";
 import { readWithoutValue, scopeOf } from "../replay/stored-values.ts";
 import type { StandardSchema } from "../standard-schema.ts";

@@ -9,11 +9,9 @@ import {
 
 import type { NamedPromise, Peek, Settled, Wait } from "../context.ts";
 import { isTerminalError, TerminalError } from "../errors.ts";
-import { AttemptOver } from "../replay/attempt-over.ts";
-import { neverSettles } from "../replay/durable-promise.ts";
 import type { ValuePlace } from "../replay/environment.ts";
-import { errorOf, failureOf } from "../replay/failure.ts";
-import type { Operation } from "../replay/operation.ts";
+import { AttemptOver, errorOf, failureOf } from "../replay/failure.ts";
+import { neverSettles, type Operation } from "../replay/operations.ts";
 import type { Session } from "../replay/session.ts";
 import type { CheckedPromise } from "./checked-waits.ts";
 import type { Waits } from "./waits.ts";

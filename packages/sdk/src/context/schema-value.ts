@@ -7,13 +7,17 @@ import { encodeValue, type Failure, type Result, type SchemaNote } from "@holdfa
 import { declaredFields } from "../definition/declared-fields.ts";
 import { traitsOf, type SchemaTraits } from "../definition/schema-traits.ts";
 import { CancelledError, PauseError, terminalErrorOf, type TerminalError } from "../errors.ts";
-import { AttemptOver } from "../replay/attempt-over.ts";
 import type { ValuePlace } from "../replay/environment.ts";
-import { errorOf, failureOf, messageOf } from "../replay/failure.ts";
+import { AttemptOver, errorOf, failureOf, messageOf } from "../replay/failure.ts";
 import { NoAnswer, type Noted } from "../replay/schema-notes.ts";
 import type { Session } from "../replay/session.ts";
-import { describeIssues, validate } from "../replay/validate.ts";
-import type { StandardIssue, StandardResult, StandardSchema } from "../standard-schema.ts";
+import {
+  describeIssues,
+  validate,
+  type StandardIssue,
+  type StandardResult,
+  type StandardSchema,
+} from "../standard-schema.ts";
 import { complete, issuesOfForm } from "./schema-change.ts";
 
 export interface StoredValue {
@@ -102,18 +106,18 @@ class Reading {
     if (note.isUnstorable === true)
       return this.#run(
         (checked) => this.#makeAgain(checked),
-        (error) => (notes.isCancelAhead ? this.#stored.decode() : this.#failed(error)),
+        (error) => (this.#session.isCancelAhead ? this.#stored.decode() : this.#failed(error)),
         false,
       );
     // What a cancel has to clean up was done with the recorded value, whatever the schema is now.
-    if (note.schema !== this.#fingerprint && result.kind !== "failure" && !this.#session.notes.isCancelAhead)
+    if (note.schema !== this.#fingerprint && result.kind !== "failure" && !this.#session.isCancelAhead)
       return this.#run(
         (checked) => this.#compare(noted, checked),
         (error) => this.#threwAgain(noted, error),
         true,
       );
     if (note.isAsync !== true) return this.#recorded(result);
-    return this.#session.notes.inTurn(Promise.resolve()).then(() => this.#recorded(result));
+    return this.#session.inTurn(Promise.resolve()).then(() => this.#recorded(result));
   }
 
   #run(
@@ -131,8 +135,13 @@ class Reading {
     }
     if (!(checked instanceof Promise)) return use(checked);
     this.#isAsync = true;
-    const { notes } = this.#session;
-    return notes.inTurn(notes.inTime(checked, this.#stored.what, yieldsToCancel)).then(use, threw);
+    const session = this.#session;
+    const answer = session.notes.inTime(
+      checked,
+      this.#stored.what,
+      () => yieldsToCancel && session.isCancelAhead,
+    );
+    return session.inTurn(answer).then(use, threw);
   }
 
   #recorded(result: Result): unknown {
@@ -143,7 +152,7 @@ class Reading {
 
   /** A wait whose schema gave way stays open until the cancel has its turn, so that the handler gets that cancel only once. */
   #errorOf(failure: Failure): unknown {
-    const { isCancelAhead, isCancelBehind } = this.#session.notes;
+    const { isCancelAhead, isCancelBehind } = this.#session;
     const staysOpen =
       failure.message === GAVE_WAY && this.#stored.isAwaited && isCancelAhead && !isCancelBehind;
     return staysOpen ? new AttemptOver() : errorOf(failure);
@@ -223,7 +232,7 @@ class Reading {
 
   #makeAgain(checked: StandardResult<unknown>): unknown {
     if (checked.issues === undefined) return checked.value;
-    if (this.#session.notes.isCancelAhead) return this.#stored.decode();
+    if (this.#session.isCancelAhead) return this.#stored.decode();
     return waitForPerson(this.#session, this.#stored.what, checked.issues);
   }
 

@@ -2,8 +2,8 @@
 import { MessageType } from "@holdfast/protocol";
 
 import type { OpenState } from "../context.ts";
-import { AttemptOver } from "../replay/attempt-over.ts";
-import { neverSettles } from "../replay/durable-promise.ts";
+import { AttemptOver } from "../replay/failure.ts";
+import { neverSettles } from "../replay/operations.ts";
 import type { Session } from "../replay/session.ts";
 import { readWithoutValue } from "../replay/stored-values.ts";
 import { textFrom } from "./arguments.ts";

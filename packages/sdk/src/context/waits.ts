@@ -4,8 +4,8 @@ import { MessageType, type Duration } from "@holdfast/protocol";
 import type { Wait } from "../context.ts";
 import { instantMs, waitMs, wholeMs } from "../definition/durations.ts";
 import { isTerminalError, textOf } from "../errors.ts";
-import type { Entry } from "../replay/call-site.ts";
-import type { Operation } from "../replay/operation.ts";
+import type { Entry } from "../replay/commands.ts";
+import type { Operation } from "../replay/operations.ts";
 import type { Session } from "../replay/session.ts";
 
 export class Waits {

@@ -14,8 +14,7 @@ import {
 
 import { definitionsIn } from "../definition/definition.ts";
 import { systemEnvironment } from "../replay/environment.ts";
-import { Execution } from "../replay/execution.ts";
-import { LeftExecutions } from "../replay/left-executions.ts";
+import { Execution, LeftExecutions } from "../replay/executions.ts";
 import { service } from "../services/service.ts";
 import { NativeConnection } from "./native-connection.ts";
 import { ProgramTable } from "./program-table.ts";

@@ -22,8 +22,8 @@ import {
   endsAttempt,
 } from "@holdfast/protocol";
 
-import { messageTooLarge } from "../replay/attempt-error.ts";
 import type { Environment } from "../replay/environment.ts";
+import { messageTooLarge } from "../replay/failure.ts";
 import type { ProgramTable } from "./program-table.ts";
 
 /** The transport of the connection. */

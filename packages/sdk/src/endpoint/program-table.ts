@@ -2,9 +2,9 @@
 import type { EngineEnd, SdkEnd, StartMessage } from "@holdfast/protocol";
 
 import type { DefinedHandler, Definition } from "../definition/definition.ts";
-import { CallSites } from "../replay/call-site.ts";
+import { guardRejections } from "../replay/async-contexts.ts";
+import { CallSites } from "../replay/commands.ts";
 import type { Environment } from "../replay/environment.ts";
-import { guardRejections } from "../replay/rejection-guard.ts";
 import { Session, type Program } from "../replay/session.ts";
 import { programOf } from "./program.ts";
 

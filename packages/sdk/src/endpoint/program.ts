@@ -6,12 +6,11 @@ import { readThroughSchema, waitForPerson } from "../context/schema-value.ts";
 import type { DefinedHandler } from "../definition/definition.ts";
 import { traitsOf } from "../definition/schema-traits.ts";
 import { CancelledError, PauseError, TerminalError } from "../errors.ts";
-import { CallSites } from "../replay/call-site.ts";
+import { CallSites } from "../replay/commands.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import type { Program, Session } from "../replay/session.ts";
 import { scopeOf } from "../replay/stored-values.ts";
-import { describeIssues } from "../replay/validate.ts";
-import type { StandardIssue, StandardSchema } from "../standard-schema.ts";
+import { describeIssues, type StandardIssue, type StandardSchema } from "../standard-schema.ts";
 
 const CANNOT_TELL =
   " It may also never have fitted: the handlers were started again or registered anew while the call waited, and a schema without " +
@@ -40,7 +39,7 @@ export function programOf(handler: DefinedHandler): Program {
         refused: (issues) => {
           const hasBegun = session.notes.isReplaying;
           if (!hasBegun && !mayHaveFitted(session, schema)) return misfit(handler, issues);
-          if (!session.notes.isCancelAhead)
+          if (!session.isCancelAhead)
             waitForPerson(session, what, issues, hasBegun || traitsOf(schema).isDescribed ? "" : CANNOT_TELL);
           // An earlier SDK left no note. The bare input is the nearest to what the steps were done with.
           return hasBegun ? { value: decode() } : new CancelledError();

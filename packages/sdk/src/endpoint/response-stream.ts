@@ -9,8 +9,8 @@ import {
   endsAttempt,
 } from "@holdfast/protocol";
 
-import { messageTooLarge } from "../replay/attempt-error.ts";
 import type { Environment } from "../replay/environment.ts";
+import { messageTooLarge } from "../replay/failure.ts";
 
 /** A request has one session. */
 const SESSION = 1;

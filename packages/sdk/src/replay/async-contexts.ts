@@ -8,15 +8,21 @@
  */
 export interface AsyncContexts {
   /** Runs a handler in a context of its own, outside of all others. */
-  runHandler<Result>(session: object, callback: () => Result): Result;
+  runHandler<Result>(session: HandlerOwner, callback: () => Result): Result;
   /** Session of the handler that the calling code belongs to. */
-  handler(): object | undefined;
-  /** Runs the function of a step in its session's context. */
-  runStep<Step, Result>(session: object, callback: (step: Step) => Result, step: Step): Result;
-  /** Session of the step that the calling code belongs to, also after an `await`. */
+  handler(): HandlerOwner | undefined;
+  /** Runs the function of a step in the context of its attempt's steps. */
+  runStep<Step, Result>(steps: object, callback: (step: Step) => Result, step: Step): Result;
+  /** The `steps` of the step that the calling code belongs to, also after an `await`. */
   step(): object | undefined;
   /** Captures the present context, to run something in it later. */
   capture(): CapturedContext;
+}
+
+/** The session that a handler's code belongs to. */
+interface HandlerOwner {
+  /** A promise of the handler's code was rejected, and nothing has handled that so far. */
+  unhandledRejection(reason: unknown): void;
 }
 
 export interface CapturedContext {
@@ -48,8 +54,8 @@ function createAsyncContexts(): AsyncContexts | undefined {
   const outside = new AsyncResource("HoldfastHandler");
   return {
     runHandler: (session, callback) => outside.runInAsyncScope(() => handlers.run(session, callback)),
-    handler: () => handlers.getStore(),
-    runStep: (session, callback, step) => steps.run(session, callback, step),
+    handler: () => handlers.getStore() as HandlerOwner | undefined,
+    runStep: (owner, callback, step) => steps.run(owner, callback, step),
     step: () => steps.getStore(),
     capture: () => new AsyncResource("HoldfastStep"),
   };
@@ -57,3 +63,40 @@ function createAsyncContexts(): AsyncContexts | undefined {
 
 /** Undefined if the runtime has no asynchronous contexts. */
 export const systemContexts = createAsyncContexts();
+
+const ours = new WeakSet<object>();
+let isInstalled = false;
+
+/** Marks an error with which the SDK rejects promises, so that it is not reported if the handler ignores them. */
+export function excuseError(error: unknown): void {
+  if (typeof error === "object" && error !== null) ours.add(error);
+}
+
+/**
+ * Keeps an unhandled rejection in one handler from ending the process, and with it all other invocations.
+ *
+ * A cancel rejects everything that a handler has started, and other failures do the same. If the handler awaits only one of those
+ * promises at that moment, the others are rejected unhandled, and Node would end the process: in every attempt again. So
+ * rejections in a handler's code are logged by its session. All others have the effect that they would have without this
+ * listener. It is installed once, if the runtime has this event.
+ */
+export function guardRejections(): void {
+  const { process } = globalThis as RuntimeGlobals;
+  if (isInstalled || process?.on === undefined || process.listenerCount === undefined) return;
+  isInstalled = true;
+  process.on("unhandledRejection", (reason) => {
+    if (typeof reason === "object" && reason !== null && ours.has(reason)) return;
+    // Node calls this listener in the asynchronous context of the promise.
+    const handler = systemContexts?.handler();
+    if (handler !== undefined) handler.unhandledRejection(reason);
+    else if (process.listenerCount?.("unhandledRejection") === 1)
+      throw reason instanceof Error ? reason : new Error("unhandled rejection", { cause: reason });
+  });
+}
+
+interface RuntimeGlobals {
+  readonly process?: {
+    readonly on?: (event: "unhandledRejection", listener: (reason: unknown) => void) => void;
+    readonly listenerCount?: (event: string) => number;
+  };
+}

@@ -10,7 +10,7 @@ import {
 } from "@holdfast/protocol";
 
 import { systemContexts, type AsyncContexts } from "./async-contexts.ts";
-import { LeftExecutions } from "./left-executions.ts";
+import { LeftExecutions } from "./executions.ts";
 import { createTurns, systemDefer, type Turns } from "./turns.ts";
 
 export interface Environment {

@@ -1,19 +1,29 @@
 /**
- * Converts errors to the failures that the journal holds, and back. Class, name, code, data, stack, cause and fields are in the
- * failure's metadata.
+ * Errors in the forms that leave the handler's process: failures in the journal, messages that end an attempt, and lines of the
+ * log.
  */
 import {
   decodeValue,
   encodeValue,
+  ErrorBehavior,
+  MessageType,
   nearestErrorClass,
   registeredErrorClass,
   UnstorableValueError,
   withCauses,
+  type ErrorMessage,
   type Failure,
+  type LogEntry,
+  type NotificationResult,
+  type StartMessage,
 } from "@holdfast/protocol";
 
-import { isError, TerminalError, textOf } from "../errors.ts";
+import { isError, isPauseError, TerminalError, textOf } from "../errors.ts";
+import type { Environment } from "./environment.ts";
 
+// -- failures in the journal -------------------------------------------------------------------------------------------
+
+// Class, name, code, data, stack, cause and fields of an error are in the failure's metadata.
 const NAME = "holdfast.name";
 const CODE = "holdfast.code";
 const DATA = "holdfast.data";
@@ -162,4 +172,137 @@ function decodeText(text: string): unknown {
 
 function define(error: Error, key: string, value: unknown, enumerable = false): void {
   Object.defineProperty(error, key, { value, enumerable, writable: true, configurable: true });
+}
+
+const UNSURE = "holdfast.may-have-happened";
+
+/**
+ * Marks the failure of a step that timed out: its function may have done any part of its work. Such a step is undone like an
+ * interrupted one.
+ */
+export function markUnsure(failure: Failure): Failure {
+  return { ...failure, metadata: [...(failure.metadata ?? []), [UNSURE, "true"]] };
+}
+
+/** Marks the failure of a step that had failed before. A restart then keeps its idempotency key, because a request may have arrived. */
+export function markRetried(failure: Failure): Failure {
+  return { ...failure, metadata: [...(failure.metadata ?? []), ["holdfast.retried", "true"]] };
+}
+
+/** True if the step failed without effect, so that there is nothing to undo. */
+export function didNothing(outcome: NotificationResult | undefined): boolean {
+  return outcome?.kind === "failure" && outcome.failure.metadata?.some(([key]) => key === UNSURE) !== true;
+}
+
+/** Adds the names of the steps that could not be undone, for operators. */
+export function withNotUndone(failure: Failure, notUndone: readonly string[]): Failure {
+  if (notUndone.length === 0) return failure;
+  return {
+    ...failure,
+    metadata: [...(failure.metadata ?? []), ["holdfast.not-undone", notUndone.join("\n")]],
+  };
+}
+
+// -- messages that end an attempt, but not the invocation --------------------------------------------------------------
+
+export const USER_ERROR = 500;
+const PROTOCOL_VIOLATION = 571;
+
+/** Thrown by the SDK right after it has ended the attempt, to leave the code under way. Handlers never see it. */
+export class AttemptOver extends Error {
+  override readonly name = "AttemptOver";
+}
+
+/** The handler threw an error that is no TerminalError. */
+export function handlerError(error: unknown, nextRetryDelayMs: number | undefined): ErrorMessage {
+  return {
+    type: MessageType.Error,
+    code: USER_ERROR,
+    message: messageOf(error),
+    stacktrace: stackOf(error),
+    behavior: isPauseError(error) ? ErrorBehavior.Pause : ErrorBehavior.Retry,
+    ...(nextRetryDelayMs === undefined ? {} : { nextRetryDelayMs }),
+  };
+}
+
+export function protocolViolation(what: string): ErrorMessage {
+  return {
+    type: MessageType.Error,
+    code: PROTOCOL_VIOLATION,
+    message: `protocol violation: ${what}`,
+    stacktrace: "",
+    behavior: ErrorBehavior.Retry,
+  };
+}
+
+/** The value fits into a message, but not together with its other fields. A retry would not help, so the invocation pauses. */
+export function messageTooLarge(cause: unknown): ErrorMessage {
+  return {
+    type: MessageType.Error,
+    code: USER_ERROR,
+    message: `MessageTooLargeError: ${cause instanceof Error ? cause.message : String(cause)}`,
+    stacktrace: "",
+    behavior: ErrorBehavior.Pause,
+  };
+}
+
+// -- the log: failures that will be retried are reported nowhere else --------------------------------------------------
+
+/** Characters of an error message that are logged. Some messages contain whole documents. */
+const SHOWN_MAX = 1_000;
+
+type Logged = { readonly start: StartMessage; readonly environment: Environment };
+
+export function logFailedAttempt(logged: Logged, { message, stacktrace }: ErrorMessage): void {
+  log(logged, `attempt ${logged.start.attempt} failed: ${shown(message, stacktrace)}`);
+}
+
+/** Logs the failure of a step that is retried within the attempt. */
+export function logFailedStep(logged: Logged, name: string, failures: number, error: unknown): void {
+  log(
+    logged,
+    `step ${JSON.stringify(name)} failed, execution ${failures}: ${shown(messageOf(error), stackOf(error))}`,
+  );
+}
+
+/** Logs a rejection that nothing has handled so far. If the handler never does, this is its only trace. */
+export function logUnhandled(logged: Logged, reason: unknown): void {
+  log(logged, `a promise was rejected that nothing awaits: ${shown(messageOf(reason), stackOf(reason))}`);
+}
+
+/** Logs a call of `ctx` after the handler's end. It is ignored, and what awaits it waits forever. */
+export function logLateCall(logged: Logged, what: string): void {
+  const message = `${what} was called after the handler had ended, so nothing comes of it. Await all that the handler starts.`;
+  log(logged, shown(message, stackOf(new Error(message))), "warn");
+}
+
+export function logWarning(logged: Logged, message: string): void {
+  log(logged, message, "warn");
+}
+
+/** The message in one line, and the first place in the stack that is neither in this package, as it is installed, nor in Node. */
+function shown(message: string, stack: string): string {
+  const line = message.slice(0, SHOWN_MAX).replace(/\s+/g, " ");
+  const frame = stack.split("\n").find((text) => /^\s+at /.test(text) && !FOREIGN_FRAME.test(text));
+  return frame === undefined ? line : `${line} ${frame.trim()}`;
+}
+
+const FOREIGN_FRAME = /[/\\]holdfast[/\\]dist[/\\]|\bnode:|<anonymous>/;
+
+function log({ start, environment }: Logged, message: string, level: LogEntry["level"] = "error"): void {
+  const { invocationId, service, handler, key, attempt } = start;
+  try {
+    environment.log({
+      level,
+      message,
+      fields: undefined,
+      invocationId,
+      service,
+      handler,
+      key,
+      attempt,
+    });
+  } catch {
+    // The user's log sink threw. That must not affect the invocation.
+  }
 }

@@ -1,9 +1,11 @@
 /** Explains a journal mismatch to the operator: the code no longer issues the commands that the journal holds. */
 import {
+  ErrorBehavior,
   MessageType,
   messageTypeName,
   type Command,
   type CommandDifference,
+  type ErrorMessage,
   type StartMessage,
 } from "@holdfast/protocol";
 
@@ -25,13 +27,27 @@ export interface Mismatch {
   readonly callSite: string | undefined;
 }
 
+export function mismatchError(mismatch: Mismatch): ErrorMessage {
+  const { recorded, commandIndex } = mismatch;
+  return {
+    type: MessageType.Error,
+    code: JOURNAL_MISMATCH,
+    message: describeMismatch(mismatch),
+    stacktrace: "",
+    relatedCommandIndex: commandIndex,
+    ...(recorded.name === undefined ? {} : { relatedCommandName: recorded.name }),
+    relatedCommandType: recorded.type,
+    behavior: ErrorBehavior.Retry,
+  };
+}
+
 /** E.g. `run "migrate" (deploy.ts:14:9)`. */
-export function describeCommand(command: Command, callSite: string | undefined = command.callSite): string {
+function describeCommand(command: Command, callSite: string | undefined = command.callSite): string {
   const place = callSite === undefined ? "" : ` (${callSite})`;
   return `${verb(command)}${subject(command)}${place}`;
 }
 
-export function describeMismatch(mismatch: Mismatch): string {
+function describeMismatch(mismatch: Mismatch): string {
   const { start, commandIndex, recorded, now } = mismatch;
   const doesNow =
     "command" in now

@@ -1,31 +1,27 @@
 /**
- * The notes of a journal on what schemas made of values. Stands between the session and the engine, because a note has to be
- * recorded before anything that follows from the value.
+ * The notes of a journal on what schemas made of values. A note has to be recorded before anything that follows from the value, so
+ * the session calls `flush` before it sends a message.
  *
  * A new note waits until the handler sends something or comes to rest, so a handler that returns at once records none. It also
  * waits until the replay has matched: a note from code that does not fit the journal would outlast that code.
  */
 import {
   MessageType,
-  SCHEMA_SIGNAL,
   type EngineEnd,
   type EngineMessage,
   type ErrorMessage,
   type ProposeSchemaNoteMessage,
   type Result,
   type SchemaNote,
-  type SdkMessage,
   type SignalNotification,
   type StartMessage,
 } from "@holdfast/protocol";
 
 import { PauseError } from "../errors.ts";
-import { handlerError } from "./attempt-error.ts";
-import type { CommandStream } from "./command-stream.ts";
+import type { Commands } from "./commands.ts";
 import type { Environment } from "./environment.ts";
-import type { Inbox } from "./inbox.ts";
+import { handlerError } from "./failure.ts";
 import { JOURNAL_MISMATCH } from "./mismatch.ts";
-import type { Operation } from "./operation.ts";
 
 export interface Noted {
   readonly note: SchemaNote;
@@ -34,14 +30,6 @@ export interface Noted {
   readonly beforeCommand: number;
   /** Fingerprint in the first note of this subject. */
   readonly firstSchema: string;
-}
-
-export interface SchemaNotesHost {
-  readonly start: StartMessage;
-  readonly environment: Environment;
-  /** Called when steps no longer have to wait for notes. */
-  resumed(): void;
-  awaited(): readonly Operation[];
 }
 
 /** How long an asynchronous schema may take, and how often it is looked after meanwhile, ms. */
@@ -66,41 +54,26 @@ export function isNote(message: EngineMessage): message is NoteSignal {
   return message.type === MessageType.Signal && message.note !== undefined;
 }
 
-export class SchemaNotes implements EngineEnd {
+export class SchemaNotes {
   /** True if a schema has run in this attempt. */
   hasJudged = false;
   /** What a schema did in this attempt that it may not have done in earlier ones. It explains a mismatch. */
   suspicion: string | undefined = undefined;
-  readonly #host: SchemaNotesHost;
+  readonly #start: StartMessage;
+  readonly #environment: Environment;
   readonly #engine: EngineEnd;
-  readonly #commands: CommandStream;
-  readonly #inbox: Inbox;
+  readonly #commands: Commands;
   #bySubject: Map<string, Noted> | undefined = undefined;
   #unsent: ProposeSchemaNoteMessage[] = [];
   #unrecorded = 0;
   #holdsSteps = false;
   #isClosed = false;
 
-  constructor(host: SchemaNotesHost, engine: EngineEnd, commands: CommandStream, inbox: Inbox) {
-    this.#host = host;
+  constructor(start: StartMessage, environment: Environment, engine: EngineEnd, commands: Commands) {
+    this.#start = start;
+    this.#environment = environment;
     this.#engine = engine;
     this.#commands = commands;
-    this.#inbox = inbox;
-  }
-
-  /** True while the attempt must not end early: a schema is running, or the acknowledgement that steps wait for will come. */
-  get isBusy(): boolean {
-    return this.#inbox.isHeld || (this.#holdsSteps && this.#host.environment.acknowledges);
-  }
-
-  /** True if the handler will get a cancel. */
-  get isCancelAhead(): boolean {
-    return this.#inbox.hasCancel;
-  }
-
-  /** True if the handler has got a cancel. */
-  get isCancelBehind(): boolean {
-    return this.#inbox.hadCancel;
   }
 
   /** True if the next command is the recorded end of the invocation. */
@@ -115,23 +88,17 @@ export class SchemaNotes implements EngineEnd {
 
   /** Tells this endpoint from the one before a restart, without a random number: the fence of its first attempt with a schema. */
   get process(): number {
-    const { environment, start } = this.#host;
-    return (environment.process.firstFence ??= start.fence ?? 0);
+    return (this.#environment.process.firstFence ??= this.#start.fence ?? 0);
   }
 
-  /** See `Inbox.inTurn`. */
-  inTurn<Value>(work: Promise<Value>): Promise<Value> {
-    return this.#inbox.inTurn(work);
-  }
-
-  /** Rejects with NoAnswer if the schema takes too long or, with `yieldsToCancel`, keeps a cancel waiting. */
-  inTime<Value>(answer: Promise<Value>, what: string, yieldsToCancel: boolean): Promise<Value> {
-    const { timers, elapsed, awaitedSchemas } = this.#host.environment;
+  /** Rejects with NoAnswer if the schema takes too long, or when `yieldsToCancel` says that it keeps a cancel waiting. */
+  inTime<Value>(answer: Promise<Value>, what: string, yieldsToCancel?: () => boolean): Promise<Value> {
+    const { timers, elapsed, awaitedSchemas } = this.#environment;
     const end = elapsed() + ANSWER_MS_MAX;
     awaitedSchemas?.add(answer);
     return new Promise((resolve, reject) => {
       const look = (): void => {
-        const isForCancel = yieldsToCancel && this.isCancelAhead;
+        const isForCancel = yieldsToCancel?.() === true;
         if (!this.#isClosed && !isForCancel && elapsed() < end) {
           stopTimer = timers.set(LOOK_MS, look);
           return;
@@ -170,11 +137,11 @@ export class SchemaNotes implements EngineEnd {
 
   add(note: SchemaNote, result: Result, mayVary: boolean): void {
     this.#keep(note, result, this.#commands.nextIndex + this.#commands.remaining);
-    if (this.#host.start.takesSchemaNotes !== true) return;
+    if (this.#start.takesSchemaNotes !== true) return;
     this.#holdsSteps ||= mayVary;
     this.#unrecorded += 1;
     if (this.#unsent.push({ type: MessageType.ProposeSchemaNote, note, result }) === 1)
-      this.#host.environment.turns.whenQuiet(() => this.flush());
+      this.#environment.turns.whenQuiet(() => this.flush());
   }
 
   #keep(note: SchemaNote, result: Result, beforeCommand: number): void {
@@ -183,37 +150,21 @@ export class SchemaNotes implements EngineEnd {
     this.#bySubject.set(note.subject, { ...first, note, result });
   }
 
-  /** Returns true if the message tells that a note of this attempt is durable. */
-  acknowledge(message: EngineMessage): boolean {
-    if (!isNote(message)) return false;
+  /** Call when a note of this attempt is durable. Calls `resume` when steps no longer have to wait for notes. */
+  acknowledged(resume: () => void): void {
     this.#unrecorded -= 1;
-    if (this.#unrecorded > 0 || !this.#holdsSteps) return true;
+    if (this.#unrecorded > 0 || !this.#holdsSteps) return;
     // Not at once: a step that the handler starts now would overtake those that are held.
-    this.#host.environment.turns.whenQuiet(() => {
+    this.#environment.turns.whenQuiet(() => {
       if (this.#unrecorded > 0) return;
       this.#holdsSteps = false;
-      this.#host.resumed();
+      resume();
     });
-    return true;
   }
 
   flush(): void {
     if (this.#unsent.length === 0 || this.#isClosed || this.#commands.remaining > 0) return;
     for (const message of this.#unsent.splice(0)) this.#engine.receive(message);
-  }
-
-  receive(message: SdkMessage): void {
-    if (message.type !== MessageType.Output && message.type !== MessageType.End) this.flush();
-    // Where no acknowledgement arrives, the steps that wait for a note start in the next attempt.
-    const wakes =
-      message.type === MessageType.Suspension &&
-      this.#holdsSteps &&
-      this.#host.awaited().some(({ kind }) => kind === "run");
-    this.#engine.receive(wakes ? { ...message, signals: [...message.signals, SCHEMA_SIGNAL] } : message);
-  }
-
-  closed(reason: string): void {
-    this.#engine.closed(reason);
   }
 
   /** The error that ends the attempt. After a mismatch nothing is noted, and a schema that may be its cause is named instead. */

@@ -3,8 +3,19 @@
  * itself: what it sends depends only on the messages it gets, on the handler, and on its environment.
  *
  * Why a replay has the same outcome as the first run: the handler gets its notifications one at a time, in the order of the
- * journal, each after all code that the one before has started has run (`inbox.ts`). So its commands are a function of the
- * notifications before them, whatever combination of promises it awaits.
+ * journal, each after all code that the one before has started has run. Notifications of the stored journal ("known") and live
+ * ones pass through the same queue by the same rule. So the handler's commands are a function of the notifications before them,
+ * whatever combination of promises it awaits.
+ *
+ * The sections follow an attempt, and each begins with its own state:
+ *
+ * 1. Messages of the engine: the journal is loaded, and the handler is called.
+ * 2. Notifications are delivered.
+ * 3. The handler issues commands, which are compared with the journal or sent.
+ * 4. A cancel rejects what the handler waits for.
+ * 5. The handler ends: its result is recorded, or its steps are undone.
+ * 6. The attempt ends before the handler, which only waits.
+ * 7. The attempt fails, and the session is closed.
  */
 import {
   ABORT_TIMEOUT,
@@ -12,41 +23,65 @@ import {
   HANDED_OVER,
   KILLED,
   MessageType,
+  SCHEMA_SIGNAL,
+  UNDO_PREFIX,
+  type AwaitingSet,
   type Command,
   type EngineEnd,
   type EngineMessage,
   type ErrorMessage,
   type InputCommand,
   type Notification,
+  type RunAckMessage,
   type SdkEnd,
   type SdkMessage,
   type StartMessage,
 } from "@holdfast/protocol";
 
-import type { RunOptions, StepContext } from "../context.ts";
+import type { RunOptions, StepContext, Undo } from "../context.ts";
 import { retryAfterMs } from "../definition/retry.ts";
-import { CancelledError, NestedOperationError, readable, terminalErrorOf, TimeoutError } from "../errors.ts";
-import type { StandardSchema } from "../standard-schema.ts";
-import { handlerError, protocolViolation } from "./attempt-error.ts";
-import type { CallSites, Entry } from "./call-site.ts";
-import { CommandStream, type CommandStreamHost, type IssuedCommand } from "./command-stream.ts";
-import { DurablePromise } from "./durable-promise.ts";
-import { EarlyEnd, handOver, type EarlyEndHost } from "./early-end.ts";
+import {
+  CancelledError,
+  NestedOperationError,
+  PauseError,
+  readable,
+  terminalErrorOf,
+  TimeoutError,
+  UnawaitedOperationError,
+  type TerminalError,
+} from "../errors.ts";
+import { describeIssues, validate, type StandardSchema } from "../standard-schema.ts";
+import { Commands, type CallSites, type Entry, type IssuedCommand } from "./commands.ts";
 import type { Environment } from "./environment.ts";
-import { logFailedAttempt, logFailedStep, logLateCall, logUnhandled, logWarning } from "./failure-log.ts";
-import { FencingTokens } from "./fencing-tokens.ts";
-import { finishHandler, type FinishHost, type Outcome, type Undoable } from "./finish.ts";
-import { Inbox, isIncoming, type Incoming, type InboxReader } from "./inbox.ts";
-import { LazyAbort } from "./lazy-abort.ts";
-import { groupOf } from "./left-executions.ts";
-import { queueMicrotask } from "./microtask.ts";
-import { OperationTable } from "./operation-table.ts";
-import { describeOperation, Operation, type Awaited, type OperationKind, type Reader } from "./operation.ts";
-import type { RejectionListener } from "./rejection-guard.ts";
-import { RunStep, type StepHost } from "./run-step.ts";
+import { groupOf } from "./executions.ts";
+import {
+  didNothing,
+  failureOf,
+  handlerError,
+  logFailedAttempt,
+  logFailedStep,
+  logLateCall,
+  logUnhandled,
+  logWarning,
+  messageOf,
+  protocolViolation,
+  USER_ERROR,
+  withNotUndone,
+} from "./failure.ts";
+import {
+  describeOperation,
+  Operation,
+  OperationTable,
+  type Awaited,
+  type DurablePromise,
+  type OperationKind,
+  type Reader,
+} from "./operations.ts";
 import { isNote, SchemaNotes } from "./schema-notes.ts";
-import { Steps, valueFor } from "./steps.ts";
+import { RunStep, Steps } from "./steps.ts";
 import { StoredValues } from "./stored-values.ts";
+import { decideEnd, type EndDecision } from "./suspension.ts";
+import { queueMicrotask } from "./turns.ts";
 
 /** The handler that a session runs. */
 export interface Program {
@@ -58,78 +93,101 @@ export interface Program {
   invoke(session: Session, input: InputCommand): unknown;
 }
 
-export class Session
-  implements SdkEnd, StepHost, InboxReader, FinishHost, CommandStreamHost, EarlyEndHost, RejectionListener
-{
+/**
+ * Messages that are delivered in order. The acknowledgement of a step's result takes the place that the step's completion has in
+ * a replay.
+ */
+type Incoming = Notification | RunAckMessage;
+
+type Outcome =
+  | { readonly kind: "returned"; readonly value: unknown }
+  /** The invocation fails with this error. */
+  | { readonly kind: "failed"; readonly error: TerminalError }
+  /** The attempt fails. The invocation is retried or paused. */
+  | { readonly kind: "threw"; readonly error: unknown };
+
+/** A step that is undone when the invocation fails. */
+interface Undoable {
+  readonly step: RunStep;
+  readonly undo: NonNullable<RunOptions<unknown>["undo"]>;
+}
+
+export class Session implements SdkEnd {
   readonly start: StartMessage;
   readonly environment: Environment;
-  readonly group: string;
-  readonly values: StoredValues = new StoredValues(this);
-  /** Steps with an undo function, in the order in which they started. */
-  readonly undoables: Undoable[] = [];
-  isDraining = false;
+  readonly values: StoredValues;
   readonly notes: SchemaNotes;
   readonly #engine: EngineEnd;
   readonly #program: Program;
-  readonly #commands: CommandStream;
+  readonly #commands: Commands;
   readonly #operations = new OperationTable();
-  readonly #inbox: Inbox;
-  readonly #steps = new Steps(() => this.notes.holdsSteps);
-  readonly #earlyEnd = new EarlyEnd(this);
-  readonly #fencingTokens: FencingTokens;
-  #entriesMissing: number;
-  #input: InputCommand | undefined = undefined;
+  readonly #steps: Steps;
   #isOver = false;
-  /** The handler has returned, and its result is being recorded. Abandoned branches of the handler can issue nothing any more. */
-  #isFinishing = false;
-  /** The handler has ended for good, and no later call of `ctx` has been reported yet. */
-  #reportsLateCall = false;
-  /** What the handler threw, while steps that it left behind are still running. */
-  #failure: ErrorMessage | undefined = undefined;
-  /** A command or the result of a step was sent. */
-  #hasAddedEntries = false;
-  #isCancelPending = false;
-  #guardDepth = 0;
-  #lastCompletionId = 0;
-  readonly #abort = new LazyAbort();
 
   constructor(start: StartMessage, engine: EngineEnd, environment: Environment, program: Program) {
     this.start = start;
     this.environment = environment;
-    this.group = groupOf(start, program.isExclusive);
+    this.#engine = engine;
     this.#program = program;
-    this.#inbox = new Inbox(environment.turns, this);
-    this.#commands = new CommandStream(this);
-    this.notes = new SchemaNotes(this, engine, this.#commands, this.#inbox);
-    this.#engine = this.notes;
+    this.values = new StoredValues(start, environment, (error) => this.failWith(error));
+    this.#commands = new Commands(start, environment, program.callSites);
+    this.notes = new SchemaNotes(start, environment, engine, this.#commands);
+    this.#steps = new Steps(
+      {
+        start,
+        environment,
+        group: groupOf(start, program.isExclusive),
+        values: this.values,
+        send: (message) => this.#send(message),
+        changed: (step) => this.#stepChanged(step),
+      },
+      this.notes,
+    );
     this.#entriesMissing = start.knownEntries;
-    this.#fencingTokens = new FencingTokens(start);
     environment.left.attemptBegins(this);
     if (start.knownEntries < 1) this.#refuse("a journal has at least one entry, the input");
   }
 
-  // -- the engine's side -----------------------------------------------------------------------------------------------
+  get invocationId(): string {
+    return this.start.invocationId;
+  }
+
+  warn(message: string): void {
+    logWarning(this, message);
+  }
+
+  unhandledRejection(reason: unknown): void {
+    logUnhandled(this, reason);
+  }
+
+  // -- 1. messages of the engine ----------------------------------------------------------------------------------------
+
+  #entriesMissing: number;
+  #input: InputCommand | undefined = undefined;
 
   receive(message: EngineMessage): void {
     if (this.#isOver) return;
     if (message.type === MessageType.SuspendRequest) {
-      this.isDraining ||= message.drains === true;
-      this.#earlyEnd.request();
+      this.#steps.isDraining ||= message.drains === true;
+      this.#isSuspendRequested = true;
+      this.#decideWhenQuiet();
     } else if (message.type === MessageType.AwaitingRequest) {
       this.environment.turns.whenQuiet(() => this.#tellAwaited());
     } else if (message.type === MessageType.Start) {
       this.#refuse("a second Start");
     } else if (this.#entriesMissing > 0) {
       this.#load(message);
+    } else if (isNote(message)) {
+      this.notes.acknowledged(() => this.#resume());
     } else if (isIncoming(message)) {
-      if (!this.notes.acknowledge(message)) this.#inbox.push(message);
+      this.#push(message);
     } else {
       this.#refuse("a command that is not part of the journal");
     }
   }
 
   #tellAwaited(): void {
-    this.send({ type: MessageType.Awaiting, ...this.#operations.awaitingSet(this.#operations.awaited()) });
+    this.#send({ type: MessageType.Awaiting, ...this.#operations.awaitingSet(this.#operations.awaited()) });
   }
 
   abort(reason: string): void {
@@ -142,7 +200,7 @@ export class Session
   #load(message: EngineMessage): void {
     this.#entriesMissing -= 1;
     if (isNote(message)) this.notes.load(message);
-    else if (isIncoming(message)) this.#inbox.load(message);
+    else if (isIncoming(message)) this.#loadNotification(message);
     else if (message.type === MessageType.Input) this.#input = message;
     else this.#commands.load(message as Command);
     if (this.#entriesMissing === 0) queueMicrotask(() => this.#begin());
@@ -155,46 +213,117 @@ export class Session
       this.#end(protocolViolation("a journal without an input"));
       return;
     }
-    if (this.#inbox.known === 0 && this.#commands.remaining === 0) this.#steps.release();
+    if (this.#known === 0 && this.#commands.remaining === 0) this.#steps.release();
     const { contexts } = this.environment;
     const invoke = (): unknown => this.#program.invoke(this, input);
     let result: unknown;
     try {
       result = contexts === undefined ? invoke() : contexts.runHandler(this, invoke);
     } catch (error) {
-      this.finish({ kind: "threw", error });
+      this.#finish({ kind: "threw", error });
       return;
     }
     Promise.resolve(result).then(
-      (value) => this.finish({ kind: "returned", value }),
-      (error: unknown) => this.finish({ kind: "threw", error }),
+      (value) => this.#finish({ kind: "returned", value }),
+      (error: unknown) => this.#finish({ kind: "threw", error }),
     );
   }
 
+  // -- 2. notifications -------------------------------------------------------------------------------------------------
+
+  /** Delivered entries are cleared at once, because a journal can hold a million. */
+  readonly #queue: Array<Incoming | undefined> = [];
+  #next = 0;
+  /** Number of known notifications that have not been delivered. */
+  #known = 0;
+  #hasHandlerStarted = false;
+  #isDeliveryScheduled = false;
+  /** Round of `Turns` in which the handler last got something. */
+  #turn = 0;
+  /** Number of promises of `inTurn` that have not had their turn, and the turn of the last one. */
+  #holds = 0;
+  #lastHold: Promise<unknown> | undefined = undefined;
+
+  /** Call when the handler has been called: from now on it gets notifications. */
   handlerStarted(): void {
-    this.#inbox.open();
-    if (!this.#steps.mayStart && this.#inbox.known === 0) {
-      this.environment.turns.whenQuiet(() => this.knownDelivered());
+    this.#hasHandlerStarted = true;
+    this.#turn = this.environment.turns.touch();
+    if (this.#hasUndelivered) this.#deliverWhenQuiet();
+    if (!this.#steps.mayStart) this.#checkReplayWhenQuiet();
+  }
+
+  get #hasUndelivered(): boolean {
+    return this.#next < this.#queue.length || this.#operations.named.hasWanted;
+  }
+
+  /** True while code that the last delivery started may still have to run. */
+  get #isInMotion(): boolean {
+    return !this.environment.turns.isOver(this.#turn);
+  }
+
+  #loadNotification(message: Incoming): void {
+    this.#enqueue(message);
+    this.#known += 1;
+  }
+
+  /** Appends a live notification. The engine calls this, so it must not be called back from here. */
+  #push(message: Incoming): void {
+    this.#enqueue(message);
+    if (!this.#hasHandlerStarted || this.#isDeliveryScheduled || this.#holds > 0) return;
+    if (!this.#isInMotion && !mayAnswer(message)) this.#deliverNext();
+    else this.#deliverWhenQuiet();
+  }
+
+  #enqueue(message: Incoming): void {
+    this.#queue.push(message);
+    if (isCancel(message)) this.#cancelsAhead += 1;
+  }
+
+  /** Call when a hold has ended, or when a new wait may want a signal that was delivered early. */
+  #continueDeliveries(): void {
+    if (this.#hasHandlerStarted && !this.#isOver && !this.#isDeliveryScheduled && this.#hasUndelivered)
+      this.#deliverWhenQuiet();
+  }
+
+  #deliverWhenQuiet(): void {
+    this.#isDeliveryScheduled = true;
+    this.environment.turns.whenQuiet(() => {
+      this.#isDeliveryScheduled = false;
+      if (this.#isOver || !this.#hasUndelivered || this.#holds > 0) return;
+      this.#deliverNext();
+      if (this.#hasUndelivered) this.#deliverWhenQuiet();
+    });
+  }
+
+  #deliverNext(): void {
+    if (this.#operations.named.hasWanted) {
+      this.#beginRound();
+      this.#operations.named.deliverWanted();
+      this.#reconsiderEnd();
+      return;
     }
-  }
-
-  get hasWanted(): boolean {
-    return this.#operations.named.hasWanted;
-  }
-
-  deliverWanted(): void {
-    this.#operations.beginRound();
-    this.#operations.named.deliverWanted();
-    this.#earlyEnd.lookAgain();
-  }
-
-  deliver(message: Incoming): void {
-    this.#operations.beginRound();
+    const message = this.#queue[this.#next];
+    if (message === undefined) return;
+    this.#queue[this.#next] = undefined;
+    this.#next += 1;
+    if (this.#next === this.#queue.length) {
+      this.#queue.length = 0;
+      this.#next = 0;
+    }
+    this.#beginRound();
     this.#commands.delivers("completionId" in message ? message.completionId : 0);
     if (message.type === MessageType.RunAck) this.#acknowledge(message.completionId);
-    else if (message.type === MessageType.Signal && message.index === CANCEL_SIGNAL) this.#cancel();
+    else if (isCancel(message)) this.#cancel();
     else this.#settle(message);
-    this.#earlyEnd.lookAgain();
+    this.#reconsiderEnd();
+    if (this.#known === 0) return;
+    this.#known -= 1;
+    this.#checkReplayWhenQuiet();
+  }
+
+  #beginRound(): void {
+    this.#turn = this.environment.turns.touch();
+    this.#operations.beginRound();
   }
 
   #settle(notification: Notification): void {
@@ -214,55 +343,54 @@ export class Session
       this.#refuse(`an acknowledgement of step ${completionId}, for which nothing was proposed`);
       return;
     }
-    this.#fencingTokens.acknowledged(completionId);
+    this.#steps.fencingTokens.acknowledged(completionId);
     this.#steps.settled(step);
     this.#operations.complete(completionId, step.proposal);
   }
 
   /**
-   * Every known notification has been delivered. If the code has also issued all recorded commands, steps without a result start
-   * now.
+   * Delivers nothing until `work` has ended, and lets the handler go on with its outcome in a round of its own. So the time that an
+   * asynchronous schema takes decides no race.
    */
-  knownDelivered(): void {
-    if (this.#isOver || this.#inbox.isHeld || !this.#commands.checkComplete()) return;
-    this.notes.flush();
-    this.#steps.release();
-    this.#earlyEnd.lookAgain();
+  async inTurn<Value>(work: Promise<Value>): Promise<Value> {
+    this.#holds += 1;
+    const turn = Promise.allSettled([this.#lastHold, work]).then(() => this.#whenQuiet());
+    this.#lastHold = turn;
+    await turn;
+    this.#holds -= 1;
+    this.#turn = this.environment.turns.touch();
+    this.#continueDeliveries();
+    this.#resume();
+    return await work;
   }
 
-  resumed(): void {
+  /** Goes on after a schema has held up deliveries, or its note has held up steps. */
+  #resume(): void {
     // At once: a suspension in between would wait for a step that no attempt is executing.
     if (this.#steps.mayStart) this.#steps.release();
-    if (this.#inbox.known === 0) this.environment.turns.whenQuiet(() => this.knownDelivered());
+    this.#checkReplayWhenQuiet();
   }
 
-  describeAwaited(): string {
-    return this.#operations.awaited().map(describeOperation).join(", ");
+  /** Resolves when all code that can run now has run. */
+  #whenQuiet(): Promise<void> {
+    return new Promise((resolve) => this.environment.turns.whenQuiet(resolve));
   }
 
-  // -- the handler's side ----------------------------------------------------------------------------------------------
+  // -- 3. commands ------------------------------------------------------------------------------------------------------
 
-  get callSites(): CallSites {
-    return this.#program.callSites;
-  }
+  #lastCompletionId = 0;
+  /** A command or the result of a step was sent. */
+  #hasAddedEntries = false;
+  #stopGrace: (() => void) | undefined = undefined;
 
   /** True while the handler only repeats what earlier attempts did. */
   get isReplaying(): boolean {
-    return this.#commands.remaining > 0 || this.#inbox.known > 0;
-  }
-
-  get invocationId(): string {
-    return this.start.invocationId;
-  }
-
-  /** Aborts when the attempt ends before the handler returns. */
-  get abortSignal(): AbortSignal {
-    return this.#abort.signal;
+    return this.#commands.remaining > 0 || this.#known > 0;
   }
 
   /** Throws a NestedOperationError if `ctx` is used inside a step. Reports the first use after the end of the handler. */
   assertOutsideStep(what: string): void {
-    if (this.#guardDepth > 0 || this.environment.contexts?.step() === this)
+    if (this.#steps.isInside)
       throw new NestedOperationError(
         `${what} was used inside the function of a ctx.run. A step is recorded as a whole, so nothing in it can be durable by ` +
           "itself: call it before or after the step, and pass the result in.",
@@ -299,13 +427,17 @@ export class Session
    */
   issue(command: IssuedCommand, entry?: Entry): Command | undefined {
     if (this.#ignores(entry)) return undefined;
-    const wasReplay = this.#commands.remaining > 0;
-    this.#hasAddedEntries ||= !wasReplay;
-    const issued = this.#commands.issue(command, entry);
-    if (wasReplay && this.#commands.remaining === 0 && this.#inbox.known === 0) {
-      this.environment.turns.whenQuiet(() => this.knownDelivered());
+    const recorded = this.#commands.peek();
+    if (recorded === undefined) {
+      this.#hasAddedEntries = true;
+      this.#commands.add(command, entry);
+      this.#send(command);
+      return command;
     }
-    return issued;
+    const mismatch = this.#commands.match(recorded, command, entry);
+    if (mismatch !== undefined) this.#fail(mismatch);
+    if (this.#commands.remaining === 0) this.#checkReplayWhenQuiet();
+    return mismatch === undefined ? recorded : undefined;
   }
 
   /**
@@ -327,7 +459,7 @@ export class Session
     if (issued.type === MessageType.Sleep) {
       const { now, elapsed } = this.environment;
       operation.endsAt = elapsed() + issued.wakeUpAt - now();
-      this.#earlyEnd.noteWait(operation.endsAt);
+      this.#noteWait(operation.endsAt);
     }
     this.#operations.add(operation as Operation);
     return operation;
@@ -338,7 +470,7 @@ export class Session
     const operation = new Operation(kind, name, awaits, read);
     if (!this.#isOver && !this.#rejectIfCancelled(operation as Operation)) {
       this.#operations.add(operation as Operation);
-      if (awaits.kind === "named signal") this.#inbox.lookAgain();
+      if (awaits.kind === "named signal") this.#continueDeliveries();
     }
     return operation;
   }
@@ -357,12 +489,12 @@ export class Session
     const operation = new Operation("run", name, { kind: "completion", id: completionId }, read);
     if (this.#rejectIfCancelled(operation)) return operation.promise;
     const mayStartLater = options !== undefined || !this.#steps.mayStart || this.notes.holdsSteps;
-    const step = new RunStep(this, operation, {
+    const step = new RunStep(this.#steps, operation, {
       run,
       options,
       place,
       completionId,
-      keptKey: this.#commands.keyOfStep(name, completionId),
+      keptKey: this.#steps.keyOf(name, completionId),
       commandIndex: this.#commands.nextIndex,
       failures: valueFor(this.start.stepFailures, completionId),
       // Where results arrive within the attempt, few attempts begin before the back-off is over. There the step is executed at once.
@@ -374,55 +506,93 @@ export class Session
       return operation.promise;
     operation.step = step;
     this.#operations.add(operation);
-    if (options?.undo !== undefined) this.undoables.push({ step, undo: options.undo });
+    if (options?.undo !== undefined) this.#undoables.push({ step, undo: options.undo });
     if (operation.isSettled) return operation.promise;
     this.#steps.add(step);
-    if (this.notes.holdsSteps) this.#earlyEnd.lookAgain();
+    if (this.notes.holdsSteps) this.#reconsiderEnd();
     return operation.promise;
   }
 
-  send(message: SdkMessage): void {
-    if (!this.#isOver) this.#engine.receive(message);
-  }
-
-  callStep(run: (step: StepContext) => unknown, step: StepContext): unknown {
-    const { contexts } = this.environment;
-    this.#guardDepth += 1;
-    try {
-      return contexts === undefined ? run(step) : contexts.runStep(this, run, step);
-    } finally {
-      this.#guardDepth -= 1;
-    }
-  }
-
-  nextFencingToken(): number {
-    return this.#fencingTokens.next();
-  }
-
-  warn(message: string): void {
-    logWarning(this, message);
-  }
-
-  stepChanged(step: RunStep): void {
+  #stepChanged(step: RunStep): void {
     if (step.state === "backing off") {
-      this.#earlyEnd.noteWait(step.retryAt);
-      logFailedStep(this, step);
+      this.#noteWait(step.retryAt);
+      logFailedStep(this, step.name, step.failures, step.lastError);
     }
     if (step.state === "proposed") {
       this.#hasAddedEntries = true;
-      this.#fencingTokens.proposed(step.completionId);
+      this.#steps.fencingTokens.proposed(step.completionId);
     }
     if (this.#failure !== undefined) {
-      this.fail(this.#failure);
+      this.#fail(this.#failure);
       return;
     }
-    if (step.state === "failed") this.#earlyEnd.noteReason();
-    else this.#earlyEnd.lookAgain();
+    if (step.state === "failed") this.#noteReasonToEnd();
+    else this.#reconsiderEnd();
   }
 
-  // -- cancelling ------------------------------------------------------------------------------------------------------
+  #send(message: SdkMessage): void {
+    if (this.#isOver) return;
+    if (message.type !== MessageType.Output) this.notes.flush();
+    this.#engine.receive(message);
+  }
+
+  #checkReplayWhenQuiet(): void {
+    if (this.#known === 0) this.environment.turns.whenQuiet(() => this.#checkReplay());
+  }
+
+  /**
+   * Every known notification has been delivered. If the code has also issued all recorded commands, steps without a result start
+   * now. If not, it may still be awaiting something of its own, so it gets `replayGraceMs` before this counts as a mismatch.
+   */
+  #checkReplay(): void {
+    if (this.#isOver || this.#holds > 0) return;
+    if (this.#commands.remaining > 0) {
+      this.#beginGrace();
+      return;
+    }
+    this.#endGrace();
+    this.notes.flush();
+    this.#steps.release();
+    this.#reconsiderEnd();
+  }
+
+  #beginGrace(): void {
+    this.#stopGrace ??= this.environment.timers.set(this.environment.replayGraceMs, () => {
+      this.#stopGrace = undefined;
+      const recorded = this.#commands.peek();
+      if (recorded === undefined) return;
+      const waitsFor = this.#operations.awaited().map(describeOperation).join(", ");
+      if (waitsFor === "") this.#beginGrace();
+      else this.#fail(this.#commands.mismatch(recorded, { waitsFor }));
+    });
+  }
+
+  #endGrace(): void {
+    this.#stopGrace?.();
+    this.#stopGrace = undefined;
+  }
+
+  // -- 4. cancel --------------------------------------------------------------------------------------------------------
+
+  /** Number of cancels in the queue. */
+  #cancelsAhead = 0;
+  #hadCancel = false;
+  /** A cancel came while the handler waited for nothing. Its next wait gets it. */
+  #isCancelPending = false;
+
+  /** True if the handler will get a cancel. */
+  get isCancelAhead(): boolean {
+    return this.#cancelsAhead > 0;
+  }
+
+  /** True if the handler has got a cancel. */
+  get isCancelBehind(): boolean {
+    return this.#hadCancel;
+  }
 
   #cancel(): void {
+    this.#cancelsAhead -= 1;
+    this.#hadCancel = true;
     if (this.#isFinishing) return; // Undo functions and the like are not interrupted.
     this.#isCancelPending = this.#operations.awaited().length === 0;
     const error = new CancelledError();
@@ -456,13 +626,16 @@ export class Session
     );
   }
 
-  unhandledRejection(reason: unknown): void {
-    logUnhandled(this, reason);
-  }
+  // -- 5. the end of the handler ----------------------------------------------------------------------------------------
 
-  // -- the end ---------------------------------------------------------------------------------------------------------
+  /** Steps with an undo function, in the order in which they started. */
+  readonly #undoables: Undoable[] = [];
+  /** The handler has returned, and its result is being recorded. Abandoned branches of the handler can issue nothing any more. */
+  #isFinishing = false;
+  /** The handler has ended for good, and no later call of `ctx` has been reported yet. */
+  #reportsLateCall = false;
 
-  finish(result: Outcome): void {
+  #finish(result: Outcome): void {
     if (this.#isOver) return;
     this.#isFinishing = true;
     if (result.kind === "returned") this.#isCancelPending = false;
@@ -470,39 +643,229 @@ export class Session
     const terminal = outcome.kind === "threw" ? terminalErrorOf(outcome.error) : undefined;
     this.#reportsLateCall = outcome.kind === "returned" || terminal !== undefined;
     if (terminal !== undefined) this.#steps.drop(terminal);
-    // finishHandler reports its own errors.
-    void finishHandler(
-      this,
-      terminal === undefined ? outcome : { kind: "failed", error: terminal },
-      this.#program.output,
-    );
+    // It reports its own errors.
+    void this.#conclude(terminal === undefined ? outcome : { kind: "failed", error: terminal });
   }
 
-  whenQuiet(): Promise<void> {
-    return new Promise((resolve) => this.environment.turns.whenQuiet(resolve));
+  async #conclude(outcome: Outcome): Promise<void> {
+    const { output } = this.#program;
+    try {
+      // An attempt was lost between its output and its end. Schemas may answer differently now, and the output stays.
+      const recorded = output !== undefined || this.notes.hasJudged ? this.peekRecorded() : undefined;
+      if (recorded?.type === MessageType.Output && outcome.kind !== "threw") {
+        this.issue(recorded);
+        this.#complete();
+      } else if (outcome.kind === "returned") await this.#succeedOrCancel(outcome.value);
+      else if (outcome.kind === "failed") await this.#failTerminally(outcome.error);
+      else throw outcome.error;
+    } catch (error) {
+      this.failWith(error);
+    }
   }
 
-  /** In the order of creation. */
-  unsettledOperations(): readonly Operation[] {
-    return this.#operations.unsettled();
+  /** The handler has no wait left at which a cancel could reach it. So if its result cannot be recorded, the cancel takes effect here. */
+  async #succeedOrCancel(value: unknown): Promise<void> {
+    const isCancelled = (): boolean => this.isCancelAhead || this.isCancelBehind;
+    const next = this.peekRecorded();
+    // An undo that has begun goes on, also if the result would fit now.
+    const isUndoing = next?.type === MessageType.Run && next.name?.startsWith(UNDO_PREFIX) === true;
+    try {
+      if (!isUndoing || !isCancelled()) return await this.#succeed(value);
+    } catch (error) {
+      if (!isCancelled()) throw error;
+      this.warn(`cancelled, because the result cannot be recorded: ${messageOf(error)}`);
+    }
+    this.#finish({ kind: "threw", error: new CancelledError() });
   }
 
-  forgetWaits(): void {
+  async #succeed(value: unknown): Promise<void> {
+    // A branch of the handler may still be running and about to await the operation.
+    if (forgottenOf(this.#operations.unsettled()) !== undefined) await this.#whenQuiet();
+    refuseForgotten(forgottenOf(this.#operations.unsettled()));
+    this.#forgetWaits();
+    const { output } = this.#program;
+    const checked = output === undefined ? { value } : await this.#checkResult(output, value);
+    if (checked.issues !== undefined) {
+      throw new PauseError(
+        `the result does not fit the handler's output schema: ${describeIssues(checked.issues)}`,
+      );
+    }
+    const bytes = this.values.encode(checked.value, "result of the handler", this.values.output());
+    this.issue({ type: MessageType.Output, result: { kind: "value", value: bytes } });
+    this.#complete();
+  }
+
+  #checkResult(output: StandardSchema, value: unknown): ReturnType<typeof validate> {
+    const answer = validate(output, value);
+    return answer instanceof Promise ? this.notes.inTime(answer, "the result") : answer;
+  }
+
+  async #failTerminally(error: TerminalError): Promise<void> {
+    this.#forgetWaits();
+    const notUndone: string[] = [];
+    for (const undoable of this.#undoables.toReversed()) {
+      if (didNothing(undoable.step.outcome)) continue;
+      const failed = await this.#undo(undoable);
+      if (failed !== undefined) notUndone.push(`${undoable.step.name}: ${failed.message}`);
+    }
+    const failure = failureOf(error);
+    if (notUndone.length > 0) this.warn(`not undone, and left as it is: ${notUndone.join("; ")}`);
+    this.issue({
+      type: MessageType.Output,
+      result: { kind: "failure", failure: withNotUndone(failure, notUndone) },
+    });
+    this.#complete();
+  }
+
+  /** Undoes a step. Resolves with the error if the undo function threw a TerminalError, else with undefined. */
+  async #undo({ step, undo: given }: Undoable): Promise<TerminalError | undefined> {
+    const { run: take, ...options } = typeof given === "function" ? { run: given } : given;
+    const run = (execution: StepContext): unknown => {
+      const { outcome } = step;
+      if (didNothing(outcome)) return undefined; // The step's function ended in the meantime, and its failure was recorded.
+      const result =
+        outcome === undefined || outcome.kind === "failure"
+          ? undefined
+          : this.values.reader(step.place)(outcome);
+      return (take as Undo<unknown>)(result, execution);
+    };
+    try {
+      await this.run(UNDO_PREFIX + step.name, run, options, undefined, step);
+      return undefined;
+    } catch (error) {
+      const outcome = terminalErrorOf(error);
+      if (outcome === undefined) throw error;
+      return outcome;
+    }
+  }
+
+  /** Drops all waits: the handler has returned, so nothing continues when they end. */
+  #forgetWaits(): void {
     for (const operation of this.#operations.unsettled()) operation.withdraw();
   }
 
   /** Ends the attempt, and the invocation with its recorded output. */
-  complete(): void {
+  #complete(): void {
     if (this.#isOver) return;
     this.#engine.receive({ type: MessageType.End });
     this.#close(undefined);
-    if (!this.#program.isExclusive) this.environment.left.forget(this.group);
+    if (!this.#program.isExclusive) this.environment.left.forget(this.#steps.group);
+  }
+
+  // -- 6. the early end of the attempt ----------------------------------------------------------------------------------
+
+  /** The engine has asked for a suspension. */
+  #isSuspendRequested = false;
+  /** There is a reason to end the attempt without a request of the engine: a long wait, or a failed step. */
+  #hasReasonToEnd = false;
+  #isDecisionScheduled = false;
+  #stopPatience: (() => void) | undefined = undefined;
+
+  /** Call when a wait begins that ends at `until`, as `Environment.elapsed` counts. A long one is a reason to end the attempt. */
+  #noteWait(until: number): void {
+    const { elapsed, suspendSleepMs } = this.environment;
+    if (until - elapsed() >= suspendSleepMs) this.#noteReasonToEnd();
+  }
+
+  #noteReasonToEnd(): void {
+    this.#hasReasonToEnd = true;
+    this.#decideWhenQuiet();
+  }
+
+  /** Call when something has changed that the decision depends on. */
+  #reconsiderEnd(): void {
+    if (this.#isSuspendRequested || this.#hasReasonToEnd) this.#decideWhenQuiet();
+  }
+
+  #decideWhenQuiet(): void {
+    if (this.#isDecisionScheduled || this.#isOver) return;
+    this.#isDecisionScheduled = true;
+    this.environment.turns.whenQuiet(() => {
+      this.#isDecisionScheduled = false;
+      if (this.#isOver) return;
+      // An earlier callback of the same quiet moment may have delivered a notification.
+      if (this.#isInMotion) this.#decideWhenQuiet();
+      else if (this.#isUpToDate) this.#decide();
+    });
+  }
+
+  /** The replay is over, all notifications were delivered, no schema is running, and no step waits for an acknowledgement to come. */
+  get #isUpToDate(): boolean {
+    if (!this.#steps.mayStart || this.#hasUndelivered || this.#holds > 0) return false;
+    return !(this.notes.holdsSteps && this.environment.acknowledges);
+  }
+
+  #decide(): void {
+    const awaited = this.#steps.withHeld(this.#operations.awaited());
+    const decision = decideEnd({
+      environment: this.environment,
+      awaited,
+      active: this.#steps.active,
+      round: this.#operations.round,
+      isDraining: this.#steps.isDraining,
+      isRequested: this.#isSuspendRequested,
+    });
+    if (decision.kind === "suspend") this.#suspend(this.#operations.awaitingSet(awaited), awaited);
+    else if (decision.kind === "hand over") this.#handOver(awaited);
+    else if (decision.kind === "end") this.#endForStep(decision);
+    else if (decision.lookAgainMs !== undefined) this.#decideIn(decision.lookAgainMs);
+  }
+
+  #decideIn(ms: number): void {
+    this.#stopPatience ??= this.environment.timers.set(ms, () => {
+      this.#stopPatience = undefined;
+      this.#decideWhenQuiet();
+    });
+  }
+
+  #suspend(awaiting: AwaitingSet, awaited: readonly Operation[]): void {
+    // Where no acknowledgement arrives, the steps that wait for a note start in the next attempt.
+    const wakes = this.notes.holdsSteps && awaited.some(({ kind }) => kind === "run");
+    const signals = wakes ? [...awaiting.signals, SCHEMA_SIGNAL] : awaiting.signals;
+    this.#send({ type: MessageType.Suspension, ...awaiting, signals });
+    this.#close(SUSPENDED);
+  }
+
+  /**
+   * Ends an attempt without a failure, so that the next one begins at once. Engines of every version do that after a suspension on
+   * a completion id that is not open. They refuse it if the attempt has added nothing to the journal; such an attempt is given back.
+   */
+  #handOver(awaited: readonly Operation[]): void {
+    if (this.#hasAddedEntries) {
+      this.#suspend({ completions: [this.#lastCompletionId + 1], signals: [], namedSignals: [] }, awaited);
+      return;
+    }
+    this.#engine.closed("this process is shutting down");
+    this.#close(SUSPENDED);
+  }
+
+  #endForStep({ error, others, isNews }: Extract<EndDecision, { readonly kind: "end" }>): void {
+    const awaiting = others.length === 0 ? {} : { awaiting: this.#operations.awaitingSet(others) };
+    this.#end({ ...error, ...awaiting });
+    if (isNews) logFailedAttempt(this, error);
+  }
+
+  // -- 7. failure, and the close ----------------------------------------------------------------------------------------
+
+  /** What the handler threw, while steps that it left behind are still running. */
+  #failure: ErrorMessage | undefined = undefined;
+  /** Made when the handler asks for its signal, because most handlers never do. */
+  #abortController: AbortController | undefined = undefined;
+  #abortReason: Error | undefined = undefined;
+
+  /** Aborts when the attempt ends before the handler returns. */
+  get abortSignal(): AbortSignal {
+    if (this.#abortController === undefined) {
+      this.#abortController = new AbortController();
+      if (this.#abortReason !== undefined) this.#abortController.abort(this.#abortReason);
+    }
+    return this.#abortController.signal;
   }
 
   /** Ends the attempt with an error that is not the outcome of the invocation. */
   failWith(thrown: unknown): void {
     const error = readable(thrown);
-    this.fail(
+    this.#fail(
       handlerError(
         error,
         retryAfterMs(error, this.environment.now(), (problem) => this.warn(problem)),
@@ -510,7 +873,7 @@ export class Session
     );
   }
 
-  fail(error: ErrorMessage): void {
+  #fail(error: ErrorMessage): void {
     if (this.#isOver) return;
     if (error.code === USER_ERROR && this.#mustWaitForSteps()) {
       this.#failure = error;
@@ -524,13 +887,14 @@ export class Session
   /** The process may stop soon, so no running step is left to the next attempt. */
   #mustWaitForSteps(): boolean {
     const isRunning = ({ state }: RunStep): boolean => state === "running" || state === "waiting";
-    return (this.isDraining || !this.environment.acknowledges) && this.#steps.active.some(isRunning);
+    return (this.#steps.isDraining || !this.environment.acknowledges) && this.#steps.active.some(isRunning);
   }
 
   #end(error: ErrorMessage): void {
     // The next attempt takes the results of running functions, unless it runs other code. They are handed over before the engine
     // learns of the end, because it then asks which invocations still have functions here.
     if (error.code === USER_ERROR) this.#steps.leave();
+    this.notes.flush();
     this.#engine.receive(error);
     this.#close(new Error(error.message));
   }
@@ -540,41 +904,7 @@ export class Session
    * back from here.
    */
   #refuse(what: string): void {
-    queueMicrotask(() => this.fail(protocolViolation(what)));
-  }
-
-  get isInMotion(): boolean {
-    return this.#inbox.isInMotion;
-  }
-
-  get isUpToDate(): boolean {
-    return this.#steps.mayStart && this.#inbox.isEmpty && !this.notes.isBusy;
-  }
-
-  awaited(): readonly Operation[] {
-    return this.#steps.withHeld(this.#operations.awaited());
-  }
-
-  get round(): number {
-    return this.#operations.round;
-  }
-
-  activeSteps(): readonly RunStep[] {
-    return this.#steps.active;
-  }
-
-  endEarly(decision: Parameters<EarlyEndHost["endEarly"]>[0], awaited: readonly Operation[]): void {
-    if (decision.kind !== "end") {
-      const awaiting = this.#operations.awaitingSet(awaited);
-      if (decision.kind === "suspend") this.#engine.receive({ type: MessageType.Suspension, ...awaiting });
-      else handOver(this.#engine, this.#hasAddedEntries, this.#lastCompletionId + 1);
-      this.#close(SUSPENDED);
-      return;
-    }
-    const { error, others, isNews } = decision;
-    const awaiting = others.length === 0 ? {} : { awaiting: this.#operations.awaitingSet(others) };
-    this.#end({ ...error, ...awaiting });
-    if (isNews) logFailedAttempt(this, error);
+    queueMicrotask(() => this.#fail(protocolViolation(what)));
   }
 
   /**
@@ -584,17 +914,66 @@ export class Session
   #close(abortReason: Error | undefined, blocks = abortReason !== undefined): void {
     this.#isOver = true;
     this.environment.left.attemptEnds(this);
-    this.#inbox.close();
-    this.#commands.close();
+    this.#endGrace();
     this.notes.close();
-    this.#earlyEnd.close();
+    this.#stopPatience?.();
     this.#steps.close(abortReason ?? RETURNED, blocks);
-    if (abortReason !== undefined) this.#abort.abort(abortReason);
+    if (abortReason === undefined) return;
+    this.#abortReason = abortReason;
+    this.#abortController?.abort(abortReason);
   }
 }
-
-const USER_ERROR = 500;
 
 // Created once, because recording a stack would cost more than the rest of an attempt.
 const SUSPENDED = new Error("the attempt was suspended");
 const RETURNED = new Error("the handler has returned");
+
+const FIRST_NOTIFICATION = 0x8000;
+
+function isIncoming(message: EngineMessage): message is Incoming {
+  return message.type === MessageType.RunAck || message.type >= FIRST_NOTIFICATION;
+}
+
+/** True if delivering the message can make the session send something at once. */
+function mayAnswer(message: Incoming): boolean {
+  return isCancel(message) || message.type === MessageType.CallInvocationIdCompletion;
+}
+
+function isCancel(message: Incoming): boolean {
+  return message.type === MessageType.Signal && message.index === CANCEL_SIGNAL;
+}
+
+/** The number that a list of the Start has for a step; 0 if it has none. */
+function valueFor(values: ReadonlyArray<readonly [number, number]>, completionId: number): number {
+  for (const [id, value] of values) if (id === completionId) return value;
+  return 0;
+}
+
+/**
+ * Operations that must not be left unfinished without having been awaited: their outcome would be lost, and most likely an
+ * `await` is missing.
+ */
+const MUST_BE_AWAITED: ReadonlySet<OperationKind> = new Set([
+  "run",
+  "sleep",
+  "call",
+  "promise",
+  "signal",
+  "attach",
+]);
+
+function forgottenOf(unsettled: readonly Operation[]): Operation | undefined {
+  return unsettled.find(({ kind, promise }) => MUST_BE_AWAITED.has(kind) && !promise.awaited);
+}
+
+function refuseForgotten(forgotten: Operation | undefined): void {
+  if (forgotten === undefined) return;
+  const what = describeOperation(forgotten);
+  const instead =
+    forgotten.kind === "call"
+      ? "write `await` before it, or use ctx.send if its result is not needed"
+      : "write `await` before it";
+  throw new UnawaitedOperationError(
+    `the handler returned while ${what} was still running and had never been awaited: ${instead}.`,
+  );
+}

@@ -1,18 +1,83 @@
-/** Steps of an attempt without a recorded result: held back until the replay is over, or running. */
-import type { Operation } from "./operation.ts";
-import type { RunStep } from "./run-step.ts";
+/** Steps (`ctx.run`): when their functions start, how they are retried, and how their results are proposed. */
+import {
+  ErrorBehavior,
+  formatDuration,
+  MessageType,
+  StepKeys,
+  type ErrorMessage,
+  type NotificationResult,
+  type Result,
+  type SdkMessage,
+  type StartMessage,
+} from "@holdfast/protocol";
 
+import type { RunOptions, StepContext } from "../context.ts";
+import { intervalMs, waitMs } from "../definition/durations.ts";
+import { retryAfterMs, retryDelayMs, stepRetryPolicy, type StepRetryPolicy } from "../definition/retry.ts";
+import {
+  isPauseError,
+  PauseError,
+  StepExhaustedError,
+  terminalErrorOf,
+  TimeoutError,
+  type TerminalError,
+} from "../errors.ts";
+import type { CapturedContext } from "./async-contexts.ts";
+import type { Environment, ValuePlace } from "./environment.ts";
+import { Execution, FencingTokens, whenAllAtRest, type ExecutionEnd } from "./executions.ts";
+import {
+  describeError,
+  failureOf,
+  logWarning,
+  markRetried,
+  markUnsure,
+  messageOf,
+  stackOf,
+  USER_ERROR,
+} from "./failure.ts";
+import type { Operation } from "./operations.ts";
+import type { SchemaNotes } from "./schema-notes.ts";
+import type { StoredValues } from "./stored-values.ts";
+
+/** The steps of an attempt that have no recorded result, and what they share. */
 export class Steps {
+  readonly start: StartMessage;
+  readonly environment: Environment;
+  /** Group whose executions must not run at the same time, see `LeftExecutions`. */
+  readonly group: string;
+  readonly values: StoredValues;
+  readonly fencingTokens: FencingTokens;
+  readonly send: (message: SdkMessage) => void;
+  /** Called when the state of a step has changed, because the end of the attempt can depend on it. */
+  readonly changed: (step: RunStep) => void;
+  /** No function begins any more in this attempt. */
+  isDraining = false;
+  /** While the notes hold steps, these wait after the replay too. `release` starts them. */
+  readonly #notes: SchemaNotes;
   /** Steps that have started and are neither settled nor dropped. */
   readonly #active = new Set<RunStep>();
   #held: RunStep[] = [];
   #mayStart = false;
   #isClosed = false;
-  readonly #mustWait: () => boolean;
+  #callDepth = 0;
+  #keys: StepKeys | undefined = undefined;
 
-  /** @param mustWait While it returns true, steps are held back after the replay too. `release` starts them. */
-  constructor(mustWait: () => boolean) {
-    this.#mustWait = mustWait;
+  constructor(
+    of: Pick<Steps, "start" | "environment" | "group" | "values" | "send" | "changed">,
+    notes: SchemaNotes,
+  ) {
+    this.start = of.start;
+    this.environment = of.environment;
+    this.group = of.group;
+    this.values = of.values;
+    this.fencingTokens = new FencingTokens(of.start);
+    this.send = of.send;
+    this.changed = of.changed;
+    this.#notes = notes;
+  }
+
+  get invocationId(): string {
+    return this.start.invocationId;
   }
 
   get active(): readonly RunStep[] {
@@ -26,14 +91,14 @@ export class Steps {
 
   /** Starts a step, but not before the replay is over: a later entry of the journal may hold its result. */
   add(step: RunStep): void {
-    if (this.#mayStart && !this.#mustWait()) this.#start(step);
+    if (this.#mayStart && !this.#notes.holdsSteps) this.#start(step);
     else this.#held.push(step);
   }
 
   /** Call when the replay is over: starts the steps that were held back. */
   release(): void {
     this.#mayStart = true;
-    if (this.#mustWait()) return;
+    if (this.#notes.holdsSteps) return;
     const held = this.#held;
     this.#held = [];
     for (const step of held) {
@@ -42,9 +107,9 @@ export class Steps {
     }
   }
 
-  /** Adds the steps that `mustWait` holds back. They count as awaited, because they would be running by now. */
+  /** Adds the steps that wait for a note. They count as awaited, because they would be running by now. */
   withHeld(awaited: readonly Operation[]): readonly Operation[] {
-    if (!this.#mustWait()) return awaited;
+    if (!this.#notes.holdsSteps) return awaited;
     const held = this.#held.map(({ operation }) => operation).filter(({ isSettled }) => !isSettled);
     return [...new Set([...awaited, ...held])];
   }
@@ -77,6 +142,30 @@ export class Steps {
     this.#held = [];
   }
 
+  /** Call once for each step. Undefined if its idempotency key follows from the invocation's id. */
+  keyOf(name: string, completionId: number): string | undefined {
+    const { invocationId, keptKeys } = this.start;
+    if (keptKeys === undefined || completionId === 0) return undefined;
+    this.#keys ??= new StepKeys(invocationId, keptKeys);
+    return this.#keys.next(name, completionId);
+  }
+
+  /** Calls the function of a step, so that uses of `ctx` in it are noticed. */
+  call(run: (step: StepContext) => unknown, step: StepContext): unknown {
+    const { contexts } = this.environment;
+    this.#callDepth += 1;
+    try {
+      return contexts === undefined ? run(step) : contexts.runStep(this, run, step);
+    } finally {
+      this.#callDepth -= 1;
+    }
+  }
+
+  /** True if the calling code belongs to the function of one of these steps. */
+  get isInside(): boolean {
+    return this.#callDepth > 0 || this.environment.contexts?.step() === this;
+  }
+
   #start(step: RunStep): void {
     this.#active.add(step);
     step.start();
@@ -85,8 +174,396 @@ export class Steps {
 
 const RECORDED = new Error("the result of this step has been recorded already");
 
-/** The number that a list of the Start has for a step; 0 if it has none. */
-export function valueFor(values: ReadonlyArray<readonly [number, number]>, completionId: number): number {
-  for (const [id, value] of values) if (id === completionId) return value;
-  return 0;
+/**
+ * - held: the replay is not over.
+ * - waiting: an earlier execution has to end first.
+ * - put off: the attempt drains, so the next one executes the step.
+ * - failed: its error ends the attempt, after other running steps have had time to finish.
+ * - proposed: the result is on its way to the journal.
+ */
+type StepState =
+  | "held"
+  | "waiting"
+  | "running"
+  | "put off"
+  | "backing off"
+  | "failed"
+  | "proposed"
+  | "dropped";
+
+type StepOptions = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout" | "undo">;
+
+/** Default of `stopTimeout`, ms. It is longer before an undo, because an undo that cannot start needs an operator. */
+const STOP_TIMEOUT_MS = 10_000;
+const STOP_TIMEOUT_BEFORE_UNDO_MS = 30_000;
+
+interface StepDefinition {
+  readonly run: (step: StepContext) => unknown;
+  readonly options: StepOptions | undefined;
+  readonly place: ValuePlace;
+  readonly completionId: number;
+  /** Its idempotency key, if that does not follow from the invocation's id. */
+  readonly keptKey: string | undefined;
+  readonly commandIndex: number;
+  readonly failures: number;
+  /** Rest of a back-off that began in an earlier attempt. */
+  readonly delayMs: number;
+  /** Asynchronous context of the caller, if the function may be called later than `ctx.run`. */
+  readonly context: CapturedContext | undefined;
+  /** For an undo: the step that it undoes, whose functions have to end first. */
+  readonly undoes: RunStep | undefined;
+}
+
+/** One `ctx.run`: executes the function, retries it, and proposes its result for the journal. */
+export class RunStep {
+  readonly name: string;
+  readonly operation: Operation;
+  readonly completionId: number;
+  /** Place of its result. */
+  readonly place: ValuePlace;
+  /** Position of its command; the input is 0. */
+  readonly commandIndex: number;
+  readonly context: CapturedContext | undefined;
+  state: StepState = "held";
+  /** The recorded result, once it has been delivered. */
+  outcome: NotificationResult | undefined = undefined;
+  /** While backing off: start of the next execution, as `Environment.elapsed` counts. */
+  retryAt = 0;
+  /** While backing off: why the last execution failed. */
+  lastError: unknown = undefined;
+  /** While failed: the message that will end the attempt, and when the step failed, as `Environment.elapsed` counts. */
+  failure: { readonly error: ErrorMessage; readonly since: number } | undefined = undefined;
+  /** Number of failed executions, in all attempts. */
+  failures: number;
+  readonly #steps: Steps;
+  readonly #function: (step: StepContext) => unknown;
+  readonly #timeoutMs: number | undefined;
+  readonly #stopTimeoutMs: number;
+  readonly #retryPolicy: StepRetryPolicy | undefined;
+  readonly #undoes: RunStep | undefined;
+  readonly #keptKey: string | undefined;
+  #execution: Execution | undefined = undefined;
+  #stopTimer: (() => void) | undefined = undefined;
+  #proposal: Result | undefined = undefined;
+  #hasTimedOut: boolean;
+  #delayMs: number;
+
+  constructor(steps: Steps, operation: Operation, step: StepDefinition) {
+    const { options } = step;
+    this.#steps = steps;
+    this.name = operation.name;
+    this.operation = operation;
+    this.completionId = step.completionId;
+    this.place = step.place;
+    this.commandIndex = step.commandIndex;
+    this.context = step.context;
+    this.failures = step.failures;
+    this.#delayMs = step.delayMs;
+    this.#function = step.run;
+    this.#timeoutMs =
+      options?.timeout === undefined
+        ? undefined
+        : waitMs(options.timeout, "timeout", steps.environment.now());
+    // How the executions of earlier attempts failed is not known here, so any of them may have timed out.
+    this.#hasTimedOut = this.#timeoutMs !== undefined && step.failures > 0;
+    this.#stopTimeoutMs =
+      intervalMs(options?.stopTimeout, "stopTimeout") ??
+      (options?.undo === undefined ? STOP_TIMEOUT_MS : STOP_TIMEOUT_BEFORE_UNDO_MS);
+    this.#retryPolicy = options?.retry === undefined ? undefined : stepRetryPolicy(options.retry);
+    this.#undoes = step.undoes;
+    this.#keptKey = step.keptKey;
+  }
+
+  /** The result proposed in this attempt. */
+  get proposal(): Result | undefined {
+    return this.#proposal;
+  }
+
+  /** Executions of this step that were started in an earlier attempt, or aborted, and may still be running. */
+  get #left(): readonly Execution[] {
+    const { environment, group, invocationId } = this.#steps;
+    const left = environment.left.of(group);
+    return left.filter((one) => one.invocationId === invocationId && one.completionId === this.completionId);
+  }
+
+  start(): void {
+    const { environment, group } = this.#steps;
+    if (this.#delayMs === 0 && environment.left.of(group).length === 0) {
+      this.#execute();
+      return;
+    }
+    const wanted = this.#left.find(({ isAborted }) => !isAborted);
+    if (wanted !== undefined) {
+      this.#adopt(wanted);
+      return;
+    }
+    if (this.#delayMs > 0) {
+      this.#backOff(this.#delayMs, FAILED_EARLIER);
+      this.#delayMs = 0;
+      return;
+    }
+    const blocking = this.#blocking();
+    const undone = this.#undoes === undefined ? [] : this.#undoes.#left.filter(isExecuting);
+    if (blocking.length + undone.length === 0) this.#execute();
+    else this.#startAfter(blocking, undone);
+  }
+
+  /** Executions that have to end first: earlier ones of this step, and those of earlier calls for the same object key. */
+  #blocking(): readonly Execution[] {
+    const { environment, group, invocationId } = this.#steps;
+    const now = environment.elapsed();
+    const earlierCalls = environment.left.of(group).filter((one) => one.invocationId !== invocationId);
+    // An invocation that was killed between two attempts could not abort its executions, so they are aborted here.
+    for (const execution of earlierCalls) execution.abort(new Error("the invocation has ended"), now, 0);
+    return [...this.#left, ...earlierCalls].filter((one) => isExecuting(one) && one.blocksUntil > now);
+  }
+
+  /**
+   * Takes over an execution of an earlier attempt, which ended for another reason. The result of the function is that of this
+   * step.
+   */
+  #adopt(execution: Execution): void {
+    const { left, elapsed } = this.#steps.environment;
+    left.take(execution);
+    this.state = "running";
+    this.#execution = execution;
+    execution.owner = this;
+    if (execution.end !== undefined) this.executionEnded(execution, execution.end);
+    else this.#startClock(execution, elapsed() - execution.startedAt);
+  }
+
+  /**
+   * Executes the step when earlier executions, and those of the step to undo, have ended. A function that ignores its signal
+   * delays the next execution until its `blocksUntil`, and an undo until an operator has resumed the invocation.
+   */
+  #startAfter(blocking: readonly Execution[], undone: readonly Execution[]): void {
+    this.state = "waiting";
+    const { timers, elapsed } = this.#steps.environment;
+    const until = Math.max(
+      ...blocking.map(({ blocksUntil }) => blocksUntil),
+      ...undone.map(({ stopBy }) => stopBy),
+    );
+    this.#stopTimer = whenAllAtRest([...blocking, ...undone], Math.max(0, until - elapsed()), timers, () => {
+      this.#stopTimer = undefined;
+      if (this.state !== "waiting") return;
+      const executing = undone.find(isExecuting);
+      if (executing !== undefined) {
+        this.#endAttempt(notUndone(this.#undoes?.name ?? "", executing), ErrorBehavior.Pause);
+        return;
+      }
+      if (blocking.some(isExecuting)) logWarning(this.#steps, besideEarlier(this.name));
+      this.#execute();
+    });
+  }
+
+  #execute(): void {
+    if (this.#steps.isDraining) {
+      this.state = "put off";
+      this.#steps.changed(this);
+      return;
+    }
+    this.state = "running";
+    const { group, invocationId, environment } = this.#steps;
+    const execution = new Execution({
+      group,
+      invocationId,
+      completionId: this.completionId,
+      keptKey: this.#keptKey,
+      attempt: this.failures + 1,
+      fencingToken: this.#steps.fencingTokens.next(),
+      startedAt: environment.elapsed(),
+      stopTimeoutMs: this.#stopTimeoutMs,
+    });
+    this.#execution = execution;
+    execution.owner = this;
+    this.#startClock(execution, 0);
+    const run = (): unknown => this.#steps.call(this.#function, execution);
+    if (this.context === undefined) execution.begin(run);
+    else this.context.runInAsyncScope(() => execution.begin(run));
+  }
+
+  executionEnded(execution: Execution, end: ExecutionEnd): void {
+    if (this.#execution !== execution || this.state !== "running") return;
+    if (end.kind === "returned") this.#succeed(end.value);
+    else this.#fail(end.error);
+  }
+
+  /**
+   * Drops the step: its signal aborts, and its result is ignored. If `blocks` is true, later executions wait until its function
+   * has ended.
+   */
+  drop(reason: unknown, blocks = true): void {
+    if (this.state === "dropped") return;
+    if (this.state === "held") {
+      const { left, elapsed } = this.#steps.environment;
+      for (const execution of this.#left) {
+        execution.abort(reason, elapsed());
+        if (!blocks || execution.end !== undefined) left.take(execution);
+      }
+    }
+    this.state = "dropped";
+    this.#endExecution(reason, blocks);
+  }
+
+  /** Call when the attempt ends for another reason: the function continues, and the next attempt takes its result. */
+  leave(): void {
+    const execution = this.#execution;
+    this.#execution = undefined;
+    if (execution !== undefined)
+      this.#steps.environment.left.add(execution, this.#steps.environment.elapsed());
+    this.#stopTimer?.();
+    this.#stopTimer = undefined;
+    this.state = "dropped";
+  }
+
+  #succeed(value: unknown): void {
+    this.#endExecution(undefined);
+    let bytes: Uint8Array;
+    try {
+      bytes = this.#steps.values.encode(value, `result of ctx.run(${JSON.stringify(this.name)})`, this.place);
+    } catch (error) {
+      this.#endAttempt(error, ErrorBehavior.Pause);
+      return;
+    }
+    this.#propose({ kind: "value", value: bytes });
+  }
+
+  #fail(error: unknown): void {
+    this.#endExecution(error);
+    const outcome = terminalErrorOf(error);
+    if (outcome !== undefined) this.#proposeFailure(outcome);
+    else if (isPauseError(error)) this.#endAttempt(error, ErrorBehavior.Pause);
+    else if (this.#retryPolicy === undefined)
+      this.#endAttempt(error, ErrorBehavior.Retry, this.#retryAfterMs(error));
+    else this.#retry(this.#retryPolicy, error);
+  }
+
+  #retryAfterMs(error: unknown): number | undefined {
+    return retryAfterMs(error, this.#steps.environment.now(), (problem) => logWarning(this.#steps, problem));
+  }
+
+  #retry(policy: StepRetryPolicy, error: unknown): void {
+    this.failures += 1;
+    const { failures } = this;
+    if (failures >= policy.attempts) {
+      const times = failures === 1 ? "once" : `${failures} times`;
+      const message = `step ${JSON.stringify(this.name)} failed ${times}, at last with: ${messageOf(error)}`;
+      this.#proposeFailure(new StepExhaustedError(message, { cause: error }));
+      return;
+    }
+    const delay = this.#retryAfterMs(error) ?? retryDelayMs(policy, failures);
+    this.#steps.send({
+      type: MessageType.RunAttemptFailed,
+      completionId: this.completionId,
+      failure: describeError(error),
+      failures,
+      nextDelayMs: delay,
+    });
+    this.#backOff(delay, error);
+    this.#steps.changed(this);
+  }
+
+  #backOff(ms: number, error: unknown): void {
+    this.state = "backing off";
+    this.lastError = error;
+    this.retryAt = this.#steps.environment.elapsed() + ms;
+    this.#stopTimer = this.#steps.environment.timers.set(ms, () => {
+      this.#stopTimer = undefined;
+      if (this.state === "backing off") this.start();
+    });
+  }
+
+  #proposeFailure(error: TerminalError): void {
+    try {
+      const failure = this.failures > 0 ? markRetried(failureOf(error)) : failureOf(error);
+      this.#propose({ kind: "failure", failure: this.#hasTimedOut ? markUnsure(failure) : failure });
+    } catch (unstorable) {
+      this.#endAttempt(unstorable, ErrorBehavior.Pause);
+    }
+  }
+
+  #propose(result: Result): void {
+    this.state = "proposed";
+    this.#proposal = result;
+    this.#steps.send({ type: MessageType.ProposeRunCompletion, completionId: this.completionId, result });
+    this.#steps.changed(this);
+  }
+
+  /** Does not end the attempt at once: other steps may be about to finish, and the handler may not need this one any more. */
+  #endAttempt(error: unknown, behavior: ErrorBehavior, nextRetryDelayMs?: number): void {
+    this.state = "failed";
+    const since = this.#steps.environment.elapsed();
+    this.failure = { error: this.errorMessage(error, behavior, nextRetryDelayMs), since };
+    this.#steps.changed(this);
+  }
+
+  /** The message that ends the attempt because of this step. */
+  errorMessage(error: unknown, behavior: ErrorBehavior, nextRetryDelayMs?: number): ErrorMessage {
+    return {
+      type: MessageType.Error,
+      code: USER_ERROR,
+      message: `step ${JSON.stringify(this.name)}: ${messageOf(error)}`,
+      stacktrace: stackOf(error),
+      relatedCommandIndex: this.commandIndex,
+      relatedCommandName: this.name,
+      relatedCommandType: MessageType.Run,
+      behavior,
+      ...(nextRetryDelayMs === undefined ? {} : { nextRetryDelayMs }),
+    };
+  }
+
+  #startClock(execution: Execution, elapsedMs: number): void {
+    const timeout = this.#timeoutMs;
+    if (timeout === undefined) return;
+    this.#stopTimer = this.#steps.environment.timers.set(Math.max(0, timeout - elapsedMs), () => {
+      this.#stopTimer = undefined;
+      if (this.#execution !== execution || this.state !== "running") return;
+      this.#hasTimedOut = true;
+      this.#fail(new TimeoutError(`took longer than ${formatDuration(timeout)}`));
+    });
+  }
+
+  /**
+   * Ends the present execution: its result is ignored from here on. While its function is running, the step is neither repeated
+   * nor undone.
+   */
+  #endExecution(abortReason: unknown, blocks = true): void {
+    this.#stopTimer?.();
+    this.#stopTimer = undefined;
+    const execution = this.#execution;
+    this.#execution = undefined;
+    if (abortReason === undefined || execution === undefined) return;
+    const now = this.#steps.environment.elapsed();
+    execution.abort(abortReason, now, this.#blockMs(abortReason));
+    if (blocks && execution.end === undefined) this.#steps.environment.left.add(execution, now);
+  }
+
+  /**
+   * How long the next execution waits for the end of an aborted one, ms. After a timeout of the step that is its `timeout` once
+   * more, because the option says when an execution may be replaced. In all other cases it is `stopTimeout`.
+   */
+  #blockMs(abortReason: unknown): number {
+    if (!(abortReason instanceof TimeoutError)) return this.#stopTimeoutMs;
+    return Math.min(this.#stopTimeoutMs, this.#timeoutMs ?? 0);
+  }
+}
+
+const FAILED_EARLIER = new Error("it failed in an earlier attempt, and its back-off is not over");
+
+function isExecuting({ end }: Execution): boolean {
+  return end === undefined;
+}
+
+function besideEarlier(name: string): string {
+  return (
+    `step ${JSON.stringify(name)} starts again although the function of an earlier execution ignored its signal and is still running. ` +
+    "Pass the step's `signal` on to what it calls, or set its option `stopTimeout`"
+  );
+}
+
+function notUndone(name: string, { stopTimeoutMs }: Execution): PauseError {
+  return new PauseError(
+    `the function of step ${JSON.stringify(name)} ignores its signal and is still running after ${formatDuration(stopTimeoutMs)}, so it cannot be ` +
+      "undone yet. Resume the invocation once it has ended. Pass the step's `signal` on to what it calls, or set its option `stopTimeout`.",
+  );
 }

@@ -7,10 +7,9 @@ import {
 } from "@holdfast/protocol";
 
 import { MessageTooLargeError, PauseError, TerminalError } from "../errors.ts";
-import { AttemptOver } from "./attempt-over.ts";
 import type { Environment, ValuePlace } from "./environment.ts";
-import { errorOf } from "./failure.ts";
-import type { Reader } from "./operation.ts";
+import { AttemptOver, errorOf } from "./failure.ts";
+import type { Reader } from "./operations.ts";
 
 /**
  * Values that others sent. One that cannot be decoded now never will be, and is not sent again. State, in contrast, can be
@@ -23,25 +22,22 @@ const COMES_FROM_OTHERS: ReadonlySet<ValuePlace["kind"]> = new Set([
   "output",
 ]);
 
-export interface StoredValuesHost {
-  readonly start: StartMessage;
-  readonly environment: Environment;
-  /** Ends the attempt. */
-  failWith(error: unknown): void;
-}
-
 export class StoredValues {
-  readonly #host: StoredValuesHost;
+  readonly #start: StartMessage;
+  readonly #environment: Environment;
+  readonly #endAttempt: (error: PauseError) => void;
   /** The seed as text: the same for an invocation and for restarts that keep part of its journal. */
   #journal: string | undefined = undefined;
 
-  constructor(host: StoredValuesHost) {
-    this.#host = host;
+  constructor(start: StartMessage, environment: Environment, endAttempt: (error: PauseError) => void) {
+    this.#start = start;
+    this.#environment = environment;
+    this.#endAttempt = endAttempt;
   }
 
   /** Throws UnstorableValueError or MessageTooLargeError, whose messages begin with `root`. */
   encode(value: unknown, root: string, place: ValuePlace): Uint8Array {
-    const { codec, messageBytesMax } = this.#host.environment;
+    const { codec, messageBytesMax } = this.#environment;
     const bytes = codec.encode(value, root, place);
     if (bytes.length <= messageBytesMax) return bytes;
     throw new MessageTooLargeError(
@@ -56,7 +52,7 @@ export class StoredValues {
    */
   decode(bytes: Uint8Array, place: ValuePlace): unknown {
     try {
-      return this.#host.environment.codec.decode(bytes, place);
+      return this.#environment.codec.decode(bytes, place);
     } catch (error) {
       if (error instanceof ValueDecodeError && COMES_FROM_OTHERS.has(place.kind)) {
         throw new TerminalError(`The value of the ${place.kind} cannot be decoded: ${error.message}`, {
@@ -65,7 +61,7 @@ export class StoredValues {
         });
       }
       if (!(error instanceof PauseError)) throw error;
-      this.#host.failWith(error);
+      this.#endAttempt(error);
       throw new AttemptOver();
     }
   }
@@ -77,23 +73,23 @@ export class StoredValues {
   }
 
   step(completionId: number): ValuePlace {
-    this.#journal ??= this.#host.start.randomSeed.toString(16);
+    this.#journal ??= this.#start.randomSeed.toString(16);
     return { kind: "step", journal: this.#journal, completionId };
   }
 
   output(): ValuePlace {
-    const { invocationId, service, handler, key } = this.#host.start;
-    return { kind: "output", invocationId, service, handler, key, ...scopeOf(this.#host.start) };
+    const { invocationId, service, handler, key } = this.#start;
+    return { kind: "output", invocationId, service, handler, key, ...scopeOf(this.#start) };
   }
 
   state(name: string): ValuePlace {
-    const { service, key } = this.#host.start;
-    return { kind: "state", service, key, name, ...scopeOf(this.#host.start) };
+    const { service, key } = this.#start;
+    return { kind: "state", service, key, name, ...scopeOf(this.#start) };
   }
 
   promise(name: string): ValuePlace {
-    const { service, key } = this.#host.start;
-    return { kind: "promise", service, key, name, ...scopeOf(this.#host.start) };
+    const { service, key } = this.#start;
+    return { kind: "promise", service, key, name, ...scopeOf(this.#start) };
   }
 }
 

@@ -2,14 +2,13 @@
  * Decides whether an attempt ends before its handler returns, because the handler only waits, or because a step has to be
  * retried.
  */
-import { ErrorBehavior, MessageType, type ErrorMessage } from "@holdfast/protocol";
+import { ErrorBehavior, type ErrorMessage } from "@holdfast/protocol";
 
 import type { Environment } from "./environment.ts";
-import { messageOf, stackOf } from "./failure.ts";
-import type { Operation } from "./operation.ts";
-import type { RunStep } from "./run-step.ts";
+import type { Operation } from "./operations.ts";
+import type { RunStep } from "./steps.ts";
 
-export interface Waiting {
+interface Waiting {
   readonly environment: Environment;
   /** Operations that the handler awaits. */
   readonly awaited: readonly Operation[];
@@ -145,15 +144,5 @@ function earliest(steps: readonly RunStep[]): RunStep | undefined {
 }
 
 function retryLater(step: RunStep, delayMs: number): ErrorMessage {
-  return {
-    type: MessageType.Error,
-    code: 500,
-    message: `step ${JSON.stringify(step.name)}: ${messageOf(step.lastError)}`,
-    stacktrace: stackOf(step.lastError),
-    relatedCommandIndex: step.commandIndex,
-    relatedCommandName: step.name,
-    relatedCommandType: MessageType.Run,
-    nextRetryDelayMs: Math.max(0, delayMs),
-    behavior: ErrorBehavior.Retry,
-  };
+  return step.errorMessage(step.lastError, ErrorBehavior.Retry, Math.max(0, delayMs));
 }

@@ -1,4 +1,7 @@
-import { queueMicrotask } from "./microtask.ts";
+/** Finds the moments at which the microtask queue has been empty. */
+
+/** The runtime's own, also in a test that has replaced the global by a fake one, as Jest does. */
+export const { queueMicrotask } = globalThis;
 
 /**
  * Tells when all code that a delivered notification has started has run: when the microtask queue has been empty since. Sessions

@@ -8,7 +8,7 @@ import {
 
 import { inProcessEndpoint } from "../endpoint/in-process.ts";
 import type { Environment } from "../replay/environment.ts";
-import { LeftExecutions } from "../replay/left-executions.ts";
+import { LeftExecutions } from "../replay/executions.ts";
 
 /**
  * Adds the function with which an embedded server makes an endpoint. Not enumerable, so that a printed definition shows only its

@@ -4,7 +4,7 @@ import { decodeValue, MessageType, type Failure, type LogEntry, type SdkMessage 
 import type { Context } from "../context.ts";
 import { inProcessEndpoint } from "../endpoint/in-process.ts";
 import type { Environment, SessionOptions } from "../replay/environment.ts";
-import { LeftExecutions } from "../replay/left-executions.ts";
+import { LeftExecutions } from "../replay/executions.ts";
 import { service } from "../services/service.ts";
 import { FakeEngine, type AttemptEnd, type FakeEngineOptions } from "./fake-engine.ts";
 

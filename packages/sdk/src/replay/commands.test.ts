@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { MessageType, type Command } from "@holdfast/protocol";
 
-import { inputHash } from "./input-hash.ts";
+import { inputHash } from "./commands.ts";
 
 function set(text: string): Command {
   return { type: MessageType.SetState, key: "k", value: new TextEncoder().encode(text) };

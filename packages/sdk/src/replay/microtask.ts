@@ -1,2 +1,0 @@
-/** The runtime's own, also in a test that has replaced the global by a fake one, as Jest does. */
-export const { queueMicrotask } = globalThis;
