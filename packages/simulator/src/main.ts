@@ -18,6 +18,7 @@ const HELP = `Runs Holdfast in simulated worlds and says which promise was broke
 
   --mutants       looks whether each seeded bug is found (npm run sim:mutants)
   --only NAME     those whose name contains NAME
+  --write         notes which seed found each, so that the next hunt begins with it
   --mutant NAME   puts one of them into the product first, for the other commands
 
 Ends with 1 when a promise was broken, or when too little happened for that to mean anything.`;

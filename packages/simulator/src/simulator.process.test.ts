@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -9,24 +8,9 @@ import { readPlan } from "./replay.ts";
 import { planOf } from "./run-seed.ts";
 import { shrink } from "./shrink.ts";
 
-const MAIN = fileURLToPath(new URL("main.ts", import.meta.url));
 const REGRESSIONS = new URL("../regressions/", import.meta.url);
-/** Plans are called after the seeded bug that is what was wrong then. */
+/** Plans are called after the seeded bug that is what was wrong then. The hunt checks that each fails with it. */
 const PLANS = readdirSync(REGRESSIONS).filter((file) => file.endsWith(".json"));
-
-function simulate(
-  args: readonly string[],
-): Promise<{ readonly code: number | null; readonly output: string }> {
-  const child = spawn(process.execPath, [MAIN, ...args], { stdio: ["ignore", "pipe", "inherit"] });
-  let output = "";
-  child.stdout.on("data", (chunk) => {
-    output += chunk;
-  });
-  return new Promise((resolve, reject) => {
-    child.on("error", reject);
-    child.on("close", (code) => resolve({ code, output }));
-  });
-}
 
 describe("the simulator", () => {
   it("comes to the same with the same seed, event by event", async () => {
@@ -62,13 +46,6 @@ describe("a plan that failed once", () => {
       const { seed, plan } = readPlan(file);
       const { failure } = await runTrapped(seed, plan);
       assert.equal(failure, undefined, failure?.message);
-    });
-
-    it(`still fails where the bug is put back: ${name}`, async () => {
-      const mutant = name.replace(".json", "");
-      const { code, output } = await simulate(["--plan", file, "--mutant", mutant, "--trace"]);
-      assert.equal(code, 1);
-      assert.match(output, /^FAILED /m);
     });
   }
 });

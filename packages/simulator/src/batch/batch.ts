@@ -39,6 +39,7 @@ export async function runBatch(options: BatchOptions): Promise<BatchReport> {
     end: options.seeds,
     seconds: options.seconds,
     failuresMax: options.failuresMax,
+    repeats: options.mutant === undefined,
   }));
   const whole = emptyReport();
   for (const report of await Promise.all(shares.map((share) => runWorker(share, options))))

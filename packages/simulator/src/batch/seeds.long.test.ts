@@ -1,14 +1,17 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
+import { TURN, TURNS } from "../testing/turn.ts";
 import { simulate } from "./simulate.ts";
 
-/** Enough for the batch to judge as well whether everything was reached that there is. */
-const SEEDS = "500";
+/** Enough for the batch to judge as well whether everything was reached that there is. The share of a turn is too small for that. */
+const SEEDS = 500;
 
 /** The same in every run, so that nothing but a change of the code decides how it ends. `npm run sim` draws fresh ones. */
 const BASE = "long-day-2026-12-21";
 
-it("five hundred seeds break nothing and reach everything", async () => {
-  assert.equal(await simulate({ seeds: SEEDS, base: BASE, write: false }), 0);
+it("fixed seeds break no invariant", async () => {
+  const seeds = TURN === undefined ? SEEDS : SEEDS / TURNS;
+  const skipped = seeds * ((TURN ?? 1) - 1);
+  assert.equal(await simulate({ seeds: String(seeds), skipped, base: BASE, write: false }), 0);
 });

@@ -20,6 +20,8 @@ const NAME_WIDTH = 14;
 
 export type SimulateOptions = {
   readonly seeds?: string | undefined;
+  /** Leaves out the seeds of a batch of this size. */
+  readonly skipped?: number;
   readonly minutes?: string | undefined;
   readonly jobs?: string | undefined;
   readonly base?: string | undefined;
@@ -34,11 +36,13 @@ export async function simulate(options: SimulateOptions): Promise<number> {
   const jobs = readNumber("--jobs", options.jobs) ?? Math.min(JOBS_MAX, availableParallelism());
   // Fresh ones each time; with the base they can all be had again.
   const base = options.base ?? Date.now().toString(36);
+  const { skipped = 0 } = options;
   const run = (part: { readonly base: string; readonly share: number }): Promise<BatchReport> =>
     runBatch({
       main: MAIN,
       base: part.base,
-      seeds: Math.ceil(seeds * part.share),
+      first: Math.ceil(skipped * part.share),
+      seeds: Math.ceil((skipped + seeds) * part.share),
       seconds: minutes * 60 * part.share,
       jobs,
       failuresMax: FAILURES_MAX,

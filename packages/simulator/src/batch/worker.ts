@@ -21,6 +21,8 @@ export type Share = {
   readonly seconds: number;
   /** Failures after which it ends. */
   readonly failuresMax: number;
+  /** Runs some seeds twice, to check that the simulator is deterministic. */
+  readonly repeats: boolean;
 };
 
 /** The first passing seed of a worker and one in so many after it are run twice; every failing one is. */
@@ -47,7 +49,7 @@ export async function runShare(
     const isFailed = result.failure !== undefined;
     if (isFailed) onFailure(failureOf(seed, result.failure));
     if (!isFailed) passed += 1;
-    if (isFailed || passed % REPEAT_EVERY === 1) await repeat(report, result, onFailure);
+    if (share.repeats && (isFailed || passed % REPEAT_EVERY === 1)) await repeat(report, result, onFailure);
     if (report.failures.length >= share.failuresMax) break;
   }
   return plainReport(report);

@@ -1,9 +1,4 @@
-/**
- * The log and its checkpoints: LOG-1, LOG-2, LOG-3, LOG-7, LOG-8, LOG-9, LOG-11.
- *
- * LOG-10 (bounded memory, disk and replay time) is not checked here, because events show no resources. It needs measurements of a
- * batch of runs from outside.
- */
+/** The log and its checkpoints: LOG-1, LOG-2, LOG-3, LOG-7, LOG-8, LOG-9, LOG-11. */
 
 import { kindsOf, LogShadow } from "./log-shadow.ts";
 import type { Judge, Monitor } from "./monitor.ts";

@@ -1,148 +1,105 @@
 /**
- * `npm run sim:mutants`: inserts each seeded bug into the product, and measures how long the simulator takes to notice it.
+ * `npm run sim:mutants`: puts each seeded bug into the product, one at a time, and runs seeds until one fails.
  *
- * --only NAME  only those whose name contains it
- * --jobs N     number of bugs at a time, each hunted by one process; default 2
- * --write      puts the table into docs/reliability.md; with --only, their rows
+ * A bug's hunt begins with its plan in `regressions/`, or else with the seed that found it last time (`first-seeds.json`). So it
+ * usually takes one run. When the product or the generators have changed and that run passes, the hunt goes on with the next seeds.
  */
 
-import { availableParallelism } from "node:os";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
 
-import { OptionError, readNumber, readSection, tableRows, writeSection } from "@holdfast/testkit";
+import { Child, OptionError } from "@holdfast/testkit";
 
 import { runBatch } from "../batch/batch.ts";
-import type { FoundFailure } from "../batch/seed-report.ts";
 import { MAIN } from "../batch/simulate.ts";
+import { runTrapped } from "../batch/worker.ts";
 import { CLUSTER } from "../world/cluster/cluster-plan.ts";
 import type { Mutant } from "./mutant.ts";
 import { clusterMutants } from "./mutants-cluster.ts";
 import { mutants } from "./mutants.ts";
 
-/** Seeds and time that a mutant has to escape. */
-const SEEDS_MAX = 3_000;
-const SECONDS_MAX = 240;
-/** The same seeds for everybody, so that the table can be had again. Those for mistakes that a single server cannot make are others. */
-const BASE = "mutants";
-const CLUSTER_BASE = `${CLUSTER}mutants`;
-const JOBS_MAX = 2;
-const NOT_FOUND = "**not found**";
+/** A bug that passes so many seeds has escaped. */
+const SEEDS_MAX = 500;
+const VERDICT = /^(?:all invariants held|FAILED (.*))$/;
+const FIRST_SEEDS = new URL("first-seeds.json", import.meta.url);
+const REGRESSIONS = new URL("../../regressions/", import.meta.url);
 
 export type HuntOptions = {
+  /** Only the bugs whose name contains it. */
   readonly only?: string | undefined;
-  readonly jobs?: string | undefined;
+  /** Notes in `first-seeds.json` which seed found each. */
   readonly write?: boolean;
 };
 
-export type Hunted = {
-  readonly mutant: Mutant;
-  readonly found: FoundFailure | undefined;
-  /** Seeds that were run with the mutant, the one that found it included. */
-  readonly seeds: number;
-  readonly seconds: number;
-  /** Seeds that fail without the mutant as well, and so say nothing. */
-  readonly ignored: readonly string[];
+export type Found = {
+  /** Number of the seed; `undefined` if it was the bug's plan. */
+  readonly number: number | undefined;
+  /** The run that failed, and the first line of its message. */
+  readonly text: string;
 };
 
-export async function huntMutants(options: HuntOptions): Promise<number> {
-  const chosen = chosenBy(options);
-  const jobs = readNumber("--jobs", options.jobs) ?? Math.min(JOBS_MAX, availableParallelism());
-  const table = new Map<Mutant, Hunted>();
-  const ahead = [...chosen];
-  const huntOnAndOn = async (): Promise<void> => {
-    for (let mutant = ahead.shift(); mutant !== undefined; mutant = ahead.shift()) {
-      const hunted = await hunt(mutant, { seeds: SEEDS_MAX, seconds: SECONDS_MAX });
-      table.set(mutant, hunted);
-      console.log(lineOf(hunted));
-    }
-  };
-  await Promise.all(Array.from({ length: jobs }, huntOnAndOn));
-  const hunted = chosen.map((mutant) => table.get(mutant)).filter((each) => each !== undefined);
-  console.log(`\n${tableOf(hunted)}`);
-  if (options.write === true) writeSection("mutants", tableOf(hunted, readSection("mutants")));
-  return hunted.every(({ found }) => found !== undefined) ? 0 : 1;
-}
-
-/** Throws an `OptionError` when there is none to hunt. */
-export function chosenBy({ only }: HuntOptions): readonly Mutant[] {
-  if (only === undefined) return mutants;
+export async function huntMutants({ only = "", write = false }: HuntOptions): Promise<number> {
   const chosen = mutants.filter(({ name }) => name.includes(only));
   if (chosen.length === 0) throw new OptionError(`No mutant's name contains "${only}"`);
-  return chosen;
-}
-
-/** In the order of the seeds, by one process, so that the seed that finds it is the same each time. */
-export async function hunt(
-  mutant: Mutant,
-  limit: { readonly seeds: number; readonly seconds: number },
-): Promise<Hunted> {
-  const began = performance.now();
-  const elapsed = (): number => (performance.now() - began) / 1_000;
-  const base = clusterMutants.includes(mutant) ? CLUSTER_BASE : BASE;
-  const ignored: string[] = [];
-  let seeds = 0;
-  for (let first = 0; first < limit.seeds;) {
-    const seconds = limit.seconds - elapsed();
-    const report = await runOf({ base, first, end: limit.seeds, seconds, mutant: mutant.name });
-    seeds += report.seeds;
-    const [found] = report.failures;
-    if (found === undefined) break;
-    const number = numberOf(found.seed);
-    const control = await runOf({ base, first: number, end: number + 1, seconds: limit.seconds });
-    if (control.failures.length === 0) return { mutant, found, seeds, seconds: elapsed(), ignored };
-    ignored.push(found.seed);
-    first = number + 1;
+  let count = 0;
+  for (const mutant of chosen) {
+    const found = await hunt(mutant);
+    console.log(`${mutant.name}: ${found?.text ?? `NOT FOUND. ${mutant.breaks}`}`);
+    if (found !== undefined) count += 1;
+    if (write && found?.number !== undefined) noteFirstSeed(mutant, found.number);
   }
-  return { mutant, found: undefined, seeds, seconds: elapsed(), ignored };
+  console.log(`${count} of ${chosen.length} found`);
+  return count === chosen.length ? 0 : 1;
 }
 
-type Run = {
-  readonly base: string;
-  readonly first: number;
-  readonly end: number;
-  readonly seconds: number;
-  readonly mutant?: string;
-};
+export async function hunt(mutant: Mutant): Promise<Found | undefined> {
+  return (await byPlan(mutant)) ?? (await bySeeds(mutant));
+}
 
-function runOf({ base, first, end, seconds, mutant }: Run): ReturnType<typeof runBatch> {
-  return runBatch({
-    main: MAIN,
-    base,
+/** `simulator.process.test.ts` checks that these plans pass without their bugs. */
+async function byPlan({ name }: Mutant): Promise<Found | undefined> {
+  const file = fileURLToPath(new URL(`${name}.json`, REGRESSIONS));
+  if (!existsSync(file)) return undefined;
+  const args = [MAIN, "--plan", file, "--mutant", name, "--trace"];
+  await using run = new Child({ command: process.execPath, args });
+  const [, message] = await run.line("its verdict", (line) => VERDICT.exec(line) ?? undefined, Infinity);
+  return message === undefined ? undefined : { number: undefined, text: `its plan: ${message}` };
+}
+
+async function bySeeds(mutant: Mutant): Promise<Found | undefined> {
+  // A single server cannot make the mistakes of several.
+  const base = clusterMutants.includes(mutant) ? `${CLUSTER}mutants` : "mutants";
+  const first = firstSeeds()[mutant.name] ?? 0;
+  const share = { main: MAIN, base, seeds: first + SEEDS_MAX, seconds: Number.MAX_SAFE_INTEGER, jobs: 1 };
+  const { failures } = await runBatch({
+    ...share,
     first,
-    seeds: end,
-    seconds,
-    jobs: 1,
     failuresMax: 1,
-    ...(mutant === undefined ? {} : { mutant }),
-    onFailure: () => {},
+    mutant: mutant.name,
+    onFailure() {},
   });
+  if (failures[0] === undefined) return undefined;
+  const { seed, message } = failures[0];
+  await requirePassing(seed);
+  return { number: Number(seed.slice(base.length + 1)), text: `${seed}: ${message.split("\n", 1)[0] ?? ""}` };
 }
 
-function numberOf(seed: string): number {
-  return Number(seed.slice(seed.lastIndexOf("-") + 1));
+const passing = new Set<string>();
+
+/** A seed that fails without the bug says nothing about the bug, and shows another. */
+async function requirePassing(seed: string): Promise<void> {
+  if (passing.has(seed)) return;
+  const { failure } = await runTrapped(seed);
+  if (failure !== undefined) throw new Error(`Seed ${seed} fails without a seeded bug: ${failure.message}`);
+  passing.add(seed);
 }
 
-function lineOf({ mutant, found, seeds, seconds, ignored }: Hunted): string {
-  const how =
-    found === undefined ? "NOT FOUND" : `found at ${found.seed}: ${found.message.split("\n", 1)[0] ?? ""}`;
-  const beside = ignored.length === 0 ? "" : `; ignored, since they fail without it: ${ignored.join(", ")}`;
-  return `${mutant.name}: ${how} (${seeds} seeds, ${seconds.toFixed(1)} s)${beside}`;
+function firstSeeds(): Record<string, number> {
+  return JSON.parse(readFileSync(FIRST_SEEDS, "utf8")) as Record<string, number>;
 }
 
-/** `present`: a table from earlier, of which the other seeded bugs keep their rows. */
-export function tableOf(table: readonly Hunted[], present = ""): string {
-  const rows = tableRows([present, ...table.map(rowOf)].join("\n"));
-  const lines = mutants.flatMap(({ name }) => rows.get(name) ?? []);
-  const found = lines.filter((line) => !line.includes(NOT_FOUND)).length;
-  return [
-    "| Seeded bug | What it breaks | Found by | Seed | Seeds until then | Time |",
-    "|---|---|---|---|---:|---:|",
-    ...lines,
-    "",
-    `${found} of ${lines.length} found.`,
-  ].join("\n");
-}
-
-function rowOf({ mutant, found, seeds, seconds }: Hunted): string {
-  const [by, seed] = found === undefined ? [NOT_FOUND, ""] : [found.id, `\`${found.seed}\``];
-  return `| \`${mutant.name}\` | ${mutant.breaks} | ${by} | ${seed} | ${seeds} | ${seconds.toFixed(1)} s |`;
+function noteFirstSeed(mutant: Mutant, number: number): void {
+  const seeds = { ...firstSeeds(), [mutant.name]: number };
+  const inOrder = Object.fromEntries(mutants.map(({ name }) => [name, seeds[name]]));
+  writeFileSync(FIRST_SEEDS, `${JSON.stringify(inOrder, undefined, 2)}\n`);
 }

@@ -56,7 +56,7 @@ export const bucketMutants: readonly Mutant[] = [
     replace: "of readyIn(tables, ROOT_BUCKET).take(1))",
   },
   {
-    name: "place-in-a-lane-kept",
+    name: "place-in-a-bucket-kept",
     breaks: "An invocation that is killed while it waits for a slot stays in the queue, and gets its turn.",
     file: "packages/engine/src/rules/completion.ts",
     find: 'if (row.status === "ready") leaveBucket(fold.tables, row);',

@@ -63,6 +63,27 @@ export const serverMutants: readonly Mutant[] = [
     replace: "",
   },
   {
+    name: "timers-fired-backwards",
+    breaks: "Of the timers that are due together, the latest fires first.",
+    file: `${PARTITION}timer-service.ts`,
+    find: "keys.push(key);",
+    replace: "keys.unshift(key);",
+  },
+  {
+    name: "signal-to-nobody-accepted",
+    breaks: "A client is told that its signal was accepted, although its invocation does not exist.",
+    file: "packages/server/src/ingress/awakeables.ts",
+    find: 'isIgnored ? "ignored" : "accepted"',
+    replace: '"accepted"',
+  },
+  {
+    name: "attempt-sent-to-newest-deployment",
+    breaks: "An attempt is sent to the newest deployment, whichever its record names.",
+    file: INVOKER,
+    find: "this.#wireTo(effect.deployment, row)",
+    replace: "this.#wireTo(tables.service(row.target.service)?.deployment, row)",
+  },
+  {
     name: "clock-goes-back",
     breaks: "Records get the time of the wall clock, even after that was set back.",
     file: `${PARTITION}engine-clock.ts`,
