@@ -9,7 +9,7 @@ test("documents are kept with the change that they belong to, and only with one"
   const w = new World({ services: [service("mail", ["send"])] });
   const textOf = (name: string): string | undefined => w.tables.documents.get(documentKey(name))?.text;
   const keep = (body: Parameters<World["apply"]>[0], key: string, text?: string): void =>
-    void w.apply(body, undefined, [{ key, text }]);
+    void w.apply(body, [{ key, text }]);
   const id = w.invoke("mail/send");
 
   keep({ kind: "pause", id }, "a", "paused");

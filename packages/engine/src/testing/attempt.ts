@@ -22,7 +22,7 @@ import { bytesOf, parseAddress, runId, type Address } from "./handlers.ts";
 /** What an attempt needs of the world around it. */
 export interface AttemptHost {
   readonly now: number;
-  apply(body: RecordBody, operation: string): { readonly outcome: Outcome };
+  apply(body: RecordBody): { readonly outcome: Outcome };
   idOf(target: Address, idempotencyKey: string | undefined, parent: string): string;
   takeCompletionId(id: string): number;
 }
@@ -56,17 +56,13 @@ export class Attempt {
   send(...messages: readonly SdkMessage[]): Outcome {
     const childIds = this.#childIds;
     this.#childIds = [];
-    const text = messages.map(describeMessage).join("; ");
-    return this.#world.apply(
-      {
-        kind: "attempt-messages",
-        id: this.id,
-        attempt: this.number,
-        messages: messages.map(sessionMessage),
-        childIds,
-      },
-      `${this.id}#${this.number} ${text}`,
-    ).outcome;
+    return this.#world.apply({
+      kind: "attempt-messages",
+      id: this.id,
+      attempt: this.number,
+      messages: messages.map(sessionMessage),
+      childIds,
+    }).outcome;
   }
 
   /** What `steps` sends is one record. */

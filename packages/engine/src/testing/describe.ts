@@ -1,4 +1,4 @@
-/** Messages, effects and outcomes as one line each, for traces and for the messages of failed checks. */
+/** Messages, effects and outcomes as one line each, for comparisons and for the messages of failed checks. */
 import {
   decodeMessage,
   messageTypeName,

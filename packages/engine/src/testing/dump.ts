@@ -1,5 +1,5 @@
 /**
- * The tables of a partition as text, field by field. Compares two instances, and shows what a record changed. Leaves out whether
+ * The tables of a partition as text, field by field. Compares two instances. Leaves out whether
  * a journal's entries are in memory or in the store.
  */
 import type { DeploymentRow, Invocation, JournalEntry } from "../rows.ts";

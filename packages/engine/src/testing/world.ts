@@ -15,6 +15,7 @@ import {
 
 import { Partition, type Applied } from "../apply.ts";
 import { assert, must } from "../assert.ts";
+import { checkTables } from "../check/check-tables.ts";
 import { BinaryWriter } from "../codec/binary.ts";
 import { chunkKey } from "../codec/journal-codec.ts";
 import { decodeRecords, encodeRecord } from "../codec/record-codec.ts";
@@ -26,26 +27,15 @@ import { runOf } from "../rules/promises.ts";
 import { Tables, timerDue } from "../tables/tables.ts";
 import { Attempt } from "./attempt.ts";
 import { Census } from "./census.ts";
-import {
-  describeEffect,
-  describeEntry,
-  describeFields,
-  describeOutcome,
-  describeResult,
-  shortTimer,
-} from "./describe.ts";
+import { describeEffect, describeEntry, describeFields, describeOutcome } from "./describe.ts";
 import { differences, dumpTables, type Dump } from "./dump.ts";
 import { bytesOf, endpoint, parseAddress, runId, type Address } from "./handlers.ts";
 import { MemoryRows } from "./memory-rows.ts";
-import { Monitor } from "./monitor.ts";
-import { Trace } from "./trace.ts";
 
 export type WorldOptions = {
   readonly settings?: Partial<FoldSettings>;
   readonly services?: readonly ServiceManifest[];
-  /** Writes down what each operation does. */
-  readonly traced?: boolean;
-  /** Checks the invariants after each record: yes, unless the test is about many. */
+  /** Checks the tables and timers after each record: yes, unless the test is about many. */
   readonly monitored?: boolean;
   /** Keeps every record, for `replayAll`. */
   readonly historic?: boolean;
@@ -55,8 +45,6 @@ export type WorldOptions = {
 /** Gets every record and its effects. */
 export interface WorldWatcher {
   applied(record: LogRecord, applied: Applied, tables: Tables): void;
-  /** Called after a restart, when the new instance has applied every record. */
-  restarted?(tables: Tables): void;
 }
 
 export type InvokeOptions = FlowControl & {
@@ -85,13 +73,11 @@ const EPOCH_START = 1_000_000;
 export class World {
   /** The wall clock, which a test may also turn back. */
   now = EPOCH_START;
-  readonly trace = new Trace();
-  readonly #traced: boolean;
   readonly #writer = new BinaryWriter();
   readonly #rows = new MemoryRows();
   #partition: Partition;
   #census: Census;
-  readonly #monitor: Monitor | undefined;
+  readonly #isMonitored: boolean;
   readonly #watcher: WorldWatcher | undefined;
   /** Records since the newest committed checkpoint. */
   #log: LoggedRecord[] = [];
@@ -104,13 +90,12 @@ export class World {
   readonly #completionIds = new Map<string, number>();
 
   constructor(options: WorldOptions = {}) {
-    this.#traced = options.traced ?? false;
+    this.#isMonitored = options.monitored ?? true;
     this.#watcher = options.watcher;
     const tables = new Tables(this.#rows);
     this.#census = new Census(tables);
     this.#partition = new Partition(tables, this.#census);
     if (options.historic ?? false) this.#history = [];
-    if (options.monitored ?? true) this.#monitor = new Monitor(this.tables);
     const settings: FoldSettings = { ...defaultFoldSettings, ...options.settings };
     this.apply({ kind: "engine-started", epoch: 1, settings });
     if (options.services !== undefined) this.register(options.services);
@@ -123,57 +108,56 @@ export class World {
   // -- records -------------------------------------------------------------------------------------------------------
 
   /** Appends a record to the log and applies it. */
-  apply(
-    body: RecordBody,
-    operation: string = describeBody(body),
-    documents?: readonly DocumentChange[],
-  ): Applied {
+  apply(body: RecordBody, documents?: readonly DocumentChange[]): Applied {
     const record: LogRecord = { at: this.now, body, documents };
     encodeRecord(this.#writer, record);
     const bytes = this.#writer.take();
-    const before = this.#traced ? dumpTables(this.tables) : undefined;
     const applied = this.#partition.apply(record);
     const logged = { bytes, applied: describeApplied(applied) };
     this.#log.push(logged);
     this.#history?.push(logged);
     this.#forgetCompletionIds(record);
     for (const effect of applied.effects) this.#followTimers(effect);
-    this.#monitor?.check(record, applied, this.#timers);
+    if (this.#isMonitored) this.#check();
     this.#watcher?.applied(record, applied, this.tables);
-    if (before !== undefined) {
-      this.trace.operation(operation);
-      this.trace.applied(applied, before, dumpTables(this.tables));
-    }
     return applied;
   }
 
+  /** The tables agree with each other, and the effects have armed exactly the timers that they hold. */
+  #check(): void {
+    const { problems } = checkTables(this.tables);
+    assert(problems.length === 0, problems.map(describeFields).join("\n"));
+    const stored = [...this.tables.timers.all()]
+      .map(([key]) => key)
+      .sort()
+      .join();
+    const armed = [...this.#timers].sort().join();
+    assert(stored === armed, `the timers are ${stored}, and armed are ${armed}`);
+  }
+
   /** As `apply`, of a record that must be accepted. */
-  must(body: RecordBody, operation?: string): Outcome & { readonly ok: true } {
-    const { outcome } = this.apply(body, operation);
-    assert(outcome.ok, `${operation ?? describeBody(body)}: ${describeOutcome(outcome)}`);
+  must(body: RecordBody): Outcome & { readonly ok: true } {
+    const { outcome } = this.apply(body);
+    assert(outcome.ok, `${describeFields(body)}: ${describeOutcome(outcome)}`);
     return outcome;
   }
 
   register(services: readonly ServiceManifest[], options: RegisterOptions = {}): Outcome {
     const id = options.id ?? `dp${this.#count()}`;
-    const names = services.map(({ name }) => name).join(", ");
-    return this.apply(
-      {
-        kind: "register-deployment",
-        id,
-        url: options.url ?? `http://${id}`,
-        manifest: {
-          ...endpoint(services),
-          ...(options.restate === undefined ? {} : { restate: options.restate }),
-        },
-        metadata: {},
-        headers: {},
-        force: options.force ?? false,
-        breaking: options.breaking ?? false,
-        dryRun: options.dryRun ?? false,
+    return this.apply({
+      kind: "register-deployment",
+      id,
+      url: options.url ?? `http://${id}`,
+      manifest: {
+        ...endpoint(services),
+        ...(options.restate === undefined ? {} : { restate: options.restate }),
       },
-      `register ${id}: ${names}${options.url === undefined ? "" : ` at ${options.url}`}`,
-    ).outcome;
+      metadata: {},
+      headers: {},
+      force: options.force ?? false,
+      breaking: options.breaking ?? false,
+      dryRun: options.dryRun ?? false,
+    }).outcome;
   }
 
   /** Calls a handler from outside: "service/handler" or "service/key/handler". Returns the invocation's id. */
@@ -189,19 +173,16 @@ export class World {
     const id = as ?? this.idOf(target, idempotencyKey);
     const kind = this.tables.service(target.service)?.handlers.get(target.handler)?.kind ?? "plain";
     const parameter = bytesOf(input);
-    return this.apply(
-      {
-        kind: "invoke",
-        id,
-        target: { ...target, kind },
-        input: encodeMessage({ type: MessageType.Input, headers: [], value: parameter }),
-        inputHash: hashBytes(parameter),
-        idempotencyKey,
-        startAt: delayMs === 0 ? 0 : this.now + delayMs,
-        source: { kind: "ingress", id: "" },
-      },
-      `invoke ${address} ${describeFields({ as: id, ...options })}`,
-    ).outcome;
+    return this.apply({
+      kind: "invoke",
+      id,
+      target: { ...target, kind },
+      input: encodeMessage({ type: MessageType.Input, headers: [], value: parameter }),
+      inputHash: hashBytes(parameter),
+      idempotencyKey,
+      startAt: delayMs === 0 ? 0 : this.now + delayMs,
+      source: { kind: "ingress", id: "" },
+    }).outcome;
   }
 
   /** The id of what is called: derived where the caller's choice says which invocation is meant, new otherwise. */
@@ -356,9 +337,7 @@ export class World {
     this.#partition = new Partition(tables, this.#census);
     replay(this.#partition, this.#log);
     this.#census.mustMatch(tables);
-    this.#monitor?.restarted(this.tables);
     this.#mustEqual(before, "the restarted partition");
-    this.#watcher?.restarted?.(this.tables);
     this.#reloadTimers();
   }
 
@@ -404,15 +383,6 @@ export class World {
 
 function describeApplied({ outcome, effects }: Applied): string {
   return [describeOutcome(outcome), ...effects.map(describeEffect)].join("\n");
-}
-
-function describeBody(body: RecordBody): string {
-  const { kind, ...fields } = body;
-  if ("result" in body)
-    return `${kind} ${describeFields({ ...fields, result: undefined })} ${describeResult(body.result)}`;
-  if (kind === "engine-started") return kind;
-  if (kind === "timers-fired") return `fire ${body.keys.map(shortTimer).join(", ")}`;
-  return `${kind} ${describeFields(fields)}`;
 }
 
 /** Applies records as a recovery does. Each must have the same outcome as before. */

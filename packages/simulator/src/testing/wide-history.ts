@@ -225,7 +225,7 @@ class WideHistory {
 
   #apply(body: RecordBody, documents?: readonly DocumentChange[]): void {
     this.#made += 1;
-    this.world.apply(body, undefined, documents);
+    this.world.apply(body, documents);
   }
 
   /** What a server keeps beside a change. */
