@@ -80,7 +80,7 @@ function writeOf(source: ByteSource): RowWrite {
     createdAt: source.uint16(),
     modifiedAt: source.uint16(),
     completedAt: source.byte() < 128 ? undefined : source.uint16(),
-    expiresAt: source.byte() < 128 ? undefined : source.uint16(),
+    nextRemovalAt: source.byte() < 128 ? undefined : source.uint16(),
     size: source.uint16(),
   };
   return { table, key, value: content, columns };

@@ -190,7 +190,7 @@ export type Invocation = {
   /** In order. Of many, some are joined. */
   readonly breaks: Break[];
   /** Time at which retention next removes something (the journal, or everything); 0 until it completes. */
-  expiresAt: number;
+  nextRemovalAt: number;
   /** Time until which the outcome is kept for attaching and idempotency; 0 until it completes. */
   keptUntil: number;
   /** Deployment that recorded the newest command; "" before the first. */

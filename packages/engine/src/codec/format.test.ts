@@ -179,7 +179,7 @@ const invocation: Invocation = {
   output: { kind: "void" },
   result: { kind: "failure", failure },
   breaks: [],
-  expiresAt: AT + 10,
+  nextRemovalAt: AT + 10,
   keptUntil: AT + 11,
   recordedOn: "dp_0",
   lostAttempts: 2,

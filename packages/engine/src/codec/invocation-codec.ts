@@ -112,7 +112,7 @@ export function encodeInvocation(row: Invocation): Uint8Array {
   writer.uint(row.cancelledInAttempt);
   writeOptionalResult(writer, row.output);
   writeOptionalResult(writer, row.result);
-  writer.uint(row.expiresAt);
+  writer.uint(row.nextRemovalAt);
   writer.uint(row.keptUntil);
   writer.string(row.recordedOn);
   writer.uint(row.lostAttempts);
@@ -248,7 +248,7 @@ export function decodeInvocation(value: Uint8Array): Invocation {
     output: readOptionalResult(reader),
     result: readOptionalResult(reader),
     breaks: [],
-    expiresAt: reader.uint(),
+    nextRemovalAt: reader.uint(),
     keptUntil: reader.uint(),
     recordedOn: reader.string(),
     lostAttempts: reader.uint(),

@@ -23,7 +23,7 @@ export function expireInvocations(fold: Fold, record: ExpireRecord): Outcome {
  * removed before its retention has passed. One whose awakeables lead to its restart stays as long as that goes on.
  */
 function expire(fold: Fold, known: Readonly<Invocation>, budget: boolean): boolean {
-  if (!budget && known.expiresAt > fold.at) return false;
+  if (!budget && known.nextRemovalAt > fold.at) return false;
   const hasHeir = heirOf(fold.tables, known) !== undefined;
   const row = hasHeir && known.keptUntil <= fold.at ? keptLonger(fold, known.id) : known;
   const isNamed = row.idempotencyKey !== undefined || row.target.kind === "run";
@@ -34,13 +34,13 @@ function expire(fold: Fold, known: Readonly<Invocation>, budget: boolean): boole
   }
   if (row.journalLength === 0) return false;
   fold.tables.removeJournal(row.id);
-  fold.tables.invocations.edit(row.id).expiresAt = row.keptUntil;
+  fold.tables.invocations.edit(row.id).nextRemovalAt = row.keptUntil;
   return true;
 }
 
 function keptLonger(fold: Fold, id: string): Readonly<Invocation> {
   const row = fold.tables.invocations.edit(id);
   row.keptUntil = timeAfter(fold, KEPT_FOR_HEIR_MS);
-  row.expiresAt = row.keptUntil;
+  row.nextRemovalAt = row.keptUntil;
   return row;
 }

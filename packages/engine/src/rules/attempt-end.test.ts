@@ -28,7 +28,7 @@ test("delays and retentions beyond all time are cut off at its end", () => {
   w.restart();
   assert.equal(w.tables.invocations.get(failing)?.nextRetryAt, forever);
   assert.equal(w.tables.invocations.get(trying)?.open.get(1)?.nextTryAt, forever);
-  assert.equal(w.tables.invocations.get(done)?.expiresAt, forever);
+  assert.equal(w.tables.invocations.get(done)?.nextRemovalAt, forever);
 });
 
 test("a policy may retry thousands of times without a wait", () => {

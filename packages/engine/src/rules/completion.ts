@@ -103,10 +103,10 @@ function retain(fold: Fold, row: Invocation): void {
     return;
   }
   row.keptUntil = timeAfter(fold, keptMs);
-  row.expiresAt = timeAfter(fold, Math.min(keptMs, journalMs));
+  row.nextRemovalAt = timeAfter(fold, Math.min(keptMs, journalMs));
   if (journalMs === 0) {
     fold.tables.removeJournal(row.id);
-    row.expiresAt = row.keptUntil;
+    row.nextRemovalAt = row.keptUntil;
   }
 }
 

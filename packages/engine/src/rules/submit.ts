@@ -202,7 +202,7 @@ export function newInvocation(fold: Fold, identity: Identity): Invocation {
     output: undefined,
     result: undefined,
     breaks: [],
-    expiresAt: 0,
+    nextRemovalAt: 0,
     keptUntil: 0,
     recordedOn: "",
     lostAttempts: 0,

@@ -23,7 +23,7 @@ const columns = fc.record(
     createdAt: time,
     modifiedAt: time,
     completedAt: fc.option(time, { nil: undefined }),
-    expiresAt: fc.option(time, { nil: undefined }),
+    nextRemovalAt: fc.option(time, { nil: undefined }),
     size: time,
   },
   plain,

@@ -27,7 +27,7 @@ export type InvocationColumns = {
   readonly modifiedAt: number;
   readonly completedAt: number | undefined;
   /** Time from which retention may remove the row; `undefined` while it must be kept. */
-  readonly expiresAt: number | undefined;
+  readonly nextRemovalAt: number | undefined;
   /** Size of row and journal in bytes, for the disk budget. */
   readonly size: number;
 };
@@ -245,7 +245,7 @@ function writeColumns(block: Block, start: number, columns: InvocationColumns, k
   view.setFloat64(start + 16, columns.createdAt);
   view.setFloat64(start + 24, columns.modifiedAt);
   view.setFloat64(start + 32, columns.completedAt ?? Number.NaN);
-  view.setFloat64(start + 40, columns.expiresAt ?? Number.NaN);
+  view.setFloat64(start + 40, columns.nextRemovalAt ?? Number.NaN);
   view.setFloat64(start + 48, columns.size);
 }
 
@@ -259,7 +259,7 @@ function readColumns(
   const at = start + HEADER_BYTES;
   const keyAt = at + COLUMNS_BYTES;
   const completedAt = view.getFloat64(at + 32);
-  const expiresAt = view.getFloat64(at + 40);
+  const nextRemovalAt = view.getFloat64(at + 40);
   return {
     status: names[view.getUint16(at + 4)] as string,
     service: names[view.getUint16(at + 6)] as string,
@@ -271,7 +271,7 @@ function readColumns(
     createdAt: view.getFloat64(at + 16),
     modifiedAt: view.getFloat64(at + 24),
     completedAt: Number.isNaN(completedAt) ? undefined : completedAt,
-    expiresAt: Number.isNaN(expiresAt) ? undefined : expiresAt,
+    nextRemovalAt: Number.isNaN(nextRemovalAt) ? undefined : nextRemovalAt,
     size: view.getFloat64(at + 48),
   };
 }

@@ -484,7 +484,7 @@ export function columnsOf(row: Readonly<Invocation>): InvocationColumns {
     createdAt: row.createdAt,
     modifiedAt: row.modifiedAt,
     completedAt: row.completedAt === 0 ? undefined : row.completedAt,
-    expiresAt: row.expiresAt === 0 ? undefined : row.expiresAt,
+    nextRemovalAt: row.nextRemovalAt === 0 ? undefined : row.nextRemovalAt,
     size: row.journalBytes + 256,
   };
 }

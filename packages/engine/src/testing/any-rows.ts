@@ -389,7 +389,7 @@ export const anyInvocation: fc.Arbitrary<Invocation> = fc.record(
     output: optionalResult,
     result: optionalResult,
     breaks,
-    expiresAt: number,
+    nextRemovalAt: number,
     keptUntil: number,
     recordedOn: anyText,
     lostAttempts: number,

@@ -73,7 +73,7 @@ describe("retention by time", () => {
         createdAt: 1,
         modifiedAt: 1,
         completedAt: 1,
-        expiresAt: 1 + (index % 7),
+        nextRemovalAt: 1 + (index % 7),
         size: 10,
       },
     }));

@@ -160,8 +160,8 @@ export class OutcomeMonitor implements Monitor {
       if (row.status !== "completed") continue;
       this.#judge.holds(
         "INV-11",
-        row.expiresAt === 0 || row.expiresAt + facts.retentionSlackMs >= facts.now,
-        () => `${id} was to be removed at ${row.expiresAt}, and is there at ${facts.now}`,
+        row.nextRemovalAt === 0 || row.nextRemovalAt + facts.retentionSlackMs >= facts.now,
+        () => `${id} was to be removed at ${row.nextRemovalAt}, and is there at ${facts.now}`,
       );
     }
   }

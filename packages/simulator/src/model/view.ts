@@ -81,7 +81,7 @@ export function viewInvocation(state: ModelState, invocation: ModelInvocation): 
     "waits for timer": timers[0] === undefined ? undefined : timers[0].due,
     open: sorted(open),
     "recorded on": isLive ? recordedOn(invocation) : undefined,
-    "expires at": isLive ? undefined : nextExpiry(invocation),
+    "next removal": isLive ? undefined : nextExpiry(invocation),
     ...journalParts(journal.map((entry) => ({ ...entry, text: messageText(entry.message) }))),
   });
 }
@@ -113,7 +113,7 @@ export function viewRow(tables: Tables, row: Readonly<Invocation>): Fields {
     "waits for timer": due === undefined ? undefined : [due, due],
     open: sorted(open),
     "recorded on": isLive ? row.recordedOn : undefined,
-    "expires at": isLive ? undefined : [row.expiresAt, row.expiresAt],
+    "next removal": isLive ? undefined : [row.nextRemovalAt, row.nextRemovalAt],
     ...journalParts(tables.journal(row).map((entry) => ({ ...entry, text: entryText(entry) }))),
   });
 }

@@ -36,7 +36,7 @@ const WRITES: readonly RowWrite[] = [
   ...Array.from({ length: INVOCATIONS }, (_, index) => {
     const id = `inv_${String(index).padStart(8, "0")}`;
     const status = STATUSES[index % STATUSES.length] ?? "";
-    const ended = status === "completed" ? { completedAt: 50 + index, expiresAt: 90 + index } : {};
+    const ended = status === "completed" ? { completedAt: 50 + index, nextRemovalAt: 90 + index } : {};
     const columns = {
       status,
       key: index % 2 === 0 ? `k${index}` : "",

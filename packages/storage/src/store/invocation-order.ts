@@ -32,7 +32,7 @@ export function meets(conditions: InvocationConditions, id: string, columns: Inv
   if (createdAfter !== undefined && columns.createdAt <= createdAfter) return false;
   if (shorterThan !== undefined && !((durationOf(columns) ?? Infinity) < shorterThan)) return false;
   if (longerThan !== undefined && !((durationOf(columns) ?? -Infinity) > longerThan)) return false;
-  return expiredAt === undefined || (columns.expiresAt ?? Infinity) <= expiredAt;
+  return expiredAt === undefined || (columns.nextRemovalAt ?? Infinity) <= expiredAt;
 }
 
 /** True if the invocations of a group can meet all conditions. */
@@ -82,7 +82,7 @@ function sortValueOf(order: InvocationOrder, columns: InvocationColumns): number
     case "shortest":
       return durationOf(columns);
     case "expiry":
-      return columns.expiresAt;
+      return columns.nextRemovalAt;
     default:
       return columns[must(groupOrderOf(order), order)];
   }

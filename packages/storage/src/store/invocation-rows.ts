@@ -28,7 +28,7 @@ export function columnsOf(row: Row): InvocationColumns {
     createdAt,
     modifiedAt: Number(row["modified_at"]),
     completedAt: row["duration"] === null ? undefined : createdAt + Number(row["duration"]),
-    expiresAt: row["expires_at"] === null ? undefined : Number(row["expires_at"]),
+    nextRemovalAt: row["expires_at"] === null ? undefined : Number(row["expires_at"]),
     size: Number(row["size"]),
   };
 }

@@ -28,9 +28,9 @@ export function invocationChecksum(id: string, columns: InvocationColumns, value
   const { service, handler, key, deployment, result, reason } = columns;
   // A row of an older format has neither, and keeps the checksum that it had there.
   const status = [columns.status, result, reason].filter((text) => text !== "").join("/");
-  const { createdAt, modifiedAt, completedAt = "", expiresAt = "", size } = columns;
+  const { createdAt, modifiedAt, completedAt = "", nextRemovalAt = "", size } = columns;
   const texts = [id, status, service, handler, key, deployment].join(SEPARATOR);
-  const numbers = `${createdAt},${modifiedAt},${completedAt},${expiresAt},${size}`;
+  const numbers = `${createdAt},${modifiedAt},${completedAt},${nextRemovalAt},${size}`;
   return checksum(`invocations${SEPARATOR}${texts}${SEPARATOR}${numbers}`, value);
 }
 

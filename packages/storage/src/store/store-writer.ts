@@ -322,7 +322,7 @@ export class StoreWriter {
       return;
     }
     if (columns === undefined) throw new Error(`Cannot store invocation ${id}: its columns are missing`);
-    const { key, createdAt, modifiedAt, completedAt, expiresAt, size } = columns;
+    const { key, createdAt, modifiedAt, completedAt, nextRemovalAt, size } = columns;
     const group = groups.of(columns);
     const fields = [
       group.id,
@@ -330,7 +330,7 @@ export class StoreWriter {
       createdAt,
       modifiedAt,
       completedAt === undefined ? null : completedAt - createdAt,
-      expiresAt ?? null,
+      nextRemovalAt ?? null,
       size,
       storedForm(value),
       invocationChecksum(id, columns, value),

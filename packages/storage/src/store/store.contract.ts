@@ -370,7 +370,7 @@ function sampleRow(id: string, random: () => number): RowWrite {
     createdAt,
     modifiedAt: createdAt + 3,
     completedAt: ended ? createdAt + Math.floor(random() * 4) : undefined,
-    expiresAt: ended && random() < 0.8 ? createdAt + Math.floor(random() * 10) : undefined,
+    nextRemovalAt: ended && random() < 0.8 ? createdAt + Math.floor(random() * 10) : undefined,
     size: Math.floor(random() * 1000),
   });
 }
@@ -417,15 +417,19 @@ function sampleQueries(): InvocationQuery[] {
 function expectedIds(rows: readonly RowWrite[], query: InvocationQuery): string[] {
   const found = rows.flatMap(({ key: id, columns }) => {
     if (columns === undefined) return [];
-    const { createdAt, completedAt, expiresAt } = columns;
+    const { createdAt, completedAt, nextRemovalAt } = columns;
     const duration = completedAt === undefined ? undefined : completedAt - createdAt;
     const reason = reasonIn(query, columns);
     const [by = "", direction] = query.order.split(" ");
     const sortValue =
       direction === undefined
-        ? { newest: createdAt, oldest: createdAt, longest: duration, shortest: duration, expiry: expiresAt }[
-            by
-          ]
+        ? {
+            newest: createdAt,
+            oldest: createdAt,
+            longest: duration,
+            shortest: duration,
+            expiry: nextRemovalAt,
+          }[by]
         : { ...columns, reason }[by as "reason" | "service" | "status"];
     const keep =
       (query.status?.includes(columns.status) ?? true) &&
@@ -438,7 +442,7 @@ function expectedIds(rows: readonly RowWrite[], query: InvocationQuery): string[
       id.startsWith(query.idPrefix ?? "") &&
       columns.createdAt < (query.createdBefore ?? Infinity) &&
       columns.createdAt > (query.createdAfter ?? -Infinity) &&
-      (query.expiredAt === undefined || (expiresAt ?? Infinity) <= query.expiredAt) &&
+      (query.expiredAt === undefined || (nextRemovalAt ?? Infinity) <= query.expiredAt) &&
       (query.longerThan === undefined || (duration ?? -Infinity) > query.longerThan) &&
       (query.shorterThan === undefined || (duration ?? Infinity) < query.shorterThan);
     return keep && sortValue !== undefined ? [{ id, sortValue, createdAt }] : [];
@@ -493,7 +497,7 @@ export function row(id: string, columns: Partial<InvocationColumns>): RowWrite {
     createdAt: 1,
     modifiedAt: 1,
     completedAt: undefined,
-    expiresAt: undefined,
+    nextRemovalAt: undefined,
     size: 10,
     ...columns,
   };

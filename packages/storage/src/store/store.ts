@@ -61,7 +61,7 @@ export type InvocationConditions = {
   /** Only completed invocations that took less / more than this from their creation on (exclusive), ms. */
   readonly shorterThan?: number;
   readonly longerThan?: number;
-  /** Only rows whose `expiresAt` is at most this. */
+  /** Only rows whose `nextRemovalAt` is at most this. */
   readonly expiredAt?: number;
 };
 
@@ -74,7 +74,7 @@ export type GroupOrder = (typeof GROUP_ORDERS)[number];
 
 /**
  * `newest`: createdAt descending; `oldest`: createdAt ascending; `longest` and `shortest`: by the time from creation to
- * completion, only completed ones; `expiry`: expiresAt ascending, only rows that have one. Ties by createdAt in the same
+ * completion, only completed ones; `expiry`: nextRemovalAt ascending, only rows that have one. Ties by createdAt in the same
  * direction, then by id, which always ascends. `service asc` and its like: by that text, and those with the same text like `newest`.
  */
 export type InvocationOrder =

@@ -174,7 +174,7 @@ const PURPOSE: Partial<Record<SdkMessage["type"], RegExp>> = {
   [MessageType.AttachInvocation]: /^waiters/,
   // A signal may wake its receiver: then it runs again, from a suspension or a back-off.
   [MessageType.SendSignal]:
-    /^(journalLength|commandCount|journalBytes|lastEntryAt|modifiedAt|settledSignals|namedSignals|cancelledInAttempt|status|attempt|awaiting|timer|scheduledAt|result|completedAt|expiresAt|keptUntil|events|open|waiters|startedAt)/,
+    /^(journalLength|commandCount|journalBytes|lastEntryAt|modifiedAt|settledSignals|namedSignals|cancelledInAttempt|status|attempt|awaiting|timer|scheduledAt|result|completedAt|nextRemovalAt|keptUntil|events|open|waiters|startedAt)/,
   [MessageType.CompleteAwakeable]: /^(journalLength|journalBytes|lastEntryAt|modifiedAt|settledSignals)/,
   [MessageType.Reschedule]: /^(scheduledAt|timer|modifiedAt|status|attempt|startedAt|deployment)/,
 };

@@ -27,12 +27,12 @@ export function makeFormat3Store(path: string, copies: number): void {
       number += 1;
       const columns = columnsOf(row);
       const { status, service, handler, key, deployment, createdAt, modifiedAt, size } = columns;
-      const { completedAt = null, expiresAt = null } = columns;
+      const { completedAt = null, nextRemovalAt = null } = columns;
       const random = ((number * 2_654_435_761) % 2 ** 32).toString(36).padStart(8, "0");
       const id = `inv_1${random}${String(number).padStart(25, "0")}`;
       const value = blobOf(row["value"]);
       const texts = [id, status, service, handler, key, deployment];
-      const numbers = [createdAt, modifiedAt, completedAt, expiresAt, size];
+      const numbers = [createdAt, modifiedAt, completedAt, nextRemovalAt, size];
       insert.run(number, ...texts, ...numbers, value, invocationChecksum(id, columns, value));
       const chunk = value.subarray(0, 100);
       insertChunk.run(number, chunk, chunkChecksum(id, 0, chunk));

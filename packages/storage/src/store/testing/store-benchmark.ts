@@ -36,7 +36,7 @@ function sleeper(index: number): RowWrite[] {
     createdAt: 1_700_000_000_000 + index,
     modifiedAt: 1_700_000_000_000 + index,
     completedAt: undefined,
-    expiresAt: undefined,
+    nextRemovalAt: undefined,
     size: VALUE_BYTES,
   };
   return [
