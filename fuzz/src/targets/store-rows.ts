@@ -2,8 +2,8 @@
 import { isDeepStrictEqual } from "node:util";
 
 import { DecodeError } from "@holdfast/engine";
+import * as engine from "@holdfast/engine/internals";
 import { PackedWrites } from "@holdfast/engine/packed-writes";
-import * as engine from "@holdfast/engine/parts";
 import { chunkName, PLACE_BITS, STORE_TABLES, unpackWrites, type RowWrite } from "@holdfast/server/parts";
 
 import { ByteSource } from "../engine/byte-source.ts";

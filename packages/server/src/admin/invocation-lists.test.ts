@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { columnsOf } from "@holdfast/engine";
-import { encodeInvocation } from "@holdfast/engine/parts";
+import { encodeInvocation } from "@holdfast/engine/internals";
 import type { InvocationSummary } from "@holdfast/protocol";
 import type { Json } from "@holdfast/testkit";
 

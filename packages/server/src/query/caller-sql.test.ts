@@ -3,7 +3,7 @@ import { DatabaseSync } from "node:sqlite";
 import { it } from "node:test";
 
 import { columnsOf } from "@holdfast/engine";
-import { encodeInvocation } from "@holdfast/engine/parts";
+import { encodeInvocation } from "@holdfast/engine/internals";
 import fc from "fast-check";
 
 import { anyInvocation } from "../../../engine/src/testing/any-rows.ts";
