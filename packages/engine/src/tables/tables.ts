@@ -72,7 +72,7 @@ const LIMIT_RULES_KEY = "limit-rules";
 const NO_RULES: ReadonlyMap<string, LimitRule> = new Map();
 /** Precedes the scope in a key. */
 const SCOPE_MARK = "\u0001";
-/** Key of the bucket of all scopes. The keys of all other buckets begin with it. */
+/** Key of the bucket of all scopes. The keys of all other buckets begin with it. It is stored, and so keeps an earlier word for buckets. */
 export const ROOT_BUCKET = "lanes";
 
 /** Precedes the names of documents in their keys. */
