@@ -30,7 +30,7 @@ const BROKEN = [
   ],
   ["LOG-11", "a batch that may have arrived is replaced", [appended(1, 1), appended(1, 1, "another")]],
   ["LOG-11", "a position is left out", [appended(1, 1), appended(1, 3)]],
-];
+] as const;
 
 for (const [id, when, events] of BROKEN) {
   test(`${id} is broken when ${when}`, () => {
