@@ -26,6 +26,9 @@ import {
   type FlowControl,
   type HandlerKind,
   type Header,
+  type InvocationAction,
+  type InvocationActionRequest,
+  type InvocationActionResponse,
   type OutputOfRef,
   type PayloadOf,
   type PromiseNames,
@@ -34,6 +37,9 @@ import {
   type SubmitArgs,
 } from "@holdfast/protocol";
 
+import { readAction } from "../admin/action-request.ts";
+import { performAction } from "../admin/invocation-actions.ts";
+import { requireInvocation } from "../admin/invocation-lookup.ts";
 import { TIME_MAX } from "../base/clock.ts";
 import { outcomeError, type Engine } from "../engine/engine.ts";
 import { awakeableInput } from "../ingress/awakeables.ts";
@@ -64,6 +70,15 @@ export type LocalHandle<Output> = {
   cancel(): Promise<void>;
   /** Continues the invocation if it is paused, for example after a mistake in its handler was mended. */
   resume(): Promise<void>;
+  /**
+   * Any action of operators, with the body that the admin API takes for it.
+   *
+   * @example await handle.act("reschedule", { delay: "1h" });
+   */
+  act<Action extends InvocationAction>(
+    action: Action,
+    request?: InvocationActionRequest<Action>,
+  ): Promise<InvocationActionResponse>;
 };
 
 /** One run of a workflow, by its key. */
@@ -217,6 +232,7 @@ export class LocalClient {
       output: async () => begun().output(),
       cancel: () => newest().cancel(),
       resume: () => newest().resume(),
+      act: async (action, request) => begun().act(action, request),
     };
   }
 
@@ -230,12 +246,18 @@ export class LocalClient {
         if (row !== undefined && row.result === undefined) return undefined;
         return { value: (await this.#outcome(invocationId)) as Output };
       },
-      cancel: () => this.#act({ kind: "cancel", id: invocationId }),
-      resume: () => this.#act({ kind: "resume", id: invocationId, deployment: undefined }),
+      cancel: () => this.#propose({ kind: "cancel", id: invocationId }),
+      resume: () => this.#propose({ kind: "resume", id: invocationId, deployment: undefined }),
+      act: async (action, request) =>
+        performAction(
+          this.#engine,
+          requireInvocation(this.#engine, invocationId),
+          readAction(action, request),
+        ),
     };
   }
 
-  async #act(action: RecordBody): Promise<void> {
+  async #propose(action: RecordBody): Promise<void> {
     const outcome = await this.#engine.propose(action);
     if (!outcome.ok) throw outcomeError(outcome);
   }

@@ -38,7 +38,7 @@ class Site {
     await assert.rejects(first.attach());
     this.broken.clear();
     this.done.length = 0;
-    const { newInvocationId = "", reason = "" } = await again(engine, first.invocationId);
+    const { newInvocationId = "", reason = "" } = await first.act("restart", { fromCommand: "failed" });
     await engine.handle(newInvocationId).attach();
     return { reason, again: this.done };
   }
