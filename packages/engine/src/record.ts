@@ -123,6 +123,11 @@ export const ACTION_RECORDS = {
   },
   purge: { action: "purge", code: 12, fields: { journalOnly: "flag" } },
   reschedule: { action: "reschedule", code: 13, fields: { startAt: "time" } },
+  "complete-step": {
+    action: "complete-step",
+    code: 22,
+    fields: { completionId: "completion", result: "result", staysPaused: "flag" },
+  },
 } as const satisfies Readonly<Record<string, ActionLayout>> & {
   readonly [Kind in OtherRecord["kind"]]?: "another record has this kind: choose another name";
 };

@@ -290,6 +290,24 @@ export const errorCatalogue = {
     message: 'Invocation "{invocationId}" is not waiting for its start time',
     hint: "Only an invocation that was sent with a delay and has not started can be rescheduled.",
   },
+  "invocation-not-paused": {
+    status: 409,
+    source: "admin",
+    message: 'Invocation "{invocationId}" is not paused',
+    hint: "Pause it first, so that the step is not executed meanwhile.",
+  },
+  "step-not-open": {
+    status: 409,
+    source: "admin",
+    message: "{reason}. Steps without a result: {open}",
+    hint: "Only a step of ctx.run that has begun and has no result can be given one. describe shows the journal.",
+  },
+  "step-ambiguous": {
+    status: 409,
+    source: "admin",
+    message: "Several steps have no result: {steps}",
+    hint: "Say which one: by its name with --step, or by its number with --command.",
+  },
   "invocation-not-started": {
     status: 425,
     source: "admin",

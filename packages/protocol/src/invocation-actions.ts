@@ -309,6 +309,63 @@ const INVOCATION_ACTIONS = {
     ],
     offers: [{ name: "Start now", statuses: ["scheduled"], look: "main", done: "It starts." }],
   },
+  "complete-step": {
+    title: "Give a step its result",
+    summary: "give a paused invocation's step its result, and go on behind it",
+    description:
+      "For a step that keeps failing, and that you have done by hand. The step is not executed again, and the result cannot be " +
+      "changed afterwards. The invocation keeps its id, its lock, its callers and its deployment. While other steps have no result, " +
+      "it stays paused: give them theirs, or resume it.",
+    past: "given a result",
+    unchanged: "has that result already",
+    appliesTo: ["paused"],
+    role: "operator",
+    isBulk: false,
+    fields: {
+      value: {
+        kind: "value",
+        option: "value",
+        isRequired: true,
+        help: "what the step returns; null if nothing",
+      },
+      step: {
+        kind: "text",
+        option: "step",
+        help: "name of the step; default: the only one without a result",
+      },
+      command: { kind: "count", option: "command", help: "number of the step instead, as shown by describe" },
+      unencrypted: {
+        kind: "flag",
+        option: "unencrypted",
+        help: "store a plain value although the handler encrypts its own",
+      },
+      dryRun: { kind: "flag", option: "dry-run", help: "say which step would get it, and do nothing" },
+    },
+    notBoth: ["step", "command"],
+    sample: { value: "by hand" },
+    examples: [
+      [`inv_1bcDe --step charge --value '{"receipt":"r-17"}'`, "the card was charged by phone"],
+      ["inv_1bcDe --value @result.json --dry-run", "see which step it is"],
+    ],
+    offers: [
+      {
+        name: "Give a step its result…",
+        statuses: ["paused"],
+        // Of a long journal the page has only the beginning.
+        when: ({ journal, journalEntries }) =>
+          journal.length < journalEntries ||
+          journal.some(({ type, completed }) => type === "Run" && completed === false),
+        done: "The step has its result.",
+        question: {
+          title: "Give a step its result?",
+          text: "For a step that you have done by hand. It is not executed again, and the result cannot be changed afterwards.",
+          yes: "Give it",
+          no: "Leave it",
+          inputs: { value: "Result, as JSON", step: "Name of the step, if several have no result" },
+        },
+      },
+    ],
+  },
 } as const satisfies Readonly<Record<string, ActionInfo>>;
 
 export type InvocationAction = keyof typeof INVOCATION_ACTIONS;

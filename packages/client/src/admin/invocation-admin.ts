@@ -190,6 +190,19 @@ export class InvocationAdmin implements ActionMethods {
     });
   }
 
+  /**
+   * Gives a step of a paused invocation its result, in the stored JSON form. The invocation goes on behind the step, unless other steps
+   * have no result either.
+   *
+   * @example await admin.invocations.completeStep(id, { step: "charge", value: { receipt: "r-17" } });
+   */
+  completeStep(
+    id: string,
+    options: InvocationActionRequest<"complete-step"> & { readonly value: unknown },
+  ): Promise<InvocationActionResponse> {
+    return this.act(id, "complete-step", options);
+  }
+
   /** Any action by its name, with the body that the admin API takes. */
   act<Action extends InvocationAction>(
     id: string,

@@ -7,6 +7,7 @@ import type { ActionRecord, ActionRecords } from "../record.ts";
 import type { Fold } from "../rules/fold.ts";
 import type { Tables } from "../tables/tables.ts";
 import { cancelInvocation, previewCancel } from "./cancel.ts";
+import { completeStep, previewCompleteStep } from "./complete-step.ts";
 import { killInvocation, previewKill } from "./kill.ts";
 import { pauseRunning, previewPause } from "./pause.ts";
 import { previewPurge, purgeInvocation } from "./purge.ts";
@@ -39,6 +40,7 @@ const RULES: { readonly [Kind in keyof ActionRecords]: Rule<ActionRecords[Kind]>
     preview: (tables, { id }) => previewReschedule(tables, id),
     apply: (fold, { id, startAt }) => rescheduleInvocation(fold, id, startAt),
   },
+  "complete-step": { preview: previewCompleteStep, apply: completeStep },
 };
 
 export function previewRecord(tables: Tables, record: ActionRecord): Outcome {

@@ -19,6 +19,7 @@ import { listed } from "../base/shown-length.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { refusalOf } from "../ingress/outcome.ts";
 import type { ActionRequest } from "./action-request.ts";
+import { prepareCompleteStep } from "./complete-step.ts";
 import { deploymentFor } from "./deployment-lookup.ts";
 import { planOf } from "./restart/plan-view.ts";
 import { prepareRestart, restartedBefore } from "./restart/prepare-restart.ts";
@@ -46,6 +47,7 @@ const PREPARE: Readonly<Record<InvocationAction, Prepare>> = {
   reschedule: (engine, { id }, { at, delayMs }) => ({
     record: { kind: "reschedule", id, startAt: engineTime(engine, at, delayMs) },
   }),
+  "complete-step": prepareCompleteStep,
 };
 
 /**

@@ -63,8 +63,9 @@ export class StepMonitor implements Monitor {
         `${account.id} has completion ${completionId} at entry ${places.get(completionId)} and at ${place}`,
     );
     places.set(completionId, place);
-    // Entries of attempt 0 were copied from another invocation's journal.
-    if (notification.type !== MessageType.RunCompletion || entry.attempt === 0) return;
+    // Entries of attempt 0 were copied from another invocation's journal. An operator may give a result to any step.
+    if (notification.type !== MessageType.RunCompletion || entry.attempt === 0 || entry.cause === "admin")
+      return;
     if (result.kind === "failure" || this.#ownSteps.has(`${account.id}:${completionId}`)) return;
     this.#judge.holds(
       "INV-5",

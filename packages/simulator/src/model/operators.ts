@@ -5,11 +5,11 @@ import { MessageType, type JournalMessage } from "@holdfast/protocol";
 
 import { reschedule, waitFor } from "./calls.ts";
 import { carriedOver, heirOf } from "./inheritance.ts";
-import { calleeOf, isNotification, prefixOf, withResult } from "./journal.ts";
-import { abort, expire, forgetInvocation, kill, startAttempt } from "./lifecycle.ts";
+import { calleeOf, isNotification, openOf, prefixOf, withResult } from "./journal.ts";
+import { abort, answer, expire, forgetInvocation, kill, startAttempt } from "./lifecycle.ts";
 import { latest, Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { awaitPromise } from "./promises.ts";
-import { pause as hold } from "./retry.ts";
+import { madeProgress, pause as hold } from "./retry.ts";
 import { deploymentServing, requireVersion, serviceOf } from "./services.ts";
 import { cancelOne } from "./signals.ts";
 import { submit } from "./submit.ts";
@@ -35,6 +35,8 @@ export function act(state: ModelState, record: ActionRecord) {
       return purge(state, record);
     case "reschedule":
       return reschedule(state, state.live(record.id), record.startAt);
+    case "complete-step":
+      return completeStep(state, record);
     default:
       return unreachable(record, "action without a case in model/operators.ts");
   }
@@ -72,6 +74,21 @@ function resume(state: ModelState, { id, deployment }: RecordOf<"resume">) {
   invocation.lostAttempts = 0;
   startAttempt(state, invocation);
   return undefined;
+}
+
+/** The step of a paused invocation ends with this result. That counts as progress if the invocation goes on. */
+function completeStep(
+  state: ModelState,
+  { id, completionId, result, staysPaused }: RecordOf<"complete-step">,
+) {
+  const invocation = state.live(id);
+  if (invocation.status !== "paused") throw new Refused("invocation-not-paused");
+  if (openOf(invocation).get(completionId)?.type !== MessageType.Run) throw new Refused("step-not-open");
+  invocation.awaiting = undefined;
+  answer(state, invocation, completionId, result, "admin");
+  if (staysPaused) return undefined;
+  madeProgress(invocation);
+  return resume(state, { kind: "resume", id, deployment: undefined });
 }
 
 /**
