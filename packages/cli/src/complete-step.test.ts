@@ -4,7 +4,7 @@ import { test } from "node:test";
 
 import { connect } from "@holdfast/client";
 import { aesGcmCodec, object, serve, service, TerminalError } from "@holdfast/sdk";
-import { createTestEngine } from "@holdfast/server";
+import { createTestEngine } from "@holdfast/server/testing";
 import { until } from "@holdfast/testkit";
 
 import { rowOf, statusOf } from "../../server/src/embedded/testing/semantics-rig.ts";
