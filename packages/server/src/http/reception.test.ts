@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { after, beforeEach, describe, it } from "node:test";
+import { describe, it, type TestContext } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
@@ -13,23 +13,25 @@ const STARTING = "it reads its data";
 let notAlive: string | undefined;
 let notReady: string | undefined;
 let reception: Reception;
-let server: HttpServer | undefined;
+let server: HttpServer;
 const served: string[] = [];
 
-beforeEach(async () => {
-  await server?.close();
+async function start(t: TestContext): Promise<void> {
   notAlive = undefined;
   notReady = STARTING;
   served.length = 0;
-  const fail = (error: unknown): void => assert.fail(String(error));
-  reception = new Reception("admin", { whyNotAlive: () => notAlive, whyNotReady: () => notReady }, fail);
+  reception = new Reception(
+    "admin",
+    { whyNotAlive: () => notAlive, whyNotReady: () => notReady },
+    assert.fail,
+  );
   server = await HttpServer.listen({
     ...listenOptions(reception.handle),
     source: "admin",
     connectionsMax: 1_000,
   });
-});
-after(() => server?.close());
+  t.after(() => server.close());
+}
 
 function open(): void {
   notReady = undefined;
@@ -40,11 +42,12 @@ function open(): void {
 }
 
 function ask(path: string, init: RequestInit = {}) {
-  return send((server?.url ?? "") + path, { method: "GET", ...init });
+  return send(server.url + path, { method: "GET", ...init });
 }
 
 describe("probes", () => {
-  it("tell apart a server that starts, one that is ready, and one that has failed", async () => {
+  it("tell apart a server that starts, one that is ready, and one that has failed", async (t) => {
+    await start(t);
     const statuses = async () => [(await ask("/livez")).status, (await ask("/readyz")).status];
     assert.deepEqual(await statuses(), [200, 503]);
     open();
@@ -54,7 +57,8 @@ describe("probes", () => {
     assert.deepEqual(served, []);
   });
 
-  it("say why in a sentence", async () => {
+  it("say why in a sentence", async (t) => {
+    await start(t);
     const { json, headers } = await ask("/readyz");
     assert.deepEqual(
       [json.error, json.message, headers.get("retry-after")],
@@ -62,8 +66,9 @@ describe("probes", () => {
     );
   });
 
-  it("are answered to HEAD as to GET, and to nothing else", async () => {
-    const head = (path: string) => fetch((server?.url ?? "") + path, { method: "HEAD" });
+  it("are answered to HEAD as to GET, and to nothing else", async (t) => {
+    await start(t);
+    const head = (path: string) => fetch(server.url + path, { method: "HEAD" });
     const refused = await head("/readyz");
     assert.deepEqual([refused.status, await refused.text()], [503, ""]);
     assert.equal((await head("/livez")).status, 200);
@@ -73,7 +78,8 @@ describe("probes", () => {
 });
 
 describe("requests before the server is ready", () => {
-  it("wait, and are served when it is", async () => {
+  it("wait, and are served when it is", async (t) => {
+    await start(t);
     const answers = [ask("/deployments"), ask("/Greeter/greet", { method: "POST", body: "1" })];
     while ((await ask("/health?counts=true")).status !== 503);
     assert.deepEqual(served, []);
@@ -84,20 +90,22 @@ describe("requests before the server is ready", () => {
     );
   });
 
-  it("are not served any more when their client has gone", async () => {
+  it("are not served any more when their client has gone", async (t) => {
+    await start(t);
     const client = new AbortController();
     const gone = ask("/Greeter/greet", { method: "POST", signal: client.signal });
     const stays = ask("/deployments");
-    await until(() => server?.use.connections === 2);
+    await until(() => server.use.connections === 2);
     client.abort();
     await assert.rejects(gone);
-    await until(() => server?.use.connections === 1);
+    await until(() => server.use.connections === 1);
     open();
     await stays;
     assert.deepEqual(served, ["/deployments"]);
   });
 
-  it("are refused beyond some hundreds", async () => {
+  it("are refused beyond some hundreds", async (t) => {
+    await start(t);
     let refused = 0;
     const answers = Array.from({ length: 300 }, async () => {
       const { status } = await ask("/deployments");

@@ -6,7 +6,7 @@ import { after, before, describe, it } from "node:test";
 
 import { encodeMessage, MessageType } from "@holdfast/protocol";
 import { handler, object, service, shared, TerminalError, workflow } from "@holdfast/sdk";
-import { TemporaryDirectory, until } from "@holdfast/testkit";
+import { freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { loadConfig } from "../server/config.ts";
@@ -196,7 +196,7 @@ describe("operators", () => {
 
   it("are told that an address they register cannot be reached, or is no endpoint, without what it said", async () => {
     assertProblem(
-      await admin("POST", "/deployments", { url: "http://127.0.0.1:1" }),
+      await admin("POST", "/deployments", { url: `http://127.0.0.1:${await freePort()}` }),
       422,
       "deployment-unreachable",
       "admin",

@@ -3,13 +3,14 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { MessageType, type HandlerRef } from "@holdfast/protocol";
+import { MessageType } from "@holdfast/protocol";
 import { service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { createTestEngine } from "../embedded/test-engine.ts";
 import { Gate, rowOf, statusOf } from "../embedded/testing/semantics-rig.ts";
 import { frameOf, ScriptedRestate, type ScriptedAttempt } from "./restate/testing/scripted-restate.ts";
+import { script } from "./testing/scripted-endpoint.ts";
 import { inProcess, overSocket, SessionWorld } from "./testing/session-harness.ts";
 
 const inner = service("inner", { go: async (ctx, name: string) => `${name} in ${ctx.scope}` });
@@ -34,8 +35,7 @@ describe("a call from a full scope into the same", () => {
 
   it("gets the slot of handlers of Restate's SDKs", async () => {
     const endpoint = await ScriptedRestate.listen();
-    const reach = { endpoints: new Map(), url: endpoint.url, close: () => endpoint.close() };
-    await using world = await SessionWorld.open(reach, PATIENT);
+    await using world = await SessionWorld.open(endpoint, PATIENT);
     await world.client.setLimitRules({ s: 1 });
     const attempt = async (number: number): Promise<ScriptedAttempt> => {
       await until(() => endpoint.attempts.length === number, `attempt ${number}`);
@@ -43,8 +43,7 @@ describe("a call from a full scope into the same", () => {
       begun.answer();
       return begun;
     };
-    const go = { service: "script", handler: "go", kind: "plain" } as HandlerRef<[input?: undefined], string>;
-    const { attach } = await world.client.send(go, undefined, { scope: "s" });
+    const { attach } = await world.client.send(script.go, undefined, { scope: "s" });
     const caller = await attempt(1);
     const call = { service: "script", handler: "other", key: "", parameter: new Uint8Array(), headers: [] };
     const ids = { invocationIdCompletionId: 1, completionId: 2 };

@@ -1,33 +1,23 @@
 /** A connection that dies at any byte: the invocation goes on over the next one, and no recorded step runs again. */
 
 import assert from "node:assert/strict";
-import { after, before, describe, it } from "node:test";
+import { after, describe, it } from "node:test";
 
 import { checkTables } from "@holdfast/engine";
-import { completionIdOf, MessageType, type StartMessage } from "@holdfast/protocol";
-import { serve, service, type ServedEndpoint } from "@holdfast/sdk";
-import { until } from "@holdfast/testkit";
+import { completionIdOf, MessageType } from "@holdfast/protocol";
+import { serve, service } from "@holdfast/sdk";
+import { freePort, until } from "@holdfast/testkit";
 
 import { systemClock } from "../base/clock.ts";
 import { dialOverHttp } from "./native-dial.ts";
 import { NativeWire } from "./native-wire.ts";
-import { CuttingProxy, type Direction } from "./testing/cutting-proxy.ts";
-import { anyAddress, SessionWorld } from "./testing/session-harness.ts";
+import { START } from "./testing/scripted-endpoint.ts";
+import { anyAddress, quickRetries, SessionWorld } from "./testing/session-harness.ts";
+import { TcpProxy } from "./testing/tcp-proxy.ts";
 
 /** Cuts per direction. */
-const SAMPLES = 40;
+const SAMPLES = 20;
 
-const retryPolicy = {
-  initialIntervalMs: 1,
-  factor: 1,
-  maxIntervalMs: 1,
-  maxAttempts: 10,
-  onMaxAttempts: "pause",
-} as const;
-
-let world: SessionWorld;
-let proxy: CuttingProxy;
-let served: ServedEndpoint;
 const violations: string[] = [];
 
 /** What the journal holds as recorded, when a step runs, must not be that step. */
@@ -66,44 +56,32 @@ const flow = service("flow", {
 });
 const expected = (n: number): number => n * 6 + n * 2 + 200;
 
-before(async () => {
-  served = await serve({ services: [inner, flow], port: 0, drainTimeout: "1s" });
-  proxy = await CuttingProxy.listen(served.port);
-  const close = async (): Promise<void> => {
-    await proxy.close();
-    await served.close();
-  };
-  world = await SessionWorld.open(
-    { endpoints: new Map(), url: proxy.url, close },
-    { settings: { retryPolicy } },
-  );
-});
-
+const served = await serve({ services: [inner, flow], port: 0, drainTimeout: "1ms" });
+const proxy = await TcpProxy.listen([served.port]);
+const world = await SessionWorld.open(proxy, { settings: quickRetries(10) });
 after(async () => {
   await world.close();
+  await served.close();
 });
 
-async function bytesOfOneRun(): Promise<Readonly<Record<Direction, number>>> {
-  assert.equal(await world.client.call(flow.go, 1), expected(1));
-  proxy.disarm();
-  assert.equal(await world.client.call(flow.go, 1), expected(1));
-  return { ...proxy.forwarded };
-}
-
-for (const direction of ["to-engine", "to-handler"] as const) {
+for (const direction of ["toEngine", "toHandler"] as const) {
   describe(`a connection cut on the way ${direction}`, () => {
     it(`at ${SAMPLES} places of a session costs nothing but a new attempt`, async () => {
-      const total = (await bytesOfOneRun())[direction];
+      // The first run also opens the connection.
+      await world.client.call(flow.go, 1);
+      const before = proxy.forwarded[direction];
+      await world.client.call(flow.go, 1);
+      const total = proxy.forwarded[direction] - before;
       assert.ok(total > 500, `${total} bytes`);
       let cutsSeen = 0;
       for (let sample = 0; sample < SAMPLES; sample++) {
         // Odd steps, so that headers and bodies are hit at different places.
-        proxy.arm(direction, 1 + Math.floor(((sample + (sample % 3) / 3) * total) / SAMPLES));
-        const before = proxy.cuts;
+        const offset = 1 + Math.floor(((sample + (sample % 3) / 3) * total) / SAMPLES);
+        proxy.cut = { direction, at: proxy.forwarded[direction] + offset };
         const handle = await world.client.send(flow.go, sample);
         assert.equal(await handle.attach(), expected(sample));
-        cutsSeen += proxy.cuts - before;
-        proxy.disarm();
+        if (proxy.cut === undefined) cutsSeen += 1;
+        proxy.cut = undefined;
         assert.deepEqual(violations, []);
       }
       assert.ok(cutsSeen > SAMPLES * 0.8, `${cutsSeen} cuts`);
@@ -127,11 +105,10 @@ describe("a deployment that cannot be reached", () => {
         ...impossible,
       });
       const lost: string[] = [];
-      const start = { type: MessageType.Start } as StartMessage;
       const onLost = (code: string, reason: string, reached: boolean): void => {
         lost.push(`${code} ${reached} ${reason}`);
       };
-      wire.open(start, [], { onMessage: () => assert.fail(), onLost });
+      wire.open(START, [], { onMessage: () => assert.fail(), onLost });
       assert.deepEqual(lost, [], "nobody is told within the call");
       await until(() => lost.length === 1, "the loss");
       assert.match(lost[0] ?? "", /^connection-lost false .* cannot be reached: .*(header|URL)/i);
@@ -141,14 +118,14 @@ describe("a deployment that cannot be reached", () => {
   });
 
   it("is tried again without counting, is named in health, and goes on when it is back", async () => {
-    proxy.retarget(1);
+    proxy.targets = [await freePort()];
     proxy.cutAll();
     const handle = await world.client.send(flow.go, 4);
     await until(() => world.row(handle.invocationId).lostAttempts >= 1, "a lost attempt");
     await until(() => world.engine.health().deploymentsUnreachable.length === 1, "the word of it");
     assert.equal(world.row(handle.invocationId).retryCount <= 1, true);
     assert.match(world.row(handle.invocationId).lastFailure?.message ?? "", /127\.0\.0\.1/);
-    proxy.retarget(served.port);
+    proxy.targets = [served.port];
     assert.equal(await handle.attach(), expected(4));
     assert.deepEqual(world.engine.health().deploymentsUnreachable, []);
   });

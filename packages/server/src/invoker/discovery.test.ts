@@ -1,18 +1,16 @@
 /** What an endpoint may say about itself, and how it is told apart from everything else that answers HTTP. */
 
 import assert from "node:assert/strict";
-import { createServer, type Server, type ServerResponse } from "node:http";
-import type { AddressInfo } from "node:net";
-import { after, before, describe, it } from "node:test";
+import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import { describe, it } from "node:test";
 
-import {
-  HoldfastError,
-  MANIFEST_MEDIA_TYPE,
-  type EndpointManifest,
-  type ErrorCode,
-} from "@holdfast/protocol";
+import { HoldfastError, MANIFEST_MEDIA_TYPE, type ErrorCode } from "@holdfast/protocol";
+import { freePort } from "@holdfast/testkit";
 
+import { listen } from "../http/testing/loopback.ts";
 import { checkManifest, discover as discoverAt, parseManifest } from "./discovery.ts";
+import { EndpointAddresses } from "./endpoint-address.ts";
+import { networkRules } from "./network-rules.ts";
 import { scriptedManifest } from "./testing/scripted-endpoint.ts";
 import { anyAddress } from "./testing/session-harness.ts";
 
@@ -20,124 +18,113 @@ const [scriptedService] = scriptedManifest.services;
 assert.ok(scriptedService);
 const handlers = scriptedService.handlers;
 
-const discover = (at: string, headers: Record<string, string>): Promise<EndpointManifest> =>
-  discoverAt(at, headers, anyAddress());
+const TRIES = 4;
 
-let server: Server;
-let answer: (response: ServerResponse) => void;
-const seen: Array<{ readonly url: string; readonly accept: string; readonly secret: string }> = [];
+const discover = (at: string, headers = {}, options = {}) => discoverAt(at, headers, anyAddress(), options);
 
-before(async () => {
-  server = createServer((request, response) => {
-    const { accept = "", "x-secret": secret = "" } = request.headers;
-    seen.push({ url: request.url ?? "", accept, secret: String(secret) });
-    answer(response);
-  });
-  await new Promise<void>((resolve) => {
-    server.listen(0, "127.0.0.1", resolve);
-  });
-});
+type Answer = (response: ServerResponse) => unknown;
 
-after(async () => {
-  server.closeAllConnections();
-  await new Promise<void>((resolve) => {
-    server.close(() => resolve());
-  });
-});
+const says =
+  (status: number, body = "", type: string = MANIFEST_MEDIA_TYPE): Answer =>
+  (response) =>
+    response.writeHead(status, { "content-type": type }).end(body);
+const manifestAnswer = says(200, JSON.stringify(scriptedManifest));
+const halfAnswer: Answer = (response) => {
+  response.writeHead(200, { "content-type": MANIFEST_MEDIA_TYPE, "content-length": "1000" });
+  response.write("{", () => response.destroy());
+};
 
-function url(path = ""): string {
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`;
+/** An endpoint that gives these answers, and then the last one again and again. */
+async function answering(...answers: readonly Answer[]) {
+  const asked: IncomingMessage[] = [];
+  const server = createServer((request, response) =>
+    (answers[asked.push(request) - 1] ?? answers.at(-1))?.(response),
+  );
+  return { ...(await listen(server)), asked };
 }
 
-function answerWith(status: number, body: string, type: string = MANIFEST_MEDIA_TYPE): void {
-  answer = (response) => {
-    response.writeHead(status, { "content-type": type });
-    response.end(body);
-  };
-}
-
-/** Expects a refusal that is a client's fault, names the address, and says what is wrong. */
+/** Expects a refusal that is a client's fault, says what is wrong, and passes nothing on of what a foreign server answered. */
 async function refused(at: string, code: ErrorCode, reason: RegExp, headers = {}): Promise<void> {
   await assert.rejects(discover(at, headers), (error: unknown) => {
     assert.ok(error instanceof HoldfastError, String(error));
     assert.equal(error.code, code);
     assert.ok(error.status < 500, `${error.status}`);
     assert.match(error.message, reason);
+    assert.doesNotMatch(JSON.stringify(error) + error.message, /stack trace/);
     return true;
   });
 }
 
-describe("discovery", () => {
+// Together, because most of them pause between their tries.
+describe("discovery", { concurrency: true }, () => {
   it("asks below the deployment's address, with its headers, and gives back the manifest", async () => {
-    answerWith(200, JSON.stringify(scriptedManifest));
-    assert.deepEqual(await discover(url("/base/"), { "x-secret": "s" }), scriptedManifest);
+    await using endpoint = await answering(manifestAnswer);
+    assert.deepEqual(await discover(`${endpoint.url}/base/`, { "x-secret": "s" }), scriptedManifest);
+    await discover(`${endpoint.url}/base?tenant=7`);
+    const [{ url, headers }, second] = endpoint.asked;
     const restates = [1, 2, 3, 4].map((n) => `application/vnd.restate.endpointmanifest.v${n}+json`);
-    const accept = [MANIFEST_MEDIA_TYPE, ...restates].join(", ");
-    assert.deepEqual(seen.at(-1), { url: "/base/discover", accept, secret: "s" });
-    await discover(url("/base?tenant=7"), {});
-    assert.equal(seen.at(-1)?.url, "/base/discover?tenant=7");
+    assert.deepEqual([url, second.url], ["/base/discover", "/base/discover?tenant=7"]);
+    assert.deepEqual(
+      [headers.accept, headers["x-secret"]],
+      [[MANIFEST_MEDIA_TYPE, ...restates].join(", "), "s"],
+    );
   });
 
-  const addresses: ReadonlyArray<{ readonly at: string; readonly reason: RegExp }> = [
-    { at: "not a url", reason: /this is not a URL/ },
-    { at: "ftp://example.com", reason: /scheme "ftp:" is not supported/ },
-    { at: "http://user:secret@127.0.0.1:1", reason: /credentials/ },
-    { at: "http://127.0.0.1:1", reason: /ECONNREFUSED/ },
-    { at: "http://nobody.invalid", reason: /ENOTFOUND|EAI_AGAIN/ },
-  ];
-  for (const { at, reason } of addresses) {
-    it(`of ${at} says why it cannot be reached`, () => refused(at, "deployment-unreachable", reason));
-  }
+  it("says why an address cannot be asked", async () => {
+    await using endpoint = await answering(manifestAnswer);
+    const { url } = endpoint;
+    await refused("not a url", "deployment-unreachable", /this is not a URL/);
+    await refused(url.replace("http:", "ftp:"), "deployment-unreachable", /scheme "ftp:" is not supported/);
+    await refused(url.replace("//", "//user:secret@"), "deployment-unreachable", /credentials/);
+    await refused(url, "deployment-unreachable", /header/i, { "x-secret": "line\r\nbreak" });
+  });
 
-  it("with headers that cannot be sent says so", () =>
-    refused(url(), "deployment-unreachable", /header/i, { "x-secret": "line\r\nbreak" }));
+  it("tries a few times where nobody listens, or the name does not exist", async (t) => {
+    const sign = t.mock.fn(() => ({}));
+    const notFound = Object.assign(new Error("getaddrinfo ENOTFOUND"), { code: "ENOTFOUND" });
+    const resolve = t.mock.fn((_name, done) => setImmediate(() => done(notFound, [])));
+    const addresses = new EndpointAddresses(networkRules({ allowed: [], denied: [] }), resolve);
+    const code = "deployment-unreachable";
+    const nobody = `http://127.0.0.1:${await freePort()}`;
+    await Promise.all([
+      assert.rejects(discover(nobody, {}, { sign }), { code, message: /ECONNREFUSED/ }),
+      assert.rejects(discoverAt("http://nobody.invalid", {}, addresses), { code, message: /ENOTFOUND/ }),
+    ]);
+    assert.deepEqual([sign.mock.callCount(), resolve.mock.callCount()], [TRIES, TRIES]);
+  });
 
-  const answers: ReadonlyArray<{
-    readonly name: string;
-    readonly reason: RegExp;
-    readonly give: () => void;
-  }> = [
-    { name: "404", reason: /answered 404; is this the address/, give: () => answerWith(404, "nothing here") },
-    { name: "401", reason: /answered 401: .*`holdfast version --server`/, give: () => answerWith(401, "") },
-    { name: "a redirect", reason: /answered 302/, give: () => answerWith(302, "") },
-    { name: "500", reason: /answered 500/, give: () => answerWith(500, "secret stack trace") },
-    {
-      name: "a web page",
-      reason: /content type text\/html/,
-      give: () => answerWith(200, "<html>", "text/html"),
-    },
-    { name: "text that is no JSON", reason: /not JSON/, give: () => answerWith(200, "{") },
-    {
-      name: "a manifest of megabytes",
-      reason: /larger than/,
-      give: () => answerWith(200, `"${"x".repeat(2_000_000)}"`),
-    },
-    {
-      name: "half an answer",
-      reason: /connection broke|ECONNRESET|aborted/,
-      give: () => {
-        answer = (response) => {
-          response.writeHead(200, { "content-type": MANIFEST_MEDIA_TYPE, "content-length": "1000" });
-          response.write("{", () => response.destroy());
-        };
-      },
-    },
+  const refusals: ReadonlyArray<[name: string, answer: Answer, reason: RegExp, tries?: number]> = [
+    ["404", says(404, "nothing here"), /answered 404; is this the address/],
+    ["401", says(401), /answered 401: .*`holdfast version --server`/],
+    ["a redirect", says(302), /answered 302/],
+    ["501", says(501), /answered 501/],
+    ["500", says(500, "secret stack trace", "text/plain"), /answered 500/, TRIES],
+    ["a web page", says(200, "<html>", "text/html"), /content type text\/html/],
+    ["text that is no JSON", says(200, "{"), /not JSON/],
+    ["a manifest of megabytes", says(200, `"${"x".repeat(2_000_000)}"`), /larger than/],
+    ["half an answer", halfAnswer, /connection broke|ECONNRESET|aborted/, TRIES],
   ];
-  for (const { name, reason, give } of answers) {
-    it(`that is answered with ${name} is refused`, async () => {
-      give();
-      const code = name === "half an answer" ? "deployment-unreachable" : "deployment-incompatible";
-      await refused(url(), code, reason);
+  for (const [name, answer, reason, tries = 1] of refusals) {
+    it(`that is answered with ${name} is refused, ${tries === 1 ? "at once" : "after a few tries"}`, async () => {
+      await using endpoint = await answering(answer);
+      const code = answer === halfAnswer ? "deployment-unreachable" : "deployment-incompatible";
+      await refused(endpoint.url, code, reason);
+      assert.equal(endpoint.asked.length, tries);
     });
   }
 
-  it("passes nothing on of what a foreign server answered", async () => {
-    answerWith(500, "secret stack trace", "text/plain");
-    await assert.rejects(discover(url(), {}), (error: Error) => {
-      assert.doesNotMatch(JSON.stringify(error) + error.message, /secret/);
-      return true;
+  for (const status of [408, 429, 500, 502, 503, 504]) {
+    it(`asks again after ${status}, with a signature of its own each time: none is believed twice`, async () => {
+      await using endpoint = await answering(says(status), says(status), manifestAnswer);
+      let signed = 0;
+      const sign = () => ({ "x-signature": String(++signed) });
+      assert.deepEqual(await discover(endpoint.url, {}, { sign }), scriptedManifest);
+      assert.deepEqual(
+        endpoint.asked.map(({ headers }) => headers["x-signature"]),
+        ["1", "2", "3"],
+      );
     });
-  });
+  }
 });
 
 describe("a manifest", () => {
@@ -149,95 +136,59 @@ describe("a manifest", () => {
   const many = (count: number, make: (n: number) => object): object[] =>
     Array.from({ length: count }, (_, n) => make(n));
 
-  const bad: ReadonlyArray<{ readonly name: string; readonly manifest: unknown; readonly reason: RegExp }> = [
-    { name: "that is a list", manifest: [], reason: /not an object/ },
-    { name: "that is null", manifest: null, reason: /not an object/ },
-    { name: "without the SDK's name", manifest: { ...scriptedManifest, sdk: 1 }, reason: /no text "sdk"/ },
-    { name: "without wires", manifest: { ...scriptedManifest, wires: [] }, reason: /names no "wires"/ },
-    {
-      name: "of another wire",
-      manifest: { ...scriptedManifest, wires: ["restate"] },
-      reason: /speaks "native"/,
-    },
-    { name: "without services", manifest: { ...scriptedManifest, services: [] }, reason: /no services/ },
-    {
-      name: "of too many services",
-      manifest: {
+  const bad: ReadonlyArray<[name: string, manifest: unknown, reason: RegExp]> = [
+    ["that is a list", [], /not an object/],
+    ["that is null", null, /not an object/],
+    ["without the SDK's name", { ...scriptedManifest, sdk: 1 }, /no text "sdk"/],
+    ["without wires", { ...scriptedManifest, wires: [] }, /names no "wires"/],
+    ["of another wire", { ...scriptedManifest, wires: ["restate"] }, /speaks "native"/],
+    ["without services", { ...scriptedManifest, services: [] }, /no services/],
+    [
+      "of too many services",
+      {
         ...scriptedManifest,
         services: many(1_001, (n) => ({ ...scriptedService, name: `s${n}` })),
       },
-      reason: /1001 services; the limit is 1000/,
-    },
-    {
-      name: "that names a service twice",
-      manifest: { ...scriptedManifest, services: [scriptedService, scriptedService] },
-      reason: /"script" is there twice/,
-    },
-    {
-      name: "of a service with a slash",
-      manifest: service({ name: "a/b" }),
-      reason: /cannot be a service's name/,
-    },
-    {
-      name: "of a service named like a path of ours",
-      manifest: service({ name: "restate" }),
-      reason: /reserved/,
-    },
-    {
-      name: "of a service of unknown kind",
-      manifest: service({ kind: "actor" }),
-      reason: /unknown kind "actor"/,
-    },
-    {
-      name: "of a service whose name cannot become text",
-      manifest: service({ name: { toString: 1 } }),
-      reason: /\{"toString":1\}" cannot be a service's name/,
-    },
-    { name: "of a service without handlers", manifest: service({ handlers: [] }), reason: /no handlers/ },
-    {
-      name: "that names a handler twice",
-      manifest: service({ handlers: [handlers[0], handlers[0]] }),
-      reason: /twice/,
-    },
-    {
-      name: "of a handler without a name",
-      manifest: handler({ name: "" }),
-      reason: /cannot be the name of a handler/,
-    },
-    {
-      name: "of a handler of the wrong kind",
-      manifest: handler({ kind: "exclusive" }),
-      reason: /of a service cannot be/,
-    },
-    {
-      name: "of a workflow without run",
-      manifest: service({ kind: "workflow", handlers: [{ name: "go", kind: "shared" }] }),
-      reason: /exactly one handler of kind "run", not 0/,
-    },
-    {
-      name: "with a negative duration",
-      manifest: handler({ inactivityTimeoutMs: -1 }),
-      reason: /"script\/go" has inactivityTimeoutMs -1/,
-    },
-    {
-      name: "with a broken duration",
-      manifest: service({ abortTimeoutMs: 1.5 }),
-      reason: /"script" has abortTimeoutMs/,
-    },
-    { name: "with a flag that is none", manifest: handler({ lazyState: "yes" }), reason: /lazyState/ },
-    { name: "with a policy that is none", manifest: handler({ retryPolicy: 3 }), reason: /retryPolicy/ },
-    {
-      name: "with an endless factor",
-      manifest: handler({ retryPolicy: { factor: Number.POSITIVE_INFINITY } }),
-      reason: /retryPolicy\.factor/,
-    },
-    {
-      name: "with another end of retries",
-      manifest: handler({ retryPolicy: { onMaxAttempts: "drop" } }),
-      reason: /onMaxAttempts/,
-    },
+      /1001 services; the limit is 1000/,
+    ],
+    [
+      "that names a service twice",
+      { ...scriptedManifest, services: [scriptedService, scriptedService] },
+      /"script" is there twice/,
+    ],
+    ["of a service with a slash", service({ name: "a/b" }), /cannot be a service's name/],
+    ["of a service named like a path of ours", service({ name: "restate" }), /reserved/],
+    ["of a service of unknown kind", service({ kind: "actor" }), /unknown kind "actor"/],
+    [
+      "of a service whose name cannot become text",
+      service({ name: { toString: 1 } }),
+      /\{"toString":1\}" cannot be a service's name/,
+    ],
+    ["of a service without handlers", service({ handlers: [] }), /no handlers/],
+    ["that names a handler twice", service({ handlers: [handlers[0], handlers[0]] }), /twice/],
+    ["of a handler without a name", handler({ name: "" }), /cannot be the name of a handler/],
+    ["of a handler of the wrong kind", handler({ kind: "exclusive" }), /of a service cannot be/],
+    [
+      "of a workflow without run",
+      service({ kind: "workflow", handlers: [{ name: "go", kind: "shared" }] }),
+      /exactly one handler of kind "run", not 0/,
+    ],
+    [
+      "with a negative duration",
+      handler({ inactivityTimeoutMs: -1 }),
+      /"script\/go" has inactivityTimeoutMs -1/,
+    ],
+    ["with a broken duration", service({ abortTimeoutMs: 1.5 }), /"script" has abortTimeoutMs/],
+    ["with a flag that is none", handler({ lazyState: "yes" }), /lazyState/],
+    ["with a policy that is none", handler({ retryPolicy: 3 }), /retryPolicy/],
+    [
+      "with an endless factor",
+      handler({ retryPolicy: { factor: Number.POSITIVE_INFINITY } }),
+      /retryPolicy\.factor/,
+    ],
+    ["with another end of retries", handler({ retryPolicy: { onMaxAttempts: "drop" } }), /onMaxAttempts/],
   ];
-  for (const { name, manifest, reason } of bad) {
+  for (const [name, manifest, reason] of bad) {
     it(`${name} is refused with what is wrong`, () => {
       assert.throws(
         () => checkManifest("http://there", manifest),

@@ -4,10 +4,85 @@ import { it } from "node:test";
 import { decodeMessage, encodeMessage, MessageType, type SdkMessage } from "@holdfast/protocol";
 import { handler, service, type Context } from "@holdfast/sdk";
 
-import { createTestEngine } from "../embedded/test-engine.ts";
+import { createTestEngine, type TestEngine } from "../embedded/test-engine.ts";
+import { rowOf } from "../embedded/testing/semantics-rig.ts";
 import { inEngineTime } from "./engine-time.ts";
+import { fakeConnection } from "./testing/fake-connection.ts";
 
 const HOUR = 3_600_000;
+
+/** Unlike `advance`, it does not look at the wall clock. */
+async function pass(engine: TestEngine, ms: number): Promise<void> {
+  const until = engine.clock.elapsed() + ms;
+  await engine.settle();
+  while (engine.clock.step(until)) await engine.settle();
+  await engine.settle();
+}
+
+it("a handler's process does not count as silent because the wall clock was set forward", () => {
+  const { clock, socket, connection } = fakeConnection();
+  const pass = (ms: number): void => {
+    const until = clock.elapsed() + ms;
+    while (clock.step(until));
+  };
+  clock.now = () => clock.elapsed() + HOUR;
+  pass(25_000);
+  assert.equal(socket.isLost, false);
+  clock.now = () => clock.elapsed() - HOUR;
+  pass(25_000);
+  assert.ok(socket.isLost, "it has been silent for longer than it may, whatever the wall clock says");
+  connection.close("over");
+});
+
+const never = () => new Promise<void>(() => {});
+
+for (const [what, hang, reason] of [
+  ["handler", never, /neither made progress nor suspended/],
+  ["step", (ctx: Context) => ctx.run("never", never), /step "never" did not end/],
+] as const) {
+  it(`a ${what} that hangs is cut off when its time is over, not because the wall clock was set forward`, async () => {
+    const attempts: number[] = [];
+    const stuck = service("stuck", {
+      run: handler({ inactivityTimeout: "1m", abortTimeout: "1m" }, async (ctx: Context) => {
+        attempts.push(ctx.attempt);
+        await hang(ctx);
+      }),
+    });
+    await using engine = await createTestEngine({ services: [stuck], log: () => {} });
+    const { clock } = engine;
+    const { invocationId } = await engine.send(stuck.run);
+    await pass(engine, 1_000);
+    clock.now = () => clock.elapsed() + HOUR;
+    await pass(engine, 30_000);
+    clock.now = () => clock.elapsed() + 2 * HOUR;
+    await pass(engine, 30_000);
+    assert.deepEqual(attempts, [1]);
+    await pass(engine, 150_000);
+    assert.equal(attempts[1], 2);
+    assert.match(rowOf(engine, invocationId).lastFailure?.message ?? "", reason);
+  });
+}
+
+it("a step that failed is tried again soon, also if the wall clock was set back meanwhile", async () => {
+  const attempts: number[] = [];
+  const flaky = service("flaky", {
+    run: handler({ retry: { initial: "1s" } }, async (ctx: Context) => {
+      attempts.push(ctx.attempt);
+      const other = ctx.run("still running", () => new Promise<void>(() => {}));
+      await ctx.run("fails", () => {
+        throw new Error("out of order");
+      });
+      await other;
+    }),
+  });
+  await using engine = await createTestEngine({ services: [flaky] });
+  const { clock } = engine;
+  await engine.send(flaky.run);
+  await engine.settle();
+  clock.now = () => clock.elapsed() - HOUR;
+  await pass(engine, 5_000);
+  assert.ok(attempts.length > 1, `${attempts.length} attempts`);
+});
 
 it("a sleep takes as long as it was asked to, begun before or after the clock was set back", async () => {
   const naps = service("naps", {
@@ -24,33 +99,27 @@ it("a sleep takes as long as it was asked to, begun before or after the clock wa
   });
   await using engine = await createTestEngine({ services: [naps] });
   const { clock } = engine;
-  const pass = async (ms: number): Promise<void> => {
-    const until = clock.elapsed() + ms;
-    await engine.settle();
-    while (clock.step(until)) await engine.settle();
-    await engine.settle();
-  };
   const ended = new Set<string>();
   const note = (name: string, handle: { attach(): Promise<unknown> }): void => {
     void handle.attach().then(() => ended.add(name));
   };
   note("before", await engine.send(naps.nap));
   note("retry before", await engine.send(naps.flaky));
-  await pass(1_000);
+  await pass(engine, 1_000);
   clock.now = () => clock.elapsed() - HOUR;
   note("after", await engine.send(naps.nap));
   note("retry after", await engine.send(naps.flaky));
   note("delayed", await engine.send(naps.flaky, undefined, { delay: "25s" }));
-  await pass(8_900);
+  await pass(engine, 8_900);
   assert.deepEqual([...ended], []);
-  await pass(5_000);
+  await pass(engine, 5_000);
   assert.deepEqual([...ended].sort(), ["retry after", "retry before"]);
-  await pass(4_900);
+  await pass(engine, 4_900);
   assert.equal(ended.has("before") || ended.has("after"), false);
-  await pass(1_300);
+  await pass(engine, 1_300);
   assert.deepEqual([ended.has("before"), ended.has("after")], [true, true]);
   assert.equal(ended.has("delayed"), false);
-  await pass(20_000);
+  await pass(engine, 20_000);
   assert.equal(ended.size, 5);
 });
 
@@ -69,22 +138,16 @@ it("what a handler sends or moves begins after the delay it named, also once the
   });
   await using engine = await createTestEngine({ services: [mail] });
   const { clock } = engine;
-  const pass = async (ms: number): Promise<void> => {
-    const until = clock.elapsed() + ms;
-    await engine.settle();
-    while (clock.step(until)) await engine.settle();
-    await engine.settle();
-  };
-  await pass(1_000);
+  await pass(engine, 1_000);
   clock.now = () => clock.elapsed() - HOUR;
   await engine.send(mail.plan);
-  await pass(9_900);
+  await pass(engine, 9_900);
   assert.deepEqual([...started], ["at once"]);
-  await pass(200);
+  await pass(engine, 200);
   assert.deepEqual([...started], ["at once", "sent"]);
-  await pass(9_700);
+  await pass(engine, 9_700);
   assert.deepEqual([...started], ["at once", "sent"]);
-  await pass(400);
+  await pass(engine, 400);
   assert.deepEqual([...started], ["at once", "sent", "moved"]);
 });
 

@@ -6,7 +6,8 @@ import { describe, it } from "node:test";
 import { object, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { inProcess, overRequests, overSocket, pause, SessionWorld } from "./testing/session-harness.ts";
+import { turns } from "../partition/testing/partition-rig.ts";
+import { inProcess, overRequests, overSocket, SessionWorld } from "./testing/session-harness.ts";
 
 const WIRES = { "in process": inProcess, "over a socket": overSocket, "by requests": overRequests("2") };
 const LIMITS = { entries: { journalEntriesMax: 20 }, bytes: { journalBytesMax: 2_000 } };
@@ -16,7 +17,7 @@ function seats() {
   const released: string[] = [];
   const book = (seat: string) => async () => {
     booked.push(seat);
-    await pause(seat.startsWith("0") ? 1 : 3);
+    await turns(seat.startsWith("0") ? 5 : 20);
     return seat.padEnd(300);
   };
   const undo = (seat: string) => ({ undo: () => void released.push(seat) });

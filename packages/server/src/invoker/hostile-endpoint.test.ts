@@ -4,48 +4,32 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
 
 import { checkTables } from "@holdfast/engine";
-import { ErrorBehavior, FrameWriter, MessageType } from "@holdfast/protocol";
-import type { HandlerRef, Message } from "@holdfast/protocol";
+import { encodeMessage, ErrorBehavior, FrameWriter, MessageType } from "@holdfast/protocol";
+import type { Message } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
 import {
-  bodyOf,
   proposal,
   run,
+  script,
   ScriptedEndpoint,
   type ScriptedSession,
 } from "./testing/scripted-endpoint.ts";
-import { pause, SessionWorld } from "./testing/session-harness.ts";
-
-const script = {
-  go: { service: "script", handler: "go", kind: "plain" } as HandlerRef<[], string>,
-  other: { service: "script", handler: "other", kind: "plain" } as HandlerRef<[], string>,
-};
+import { quickRetries, SessionWorld, settle } from "./testing/session-harness.ts";
 
 let endpoint: ScriptedEndpoint;
 let world: SessionWorld;
-
-const retryPolicy = {
-  initialIntervalMs: 5,
-  factor: 1,
-  maxIntervalMs: 5,
-  maxAttempts: 3,
-  onMaxAttempts: "pause",
-} as const;
 
 /** A new endpoint and engine for each test of the suite that calls this; hooks outside of one would serve every file. */
 function freshForEachTest(): void {
   beforeEach(async () => {
     endpoint = await ScriptedEndpoint.listen();
-    world = await SessionWorld.open(
-      { endpoints: new Map(), url: endpoint.url, close: () => endpoint.close() },
-      { limits: { messageBytesMax: 100_000 }, settings: { retryPolicy } },
-    );
+    world = await SessionWorld.open(endpoint, {
+      limits: { messageBytesMax: 100_000 },
+      settings: quickRetries(3),
+    });
   });
-
-  afterEach(async () => {
-    await world.close();
-  });
+  afterEach(() => world.close());
 }
 
 /** Runs `misbehave` on a session of `go`, with one of `other` open beside it. Returns the invocation of `go`. */
@@ -62,7 +46,7 @@ async function besideAnother(misbehave: (session: ScriptedSession) => void): Pro
     () => ["paused", "completed", "suspended"].includes(world.status(invocationId)),
     "an end of the misbehaviour",
   );
-  await pause(20);
+  await settle();
   beside?.finish("unharmed");
   assert.equal(await other.attach(), "unharmed");
   assert.equal(world.row(other.invocationId).attempt, 1, "the session beside was not lost");
@@ -84,108 +68,60 @@ const NOTHING = new Uint8Array(0);
 describe("what a session must not send pauses its invocation with a reason", () => {
   freshForEachTest();
 
-  const cases: ReadonlyArray<{
-    readonly name: string;
-    readonly send: (session: ScriptedSession) => void;
-    readonly reason: RegExp;
-  }> = [
-    {
-      name: "a message type that does not exist",
-      send: (session) => session.sendRaw(0x0222, NOTHING),
-      reason: /^protocol-violation: /,
-    },
-    {
-      name: "a command type that does not exist",
-      send: (session) => session.sendRaw(0x04ff, NOTHING),
-      reason: /^protocol-violation: /,
-    },
-    {
-      name: "a body that is no message",
-      send: (session) => session.sendRaw(MessageType.Run, Uint8Array.of(0xff, 0xff, 0xff, 0xff)),
-      reason: /^protocol-violation: /,
-    },
-    {
-      name: "a Start of its own",
-      send: (session) => session.send(session.start),
-      reason: /^protocol-violation: /,
-    },
-    {
-      name: "a second input",
-      send: (session) => session.send({ type: MessageType.Input, headers: [], value: NOTHING }),
-      reason: /^protocol-violation: /,
-    },
-    {
-      name: "a completion, as if it were the engine",
-      send: (session) =>
-        session.send(run(1), { type: MessageType.RunCompletion, completionId: 1, result: { kind: "void" } }),
-      reason: /^protocol-violation: /,
-    },
-    {
-      name: "a signal to itself as a notification",
-      send: (session) => session.send({ type: MessageType.Signal, index: 1, result: { kind: "void" } }),
-      reason: /^protocol-violation: /,
-    },
-    {
-      name: "an acknowledgement",
-      send: (session) => session.send({ type: MessageType.RunAck, completionId: 1 }),
-      reason: /^protocol-violation: /,
-    },
-    {
-      name: "a completion id that is in use",
-      send: (session) => session.send(run(1), run(1)),
-      reason: /^protocol-violation: .*1/,
-    },
-    {
-      name: "a completion id of zero",
-      send: (session) => session.sendRaw(MessageType.Run, bodyOf(run(0))),
-      reason: /^protocol-violation: /,
-    },
-    {
-      name: "the result of a step for something that is no step",
-      send: (session) => session.send(sleep(1), proposal(1)),
-      reason: /^protocol-violation: /,
-    },
-    {
-      name: "a failure of a step for something that is no step",
-      send: (session) =>
-        session.send(sleep(1), {
+  const cases: ReadonlyArray<[name: string, send: (session: ScriptedSession) => void, reason?: RegExp]> = [
+    ["a message type that does not exist", (s) => s.sendRaw(0x0222, NOTHING)],
+    ["a command type that does not exist", (s) => s.sendRaw(0x04ff, NOTHING)],
+    ["a body that is no message", (s) => s.sendRaw(MessageType.Run, Uint8Array.of(0xff, 0xff, 0xff, 0xff))],
+    ["a Start of its own", (s) => s.send(s.start)],
+    ["a second input", (s) => s.send({ type: MessageType.Input, headers: [], value: NOTHING })],
+    [
+      "a completion, as if it were the engine",
+      (s) => s.send(run(1), { type: MessageType.RunCompletion, completionId: 1, result: { kind: "void" } }),
+    ],
+    [
+      "a signal to itself as a notification",
+      (s) => s.send({ type: MessageType.Signal, index: 1, result: { kind: "void" } }),
+    ],
+    ["an acknowledgement", (s) => s.send({ type: MessageType.RunAck, completionId: 1 })],
+    ["a completion id that is in use", (s) => s.send(run(1), run(1)), /^protocol-violation: .*1/],
+    ["a completion id of zero", (s) => s.sendRaw(MessageType.Run, encodeMessage(run(0)))],
+    ["the result of a step for something that is no step", (s) => s.send(sleep(1), proposal(1))],
+    [
+      "a failure of a step for something that is no step",
+      (s) =>
+        s.send(sleep(1), {
           type: MessageType.RunAttemptFailed,
           completionId: 1,
           failure: { code: 500, message: "x" },
           failures: 1,
           nextDelayMs: 1,
         }),
-      reason: /^protocol-violation: /,
-    },
-    {
-      name: "state in a plain service",
-      send: (session) => session.send({ type: MessageType.SetState, key: "k", value: NOTHING }),
-      reason: /^state-not-allowed: /,
-    },
-    {
-      name: "a promise outside of a workflow",
-      send: (session) => session.send({ type: MessageType.GetPromise, key: "p", completionId: 1 }),
-      reason: /^protocol-violation: /,
-    },
-    {
-      name: "a suspension that waits for nothing",
-      send: (session) =>
-        session.send({ type: MessageType.Suspension, completions: [], signals: [], namedSignals: [] }),
-      reason: /^protocol-violation: /,
-    },
-    {
-      name: "a suspension for something it never asked for",
-      send: (session) =>
-        session.send({ type: MessageType.Suspension, completions: [99], signals: [], namedSignals: [] }),
-      reason: /^protocol-violation: .*never asked for/,
-    },
-    {
-      name: "a message that is too large",
-      send: (session) => session.sendRaw(MessageType.Output, new Uint8Array(200_000)),
-      reason: /^message-too-large: .*200000.*messageBytesMax.*100000/s,
-    },
+    ],
+    [
+      "state in a plain service",
+      (s) => s.send({ type: MessageType.SetState, key: "k", value: NOTHING }),
+      /^state-not-allowed: /,
+    ],
+    [
+      "a promise outside of a workflow",
+      (s) => s.send({ type: MessageType.GetPromise, key: "p", completionId: 1 }),
+    ],
+    [
+      "a suspension that waits for nothing",
+      (s) => s.send({ type: MessageType.Suspension, completions: [], signals: [], namedSignals: [] }),
+    ],
+    [
+      "a suspension for something it never asked for",
+      (s) => s.send({ type: MessageType.Suspension, completions: [99], signals: [], namedSignals: [] }),
+      /^protocol-violation: .*never asked for/,
+    ],
+    [
+      "a message that is too large",
+      (s) => s.sendRaw(MessageType.Output, new Uint8Array(200_000)),
+      /^message-too-large: .*200000.*messageBytesMax.*100000/s,
+    ],
   ];
-  for (const { name, send, reason } of cases) {
+  for (const [name, send, reason = /^protocol-violation: /] of cases) {
     it(name, async () => {
       const id = await besideAnother(send);
       assert.equal(world.status(id), "paused");
@@ -295,8 +231,7 @@ describe("the connection itself", () => {
       script1.appendMessage(session.number, proposal(1));
       script1.appendMessage(session.number, run(2));
       const bytes = script1.take();
-      session.connection.socket.write(bytes.subarray(0, bytes.length - 3));
-      setTimeout(() => session.connection.socket.destroy(), 5);
+      session.connection.socket.end(bytes.subarray(0, bytes.length - 3));
     };
     const handle = await world.client.send(script.go);
     assert.equal(await handle.attach(), "knew 3");
@@ -331,17 +266,7 @@ describe("pressure", () => {
     await until(() => world.row(invocationId).journalLength === 31, "the journal");
     await world.request({ kind: "pause", id: invocationId });
     // With these the journal is four times the credit.
-    const result = { kind: "value", value: new Uint8Array(50_000) } as const;
-    for (let i = 0; i < 60; i++) {
-      await world.request({
-        kind: "signal",
-        id: invocationId,
-        index: undefined,
-        name: "s",
-        result,
-        cause: "test",
-      });
-    }
+    for (let i = 0; i < 60; i++) await world.signal(invocationId, "s", chunk);
     endpoint.onJournal = () => {};
     const before = endpoint.sessions.length;
     await world.request({ kind: "resume", id: invocationId, deployment: undefined });
@@ -349,16 +274,18 @@ describe("pressure", () => {
     const session = endpoint.sessions.at(-1);
     assert.ok(session);
     await until(() => session.receivedBytes > 1_000_000, "a credit's worth of journal");
-    await pause(50);
+    await settle();
     assert.ok(session.receivedBytes <= 1024 * 1024 + 100_000, `${session.receivedBytes} bytes were sent`);
     // Credit makes the rest come, in its order.
     for (let grants = 0; session.received.length < session.start.knownEntries && grants < 100; grants++) {
       session.connection.writer.appendCredit(session.number, 300_000);
       session.connection.flush();
-      await pause(5);
+      await settle();
     }
-    const sent = session.messages().map((message) => [message.type, bodyOf(message).length]);
-    const recorded = world.journal(invocationId).map((message) => [message.type, bodyOf(message).length]);
+    const sent = session.messages().map((message) => [message.type, encodeMessage(message).length]);
+    const recorded = world
+      .journal(invocationId)
+      .map((message) => [message.type, encodeMessage(message).length]);
     assert.deepEqual(sent, recorded);
   });
 
@@ -373,8 +300,7 @@ describe("pressure", () => {
     world.log.isHeld = true;
     for (let id = 1; id <= 60; id++) flooding?.send(run(id), proposal(id, "x".repeat(50_000)));
     await until(() => flooding?.isClosed === true, "the end of the session");
-    world.log.isHeld = false;
-    world.log.release();
+    world.log.resume();
     await until(() => world.status(invocationId) === "paused", "the pause");
     assert.match(world.reason(invocationId), /^protocol-violation: .*credit/);
     assert.ok(

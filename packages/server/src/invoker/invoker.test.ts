@@ -2,24 +2,12 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { checkTables } from "@holdfast/engine";
-import {
-  FIRST_AWAKEABLE_SIGNAL,
-  formatInvocationId,
-  MessageType,
-  RAW_INVOCATION_ID_BYTES,
-  type HandlerRef,
-  type Message,
-} from "@holdfast/protocol";
+import { FIRST_AWAKEABLE_SIGNAL } from "@holdfast/protocol";
 import { handler, service, type Context } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { systemClock } from "../base/clock.ts";
 import { createTestEngine } from "../embedded/test-engine.ts";
 import { Gate, request, rowOf, statusOf } from "../embedded/testing/semantics-rig.ts";
-import { dialOverHttp } from "./native-dial.ts";
-import { NativeWire } from "./native-wire.ts";
-import { ScriptedEndpoint } from "./testing/scripted-endpoint.ts";
-import { anyAddress, SessionWorld } from "./testing/session-harness.ts";
 
 describe("more attempts than attemptsMax", () => {
   it("wait in the order in which they became due", async () => {
@@ -125,95 +113,5 @@ describe("more attempts than attemptsMax", () => {
       Array.from({ length: 40 }, (_, n) => n),
     );
     assert.equal(engine.engine.health().runningAttempts, 0);
-  });
-});
-
-describe("a connection whose session numbers are used up", () => {
-  it("is replaced by a new one, and ends with its last session", async () => {
-    await using endpoint = await ScriptedEndpoint.listen();
-    const wire = new NativeWire({
-      clock: systemClock,
-      url: endpoint.url,
-      headers: {},
-      messageBytesMax: 1_000_000,
-      dial: dialOverHttp(anyAddress()),
-      sessionNumberMax: 2,
-    });
-    using _closing = { [Symbol.dispose]: () => wire.close() };
-    const said: string[] = [];
-    const start = {
-      type: MessageType.Start,
-      invocationId: formatInvocationId(new Uint8Array(RAW_INVOCATION_ID_BYTES)),
-      knownEntries: 1,
-      state: [],
-      partialState: true,
-      key: "",
-      retryCount: 0,
-      sinceLastEntryMs: 0,
-      randomSeed: 1n,
-      service: "script",
-      handler: "go",
-      attempt: 1,
-      stepFailures: [],
-      recordedOn: "",
-      deployment: "dp_1",
-    } as const;
-    const input = {
-      type: MessageType.Input,
-      body: new Uint8Array(0),
-      at: 0,
-      attempt: 0,
-      deployment: "",
-      cause: "",
-    };
-    const open = (name: string): void => {
-      wire.open(start, [input], {
-        onMessage: (message) => said.push(`${name} ${message.type}`),
-        onLost: (code) => said.push(`${name} ${code}`),
-      });
-    };
-    open("a");
-    await until(() => endpoint.sessions.length === 1, "the first session");
-    open("b");
-    open("c");
-    await until(() => endpoint.sessions.length === 3, "three sessions");
-    assert.equal(endpoint.connections.length, 2);
-    const end: Message = { type: MessageType.End };
-    for (const session of endpoint.sessions) session.send(end);
-    await until(() => said.length === 3, "three ends");
-    assert.deepEqual(said.toSorted(), [
-      `a ${MessageType.End}`,
-      `b ${MessageType.End}`,
-      `c ${MessageType.End}`,
-    ]);
-    await until(() => endpoint.connections[0]?.isClosed === true, "the end of the first connection");
-    assert.equal(endpoint.connections[1]?.isClosed, false);
-  });
-});
-
-describe("a deployment whose process drains", () => {
-  it("is sent no new sessions on that connection; what runs there ends there", async () => {
-    await using endpoint = await ScriptedEndpoint.listen();
-    await using world = await SessionWorld.open({
-      endpoints: new Map(),
-      url: endpoint.url,
-      close: () => endpoint.close(),
-    });
-    const go = { service: "script", handler: "go", kind: "plain" } as HandlerRef<[], string>;
-    const first = await world.client.send(go);
-    await until(() => endpoint.sessions.length === 1, "the first session");
-    const [old] = endpoint.connections;
-    old?.writer.appendGoAway("draining");
-    // Answered when what was before it has been read.
-    old?.writer.appendPing();
-    old?.flush();
-    await until(() => old?.pongs === 1, "the news to arrive");
-    const second = await world.client.send(go);
-    await until(() => endpoint.sessions.length === 2, "the second session");
-    assert.equal(endpoint.connections.length, 2);
-    endpoint.sessions[0]?.finish("old");
-    endpoint.sessions[1]?.finish("new");
-    assert.deepEqual(await Promise.all([first.attach(), second.attach()]), ["old", "new"]);
-    assert.equal(world.row(first.invocationId).attempt, 1);
   });
 });

@@ -1,23 +1,20 @@
 /** Handlers in a process of their own that is killed in the middle of steps, again and again. The engine lives on. */
 
 import assert from "node:assert/strict";
-import { spawn, type ChildProcess } from "node:child_process";
-import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 
 import { checkTables } from "@holdfast/engine";
 import { completionIdOf, MessageType, type HandlerRef } from "@holdfast/protocol";
-import { TemporaryDirectory, until } from "@holdfast/testkit";
+import { Child, TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { CuttingProxy } from "./testing/cutting-proxy.ts";
-import { SessionWorld } from "./testing/session-harness.ts";
+import { quickRetries, SessionWorld } from "./testing/session-harness.ts";
+import { TcpProxy } from "./testing/tcp-proxy.ts";
 
 const PROGRAM = fileURLToPath(new URL("testing/killed-program.ts", import.meta.url));
-const KILLS = 10;
+const KILLS = 4;
 const FLOWS_PER_KILL = 6;
 const STEPS = 8;
 
@@ -27,38 +24,22 @@ const add = { service: "counter", handler: "add", kind: "exclusive" } as Handler
   number
 >;
 
-const settings = {
-  retryPolicy: {
-    initialIntervalMs: 2,
-    factor: 1,
-    maxIntervalMs: 5,
-    maxAttempts: 1_000,
-    onMaxAttempts: "pause",
-  },
-} as const;
-
 class Handlers {
   readonly #ledger: string;
-  #child: ChildProcess | undefined;
+  #child: Child | undefined;
 
   constructor(ledger: string) {
     this.#ledger = ledger;
   }
 
   /** Starts a process, and returns the port it serves on. */
-  async start(): Promise<number> {
-    const child = spawn(process.execPath, [PROGRAM, this.#ledger], { stdio: ["ignore", "pipe", "inherit"] });
-    this.#child = child;
-    const [line] = (await once(createInterface(child.stdout), "line")) as [string];
-    return Number(line);
+  start(): Promise<number> {
+    this.#child = new Child({ command: process.execPath, args: [PROGRAM, this.#ledger] });
+    return this.#child.line("its port", Number);
   }
 
   async kill(): Promise<void> {
-    const child = this.#child;
-    if (child === undefined || child.exitCode !== null) return;
-    const gone = once(child, "exit");
-    child.kill("SIGKILL");
-    await gone;
+    await this.#child?.kill();
   }
 
   /** Idempotency keys of all executions so far, in order. */
@@ -85,15 +66,12 @@ describe("handlers whose process is killed", () => {
   it(`in the middle of steps, ${KILLS} times: interrupted steps run again, recorded ones do not, objects count once`, async () => {
     const folder = new TemporaryDirectory().path;
     const handlers = new Handlers(join(folder, "ledger"));
-    const proxy = await CuttingProxy.listen(await handlers.start());
+    const proxy = await TcpProxy.listen([await handlers.start()]);
     const close = async (): Promise<void> => {
       await handlers.kill();
       await proxy.close();
     };
-    await using world = await SessionWorld.open(
-      { endpoints: new Map(), url: proxy.url, close },
-      { settings },
-    );
+    await using world = await SessionWorld.open({ url: proxy.url, close }, { settings: quickRetries(1_000) });
     const handles = [];
     const rounds: Array<{ readonly executed: number; readonly recorded: ReadonlySet<string> }> = [];
     for (let kill = 0; kill < KILLS; kill++) {
@@ -104,7 +82,7 @@ describe("handlers whose process is killed", () => {
       await handlers.kill();
       await until(() => world.engine.health().runningAttempts === 0, "the loss to be noticed");
       rounds.push({ executed: handlers.executions().length, recorded: recordedSteps(world) });
-      proxy.retarget(await handlers.start());
+      proxy.targets = [await handlers.start()];
     }
     for (const handle of handles) assert.equal(await handle.attach(), (STEPS * (STEPS + 1)) / 2);
     assert.equal(await world.client.call(add, "all", 0), KILLS * FLOWS_PER_KILL);

@@ -1,53 +1,13 @@
 import assert from "node:assert/strict";
-import { EventEmitter } from "node:events";
 import { it } from "node:test";
 
-import {
-  formatInvocationId,
-  FrameWriter,
-  MessageType,
-  RAW_INVOCATION_ID_BYTES,
-  type SdkMessage,
-  type StartMessage,
-} from "@holdfast/protocol";
+import { FrameWriter, MessageType, type SdkMessage } from "@holdfast/protocol";
 
-import type { ByteSocket } from "../base/byte-socket.ts";
-import { VirtualClock } from "../base/virtual-clock.ts";
-import { NativeConnection } from "./native-connection.ts";
-
-const START: StartMessage = {
-  type: MessageType.Start,
-  invocationId: formatInvocationId(new Uint8Array(RAW_INVOCATION_ID_BYTES)),
-  knownEntries: 0,
-  state: [],
-  partialState: true,
-  key: "",
-  retryCount: 0,
-  sinceLastEntryMs: 0,
-  randomSeed: 1n,
-  service: "orders",
-  handler: "add",
-  attempt: 1,
-  stepFailures: [],
-  recordedOn: "",
-  deployment: "dp_1",
-};
+import { fakeConnection } from "./testing/fake-connection.ts";
+import { START } from "./testing/scripted-endpoint.ts";
 
 it("a recorded message keeps at most twice its size in memory, whatever it was received with", () => {
-  const socket = Object.assign(new EventEmitter(), {
-    setNoDelay: () => {},
-    write: () => true,
-    destroySoon: () => {},
-  });
-  const connection = new NativeConnection({
-    clock: new VirtualClock(0),
-    socket: socket as unknown as ByteSocket,
-    messageBytesMax: 1_000_000,
-    onGoAway: () => {},
-    onAtWork: () => {},
-    onBrokenOff: () => {},
-    onClosed: () => {},
-  });
+  const { socket, connection } = fakeConnection();
   const bodies: Uint8Array[] = [];
   const sizes = [100, 50_000, 200, 150_000, 7];
   const writer = new FrameWriter();

@@ -4,18 +4,21 @@ import { it } from "node:test";
 import { TERM_HEADER } from "@holdfast/protocol";
 import { serve, service } from "@holdfast/sdk";
 
-import { EndpointAddresses } from "./endpoint-address.ts";
 import { dialOverHttp } from "./native-dial.ts";
-import { networkRules } from "./network-rules.ts";
+import { anyAddress } from "./testing/session-harness.ts";
 
 it("a leader that handlers refuse is told what to do if its log was restored", async () => {
-  const endpoint = await serve({ services: [service("greeter", { greet: async () => "Hi" })], port: 0 });
-  const dial = dialOverHttp(new EndpointAddresses(networkRules({ allowed: [], denied: [] })));
+  const endpoint = await serve({
+    services: [service("greeter", { greet: async () => "Hi" })],
+    port: 0,
+    drainTimeout: "1ms",
+  });
+  const dial = dialOverHttp(anyAddress());
   const outcomeOf = (epoch: number) =>
     new Promise<string>((resolve) => {
       dial(
         { url: `http://127.0.0.1:${endpoint.port}`, headers: { [TERM_HEADER]: `log ${epoch}` } },
-        { opened: () => resolve("opened"), failed: resolve },
+        { opened: (socket) => (socket.destroy(), resolve("opened")), failed: resolve },
       );
     });
   assert.equal(await outcomeOf(2), "opened");

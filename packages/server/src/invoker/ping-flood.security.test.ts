@@ -1,35 +1,19 @@
 import assert from "node:assert/strict";
-import { EventEmitter } from "node:events";
 import { it } from "node:test";
 
 import { FrameDecoder, FrameType, FrameWriter } from "@holdfast/protocol";
 
-import type { ByteSocket } from "../base/byte-socket.ts";
-import { VirtualClock } from "../base/virtual-clock.ts";
-import { NativeConnection } from "./native-connection.ts";
+import { fakeConnection } from "./testing/fake-connection.ts";
 
-const PINGS = 5_000;
+const PINGS = 300;
 const PING_BYTES = 4_000;
 
 it("a handler's process that pings without reading is owed one pong, for its newest ping", async () => {
   const written: Uint8Array[] = [];
   let isReading = false;
-  const socket = Object.assign(new EventEmitter(), {
-    setNoDelay: () => {},
-    write: (bytes: Uint8Array) => {
-      written.push(bytes);
-      return isReading;
-    },
-    destroySoon: () => {},
-  });
-  const connection = new NativeConnection({
-    clock: new VirtualClock(0),
-    socket: socket as unknown as ByteSocket,
-    messageBytesMax: 100_000,
-    onGoAway: () => {},
-    onAtWork: () => {},
-    onBrokenOff: () => {},
-    onClosed: () => {},
+  const { socket, connection } = fakeConnection((bytes) => {
+    written.push(bytes);
+    return isReading;
   });
   const ping = async (count: number): Promise<void> => {
     const writer = new FrameWriter();

@@ -2,38 +2,32 @@
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { createServer, type Server } from "node:http";
-import type { AddressInfo } from "node:net";
+import { createServer } from "node:http";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
 import { MANIFEST_MEDIA_TYPE } from "@holdfast/protocol";
 
+import { listen } from "../http/testing/loopback.ts";
 import { scriptedManifest } from "./testing/scripted-endpoint.ts";
 
 const PROGRAM = fileURLToPath(new URL("testing/proxy-environment.ts", import.meta.url));
 
 /** A server that notes the targets of its requests and answers all of them with a manifest. */
-async function listen(): Promise<{ server: Server; url: string; seen: string[] }> {
+async function noting() {
   const seen: string[] = [];
   const server = createServer((request, response) => {
     seen.push(request.url ?? "");
     response.writeHead(200, { "content-type": MANIFEST_MEDIA_TYPE, connection: "close" });
     response.end(JSON.stringify(scriptedManifest));
   });
-  await new Promise<void>((resolve) => {
-    server.listen(0, "127.0.0.1", resolve);
-  });
-  return { server, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, seen };
+  return { ...(await listen(server)), seen };
 }
 
-test("discovery goes to the deployment itself although a proxy is in the environment", async (t) => {
-  const [endpoint, proxy] = [await listen(), await listen()];
-  t.after(() => {
-    endpoint.server.close();
-    proxy.server.close();
-  });
+test("discovery goes to the deployment itself although a proxy is in the environment", async () => {
+  await using endpoint = await noting();
+  await using proxy = await noting();
   const env = {
     ...process.env,
     NODE_USE_ENV_PROXY: "1",

@@ -1,19 +1,17 @@
 import assert from "node:assert/strict";
-import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
-import type { AddressInfo } from "node:net";
+import { createServer, type ServerResponse } from "node:http";
 import { test } from "node:test";
 
 import { fetchHandler, service, TerminalError, toNodeHandler, type Servable } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { Gate } from "../embedded/testing/semantics-rig.ts";
+import { listen } from "../http/testing/loopback.ts";
 import { sessionContract } from "./session.contract.ts";
-import { overRequests, SessionWorld, type Reach } from "./testing/session-harness.ts";
+import { overRequests, quickRetries, SessionWorld, type Reach } from "./testing/session-harness.ts";
 
 sessionContract("by requests over HTTP/1.1", overRequests("1.1"), { endsAtWaits: true });
 sessionContract("by requests over HTTP/2", overRequests("2"), { endsAtWaits: true });
-
-type Listener = (request: IncomingMessage, response: ServerResponse) => void;
 
 /** An app with something between it and the engine, which sees each attempt first. True: it has answered. */
 async function behind(
@@ -22,19 +20,12 @@ async function behind(
 ): Promise<Reach> {
   const handle = toNodeHandler(fetchHandler(services, { log: () => {} }));
   let attempts = 0;
-  const listener: Listener = (request, response) => {
-    if (request.method === "POST" && between(response, ++attempts)) return;
-    void handle(request, response);
-  };
-  const server = createServer(listener);
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const { port } = server.address() as AddressInfo;
-  const close = (): Promise<void> =>
-    new Promise((resolve) => {
-      server.close(() => resolve());
-      server.closeAllConnections();
-    });
-  return { endpoints: new Map(), url: `http://127.0.0.1:${port}`, close };
+  return listen(
+    createServer((request, response) => {
+      if (request.method === "POST" && between(response, ++attempts)) return;
+      void handle(request, response);
+    }),
+  );
 }
 
 test("what a handler did before its response was cut off is not done again", async () => {
@@ -56,7 +47,7 @@ test("what a handler did before its response was cut off is not done again", asy
     if (attempt === 1) cut = () => response.destroy();
     return false;
   });
-  await using world = await SessionWorld.open(reach);
+  await using world = await SessionWorld.open(reach, { settings: quickRetries(3) });
   const handle = await world.client.send(flow.go);
   await until(() => world.row(handle.invocationId).journalLength === 4, "the first result");
   cut();
@@ -101,17 +92,9 @@ test("an attempt that something repeated is made again, and does not count as a 
     if (attempt === 1) response.writeHead(409).end();
     return attempt === 1;
   });
-  await using world = await SessionWorld.open(reach, { settings: { retryPolicy: ONE_ATTEMPT } });
+  await using world = await SessionWorld.open(reach, { settings: quickRetries(1) });
   assert.equal(await world.client.call(flow.go), 1);
 });
-
-const ONE_ATTEMPT = {
-  initialIntervalMs: 1,
-  factor: 1,
-  maxIntervalMs: 1,
-  maxAttempts: 1,
-  onMaxAttempts: "pause",
-} as const;
 
 test("the deployment is known by its wire, and by the version of HTTP that it was found to speak", async () => {
   const flow = service("flow", { go: async () => 1 });

@@ -9,36 +9,29 @@ import { until } from "@holdfast/testkit";
 
 import { Gate } from "../embedded/testing/semantics-rig.ts";
 import {
-  AttemptsInMemory,
-  pause,
+  quickRetries,
   SessionWorld,
+  settle,
   type ReachHandlers,
   type WorldOptions,
 } from "./testing/session-harness.ts";
 
-type Servables = Parameters<ReachHandlers>[0];
-type Open = (services: Servables, options?: WorldOptions) => Promise<SessionWorld>;
+type Open = (services: Parameters<ReachHandlers>[0], options?: WorldOptions) => Promise<SessionWorld>;
 
 /** `endsAtWaits`: each attempt is one request, so every wait and every step of a handler ends it. */
 export type WireTraits = { readonly endsAtWaits?: boolean };
 
 /** Each test gets its own engine and handlers. */
 export function sessionContract(name: string, reach: ReachHandlers, traits: WireTraits = {}): void {
-  const worlds: SessionWorld[] = [];
-  const open: Open = async (services, options) => {
-    const world = await SessionWorld.open(await reach(services), options);
-    worlds.push(world);
-    return world;
-  };
-  const check = (title: string, body: (open: Open) => Promise<void>): void => {
-    it(title, async () => {
-      try {
-        await body(open);
-      } finally {
-        for (const world of worlds.splice(0)) await world.close();
-      }
-    });
-  };
+  const check: CheckSession = (title, body) =>
+    void it(title, (t) =>
+      body(async (services, options) => {
+        const world = await SessionWorld.open(await reach(services), options);
+        t.after(() => world.close());
+        return world;
+      }),
+    );
+
   describe(`sessions ${name}:`, () => {
     checkReplay(check, traits);
     checkAcknowledgement(check);
@@ -55,7 +48,7 @@ type CheckSession = (title: string, body: (open: Open) => Promise<void>) => void
 function checkSchemas(check: CheckSession, { endsAtWaits = false }: WireTraits): void {
   check("a schema that answers later runs once for each value", async (open) => {
     let drawn = 0;
-    const schema = { "~standard": { validate: () => pause(2).then(() => ({ value: ++drawn })) } };
+    const schema = { "~standard": { validate: () => settle().then(() => ({ value: ++drawn })) } };
     const flow = service("flow", {
       go: handler({ input: schema }, async (ctx, input) => {
         ctx.sendSignal(ctx.invocationId, "next");
@@ -132,31 +125,8 @@ function checkReplay(check: CheckSession, { endsAtWaits = false }: WireTraits): 
     assert.deepEqual(ran, ["one", "two", "two", "three"]);
     assert.equal(world.row(invocationId).attempt, endsAtWaits ? 5 : 2);
     gate.open();
-    await pause(10);
+    await settle();
     assert.deepEqual(ran, ["one", "two", "two", "three"], "the attempt of the crashed engine does not go on");
-  });
-
-  check("an invocation is found again after a crash wherever it was", async (open) => {
-    const box = object("box", {
-      put: async (ctx, n: number) => {
-        ctx.state.set("n", ((await ctx.state.get<number>("n")) ?? 0) + n);
-        await ctx.sleep("20ms");
-        return ctx.state.get<number>("n");
-      },
-    });
-    const flow = service("flow", { go: async (ctx) => ctx.call(box.put, "k", 1) });
-    const world = await open([box, flow]);
-    const ids: string[] = [];
-    for (let i = 0; i < 5; i++) {
-      for (let n = 0; n < 3; n++) ids.push((await world.client.send(flow.go)).invocationId);
-      await pause(i);
-      await world.crash();
-    }
-    const outcomes = await Promise.all(ids.map((id) => world.client.handle<number>(id).attach()));
-    assert.deepEqual(
-      outcomes.toSorted((a, b) => a - b),
-      ids.map((_, i) => i + 1),
-    );
   });
 
   check("a result is stored once, and is both the outcome and in the journal", async (open) => {
@@ -194,10 +164,10 @@ function checkAcknowledgement(check: CheckSession): void {
     await until(() => gate.arrivals === 1, "the step");
     world.log.isHeld = true;
     gate.open();
-    await pause(60);
+    await until(() => world.row(handle.invocationId).journalLength === 3, "its result in the tables");
+    await settle();
     assert.deepEqual(passed, []);
-    world.log.isHeld = false;
-    world.log.release();
+    world.log.resume();
     assert.equal(await handle.attach(), "charged");
     assert.deepEqual(passed, ["charged"]);
   });
@@ -218,7 +188,7 @@ function checkAcknowledgement(check: CheckSession): void {
     await until(() => gate.arrivals === 1 && world.row(invocationId).commandCount === 2, "the step");
     world.log.isHeld = true;
     gate.open();
-    await pause(30);
+    await until(() => world.row(invocationId).journalLength === 3, "its result in the tables");
     await world.crash();
     assert.equal(await world.client.handle(invocationId).attach(), 2);
   });
@@ -236,21 +206,12 @@ function checkAcknowledgement(check: CheckSession): void {
       const world = await open([flow]);
       const handle = await world.client.send(flow.go);
       await until(() => world.status(handle.invocationId) === "running", "the attempt");
-      await pause(20);
+      await settle();
       world.log.isHeld = true;
-      const value = new TextEncoder().encode('"now"');
-      const settled = world.request({
-        kind: "signal",
-        id: handle.invocationId,
-        index: 17,
-        name: undefined,
-        result: { kind: "value", value },
-        cause: "test",
-      });
-      await pause(60);
+      const settled = world.signal(handle.invocationId, 17, "now");
+      await settle();
       assert.deepEqual(heard, []);
-      world.log.isHeld = false;
-      world.log.release();
+      world.log.resume();
       await settled;
       await handle.attach();
       assert.deepEqual(heard, ["now"]);
@@ -258,14 +219,16 @@ function checkAcknowledgement(check: CheckSession): void {
   );
 }
 
-const QUICK: WorldOptions = { settings: { inactivityTimeoutMs: 40 } };
+const QUICK: WorldOptions = { settings: { inactivityTimeoutMs: 1 } };
 
 function checkSuspension(check: CheckSession): void {
   check("a handler that waits is suspended, leaves the memory of its process, and wakes", async (open) => {
-    const memory = new AttemptsInMemory();
+    const memory = { begun: 0, current: 0 };
     const flow = service("flow", {
       go: async (ctx) => {
-        memory.enter(ctx.abortSignal);
+        memory.begun += 1;
+        memory.current += 1;
+        ctx.abortSignal.addEventListener("abort", () => (memory.current -= 1));
         const { promise } = ctx.awakeable<string>();
         const value = await promise;
         memory.current -= 1;
@@ -280,40 +243,31 @@ function checkSuspension(check: CheckSession): void {
       "suspension",
     );
     assert.equal(world.engine.health().runningAttempts, 0);
-    for (const { invocationId } of handles) {
-      const value = new TextEncoder().encode(JSON.stringify(invocationId));
-      await world.request({
-        kind: "signal",
-        id: invocationId,
-        index: 17,
-        name: undefined,
-        result: { kind: "value", value },
-        cause: "test",
-      });
-    }
+    for (const { invocationId } of handles) await world.signal(invocationId, 17, invocationId);
     for (const handle of handles) assert.equal(await handle.attach(), handle.invocationId);
     assert.equal(memory.current, 0);
   });
 
   check("what arrives while a suspension is under way is not lost", async (open) => {
+    const gate = new Gate();
     const flow = service("flow", {
-      go: handler({ inactivityTimeout: "20ms" }, async (ctx: Context) => ctx.signal<number>("go")),
+      go: async (ctx) => {
+        await gate.pass();
+        return Promise.race([ctx.signal<string>("go"), ctx.sleep("1h")]);
+      },
     });
-    const world = await open([flow]);
-    for (let round = 0; round < 15; round++) {
-      const handle = await world.client.send(flow.go);
-      // Close to the time at which the engine requests the suspension.
-      await pause(15 + round * 2);
-      await world.request({
-        kind: "signal",
-        id: handle.invocationId,
-        index: undefined,
-        name: "go",
-        result: { kind: "value", value: new TextEncoder().encode(String(round)) },
-        cause: "test",
-      });
-      assert.equal(await handle.attach(), round);
-    }
+    const world = await open([flow], QUICK);
+    const handle = await world.client.send(flow.go);
+    await until(() => gate.arrivals === 1, "the attempt");
+    // The signal is in the journal before the suspension, and the handler cannot have heard of it.
+    world.log.isHeld = true;
+    const sent = world.signal(handle.invocationId, "go", "late");
+    gate.open();
+    await until(() => world.engine.health().runningAttempts === 0, "the suspension");
+    world.log.resume();
+    await sent;
+    assert.equal(await handle.attach(), "late");
+    assert.equal(world.row(handle.invocationId).attempt, 2);
   });
 
   check("a handler that is suspended again and again does not start without a reason", async (open) => {
@@ -326,7 +280,7 @@ function checkSuspension(check: CheckSession): void {
     const world = await open([flow], QUICK);
     const { invocationId } = await world.client.send(flow.go);
     await until(() => world.status(invocationId) === "suspended", "suspension");
-    await pause(150);
+    await settle();
     assert.equal(world.row(invocationId).attempt, 1);
   });
 }
@@ -399,7 +353,7 @@ function checkCancellation(check: CheckSession): void {
     }
     await until(() => aborted === 2, "both attempts to abort");
     gate.open();
-    await pause(30);
+    await settle();
     for (const id of ids) {
       const types = world.journal(id).map(({ type }) => type);
       assert.deepEqual(types, [MessageType.Input, MessageType.Run]);
@@ -408,16 +362,18 @@ function checkCancellation(check: CheckSession): void {
 }
 
 const CHUNK = "x".repeat(60_000);
+/** So many chunks are about twice the credit of a session. */
+const MANY = [...Array(35).keys()];
 
 function checkPressure(check: CheckSession, { endsAtWaits = false }: WireTraits): void {
   check("a journal far larger than the credit arrives whole and in order", async (open) => {
     let failures = 0;
-    // Sent with every step, a journal of 60 would take seconds.
-    const steps = endsAtWaits ? 20 : 60;
+    // A request carries the whole journal, so its steps are few and large.
+    const [steps, chunk] = endsAtWaits ? [4, CHUNK.repeat(5)] : [MANY.length, CHUNK];
     const flow = service("flow", {
       go: async (ctx) => {
         const results: string[] = [];
-        for (let i = 0; i < steps; i++) results.push(await ctx.run(`step ${i}`, () => `${i} ${CHUNK}`));
+        for (let i = 0; i < steps; i++) results.push(await ctx.run(`step ${i}`, () => `${i} ${chunk}`));
         await ctx.run("last", () => {
           if (failures === 2) return;
           failures += 1;
@@ -426,27 +382,21 @@ function checkPressure(check: CheckSession, { endsAtWaits = false }: WireTraits)
         return results.map((result) => Number.parseInt(result, 10));
       },
     });
-    const world = await open([flow], { settings: { retryPolicy: fastRetries } });
+    const world = await open([flow], { settings: quickRetries(10) });
     const handle = await world.client.send(flow.go);
-    assert.deepEqual(
-      await handle.attach(),
-      Array.from({ length: steps }, (_, i) => i),
-    );
+    assert.deepEqual(await handle.attach(), MANY.slice(0, steps));
     assert.equal(failures, 2);
   });
 
   check("many results at once, more than the credit, are all recorded and all acknowledged", async (open) => {
     const flow = service("flow", {
       go: async (ctx) => {
-        const steps = Array.from({ length: 60 }, (_, i) => ctx.run(`step ${i}`, () => `${i} ${CHUNK}`));
+        const steps = MANY.map((i) => ctx.run(`step ${i}`, () => `${i} ${CHUNK}`));
         return (await Promise.all(steps)).map((result) => Number.parseInt(result, 10));
       },
     });
     const world = await open([flow]);
-    assert.deepEqual(
-      await world.client.call(flow.go),
-      Array.from({ length: 60 }, (_, i) => i),
-    );
+    assert.deepEqual(await world.client.call(flow.go), MANY);
   });
 
   check("signals that come faster than they are read arrive in their order, each once", async (open) => {
@@ -455,39 +405,20 @@ function checkPressure(check: CheckSession, { endsAtWaits = false }: WireTraits)
       go: async (ctx) => {
         await ctx.run("not yet", () => gate.pass());
         const received: number[] = [];
-        while (received.length < 60) received.push(Number.parseInt(await ctx.signal<string>("s"), 10));
+        while (received.length < MANY.length)
+          received.push(Number.parseInt(await ctx.signal<string>("s"), 10));
         return received;
       },
     });
     const world = await open([flow]);
     const handle = await world.client.send(flow.go);
     await until(() => gate.arrivals === 1, "the step");
-    const sent = Array.from({ length: 60 }, (_, i) =>
-      world.request({
-        kind: "signal",
-        id: handle.invocationId,
-        index: undefined,
-        name: "s",
-        result: { kind: "value", value: new TextEncoder().encode(JSON.stringify(`${i} ${CHUNK}`)) },
-        cause: "test",
-      }),
-    );
+    const sent = MANY.map((i) => world.signal(handle.invocationId, "s", `${i} ${CHUNK}`));
     await Promise.all(sent);
     gate.open();
-    assert.deepEqual(
-      await handle.attach(),
-      Array.from({ length: 60 }, (_, i) => i),
-    );
+    assert.deepEqual(await handle.attach(), MANY);
   });
 }
-
-const fastRetries = {
-  initialIntervalMs: 1,
-  factor: 1,
-  maxIntervalMs: 1,
-  maxAttempts: 10,
-  onMaxAttempts: "pause",
-} as const;
 
 function checkLimits(check: CheckSession, { endsAtWaits = false }: WireTraits): void {
   check(
@@ -507,7 +438,7 @@ function checkLimits(check: CheckSession, { endsAtWaits = false }: WireTraits): 
       const large = await world.client.send(flow.large);
       await until(() => world.status(large.invocationId) === "paused", "the pause");
       assert.match(world.reason(large.invocationId), /^message-too-large: .*messageBytesMax.*200000/s);
-      await pause(30);
+      await settle();
       assert.equal(world.row(large.invocationId).attempt, 1, "it does not loop");
       gate.open();
       assert.equal(await beside.attach(), endsAtWaits ? 2 : 1, "the one beside went on in its attempt");

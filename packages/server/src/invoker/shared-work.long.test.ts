@@ -8,8 +8,8 @@ import { serve, service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { RequestSigner } from "./request-signer.ts";
-import { Balancer } from "./testing/balancer.ts";
 import { SessionWorld } from "./testing/session-harness.ts";
+import { TcpProxy } from "./testing/tcp-proxy.ts";
 
 const CALLS = 60;
 const { privateKey } = generateKeyPairSync("ed25519");
@@ -18,10 +18,7 @@ for (const identity of [undefined, privateKey]) {
   const isSigned = identity !== undefined;
   it(`replicas ${isSigned ? "that trust one engine " : ""}share the calls, and one that stops costs none`, async () => {
     const begun = [0, 0];
-    let goOn = (): void => {};
-    const gate = new Promise<void>((resolve) => {
-      goOn = resolve;
-    });
+    const { promise: gate, resolve: goOn } = Promise.withResolvers<void>();
     const work = (replica: number) =>
       service("work", {
         who: async () => replica,
@@ -41,12 +38,12 @@ for (const identity of [undefined, privateKey]) {
     const start = (replica: number) =>
       serve({ services: [work(replica)], port: 0, drainTimeout: "1ms", ...keys });
     const [first, second] = await Promise.all([start(0), start(1)]);
-    const balancer = await Balancer.listen([first.port, second.port]);
+    const balancer = await TcpProxy.listen([first.port, second.port]);
     const close = async (): Promise<void> => {
       await balancer.close();
       await Promise.all([first.close(), second.close()]);
     };
-    const reach = { endpoints: new Map(), url: balancer.url, close, ...(isSigned ? { identity } : {}) };
+    const reach = { url: balancer.url, close, ...(isSigned ? { identity } : {}) };
     await using world = await SessionWorld.open(reach);
     const { go, who } = work(0);
     const known = new Set<number>();

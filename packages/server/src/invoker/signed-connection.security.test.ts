@@ -2,10 +2,9 @@
 
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
-import { once } from "node:events";
-import { request, type IncomingMessage } from "node:http";
+import { createServer, request, type IncomingMessage } from "node:http";
 import { connect } from "node:net";
-import { beforeEach, test, type TestContext } from "node:test";
+import { test, type TestContext } from "node:test";
 
 import {
   encodeValue,
@@ -14,28 +13,25 @@ import {
   NATIVE_WIRE_PATH,
   NATIVE_WIRE_PROTOCOL,
   SIGNATURE_HEADER,
-  type StartMessage,
 } from "@holdfast/protocol";
 import { serve, service, type ServedEndpoint, type ServeOptions } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
+import { listen } from "../http/testing/loopback.ts";
 import { RequestSigner } from "./request-signer.ts";
-import { pause, SessionWorld } from "./testing/session-harness.ts";
-import { TamperingProxy, type Tampering } from "./testing/tampering-proxy.ts";
+import { START } from "./testing/scripted-endpoint.ts";
+import { quickRetries, SessionWorld, settle } from "./testing/session-harness.ts";
+import { TcpProxy, type Tampering } from "./testing/tcp-proxy.ts";
 
 const identity = generateKeyPairSync("ed25519").privateKey;
 const signer = new RequestSigner(identity, Date.now);
-/** Long enough for what must not happen to happen. */
-const SETTLE_MS = 100;
 const paid: number[] = [];
 const payments = service("payments", {
   pay: async (ctx, amount: number) => ctx.run("pay", () => paid.push(amount)),
 });
-beforeEach(() => {
-  paid.length = 0;
-});
 
 async function start(t: TestContext, options: Partial<ServeOptions> = {}): Promise<ServedEndpoint> {
+  paid.length = 0;
   const endpoint = await serve({
     services: [payments],
     port: 0,
@@ -49,10 +45,11 @@ async function start(t: TestContext, options: Partial<ServeOptions> = {}): Promi
 
 /** An engine that reaches the endpoint through somebody else's hands. */
 async function worldThrough(t: TestContext, endpoint: ServedEndpoint, tampering: Tampering) {
-  const proxy = await TamperingProxy.listen(endpoint.url, tampering);
-  t.after(() => proxy.close());
-  const reach = { endpoints: new Map(), url: proxy.url, identity, close: () => Promise.resolve() };
-  const world = await SessionWorld.open(reach);
+  const proxy = await TcpProxy.listen([endpoint.port], tampering);
+  const world = await SessionWorld.open(
+    { url: proxy.url, identity, close: () => proxy.close() },
+    { settings: quickRetries(3) },
+  );
   t.after(() => world.close());
   return { proxy, world };
 }
@@ -60,24 +57,7 @@ async function worldThrough(t: TestContext, endpoint: ServedEndpoint, tampering:
 /** Frames that run `payments/pay` with this amount. */
 function forgedCall(amount: number): Uint8Array {
   const writer = new FrameWriter();
-  const started: StartMessage = {
-    type: MessageType.Start,
-    invocationId: "inv_1foAirY4KKzi4tTP0Tg6aeuiRBSQFCQt9k",
-    knownEntries: 1,
-    state: [],
-    partialState: false,
-    key: "",
-    retryCount: 0,
-    sinceLastEntryMs: 0,
-    randomSeed: 1n,
-    service: "payments",
-    handler: "pay",
-    attempt: 1,
-    stepFailures: [],
-    recordedOn: "",
-    deployment: "dp_1",
-  };
-  writer.appendMessage(1000, started);
+  writer.appendMessage(1000, { ...START, service: "payments", handler: "pay" });
   writer.appendMessage(1000, { type: MessageType.Input, headers: [], value: encodeValue(amount) });
   return writer.take();
 }
@@ -198,7 +178,7 @@ test("a connection that was recorded cannot be played to the endpoint again, not
   // It has forgotten the nonce, and the signature is still young enough. But its share is another.
   const second = await start(t);
   assert.match(await play(second.url, recorded), /^HTTP\/1\.1 101 /);
-  assert.deepEqual(paid, [7]);
+  assert.deepEqual(paid, []);
 });
 
 async function play(url: string, chunks: readonly Buffer[]): Promise<string> {
@@ -212,7 +192,8 @@ async function play(url: string, chunks: readonly Buffer[]): Promise<string> {
   socket.write(upgraded ?? "");
   await until(() => answer !== "" || socket.destroyed, "an answer");
   for (const chunk of records) if (!socket.destroyed) socket.write(chunk);
-  await pause(SETTLE_MS);
+  await until(() => socket.destroyed || !answer.startsWith("HTTP/1.1 101 "), "the end of the connection");
+  await settle();
   socket.destroy();
   return answer;
 }
@@ -256,14 +237,7 @@ test("a share that is none ends the dialling, with the reason shown", async (t) 
 
 test("an engine that is not trusted is told what to do, where the operator looks", async (t) => {
   const endpoint = await start(t, { identityKeys: [new RequestSigner(identity, Date.now).publicKey] });
-  const reach = {
-    endpoints: new Map(),
-    url: undefined,
-    identity: generateKeyPairSync("ed25519").privateKey,
-    close: () => Promise.resolve(),
-  };
-  const world = await SessionWorld.open(reach);
-  t.after(() => world.close());
+  await using world = await SessionWorld.open({ identity: generateKeyPairSync("ed25519").privateKey });
   await assert.rejects(world.engine.discover(endpoint.url, {}), /answered 401/);
   const manifest = {
     sdk: "test",
@@ -280,6 +254,7 @@ test("an engine that is not trusted is told what to do, where the operator looks
 });
 
 test("an endpoint that knows no engine's key takes signed requests like any others", async (t) => {
+  paid.length = 0;
   const open = await serve({ services: [payments], port: 0, drainTimeout: "1ms" });
   t.after(() => open.close());
   const { world } = await worldThrough(t, open, {});
@@ -287,21 +262,16 @@ test("an endpoint that knows no engine's key takes signed requests like any othe
   assert.deepEqual(paid, [23]);
 });
 
-test("the signature leaves the engine in one header and tells nothing secret", async (t) => {
+test("the signature leaves the engine in one header and tells nothing secret", async () => {
   const headers: IncomingMessage["headers"][] = [];
-  const { createServer } = await import("node:http");
-  const server = createServer((asked, response) => {
-    headers.push(asked.headers);
-    response.writeHead(500).end();
-  });
-  t.after(() => server.close());
-  server.listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address() as { readonly port: number };
-  const reach = { endpoints: new Map(), url: undefined, identity, close: () => Promise.resolve() };
-  const world = await SessionWorld.open(reach);
-  t.after(() => world.close());
-  await assert.rejects(world.engine.discover(`http://127.0.0.1:${port}`, {}), /500/);
+  await using server = await listen(
+    createServer((asked, response) => {
+      headers.push(asked.headers);
+      response.writeHead(404).end();
+    }),
+  );
+  await using world = await SessionWorld.open({ identity });
+  await assert.rejects(world.engine.discover(server.url, {}), /404/);
   const secret = identity.export({ format: "jwk" }).d ?? "";
   assert.equal(typeof headers[0]?.[SIGNATURE_HEADER], "string");
   assert.ok(!JSON.stringify(headers).includes(secret));

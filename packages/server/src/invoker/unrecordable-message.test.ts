@@ -3,20 +3,16 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { encodeMessage, MessageType, type HandlerRef, type SdkMessage } from "@holdfast/protocol";
+import { encodeMessage, MessageType, type SdkMessage } from "@holdfast/protocol";
 import { MemoryLog, MemoryStore } from "@holdfast/storage";
 import { until } from "@holdfast/testkit";
 
 import { systemClock } from "../base/clock.ts";
 import { LocalClient } from "../embedded/local-client.ts";
 import { Engine } from "../engine/engine.ts";
-import { scriptedManifest } from "./testing/scripted-endpoint.ts";
+import { registration } from "../partition/testing/partition-rig.ts";
+import { script, scriptedManifest } from "./testing/scripted-endpoint.ts";
 import type { Session, SessionListener, Wire } from "./wire.ts";
-
-const script = {
-  bad: { service: "script", handler: "go", kind: "plain" } as HandlerRef<[], undefined>,
-  good: { service: "script", handler: "other", kind: "plain" } as HandlerRef<[], undefined>,
-};
 
 /** Handlers that end at once; one of them with a message whose type is no number that can be written. */
 class LeakyWire implements Wire {
@@ -58,24 +54,14 @@ it("a message that cannot be recorded ends its attempt with the reason, and the 
     onFailed: (reason) => failures.push(reason),
     onWarning: (message) => failures.push(new Error(message)),
   });
-  await engine.propose({
-    kind: "register-deployment",
-    id: engine.deploymentId(),
-    url: "http://script",
-    manifest: scriptedManifest,
-    metadata: {},
-    headers: {},
-    force: false,
-    breaking: false,
-    dryRun: false,
-  });
+  await engine.propose(registration(engine.deploymentId(), "http://script", scriptedManifest));
   const client = new LocalClient(engine);
-  const { invocationId } = await client.send(script.bad);
+  const { invocationId } = await client.send(script.go);
   const row = () => engine.tables.invocations.get(invocationId);
   await until(() => row()?.status === "paused", "the attempt's end");
   assert.match(row()?.events.at(-1)?.message ?? "", /cannot be recorded as "attempt-messages": uint out of/);
   assert.equal(wire.aborted.length, 1);
-  assert.equal(await client.call(script.good), undefined);
+  assert.equal(await client.call(script.other), undefined);
   assert.deepEqual(failures, []);
   assert.equal(engine.health().runningAttempts, 0);
   await engine.close();

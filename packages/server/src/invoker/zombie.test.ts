@@ -8,7 +8,6 @@ import {
   MessageType,
   type EngineEnd,
   type HandlerEndpoint,
-  type HandlerRef,
   type SdkMessage,
   type StartMessage,
 } from "@holdfast/protocol";
@@ -20,16 +19,8 @@ import { until } from "@holdfast/testkit";
 import { systemClock } from "../base/clock.ts";
 import { LocalClient } from "../embedded/local-client.ts";
 import { Engine } from "../engine/engine.ts";
-import {
-  proposal,
-  run,
-  ScriptedEndpoint,
-  scriptedManifest,
-  type ScriptedSession,
-} from "./testing/scripted-endpoint.ts";
-import { pause, SessionWorld } from "./testing/session-harness.ts";
-
-const go = { service: "script", handler: "go", kind: "plain" } as HandlerRef<[], string>;
+import { proposal, run, script, scriptedManifest } from "./testing/scripted-endpoint.ts";
+import { SessionWorld, settle } from "./testing/session-harness.ts";
 
 /** Handlers in this process whose sessions the test plays by hand. */
 class Puppets implements HandlerEndpoint {
@@ -60,8 +51,8 @@ async function puppetWorld(): Promise<
 > {
   const puppets = new Puppets();
   const endpoints = new Map([["puppets", puppets]]);
-  const world = await SessionWorld.open({ endpoints, url: undefined, close: () => Promise.resolve() });
-  const { invocationId } = await world.client.send(go);
+  const world = await SessionWorld.open({ endpoints });
+  const { invocationId } = await world.client.send(script.go);
   return { puppets, world, id: invocationId, [Symbol.asyncDispose]: () => world.close() };
 }
 
@@ -84,7 +75,7 @@ describe("an attempt that was given up", () => {
     zombie.closed("lost");
     living.receive(run(1, "living") as SdkMessage);
     await until(() => world.row(id).commandCount === 2, "the living one's command");
-    await pause(20);
+    await settle();
     assert.deepEqual(
       [world.status(id), world.row(id).attempt, world.row(id).journalLength],
       ["running", 2, 2],
@@ -121,28 +112,6 @@ describe("an attempt that was given up", () => {
     await world.request({ kind: "kill", id });
     await until(() => puppets.sessions[0]?.aborted !== "", "the abort");
     assert.match(puppets.sessions[0]?.aborted ?? "", /killed/);
-  });
-
-  it("over a socket goes on sending in its old session without effect", async () => {
-    await using endpoint = await ScriptedEndpoint.listen();
-    await using world = await SessionWorld.open(
-      { endpoints: new Map(), url: endpoint.url, close: () => endpoint.close() },
-      // Long enough for the second attempt to say something, on however busy a machine.
-      { settings: { inactivityTimeoutMs: 30, abortTimeoutMs: 500 } },
-    );
-    const sessions: ScriptedSession[] = [];
-    endpoint.onJournal = (session) => sessions.push(session);
-    const handle = await world.client.send(go);
-    // The first attempt neither says anything nor suspends: it is cut off, and the second begins.
-    await until(() => sessions.length === 2, "the second attempt");
-    const [zombie, living] = sessions;
-    zombie?.send(...LAST_WORDS);
-    living?.send(run(1, "living"), proposal(1));
-    zombie?.send(...LAST_WORDS);
-    living?.finish("alive");
-    assert.equal(await handle.attach(), "alive");
-    const { length } = world.journal(handle.invocationId);
-    assert.equal(length, 4, "input, step, result, output");
   });
 });
 

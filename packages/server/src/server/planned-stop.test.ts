@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { serve, service, TerminalError, type Context, type Servable } from "@holdfast/sdk";
 import { freePort, TemporaryDirectory, until } from "@holdfast/testkit";
@@ -9,7 +10,7 @@ import { freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 import { Holdfast } from "../embedded/holdfast.ts";
 import { LocalClient } from "../embedded/local-client.ts";
 import { Gate } from "../embedded/testing/semantics-rig.ts";
-import { pause, SessionWorld } from "../invoker/testing/session-harness.ts";
+import { SessionWorld } from "../invoker/testing/session-harness.ts";
 import { loadConfig } from "./config.ts";
 import { startServer } from "./server.ts";
 
@@ -103,7 +104,7 @@ for (const name of ["steps", "undos"] as const) {
           const { invocationId } = await first.client.send(handlers[name]);
           await until(() => ran.length === 1);
           const closed = first.close();
-          await (outlasts ? closed : pause(100));
+          await (outlasts ? closed : sleep(100));
           if (!outlasts) gate.open();
           await closed;
           const second = await server(directory.path, endpoint.url, "1m");
@@ -137,7 +138,7 @@ describe("an engine that closes", () => {
     await until(() => step.arrivals === 1);
     const closed = first.close();
     handler.open();
-    await pause(50);
+    await sleep(50);
     step.open();
     await closed;
     await using second = await open(directory.path, [flaky], "1m");

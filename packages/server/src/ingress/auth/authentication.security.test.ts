@@ -281,7 +281,13 @@ describe("an ingress with JWT", () => {
 
   const bad: ReadonlyArray<readonly [what: string, give: (response: ServerResponse) => void]> = [
     ["an error", (response) => response.writeHead(500).end("secret")],
-    ["a redirect", (response) => response.writeHead(302, { location: "http://127.0.0.1:1/" }).end()],
+    [
+      "a redirect",
+      (response) =>
+        response.req.url === "/keys"
+          ? response.writeHead(302, { location: "/moved" }).end()
+          : response.end(JSON.stringify(keySetDocument())),
+    ],
     ["no JSON", (response) => response.end("<html>")],
     ["no keys", (response) => response.end('{"keys":[]}')],
     ["more than anybody has", (response) => response.end(`"${"x".repeat(300_000)}"`)],

@@ -1,29 +1,28 @@
 /** What an attempt of a handler of Restate's says beside its messages: which cluster asks, and which trace it belongs to. */
 
 import assert from "node:assert/strict";
-import { describe, test } from "node:test";
+import { describe, test, type TestContext } from "node:test";
 
-import { ErrorBehavior, MessageType, type HandlerRef, type Header, type Message } from "@holdfast/protocol";
+import { ErrorBehavior, MessageType, type Header, type Message } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
 import type { Span } from "../../tracing/span.ts";
-import { SessionWorld, type WorldOptions } from "../testing/session-harness.ts";
+import { script } from "../testing/scripted-endpoint.ts";
+import { quickRetries, SessionWorld, type WorldOptions } from "../testing/session-harness.ts";
 import { CLUSTER_NAME } from "./cluster-name.ts";
 import { ScriptedRestate, type ScriptedAttempt } from "./testing/scripted-restate.ts";
 
-const go = { service: "script", handler: "go", kind: "plain" } as HandlerRef<[input: undefined], string>;
 const traceparent = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 const another = "00-11111111111111111111111111111111-2222222222222222-00";
 const tracestate = "rojo=00f067aa0ba902b7, congo=t61rcWkgMzE";
 const NOTHING = new Uint8Array(0);
 
-async function openWorld(more: WorldOptions = {}): Promise<[ScriptedRestate, SessionWorld]> {
+async function openWorld(t: TestContext, more: WorldOptions = {}): Promise<[ScriptedRestate, SessionWorld]> {
   const endpoint = await ScriptedRestate.listen();
   endpoint.onAttempt = (attempt) => attempt.answer();
-  const reach = { endpoints: new Map(), url: endpoint.url, close: () => endpoint.close() };
-  const retryPolicy = { initialIntervalMs: 2, factor: 1, maxIntervalMs: 2, maxAttempts: 9 } as const;
-  const settings = { retryPolicy: { ...retryPolicy, onMaxAttempts: "pause" as const } };
-  return [endpoint, await SessionWorld.open(reach, { settings, ...more })];
+  const world = await SessionWorld.open(endpoint, { settings: quickRetries(9), ...more });
+  t.after(() => world.close());
+  return [endpoint, world];
 }
 
 async function attemptOf({ attempts }: ScriptedRestate, handler: string, time = 1): Promise<ScriptedAttempt> {
@@ -41,45 +40,30 @@ function inputHeaders(attempt: ScriptedAttempt): readonly Header[] {
   return input.headers;
 }
 
-const callOther = (headers: readonly Header[] = []): Message => ({
-  type: MessageType.Call,
+const call = {
   service: "script",
   handler: "other",
   key: "",
   parameter: NOTHING,
-  headers,
-  invocationIdCompletionId: 1,
-  completionId: 2,
-});
-const sendOther: Message = {
-  type: MessageType.OneWayCall,
-  service: "script",
-  handler: "other",
-  key: "",
-  parameter: NOTHING,
-  headers: [],
-  invokeAt: 0,
   invocationIdCompletionId: 1,
 };
+const callOther = (headers: readonly Header[] = []): Message => ({
+  ...call,
+  type: MessageType.Call,
+  headers,
+  completionId: 2,
+});
+const sendOther: Message = { ...call, type: MessageType.OneWayCall, headers: [], invokeAt: 0 };
 const sendToThing: Message = { ...sendOther, service: "thing", handler: "go", key: "k" };
 
-test("every attempt says which cluster it comes from", async () => {
-  const [endpoint, world] = await openWorld();
-  await using _ = world;
-  await world.client.send(go, undefined);
-  const { headers } = await attemptOf(endpoint, "go");
-  assert.equal(headers["x-restate-cluster-name"], CLUSTER_NAME);
-});
-
-test("every request over HTTP/2 names its host in :authority, and nowhere else", async () => {
-  const [endpoint, world] = await openWorld();
-  await using _ = world;
+test("every request over HTTP/2 names the cluster, and its host in :authority and nowhere else", async (t) => {
+  const [endpoint, world] = await openWorld(t);
   const { host } = new URL(endpoint.url);
   endpoint.onAttempt = (attempt) => {
     attempt.answer();
     if (attempt.handler === "input") attempt.stream.end("{}");
   };
-  await world.client.send(go, undefined);
+  await world.client.send(script.go);
   await attemptOf(endpoint, "go");
   const [[deployment] = [""]] = world.engine.tables.deployments.loaded();
   await world.engine.askDeployment(deployment, "/serdes/script/encode/go/input", NOTHING);
@@ -95,14 +79,14 @@ test("every request over HTTP/2 names its host in :authority, and nowhere else",
       ["POST", "/serdes/script/encode/go/input", "http", host],
     ],
   );
-  for (const headers of asked) assert.equal(headers.host, undefined);
+  for (const headers of asked)
+    assert.deepEqual([headers.host, headers["x-restate-cluster-name"]], [undefined, CLUSTER_NAME]);
 });
 
 describe("the trace context of a request", () => {
-  test("goes with every attempt of its invocation, as it came", async () => {
-    const [endpoint, world] = await openWorld();
-    await using _ = world;
-    await world.client.send(go, undefined, { headers: { traceparent, tracestate } });
+  test("goes with every attempt of its invocation, as it came", async (t) => {
+    const [endpoint, world] = await openWorld(t);
+    await world.client.send(script.go, undefined, { headers: { traceparent, tracestate } });
     const first = await attemptOf(endpoint, "go");
     first.send({
       type: MessageType.Error,
@@ -121,10 +105,9 @@ describe("the trace context of a request", () => {
     }
   });
 
-  test("goes with what its handler calls and sends, whose request headers stay what they are", async () => {
-    const [endpoint, world] = await openWorld();
-    await using _ = world;
-    await world.client.send(go, undefined, { headers: { traceparent, tracestate } });
+  test("goes with what its handler calls and sends, whose request headers stay what they are", async (t) => {
+    const [endpoint, world] = await openWorld(t);
+    await world.client.send(script.go, undefined, { headers: { traceparent, tracestate } });
     (await attemptOf(endpoint, "go")).send(callOther());
     const callee = await attemptOf(endpoint, "other");
     callee.send(sendToThing);
@@ -136,10 +119,9 @@ describe("the trace context of a request", () => {
     assert.equal(below.headers[":path"], "/invoke/thing/go");
   });
 
-  test("is found again after a crash, also by a callee that waits for nobody", async () => {
-    const [endpoint, world] = await openWorld();
-    await using _ = world;
-    await world.client.send(go, undefined, { headers: { traceparent } });
+  test("is found again after a crash, also by a callee that waits for nobody", async (t) => {
+    const [endpoint, world] = await openWorld(t);
+    await world.client.send(script.go, undefined, { headers: { traceparent } });
     const caller = await attemptOf(endpoint, "go");
     caller.send(sendOther);
     await attemptOf(endpoint, "other");
@@ -149,20 +131,18 @@ describe("the trace context of a request", () => {
     assert.deepEqual(traceOf(await attemptOf(endpoint, "other", 2)), [traceparent, undefined]);
   });
 
-  test("gives way to one that the call itself names, however its name is written", async () => {
-    const [endpoint, world] = await openWorld();
-    await using _ = world;
-    await world.client.send(go, undefined, { headers: { traceparent, tracestate } });
+  test("gives way to one that the call itself names, however its name is written", async (t) => {
+    const [endpoint, world] = await openWorld(t);
+    await world.client.send(script.go, undefined, { headers: { traceparent, tracestate } });
     (await attemptOf(endpoint, "go")).send(callOther([["TraceParent", another]]));
     assert.deepEqual(traceOf(await attemptOf(endpoint, "other")), [another, undefined]);
   });
 
-  test("is nothing without one, and does not come from other callers", async () => {
-    const [endpoint, world] = await openWorld();
-    await using _ = world;
-    await world.client.send(go, undefined, { headers: { traceparent } });
+  test("is nothing without one, and does not come from other callers", async (t) => {
+    const [endpoint, world] = await openWorld(t);
+    await world.client.send(script.go, undefined, { headers: { traceparent } });
     await attemptOf(endpoint, "go");
-    await world.client.send(go, undefined);
+    await world.client.send(script.go);
     const untraced = await attemptOf(endpoint, "go", 2);
     untraced.send(sendOther);
     for (const attempt of [untraced, await attemptOf(endpoint, "other")])
@@ -171,19 +151,18 @@ describe("the trace context of a request", () => {
 });
 
 describe("where the server tells of spans itself", () => {
-  async function openTraced(): Promise<[ScriptedRestate, SessionWorld, Span[]]> {
+  async function openTraced(t: TestContext): Promise<[ScriptedRestate, SessionWorld, Span[]]> {
     const spans: Span[] = [];
-    return [...(await openWorld({ spans: { add: (span) => spans.push(span) } })), spans];
+    return [...(await openWorld(t, { spans: { add: (span) => spans.push(span) } })), spans];
   }
   const spanNamed = async (spans: readonly Span[], name: string): Promise<Span> => {
     await until(() => spans.some((span) => span.name === name), name);
     return spans.find((span) => span.name === name) as Span;
   };
 
-  test("an attempt is told its own span, in the trace of the request", async () => {
-    const [endpoint, world, spans] = await openTraced();
-    await using _ = world;
-    await world.client.send(go, undefined, { headers: { traceparent, tracestate } });
+  test("an attempt is told its own span, in the trace of the request", async (t) => {
+    const [endpoint, world, spans] = await openTraced(t);
+    await world.client.send(script.go, undefined, { headers: { traceparent, tracestate } });
     const attempt = await attemptOf(endpoint, "go");
     attempt.finish("done");
     const { traceId, spanId } = await spanNamed(spans, "invocation-attempt script/go");
@@ -191,10 +170,9 @@ describe("where the server tells of spans itself", () => {
     assert.equal(traceId, traceparent.split("-")[1]);
   });
 
-  test("whom it calls is in the same trace, also without one of the request", async () => {
-    const [endpoint, world, spans] = await openTraced();
-    await using _ = world;
-    await world.client.send(go, undefined);
+  test("whom it calls is in the same trace, also without one of the request", async (t) => {
+    const [endpoint, world, spans] = await openTraced(t);
+    await world.client.send(script.go);
     const caller = await attemptOf(endpoint, "go");
     caller.send(sendOther);
     const callee = await attemptOf(endpoint, "other");
@@ -203,10 +181,9 @@ describe("where the server tells of spans itself", () => {
     assert.equal(String(callee.headers["traceparent"]).split("-")[1], traceId);
   });
 
-  test("an attempt is told that nobody looks, where the request says so", async () => {
-    const [endpoint, world, spans] = await openTraced();
-    await using _ = world;
-    await world.client.send(go, undefined, { headers: { traceparent: another } });
+  test("an attempt is told that nobody looks, where the request says so", async (t) => {
+    const [endpoint, world, spans] = await openTraced(t);
+    await world.client.send(script.go, undefined, { headers: { traceparent: another } });
     const attempt = await attemptOf(endpoint, "go");
     attempt.finish("done");
     assert.match(String(attempt.headers["traceparent"]), /^00-1{32}-[0-9a-f]{16}-00$/);
@@ -215,9 +192,8 @@ describe("where the server tells of spans itself", () => {
   });
 });
 
-test("a trace context that is not valid is passed over", async () => {
-  const [endpoint, world] = await openWorld();
-  await using _ = world;
+test("a trace context that is not valid is passed over", async (t) => {
+  const [endpoint, world] = await openWorld(t);
   const [, trace = "", span = ""] = traceparent.split("-");
   const invalid = [
     "",
@@ -231,13 +207,13 @@ test("a trace context that is not valid is passed over", async () => {
     ` ${traceparent}`,
   ];
   for (const [index, value] of invalid.entries()) {
-    await world.client.send(go, undefined, { headers: { traceparent: value, tracestate } });
+    await world.client.send(script.go, undefined, { headers: { traceparent: value, tracestate } });
     const attempt = await attemptOf(endpoint, "go", index + 1);
     assert.deepEqual(traceOf(attempt), [undefined, undefined], value);
     attempt.finish("done");
   }
   const later = `01-${trace}-${span}-01-what.comes`;
-  await world.client.send(go, undefined, {
+  await world.client.send(script.go, undefined, {
     headers: { traceparent: later, tracestate: "cannot\r\nbe: sent" },
   });
   assert.deepEqual(traceOf(await attemptOf(endpoint, "go", invalid.length + 1)), [later, undefined]);

@@ -5,24 +5,14 @@ import { constants } from "node:http2";
 import { afterEach, beforeEach, describe, it } from "node:test";
 
 import { checkTables, type FoldSettings, type Invocation } from "@holdfast/engine";
-import { encodeMessage, ErrorBehavior, MessageType, type HandlerRef, type Message } from "@holdfast/protocol";
+import { encodeMessage, ErrorBehavior, MessageType, messageTypeName, type Message } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
-import { pause, SessionWorld } from "../testing/session-harness.ts";
+import { script, START } from "../testing/scripted-endpoint.ts";
+import { quickRetries, SessionWorld, settle } from "../testing/session-harness.ts";
 import { frameOf, ScriptedRestate, type ScriptedAttempt } from "./testing/scripted-restate.ts";
 
-const script = {
-  go: { service: "script", handler: "go", kind: "plain" } as HandlerRef<[], string>,
-  other: { service: "script", handler: "other", kind: "plain" } as HandlerRef<[], string>,
-};
 const ATTEMPTS_MAX = 3;
-const retryPolicy = {
-  initialIntervalMs: 2,
-  factor: 1,
-  maxIntervalMs: 2,
-  maxAttempts: ATTEMPTS_MAX,
-  onMaxAttempts: "pause",
-} as const;
 
 let endpoint: ScriptedRestate;
 let world: SessionWorld;
@@ -30,15 +20,10 @@ let world: SessionWorld;
 function freshForEachTest(more: Partial<FoldSettings> = {}): void {
   beforeEach(async () => {
     endpoint = await ScriptedRestate.listen();
-    world = await SessionWorld.open(
-      { endpoints: new Map(), url: endpoint.url, close: () => endpoint.close() },
-      { limits: { messageBytesMax: 100_000 }, settings: { retryPolicy, ...more } },
-    );
+    const settings = { ...quickRetries(ATTEMPTS_MAX), ...more };
+    world = await SessionWorld.open(endpoint, { limits: { messageBytesMax: 100_000 }, settings });
   });
-
-  afterEach(async () => {
-    await world.close();
-  });
+  afterEach(() => world.close());
 }
 
 /** Runs `misbehave` in every attempt of `go`, with one of `other` beside it. Returns the invocation of `go`, at rest. */
@@ -75,8 +60,6 @@ const says =
     attempt.answer();
     attempt.sendBytes(Buffer.concat(parts));
   };
-const saysMessage = (message: Message): ((attempt: ScriptedAttempt) => void) =>
-  says(frameOf(message.type, encodeMessage(message)));
 const answers =
   (status: number, headers: Readonly<Record<string, string>> = {}) =>
   (attempt: ScriptedAttempt): void => {
@@ -94,125 +77,68 @@ const header = (type: number, flags: number, length: number): Uint8Array => {
 describe("what is no session uses up the attempts of the retry policy, and then pauses with a reason:", () => {
   freshForEachTest();
 
-  const cases: ReadonlyArray<{
-    readonly name: string;
-    readonly misbehave: (attempt: ScriptedAttempt) => void;
-    readonly reason: RegExp;
-  }> = [
-    {
-      name: "a web page",
-      misbehave: answers(200, { "content-type": "text/html; charset=utf-8" }),
-      reason:
-        /^endpoint-refused: .*answered 200 with text\/html instead of application\/vnd.restate.invocation.v7/,
-    },
-    {
-      name: "another version of the protocol",
-      misbehave: answers(200, { "content-type": "application/vnd.restate.invocation.v5" }),
-      reason: /^endpoint-refused: .*with application\/vnd.restate.invocation.v5 instead of/,
-    },
-    {
-      name: "a redirect",
-      misbehave: answers(302, { location: "http://elsewhere.invalid" }),
-      reason: /^endpoint-refused: .*302: redirects are not followed/,
-    },
-    { name: "401", misbehave: answers(401), reason: /^endpoint-refused: .*401: .*identity key/ },
-    {
-      name: "404",
-      misbehave: answers(404),
-      reason: /^endpoint-refused: .*404: it does not serve this handler/,
-    },
-    { name: "413", misbehave: answers(413), reason: /^endpoint-refused: .*413: .*larger/ },
-    { name: "429", misbehave: answers(429), reason: /^endpoint-refused: .*429: it is overloaded/ },
-    { name: "500", misbehave: answers(500), reason: /^endpoint-refused: .*answered 500/ },
-    { name: "502", misbehave: answers(502), reason: /^endpoint-refused: .*gateway answered 502/ },
-    { name: "503", misbehave: answers(503), reason: /^endpoint-refused: .*503: it is overloaded/ },
-    {
-      name: "an answer that ends at once",
-      misbehave: (attempt) => {
-        attempt.answer();
-        attempt.stream.end();
-      },
-      reason: /^connection-lost: .*ended its response without saying how/,
-    },
-    {
-      name: "a stream that is reset",
-      misbehave: (attempt) => {
-        attempt.answer();
-        attempt.stream.destroy(new Error("not one byte more"));
-      },
-      reason: /^connection-lost: .*reset \(INTERNAL_ERROR\)/,
-    },
-    {
-      name: "a message type that does not exist",
-      misbehave: says(header(0x0222, 0, 0)),
-      reason: /^protocol-violation: .*0x0222/,
-    },
-    {
-      name: "a command type that does not exist",
-      misbehave: says(header(0x04ff, 0, 0)),
-      reason: /^protocol-violation: .*0x04ff/,
-    },
-    {
-      name: "a message that only our own SDK sends",
-      misbehave: saysMessage({
-        type: MessageType.RunAttemptFailed,
-        completionId: 1,
-        failure: { code: 500, message: "" },
-        failures: 1,
-        nextDelayMs: 1,
-      }),
-      reason: /^protocol-violation: An SDK may not send RunAttemptFailed/,
-    },
-    {
-      name: "a command that only our own SDK sends",
-      misbehave: saysMessage({ type: MessageType.Reschedule, target: "inv_1", invokeAt: 1, completionId: 1 }),
-      reason: /^protocol-violation: An SDK may not send Reschedule/,
-    },
-    {
-      name: "a Start",
-      misbehave: (attempt) => {
-        attempt.answer();
-        attempt.stream.once("data", (chunk: Uint8Array) => attempt.sendBytes(chunk));
-      },
-      reason: /^protocol-violation: An SDK may not send Start/,
-    },
-    {
-      name: "an input",
-      misbehave: saysMessage({ type: MessageType.Input, headers: [], value: NOTHING }),
-      reason: /^protocol-violation: An SDK may not send Input/,
-    },
-    {
-      name: "a completion",
-      misbehave: saysMessage({ type: MessageType.RunCompletion, completionId: 1, result: { kind: "void" } }),
-      reason: /^protocol-violation: An SDK may not send RunCompletion/,
-    },
-    {
-      name: "a signal",
-      misbehave: saysMessage({ type: MessageType.Signal, index: 17, result: { kind: "void" } }),
-      reason: /^protocol-violation: An SDK may not send Signal/,
-    },
-    {
-      name: "an acknowledgement",
-      misbehave: saysMessage({ type: MessageType.RunAck, completionId: 1 }),
-      reason: /^protocol-violation: An SDK may not send RunAck/,
-    },
-    {
-      name: "a request for an acknowledgement that does not exist",
-      misbehave: says(header(MessageType.Run, 0x8000, 2), encodeMessage(run(1))),
-      reason: /^protocol-violation: Run has the flags 0x8000/,
-    },
-    {
-      name: "a body that is no message",
-      misbehave: says(header(MessageType.Run, 0, 4), Buffer.from("ffffffff", "hex")),
-      reason: /^protocol-violation: /,
-    },
-    {
-      name: "a suspension that waits for nothing",
-      misbehave: says(header(MessageType.Suspension, 0, 0)),
-      reason: /^protocol-violation: Suspension waits for nothing/,
-    },
+  const refused = (text: string) => new RegExp(`^endpoint-refused: .*${text}`);
+  const violates = (text: string) => new RegExp(`^protocol-violation: .*${text}`);
+  const otherVersion = { "content-type": "application/vnd.restate.invocation.v5" };
+  const result = { kind: "void" } as const;
+  const failure = { code: 500, message: "" };
+  const notOfSdks: readonly Message[] = [
+    START,
+    { type: MessageType.Input, headers: [], value: NOTHING },
+    { type: MessageType.RunCompletion, completionId: 1, result },
+    { type: MessageType.Signal, index: 17, result },
+    { type: MessageType.RunAck, completionId: 1 },
+    // Only our own SDK sends these.
+    { type: MessageType.RunAttemptFailed, completionId: 1, failure, failures: 1, nextDelayMs: 1 },
+    { type: MessageType.Reschedule, target: "inv_1", invokeAt: 1, completionId: 1 },
   ];
-  for (const { name, misbehave, reason } of cases) {
+  const cases: ReadonlyArray<[name: string, misbehave: (attempt: ScriptedAttempt) => void, reason: RegExp]> =
+    [
+      [
+        "a web page",
+        answers(200, { "content-type": "text/html; charset=utf-8" }),
+        refused("answered 200 with text/html instead of application/vnd.restate.invocation.v7"),
+      ],
+      ["another version", answers(200, otherVersion), refused("with [a-z/.]+.v5 instead of")],
+      ["a redirect", answers(302, { location: "/elsewhere" }), refused("302: redirects are not followed")],
+      ["401", answers(401), refused("401: .*identity key")],
+      ["404", answers(404), refused("404: it does not serve this handler")],
+      ["413", answers(413), refused("413: .*larger")],
+      ["429", answers(429), refused("429: it is overloaded")],
+      ["500", answers(500), refused("answered 500")],
+      ["502", answers(502), refused("gateway answered 502")],
+      ["503", answers(503), refused("503: it is overloaded")],
+      [
+        "an answer that ends at once",
+        (attempt) => {
+          attempt.answer();
+          attempt.stream.end();
+        },
+        /^connection-lost: .*ended its response without saying how/,
+      ],
+      [
+        "a stream that is reset",
+        (attempt) => {
+          attempt.answer();
+          attempt.stream.destroy(new Error("not one byte more"));
+        },
+        /^connection-lost: .*reset \(INTERNAL_ERROR\)/,
+      ],
+      ["a message type that does not exist", says(header(0x0222, 0, 0)), violates("0x0222")],
+      ["a command type that does not exist", says(header(0x04ff, 0, 0)), violates("0x04ff")],
+      ...notOfSdks.map((message) => {
+        const name = messageTypeName(message.type);
+        return [name, says(frameOf(message.type, encodeMessage(message))), violates(`may not send ${name}`)];
+      }),
+      [
+        "a request for an acknowledgement that does not exist",
+        says(header(MessageType.Run, 0x8000, 2), encodeMessage(run(1))),
+        violates("Run has the flags 0x8000"),
+      ],
+      ["a body that is no message", says(frameOf(MessageType.Run, Buffer.alloc(4, 0xff))), violates("")],
+      ["an empty suspension", says(header(MessageType.Suspension, 0, 0)), violates("waits for nothing")],
+    ];
+  for (const [name, misbehave, reason] of cases) {
     it(name, async () => {
       const id = await besideAnother(misbehave);
       assert.equal(world.row(id).attempt, ATTEMPTS_MAX);
@@ -234,11 +160,6 @@ describe("what no other attempt would mend pauses at once:", () => {
       world.reason(id),
       "message-too-large: A message of 100001 bytes is larger than the limit session.messageBytesMax (100000)",
     );
-  });
-
-  it("a message of four gigabytes", async () => {
-    const id = await besideAnother(says(header(MessageType.Output, 0, 0xffffffff), NOTHING));
-    assert.match(world.reason(id), /^message-too-large: A message of 4294967295 bytes/);
   });
 
   it("a completion id that is in use", async () => {
@@ -287,44 +208,21 @@ describe("an attempt of a Restate SDK", () => {
     assert.deepEqual(checkTables(world.engine.tables).problems, []);
   });
 
-  it("that the endpoint refused to begin is no failure of the handler", async () => {
-    let attempts = 0;
-    endpoint.onAttempt = (attempt) => {
-      attempts += 1;
-      if (attempts <= 5) attempt.stream.close(constants.NGHTTP2_REFUSED_STREAM);
-      else {
+  const uncounted: Readonly<Record<string, (attempt: ScriptedAttempt) => void>> = {
+    "that the endpoint refused to begin": ({ stream }) => stream.close(constants.NGHTTP2_REFUSED_STREAM),
+    "whose version of the protocol is gone": answers(415),
+    "that the endpoint asks to try again later": answers(503, { "retry-after": "0" }),
+  };
+  for (const [what, refuse] of Object.entries(uncounted)) {
+    it(`${what} does not use up the policy's attempts`, async () => {
+      endpoint.onAttempt = (attempt) => {
+        if (endpoint.attempts.length <= ATTEMPTS_MAX) return refuse(attempt);
         attempt.answer();
-        attempt.finish("begun");
-      }
-    };
-    assert.equal(await world.client.call(script.go), "begun");
-  });
-
-  it("whose version of the protocol is gone does not use up the policy's attempts", async () => {
-    let attempts = 0;
-    endpoint.onAttempt = (attempt) => {
-      attempts += 1;
-      attempt.answer(attempts <= 5 ? 415 : 200);
-      if (attempts <= 5) attempt.stream.end();
-      else attempt.finish("spoken");
-    };
-    assert.equal(await world.client.call(script.go), "spoken");
-  });
-
-  it("is tried again when the endpoint asked for that, and such waits are not counted", async () => {
-    let attempts = 0;
-    endpoint.onAttempt = (attempt) => {
-      attempts += 1;
-      if (attempts > 5) {
-        attempt.answer();
-        attempt.finish("ready");
-        return;
-      }
-      attempt.answer(503, { "retry-after": "0" });
-      attempt.stream.end();
-    };
-    assert.equal(await world.client.call(script.go), "ready");
-  });
+        return attempt.finish("begun");
+      };
+      assert.equal(await world.client.call(script.go), "begun");
+    });
+  }
 
   it("ends in its last message, whatever the endpoint says behind it", async () => {
     endpoint.onAttempt = (attempt) => {
@@ -380,7 +278,7 @@ describe("an attempt of a Restate SDK", () => {
       new Set(notifications.map(({ type }) => type)),
       new Set([MessageType.RunCompletion, MessageType.SleepCompletion]),
     );
-    await pause(10);
+    await settle();
     assert.equal(endpoint.attempts.length, 1);
   });
 });

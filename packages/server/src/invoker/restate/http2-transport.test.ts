@@ -2,19 +2,19 @@
 
 import assert from "node:assert/strict";
 import { constants } from "node:http2";
-import type { Socket } from "node:net";
+import { createServer, type Socket } from "node:net";
 import { afterEach, describe, it } from "node:test";
 
-import { until } from "@holdfast/testkit";
+import { freePort, until } from "@holdfast/testkit";
 
+import { listen } from "../../http/testing/loopback.ts";
 import { EndpointAddresses } from "../endpoint-address.ts";
 import { networkRules } from "../network-rules.ts";
-import { Balancer } from "../testing/balancer.ts";
 import { anyAddress } from "../testing/session-harness.ts";
-import type { Exchange } from "./exchange.ts";
+import { TcpProxy } from "../testing/tcp-proxy.ts";
 import { Http2Transport } from "./http2-transport.ts";
+import { ask, type HeardExchange } from "./testing/heard-exchange.ts";
 import { ManualClock } from "./testing/manual-clock.ts";
-import { listenTcp } from "./testing/raw-tcp.ts";
 import { ScriptedRestate } from "./testing/scripted-restate.ts";
 
 const PING_INTERVAL_MS = 40_000;
@@ -22,28 +22,12 @@ const PING_TIMEOUT_MS = 20_000;
 
 const clock = new ManualClock();
 const toClose: Array<() => unknown> = [];
-afterEach(async () => {
-  for (const close of toClose.splice(0).reverse()) await close();
-});
 
-type Heard = { readonly events: string[]; readonly exchange: Exchange };
-
-/** Asks for `/base/name`, and notes what comes of it. */
-function ask(transport: Http2Transport, name = "go"): Heard {
-  const events: string[] = [];
-  const exchange = transport.open(
-    { method: "POST", path: `/invoke/script/${name}`, headers: { "content-type": "x/y" } },
-    {
-      onWritable: () => events.push("writable"),
-      onHead: (status) => events.push(`head ${status}`),
-      onData: (chunk) => events.push(`data ${chunk.length}`),
-      onEnd: () => events.push("end"),
-      onBroken: (reason, isReached) =>
-        events.push(`broken ${isReached ? "reached" : "unreached"}: ${reason}`),
-    },
-  );
-  assert.deepEqual(events, [], "nothing is told before it returns");
-  return { events, exchange };
+/** To be called in each suite: hooks outside of one would serve the tests of every file. */
+function closeAfterEachTest(): void {
+  afterEach(async () => {
+    for (const close of toClose.splice(0).reverse()) await close();
+  });
 }
 
 async function serve(settings = {}): Promise<ScriptedRestate> {
@@ -59,22 +43,29 @@ function dial(url: string, addresses: EndpointAddresses = anyAddress()): Http2Tr
   return transport;
 }
 
-async function balance(...urls: readonly string[]): Promise<Balancer> {
-  const balancer = await Balancer.listen(urls.map((url) => Number(new URL(url).port)));
+async function balance(...urls: readonly string[]): Promise<TcpProxy> {
+  const balancer = await TcpProxy.listen(urls.map((url) => Number(new URL(url).port)));
   toClose.push(() => balancer.close());
   return balancer;
 }
 
-const headed = (heard: readonly Heard[]): number =>
+const headed = (heard: readonly HeardExchange[]): number =>
   heard.filter(({ events }) => events.includes("head 200")).length;
 
+async function answered(transport: Http2Transport): Promise<HeardExchange> {
+  const heard = ask(transport);
+  await until(() => headed([heard]) === 1, "the answer");
+  return heard;
+}
+
 describe("exchanges over HTTP/2", () => {
+  closeAfterEachTest();
+
   it("share a connection when there are few at a time", async () => {
     const endpoint = await serve();
     const transport = dial(endpoint.url);
     for (let count = 0; count < 20; count++) {
-      const heard = ask(transport);
-      await until(() => headed([heard]) === 1, "the answer");
+      const heard = await answered(transport);
       heard.exchange.cancel();
     }
     assert.equal(endpoint.connections, 1);
@@ -95,33 +86,29 @@ describe("exchanges over HTTP/2", () => {
     const endpoint = await serve();
     const balancer = await balance(endpoint.url);
     const transport = dial(balancer.url);
-    const first = ask(transport);
-    await until(() => headed([first]) === 1, "the first answer");
-    balancer.targets = [1];
+    await answered(transport);
+    balancer.targets = [await freePort()];
     const heard = Array.from({ length: 50 }, () => ask(transport));
     await until(() => headed(heard) === 50, "all answers");
     assert.equal(endpoint.connections, 1);
     assert.ok(transport.isReachable);
-    const { passedOn } = balancer;
+    const passedOn = balancer.recorded.length;
     heard.push(ask(transport));
     await until(() => headed(heard) === 51, "one more answer");
-    assert.equal(balancer.passedOn, passedOn, "that is not tried each time");
+    assert.equal(balancer.recorded.length, passedOn, "that is not tried each time");
   });
 
   it("move to a new connection after a while, and do not wait for it", async () => {
     const replicas = [await serve(), await serve()] as const;
     const balancer = await balance(...replicas.map(({ url }) => url));
     const transport = dial(balancer.url);
-    const long = ask(transport);
-    await until(() => headed([long]) === 1, "the first answer");
+    const long = await answered(transport);
     clock.elapsedMs += 30_000;
-    const meanwhile = ask(transport);
-    await until(() => headed([meanwhile]) === 1, "the second answer");
+    const meanwhile = await answered(transport);
     assert.equal(replicas[0].attempts.length, 2);
     await until(() => replicas[1].connections === 1, "the new connection");
     while (replicas[1].attempts.length === 0) {
-      const next = ask(transport);
-      await until(() => headed([next]) === 1, "the next answer");
+      const next = await answered(transport);
       next.exchange.cancel();
     }
     assert.equal(replicas[0].sessions.size, 1, "what is under way is left to its end");
@@ -138,8 +125,7 @@ describe("exchanges over HTTP/2", () => {
     assert.equal(endpoint.connections, 3);
     for (const { exchange } of heard) exchange.cancel();
     await until(() => endpoint.attempts.every(({ closedWith }) => closedWith !== undefined), "their ends");
-    const next = ask(transport);
-    await until(() => headed([next]) === 1, "an answer on a connection that has room again");
+    await answered(transport);
     assert.equal(endpoint.connections, 3);
   });
 
@@ -153,70 +139,55 @@ describe("exchanges over HTTP/2", () => {
   it("come to their end on a connection that the endpoint closes for new ones", async () => {
     const endpoint = await serve();
     const transport = dial(endpoint.url);
-    const first = ask(transport);
-    await until(() => headed([first]) === 1, "the first answer");
+    const first = await answered(transport);
     for (const session of endpoint.sessions) {
       session.goaway();
       // Answered when what was before it has been read.
       await new Promise((resolve) => void session.ping(resolve));
     }
-    const second = ask(transport);
-    await until(() => headed([second]) === 1, "the second answer");
+    await answered(transport);
     assert.equal(endpoint.connections, 2);
     endpoint.attempts[0]?.stream.end("last words");
     await until(() => first.events.includes("end"), "the end of the first");
-    assert.deepEqual(first.events, ["writable", "head 200", "data 10", "end"]);
+    assert.deepEqual(first.events, ["head 200", "data 10", "end"]);
   });
 
   it("break with their connection, and the next gets a new one", async () => {
     const endpoint = await serve();
     const transport = dial(endpoint.url);
-    const first = ask(transport);
-    await until(() => headed([first]) === 1, "the first answer");
+    const first = await answered(transport);
     for (const session of endpoint.sessions) session.destroy();
-    await until(() => first.events.length === 3, "its break");
+    await until(() => first.events.length === 2, "its break");
     assert.match(first.events.at(-1) ?? "", /^broken reached: /);
-    const second = ask(transport);
-    await until(() => headed([second]) === 1, "the second answer");
+    await answered(transport);
   });
 
   it("that are cancelled before they began never begin", async () => {
     const endpoint = await serve();
     const transport = dial(endpoint.url);
-    const given = ask(transport, "given-up");
+    const given = ask(transport);
     given.exchange.cancel();
-    const kept = ask(transport);
-    await until(() => headed([kept]) === 1, "the other's answer");
+    await answered(transport);
     assert.deepEqual([given.events, endpoint.attempts.length], [[], 1]);
   });
 
   it("refuse headers that HTTP/2 does not have, each for itself", async () => {
     const endpoint = await serve();
     const transport = dial(endpoint.url);
-    const events: string[] = [];
-    transport.open(
-      { method: "POST", path: "/invoke/script/go", headers: { connection: "close" } },
-      {
-        onWritable: () => {},
-        onHead: () => events.push("head"),
-        onData: () => {},
-        onEnd: () => {},
-        onBroken: (reason) => events.push(reason),
-      },
-    );
+    const { events } = ask(transport, { headers: { connection: "close" } });
     await until(() => events.length > 0, "the refusal");
     assert.match(events.join(), /ERR_HTTP2_INVALID_CONNECTION_HEADERS/);
-    const next = ask(transport);
-    await until(() => headed([next]) === 1, "the other's answer");
+    await answered(transport);
   });
 });
 
 describe("an HTTP/2 connection", () => {
+  closeAfterEachTest();
+
   it("is asked whether it lives while it is used, and let go when it is not", async () => {
     const endpoint = await serve();
     const transport = dial(endpoint.url);
-    const heard = ask(transport);
-    await until(() => headed([heard]) === 1, "the answer");
+    const heard = await answered(transport);
     clock.runOut(PING_INTERVAL_MS);
     await until(() => clock.waits.includes(PING_INTERVAL_MS), "the answer to the ping");
     assert.ok(!clock.waits.includes(PING_TIMEOUT_MS));
@@ -233,11 +204,10 @@ describe("an HTTP/2 connection", () => {
   it("whose other end is silent breaks, and so does what is on it", async () => {
     const endpoint = await serve();
     const transport = dial(endpoint.url);
-    const heard = ask(transport);
-    await until(() => headed([heard]) === 1, "the answer");
+    const heard = await answered(transport);
     clock.runOut(PING_INTERVAL_MS);
     clock.runOut(PING_TIMEOUT_MS);
-    await until(() => heard.events.length === 3, "the break");
+    await until(() => heard.events.length === 2, "the break");
     assert.match(heard.events.at(-1) ?? "", /^broken reached: .*(did not answer a PING|reset)/);
   });
 
@@ -248,7 +218,7 @@ describe("an HTTP/2 connection", () => {
   ];
   for (const { name, welcome } of strangers) {
     it(`to somebody who ${name} never comes about`, async () => {
-      const transport = dial(await listen(welcome));
+      const transport = dial(await stranger(welcome));
       const { events } = ask(transport);
       await until(() => events.length > 0, "the refusal");
       assert.match(events.join(), /^broken unreached: /);
@@ -257,7 +227,7 @@ describe("an HTTP/2 connection", () => {
   }
 
   it("to somebody who says nothing is given up", async () => {
-    const { events } = ask(dial(await listen(() => {})));
+    const { events } = ask(dial(await stranger(() => {})));
     await until(() => clock.waits.includes(10_000), "the attempt to connect");
     clock.runOut(10_000);
     await until(() => events.length > 0, "the end of patience");
@@ -277,8 +247,8 @@ describe("an HTTP/2 connection", () => {
   });
 });
 
-async function listen(welcome: (socket: Socket) => void): Promise<string> {
-  const { url, close } = await listenTcp(welcome);
+async function stranger(welcome: (socket: Socket) => void): Promise<string> {
+  const { url, close } = await listen(createServer(welcome));
   toClose.push(close);
   return url;
 }

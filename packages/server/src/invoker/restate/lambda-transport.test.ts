@@ -2,14 +2,13 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import type { AddressInfo } from "node:net";
+import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { zstdCompressSync, zstdDecompressSync } from "node:zlib";
 
 import { systemClock } from "../../base/clock.ts";
-import { EndpointAddresses } from "../endpoint-address.ts";
-import { networkRules } from "../network-rules.ts";
+import { listen, type Listener } from "../../http/testing/loopback.ts";
+import { anyAddress } from "../testing/session-harness.ts";
 import { LAMBDA_ANSWER_BYTES_MAX, LAMBDA_REQUEST_BYTES_MAX } from "./lambda-envelope.ts";
 import { LambdaTransport } from "./lambda-transport.ts";
 import { askWhole } from "./whole-answer.ts";
@@ -22,7 +21,7 @@ type Envelope = {
   readonly isBase64Encoded: boolean;
 };
 
-let server: Server;
+let server: Listener;
 let asked: IncomingMessage[];
 let envelopes: Envelope[];
 let respond: (response: ServerResponse, envelope: Envelope) => void;
@@ -32,7 +31,7 @@ function freshForEachTest(): void {
   beforeEach(async () => {
     asked = [];
     envelopes = [];
-    server = createServer((request, response) => {
+    const http = createServer((request, response) => {
       const chunks: Uint8Array[] = [];
       request.on("data", (chunk: Uint8Array) => chunks.push(chunk));
       request.on("end", () => {
@@ -42,17 +41,9 @@ function freshForEachTest(): void {
         respond(response, envelope);
       });
     });
-    await new Promise<void>((resolve) => {
-      server.listen(0, "127.0.0.1", resolve);
-    });
+    server = await listen(http);
   });
-
-  afterEach(async () => {
-    server.closeAllConnections();
-    await new Promise((resolve) => {
-      server.close(resolve);
-    });
-  });
+  afterEach(() => server.close());
 }
 
 const says =
@@ -62,27 +53,18 @@ const says =
   };
 
 async function ask(body: Uint8Array, compresses = false, timeoutMs = 20_000) {
-  const { port } = server.address() as AddressInfo;
   const transport = new LambdaTransport({
     clock: systemClock,
-    base: new URL(`http://127.0.0.1:${port}/call/me?now=1`),
-    addresses: new EndpointAddresses(networkRules({ allowed: [], denied: [] })),
+    base: new URL(`${server.url}/call/me?now=1`),
+    addresses: anyAddress(),
     headers: { host: "front", authorization: "Bearer outside" },
     compresses,
   });
   try {
     const request = { method: "POST", path: "/invoke/a/b", headers: { "content-type": "x/y" } } as const;
     const bytesMax = 2 * LAMBDA_ANSWER_BYTES_MAX;
-    const {
-      status,
-      headers,
-      body: answer,
-    } = await askWhole(transport, request, body, {
-      clock: systemClock,
-      timeoutMs,
-      bytesMax,
-    });
-    return { status, headers, text: Buffer.from(answer).toString() };
+    const answer = await askWhole(transport, request, body, { clock: systemClock, timeoutMs, bytesMax });
+    return { status: answer.status, headers: answer.headers, text: Buffer.from(answer.body).toString() };
   } finally {
     transport.close();
   }

@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { createServer as createHttp2Server, connect as connectHttp2 } from "node:http2";
 import { connect, createServer } from "node:net";
 import { describe, it } from "node:test";
@@ -8,19 +7,19 @@ import { connect as connectTls, createServer as createTlsServer } from "node:tls
 import { makeCertificate, until } from "@holdfast/testkit";
 
 import { systemClock } from "../../base/clock.ts";
+import { listen } from "../../http/testing/loopback.ts";
 import { leadingSocket } from "./leading-socket.ts";
 
 const { cert, key } = makeCertificate({ names: ["127.0.0.1"] });
 
 async function leaderAt(t, server, isTls = false) {
-  server.on("connection", (socket) => t.after(() => socket.destroy()));
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  t.after(() => server.close());
-  const tcp = connect(server.address().port, "127.0.0.1");
+  const { port, close } = await listen(server);
+  t.after(close);
+  const tcp = connect(port, "127.0.0.1");
   const socket = isTls ? connectTls({ socket: tcp, host: "127.0.0.1", ca: cert }) : tcp;
   const leader = { waiting: undefined, looks: 0, tcp, socket: undefined };
   const whenLeading = (act) => (leader.waiting === undefined ? act() : void leader.waiting.push(act));
-  const after = (ms, wake) => systemClock.after(ms, () => ((leader.looks += 1), wake()));
+  const after = (ms, wake) => systemClock.after(ms / 10, () => ((leader.looks += 1), wake()));
   leader.socket = leadingSocket({ clock: { ...systemClock, after }, whenLeading, socket, tcp });
   t.after(() => leader.socket.destroy());
   return leader;

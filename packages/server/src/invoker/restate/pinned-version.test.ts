@@ -3,45 +3,26 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { MessageType, type HandlerRef, type StartMessage } from "@holdfast/protocol";
+import { MessageType, type StartMessage } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
-import { SessionWorld } from "../testing/session-harness.ts";
+import { script } from "../testing/scripted-endpoint.ts";
+import { quickRetries, SessionWorld } from "../testing/session-harness.ts";
 import {
   scriptedRestateManifest,
   ScriptedRestate,
   type ScriptedAttempt,
 } from "./testing/scripted-restate.ts";
 
-const go = { service: "script", handler: "go", kind: "plain" } as HandlerRef<[], string>;
-const retryPolicy = {
-  initialIntervalMs: 2,
-  factor: 1,
-  maxIntervalMs: 2,
-  maxAttempts: 9,
-  onMaxAttempts: "pause",
-} as const;
-
 async function openWorld(newest: number): Promise<[ScriptedRestate, SessionWorld]> {
   const endpoint = await ScriptedRestate.listen();
   endpoint.manifest = { ...scriptedRestateManifest, maxProtocolVersion: newest };
-  const reach = { endpoints: new Map(), url: endpoint.url, close: () => endpoint.close() };
-  return [endpoint, await SessionWorld.open(reach, { settings: { retryPolicy } })];
+  return [endpoint, await SessionWorld.open(endpoint, { settings: quickRetries(9) })];
 }
 
 async function reRegister(world: SessionWorld, endpoint: ScriptedRestate, newest: number): Promise<void> {
   endpoint.manifest = { ...scriptedRestateManifest, maxProtocolVersion: newest };
-  await world.request({
-    kind: "register-deployment",
-    id: world.engine.deploymentId(),
-    url: endpoint.url,
-    manifest: await world.engine.discover(endpoint.url, {}),
-    metadata: {},
-    headers: {},
-    force: true,
-    breaking: true,
-    dryRun: false,
-  });
+  await world.register(endpoint.url, undefined, true);
 }
 
 function spoken({ headers }: ScriptedAttempt): string {
@@ -59,7 +40,7 @@ async function startOf(attempt: ScriptedAttempt): Promise<StartMessage> {
 test("a deployment that is replaced by one of a newer version goes on in the old one with what it has begun", async () => {
   const [endpoint, world] = await openWorld(5);
   await using _ = world;
-  const old = await world.client.send(go);
+  const old = await world.client.send(script.go);
   await until(() => endpoint.attempts.length === 1, "the first attempt");
   await reRegister(world, endpoint, 7);
   // The way to the old endpoint was closed, and the attempt with it.
@@ -73,7 +54,7 @@ test("a deployment that is replaced by one of a newer version goes on in the old
   second.finish("old");
   assert.equal(await old.attach(), "old");
 
-  const next = await world.client.send(go);
+  const next = await world.client.send(script.go);
   await until(() => endpoint.attempts.length === 3, "the next invocation");
   const third = endpoint.attempts[2];
   assert.ok(third);
@@ -87,7 +68,7 @@ test("a deployment that is replaced by one of a newer version goes on in the old
 test("it stays through a crash of the engine", async () => {
   const [endpoint, world] = await openWorld(5);
   await using _ = world;
-  const { invocationId } = await world.client.send(go);
+  const { invocationId } = await world.client.send(script.go);
   await until(() => endpoint.attempts.length === 1, "the first attempt");
   await reRegister(world, endpoint, 6);
   await until(() => endpoint.attempts.length === 2, "the second attempt");

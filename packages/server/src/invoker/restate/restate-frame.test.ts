@@ -7,6 +7,7 @@ import {
   encodeMessage,
   encodeRestateStart,
   MessageType,
+  messageTypeName,
   parseInvocationId,
   ProtocolError,
   type StartMessage,
@@ -79,35 +80,21 @@ describe("a frame is written as Restate writes it:", () => {
     assert.ok(body.endsWith("1801" + "2801" + "3802"), body);
   });
 
-  const others = [
-    {
-      name: "cancel",
-      message: { type: MessageType.Signal, index: 1, result: { kind: "void" } } as const,
-      bytes: "fbff 0000 00000004 1001 2200",
-    },
-    {
-      name: "the completion of a sleep",
-      message: { type: MessageType.SleepCompletion, completionId: 2, result: { kind: "void" } } as const,
-      bytes: "800c 0000 00000004 0802 2200",
-    },
-    { name: "End", message: { type: MessageType.End } as const, bytes: "0003 0000 00000000" },
-    {
-      name: "the completion of a step, whose value is wrapped",
-      message: {
-        type: MessageType.RunCompletion,
-        completionId: 1,
-        result: { kind: "value", value: new TextEncoder().encode('"r"') },
-      } as const,
-      bytes: "8011 0000 00000009 0801 2a05 0a03 227222",
-    },
-    {
-      name: "the input",
-      message: { type: MessageType.Input, headers: [], value: new Uint8Array(0) } as const,
-      bytes: "0400 0000 00000002 7200",
-    },
-  ];
-  for (const { name, message, bytes } of others) {
-    it(name, () => assert.equal(text(framed(message.type, encodeMessage(message))), text(hex(bytes))));
+  const result = { kind: "void" } as const;
+  const value = { kind: "value", value: new TextEncoder().encode('"r"') } as const;
+  for (const [bytes, message] of [
+    ["fbff 0000 00000004 1001 2200", { type: MessageType.Signal, index: 1, result }],
+    ["800c 0000 00000004 0802 2200", { type: MessageType.SleepCompletion, completionId: 2, result }],
+    ["0003 0000 00000000", { type: MessageType.End }],
+    [
+      "8011 0000 00000009 0801 2a05 0a03 227222",
+      { type: MessageType.RunCompletion, completionId: 1, result: value },
+    ],
+    ["0400 0000 00000002 7200", { type: MessageType.Input, headers: [], value: new Uint8Array(0) }],
+  ] as const) {
+    it(messageTypeName(message.type), () =>
+      assert.equal(text(framed(message.type, encodeMessage(message))), text(hex(bytes))),
+    );
   }
 
   it("with the raw id of 24 bytes that belongs to the text", () => {

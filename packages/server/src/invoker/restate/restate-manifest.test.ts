@@ -150,142 +150,87 @@ describe("a manifest of Restate's", () => {
     });
   }
 
-  const refused: ReadonlyArray<{
-    readonly name: string;
-    readonly given: unknown;
-    readonly reason: RegExp;
-    readonly code?: string;
-  }> = [
-    { name: "no object", given: [], reason: /not an object/, code: "META0013" },
-    {
-      name: "no mode",
-      given: manifest({ protocolMode: undefined }),
-      reason: /protocolMode undefined/,
-      code: "META0013",
-    },
-    {
-      name: "an unknown mode",
-      given: manifest({ protocolMode: "MAGIC" }),
-      reason: /protocolMode MAGIC/,
-      code: "META0013",
-    },
-    {
-      name: "a mode that every object has",
-      given: manifest({ protocolMode: "constructor" }),
-      reason: /protocolMode constructor/,
-      code: "META0013",
-    },
-    {
-      name: "no versions",
-      given: manifest({ maxProtocolVersion: undefined }),
-      reason: /5 to undefined/,
-      code: "META0013",
-    },
-    {
-      name: "versions the wrong way round",
-      given: manifest({ minProtocolVersion: 8 }),
-      reason: /8 to 7/,
-      code: "META0013",
-    },
-    {
-      name: "only later versions",
-      given: manifest({ minProtocolVersion: 7 }),
-      reason: /versions 7 to 7 .* this server 5 to 6/,
-      code: "META0012",
-    },
-    {
-      name: "only earlier versions",
-      given: manifest({ minProtocolVersion: 1, maxProtocolVersion: 4 }),
-      reason: /1 to 4/,
-      code: "META0012",
-    },
-    {
-      name: "no services",
-      given: manifest({ services: undefined }),
-      reason: /no services/,
-      code: "META0013",
-    },
-    { name: "an empty list of services", given: manifest({ services: [] }), reason: /no services/ },
-    {
-      name: "a service of an unknown type",
-      given: withService({ ty: "THING" }),
-      reason: /unknown type "THING"/,
-    },
-    {
-      name: "a reserved name",
-      given: withService({ name: "ReStateful" }),
-      reason: /"ReStateful" is reserved/,
-      code: "META0005",
-    },
-    { name: "a name for the API's description", given: withService({ name: "OpenAPI" }), reason: /reserved/ },
-    {
-      name: "a name that is none",
-      given: withService({ name: "a/b" }),
-      reason: /cannot be a service's name/,
-    },
-    {
-      name: "a service twice",
-      given: manifest({
+  const refused: ReadonlyArray<[name: string, given: unknown, reason: RegExp, code?: string]> = [
+    ["no object", [], /not an object/, "META0013"],
+    ["no mode", manifest({ protocolMode: undefined }), /protocolMode undefined/, "META0013"],
+    ["an unknown mode", manifest({ protocolMode: "MAGIC" }), /protocolMode MAGIC/, "META0013"],
+    [
+      "a mode that every object has",
+      manifest({ protocolMode: "constructor" }),
+      /protocolMode constructor/,
+      "META0013",
+    ],
+    ["no versions", manifest({ maxProtocolVersion: undefined }), /5 to undefined/, "META0013"],
+    ["versions the wrong way round", manifest({ minProtocolVersion: 8 }), /8 to 7/, "META0013"],
+    [
+      "only later versions",
+      manifest({ minProtocolVersion: 7 }),
+      /versions 7 to 7 .* this server 5 to 6/,
+      "META0012",
+    ],
+    [
+      "only earlier versions",
+      manifest({ minProtocolVersion: 1, maxProtocolVersion: 4 }),
+      /1 to 4/,
+      "META0012",
+    ],
+    ["no services", manifest({ services: undefined }), /no services/, "META0013"],
+    ["an empty list of services", manifest({ services: [] }), /no services/],
+    ["a service of an unknown type", withService({ ty: "THING" }), /unknown type "THING"/],
+    ["a reserved name", withService({ name: "ReStateful" }), /"ReStateful" is reserved/, "META0005"],
+    ["a name for the API's description", withService({ name: "OpenAPI" }), /reserved/],
+    ["a name that is none", withService({ name: "a/b" }), /cannot be a service's name/],
+    [
+      "a service twice",
+      manifest({
         services: [1, 2].map(() => ({ name: "a", ty: "SERVICE", handlers: [{ name: "b" }] })),
       }),
-      reason: /twice/,
-    },
-    {
-      name: "a handler twice",
-      given: withService({ handlers: [{ name: "b" }, { name: "b" }] }),
-      reason: /twice/,
-    },
-    {
-      name: "a workflow without a main handler",
-      given: withService({ ty: "WORKFLOW" }),
-      reason: /exactly one handler of kind "run"/,
-    },
-    {
-      name: "a workflow's retention elsewhere",
-      given: withHandler({ workflowCompletionRetention: 1 }),
-      reason: /workflowCompletionRetention/,
-    },
-    {
-      name: "an idempotency retention of a workflow's main handler",
-      given: withService({
+      /twice/,
+    ],
+    ["a handler twice", withService({ handlers: [{ name: "b" }, { name: "b" }] }), /twice/],
+    [
+      "a workflow without a main handler",
+      withService({ ty: "WORKFLOW" }),
+      /exactly one handler of kind "run"/,
+    ],
+    [
+      "a workflow's retention elsewhere",
+      withHandler({ workflowCompletionRetention: 1 }),
+      /workflowCompletionRetention/,
+    ],
+    [
+      "an idempotency retention of a workflow's main handler",
+      withService({
         ty: "WORKFLOW",
         handlers: [{ name: "run", ty: "WORKFLOW", idempotencyRetention: 1 }],
       }),
-      reason: /idempotencyRetention/,
-    },
-    {
-      name: "a public handler of a private service",
-      given: withService({ ingressPrivate: true, handlers: [{ name: "greet", ingressPrivate: false }] }),
-      reason: /cannot be public/,
-    },
-    { name: "a negative duration", given: withHandler({ abortTimeout: -1 }), reason: /abortTimeoutMs -1/ },
-    {
-      name: "an unknown end of a retry policy",
-      given: withService({ retryPolicyOnMaxAttempts: "SHRUG" }),
-      reason: /PAUSE or KILL/,
-    },
-    {
-      name: "an input that is no media type",
-      given: withHandler({ input: { contentType: "json" } }),
-      reason: /which is no media type/,
-    },
-    {
-      name: "an output that is no header",
-      given: withHandler({ output: { contentType: "a\r\nb" } }),
-      reason: /cannot be a header's value/,
-    },
-    {
-      name: "a schema that is none",
-      given: withHandler({ input: { jsonSchema: "string" } }),
-      reason: /neither an object nor/,
-    },
-    {
-      name: "a schema that refers elsewhere",
-      given: withHandler({ output: { jsonSchema: { items: [{ $ref: "http://elsewhere.invalid/x" }] } } }),
-      reason: /refers to http:\/\/elsewhere/,
-    },
+      /idempotencyRetention/,
+    ],
+    [
+      "a public handler of a private service",
+      withService({ ingressPrivate: true, handlers: [{ name: "greet", ingressPrivate: false }] }),
+      /cannot be public/,
+    ],
+    ["a negative duration", withHandler({ abortTimeout: -1 }), /abortTimeoutMs -1/],
+    ["an unknown end of a retry policy", withService({ retryPolicyOnMaxAttempts: "SHRUG" }), /PAUSE or KILL/],
+    [
+      "an input that is no media type",
+      withHandler({ input: { contentType: "json" } }),
+      /which is no media type/,
+    ],
+    [
+      "an output that is no header",
+      withHandler({ output: { contentType: "a\r\nb" } }),
+      /cannot be a header's value/,
+    ],
+    ["a schema that is none", withHandler({ input: { jsonSchema: "string" } }), /neither an object nor/],
+    [
+      "a schema that refers elsewhere",
+      withHandler({ output: { jsonSchema: { items: [{ $ref: "http://elsewhere.invalid/x" }] } } }),
+      /refers to http:\/\/elsewhere/,
+    ],
   ];
-  for (const { name, given, reason, code } of refused) {
+  for (const [name, given, reason, code] of refused) {
     it(`with ${name} is refused`, () => {
       assert.throws(
         () => read(given),

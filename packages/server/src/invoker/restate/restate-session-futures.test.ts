@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
 
 import type { JournalEntry } from "@holdfast/engine";
 import {
@@ -16,7 +17,7 @@ import {
 } from "@holdfast/protocol";
 
 import { frameOf } from "./testing/scripted-restate.ts";
-import { entry, input, open, signal, slept, turn } from "./testing/session-rig.ts";
+import { entry, input, open, signal, slept } from "./testing/session-rig.ts";
 
 const AWAITING_ON = 0x0006;
 const version = 7;

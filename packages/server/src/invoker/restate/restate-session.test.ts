@@ -2,11 +2,12 @@
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
 
 import { decodeMessage, encodeMessage, MessageType, type SuspensionMessage } from "@holdfast/protocol";
 
 import { frameOf } from "./testing/scripted-restate.ts";
-import { entry, input, open, signal, slept, turn } from "./testing/session-rig.ts";
+import { entry, input, open, signal, slept } from "./testing/session-rig.ts";
 
 const DRAIN_TIMEOUT_MS = 5_000;
 

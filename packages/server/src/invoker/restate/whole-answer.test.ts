@@ -3,10 +3,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
+import { freePort } from "@holdfast/testkit";
+
 import { systemClock } from "../../base/clock.ts";
 import { EndpointAddresses } from "../endpoint-address.ts";
 import { networkRules } from "../network-rules.ts";
-import type { ExchangeListener, ExchangeRequest, Transport } from "./exchange.ts";
+import type { ExchangeRequest } from "./exchange.ts";
 import { askOnWire, RestateWire } from "./restate-wire.ts";
 import { ManualClock } from "./testing/manual-clock.ts";
 import { FakeExchange } from "./testing/session-rig.ts";
@@ -19,16 +21,8 @@ const REQUEST: ExchangeRequest = { method: "POST", path: "/serdes/a/decode/b", h
 function ask() {
   const clock = new ManualClock();
   const exchange = new FakeExchange();
-  const transport: Transport = {
-    isReachable: true,
-    close: () => {},
-    open: (_request, listener: ExchangeListener) => {
-      exchange.listener = listener;
-      return exchange;
-    },
-  };
   const options = { clock, timeoutMs: TIMEOUT_MS, bytesMax: BYTES_MAX };
-  const answer = askWhole(transport, REQUEST, undefined, options);
+  const answer = askWhole(exchange.transport, REQUEST, undefined, options);
   exchange.listener.onWritable();
   return { clock, exchange, answer };
 }
@@ -91,7 +85,7 @@ describe("an answer", () => {
 it("a deployment is not asked where none may be", async () => {
   const addresses = new EndpointAddresses(networkRules({ allowed: [], denied: ["loopback"] }));
   for (const http of ["1.1", "2"] as const) {
-    const url = "http://127.0.0.1:9";
+    const url = `http://127.0.0.1:${await freePort()}`;
     const wire = new RestateWire({
       clock: systemClock,
       url,

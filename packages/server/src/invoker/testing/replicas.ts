@@ -17,6 +17,7 @@ import { VirtualClock } from "../../base/virtual-clock.ts";
 import type { DialListener } from "../native-dial.ts";
 import { NativeWire } from "../native-wire.ts";
 import type { Session } from "../wire.ts";
+import { START } from "./scripted-endpoint.ts";
 
 class FakeSocket extends EventEmitter {
   readonly #replica: Replica;
@@ -159,24 +160,7 @@ export class ReplicaWorld {
   }
 
   open(invocationId: string, attempt = 1): Session {
-    const start: StartMessage = {
-      type: MessageType.Start,
-      invocationId,
-      knownEntries: 1,
-      state: [],
-      partialState: false,
-      key: "",
-      retryCount: 0,
-      sinceLastEntryMs: 0,
-      randomSeed: 0n,
-      service: "script",
-      handler: "go",
-      attempt,
-      stepFailures: [],
-      recordedOn: "",
-      deployment: "",
-    };
-    return this.wire.open(start, [], {
+    return this.wire.open({ ...START, invocationId, attempt }, [], {
       onMessage: () => {},
       onLost: (_code, _reason, reached) => this.lost.set(invocationId, reached),
     });

@@ -1,11 +1,10 @@
 /** A scripted endpoint of the native wire: tests decide what it sends, and when. */
 
-import { createServer, type Server } from "node:http";
-import type { AddressInfo, Socket } from "node:net";
+import { createServer } from "node:http";
+import type { Socket } from "node:net";
 
 import {
   decodeMessage,
-  encodeMessage,
   FrameDecoder,
   FrameType,
   FrameWriter,
@@ -14,9 +13,12 @@ import {
   NATIVE_WIRE_PROTOCOL,
   type EndpointManifest,
   type Frame,
+  type HandlerRef,
   type Message,
   type StartMessage,
 } from "@holdfast/protocol";
+
+import { listen, type Listener } from "../../http/testing/loopback.ts";
 
 export const scriptedManifest: EndpointManifest = {
   wires: ["native"],
@@ -32,6 +34,31 @@ export const scriptedManifest: EndpointManifest = {
       ],
     },
   ],
+};
+
+/** The handlers of every scripted endpoint. */
+export const script = {
+  go: { service: "script", handler: "go", kind: "plain" } as HandlerRef<[input?: undefined], string>,
+  other: { service: "script", handler: "other", kind: "plain" } as HandlerRef<[input?: undefined], string>,
+};
+
+/** Start of a first attempt of `script.go`. */
+export const START: StartMessage = {
+  type: MessageType.Start,
+  invocationId: "inv_1foAirY4KKzi4tTP0Tg6aeuiRBSQFCQt9k",
+  knownEntries: 1,
+  state: [],
+  partialState: true,
+  key: "",
+  retryCount: 0,
+  sinceLastEntryMs: 0,
+  randomSeed: 1n,
+  service: "script",
+  handler: "go",
+  attempt: 1,
+  stepFailures: [],
+  recordedOn: "",
+  deployment: "dp_1",
 };
 
 /** The endpoint's side of a session. */
@@ -82,14 +109,12 @@ export class ScriptedConnection {
   readonly #endpoint: ScriptedEndpoint;
   readonly #decoder = new FrameDecoder();
   isClosed = false;
-  /** Answers to its pings. */
-  pongs = 0;
 
   constructor(endpoint: ScriptedEndpoint, socket: Socket) {
     this.#endpoint = endpoint;
     this.socket = socket;
     socket.setNoDelay(true);
-    socket.on("error", () => {}); // "close" follows.
+
     socket.on("end", () => socket.destroy());
     socket.on("close", () => {
       this.isClosed = true;
@@ -106,14 +131,14 @@ export class ScriptedConnection {
       if (frame.type === FrameType.Ping) {
         this.writer.appendPong(frame.body);
         this.flush();
-      } else if (frame.type === FrameType.Pong) this.pongs += 1;
+      }
       return;
     }
     if (frame.type === MessageType.Start) {
       const start = decodeMessage(frame.type, frame.body) as StartMessage;
       const session = new ScriptedSession(this, frame.session, start);
       this.sessions.set(frame.session, session);
-      this.#endpoint.begin(session);
+      this.#endpoint.sessions.push(session);
       return;
     }
     const session = this.sessions.get(frame.session);
@@ -121,7 +146,7 @@ export class ScriptedConnection {
     session.received.push(frame);
     session.receivedBytes += frame.body.length;
     if (frame.type === FrameType.CloseSession) session.isClosed = true;
-    if (session.messages().length === session.start.knownEntries) this.#endpoint.play(session);
+    if (session.messages().length === session.start.knownEntries) this.#endpoint.onJournal(session);
   }
 
   flush(): void {
@@ -134,54 +159,33 @@ export class ScriptedEndpoint {
   readonly sessions: ScriptedSession[] = [];
   /** Called when a session has received its whole journal. */
   onJournal: (session: ScriptedSession) => void = () => {};
-  readonly #server: Server;
+  #listener!: Listener;
 
-  private constructor() {
-    this.#server = createServer((request, response) => {
+  static async listen(): Promise<ScriptedEndpoint> {
+    const endpoint = new ScriptedEndpoint();
+    const server = createServer((request, response) => {
       const isDiscovery = request.url === "/discover";
       response.writeHead(isDiscovery ? 200 : 404, { "content-type": MANIFEST_MEDIA_TYPE });
       response.end(isDiscovery ? JSON.stringify(scriptedManifest) : "");
     });
-    this.#server.on("upgrade", (_request, socket, head) => {
+    server.on("upgrade", (_request, socket, head) => {
       socket.write(
         `HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${NATIVE_WIRE_PROTOCOL}\r\n\r\n`,
       );
-      const connection = new ScriptedConnection(this, socket as Socket);
-      this.connections.push(connection);
+      const connection = new ScriptedConnection(endpoint, socket as Socket);
+      endpoint.connections.push(connection);
       if (head.length > 0) connection.receive(head);
     });
-  }
-
-  static async listen(): Promise<ScriptedEndpoint> {
-    const endpoint = new ScriptedEndpoint();
-    await new Promise<void>((resolve) => {
-      endpoint.#server.listen(0, "127.0.0.1", resolve);
-    });
+    endpoint.#listener = await listen(server);
     return endpoint;
   }
 
   get url(): string {
-    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
+    return this.#listener.url;
   }
 
-  begin(session: ScriptedSession): void {
-    this.sessions.push(session);
-  }
-
-  play(session: ScriptedSession): void {
-    this.onJournal(session);
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.close();
-  }
-
-  async close(): Promise<void> {
-    for (const { socket } of this.connections) socket.destroy();
-    this.#server.closeAllConnections();
-    await new Promise<void>((resolve) => {
-      this.#server.close(() => resolve());
-    });
+  close(): Promise<void> {
+    return this.#listener.close();
   }
 }
 
@@ -195,4 +199,3 @@ export const proposal = (completionId: number, text = "result"): Message => ({
   completionId,
   result: { kind: "value", value: new TextEncoder().encode(JSON.stringify(text)) },
 });
-export const bodyOf = (message: Message): Uint8Array => encodeMessage(message);

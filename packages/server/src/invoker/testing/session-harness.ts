@@ -4,7 +4,6 @@ import assert from "node:assert/strict";
 import { generateKeyPairSync, type KeyObject } from "node:crypto";
 import { createServer } from "node:http";
 import { createServer as createHttp2Server } from "node:http2";
-import type { AddressInfo, Socket } from "node:net";
 
 import type { FoldSettings, Invocation, OutcomeDetail, RecordBody } from "@holdfast/engine";
 import { defaultFoldSettings } from "@holdfast/engine";
@@ -16,7 +15,8 @@ import { systemClock } from "../../base/clock.ts";
 import { endpointsOf } from "../../embedded/endpoints.ts";
 import { LocalClient } from "../../embedded/local-client.ts";
 import { Engine, type EngineLimits } from "../../engine/engine.ts";
-import { StagedLog } from "../../partition/testing/partition-rig.ts";
+import { listen } from "../../http/testing/loopback.ts";
+import { registration, StagedLog, turns } from "../../partition/testing/partition-rig.ts";
 import type { SpanSink } from "../../tracing/invocation-tracer.ts";
 import { EndpointAddresses } from "../endpoint-address.ts";
 import { networkRules } from "../network-rules.ts";
@@ -29,24 +29,24 @@ export function anyAddress(): EndpointAddresses {
 
 /** Handlers, and the way to reach them. */
 export interface Reach {
-  readonly endpoints: ReturnType<typeof endpointsOf>;
-  /** URL of the deployment. Undefined for handlers in the engine's process. */
-  readonly url: string | undefined;
+  /** Handlers in the engine's process. */
+  readonly endpoints?: ReturnType<typeof endpointsOf>;
+  /** URL of a deployment. */
+  readonly url?: string;
   /** Key with which the engine signs its requests. */
   readonly identity?: KeyObject;
-  close(): Promise<void>;
+  close?(): Promise<void>;
 }
 
 export type ReachHandlers = (services: readonly Servable[]) => Promise<Reach>;
 
 /** Handlers in the engine's own process. */
-export const inProcess: ReachHandlers = (services) =>
-  Promise.resolve({ endpoints: endpointsOf(services), url: undefined, close: () => Promise.resolve() });
+export const inProcess: ReachHandlers = (services) => Promise.resolve({ endpoints: endpointsOf(services) });
 
 /** Handlers behind a socket on this machine. */
 export const overSocket: ReachHandlers = async (services) => {
   const served = await serve({ services, port: 0, drainTimeout: "1s" });
-  return { endpoints: new Map(), url: served.url, close: () => served.close() };
+  return { url: served.url, close: () => served.close() };
 };
 
 /** Like `overSocket`, with an endpoint that only accepts requests signed by this engine. */
@@ -54,7 +54,7 @@ export function overSignedSocket(identity: KeyObject): ReachHandlers {
   const { publicKey } = new RequestSigner(identity, Date.now);
   return async (services) => {
     const served = await serve({ services, port: 0, drainTimeout: "1s", identityKeys: [publicKey] });
-    return { endpoints: new Map(), url: served.url, identity, close: () => served.close() };
+    return { url: served.url, identity, close: () => served.close() };
   };
 }
 
@@ -64,21 +64,9 @@ export function overRequests(http: "1.1" | "2"): ReachHandlers {
   const { publicKey } = new RequestSigner(identity, Date.now);
   return async (services) => {
     const handle = toNodeHandler(fetchHandler(services, { identityKeys: [publicKey] }));
-    const sockets = new Set<Socket>();
     const listener = (request: NodeRequest, response: NodeResponse): void => void handle(request, response);
-    const server = http === "2" ? createHttp2Server(listener) : createServer(listener);
-    server.on("connection", (socket: Socket) => {
-      sockets.add(socket);
-      socket.on("close", () => sockets.delete(socket));
-    });
-    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-    const { port } = server.address() as AddressInfo;
-    const close = async (): Promise<void> => {
-      const closed = new Promise((resolve) => server.close(resolve));
-      for (const socket of sockets) socket.destroy();
-      await closed;
-    };
-    return { endpoints: new Map(), url: `http://127.0.0.1:${port}/api/holdfast`, identity, close };
+    const { url, close } = await listen(http === "2" ? createHttp2Server(listener) : createServer(listener));
+    return { url: `${url}/api/holdfast`, identity, close };
   };
 }
 
@@ -117,7 +105,7 @@ export class SessionWorld {
       clock: systemClock,
       log: this.log,
       store: await MemoryStore.open({ memory: this.#storeMemory }),
-      endpoints: this.#reach.endpoints,
+      endpoints: this.#reach.endpoints ?? new Map(),
       settings: { ...defaultFoldSettings, ...this.#options.settings },
       ...(this.#options.limits === undefined ? {} : { limits: this.#options.limits }),
       ...(this.#options.spans === undefined ? {} : { spans: this.#options.spans }),
@@ -128,18 +116,16 @@ export class SessionWorld {
     this.client = new LocalClient(this.engine);
   }
 
-  async register(url: string, manifest?: EndpointManifest): Promise<OutcomeDetail> {
-    return this.request({
-      kind: "register-deployment",
-      id: this.engine.deploymentId(),
-      url,
-      manifest: manifest ?? (await this.engine.discover(url, {})),
-      metadata: {},
-      headers: {},
-      force: false,
-      breaking: true,
-      dryRun: false,
-    });
+  async register(url: string, manifest?: EndpointManifest, force = false): Promise<OutcomeDetail> {
+    const found = manifest ?? (await this.engine.discover(url, {}));
+    return this.request({ ...registration(this.engine.deploymentId(), url, found), breaking: true, force });
+  }
+
+  /** `to`: the name of a signal, or the index of an awakeable. */
+  signal(id: string, to: string | number, json: unknown): Promise<OutcomeDetail> {
+    const [name, index] = typeof to === "string" ? [to, undefined] : [undefined, to];
+    const value = new TextEncoder().encode(JSON.stringify(json));
+    return this.request({ kind: "signal", id, index, name, result: { kind: "value", value }, cause: "test" });
   }
 
   async request(body: RecordBody): Promise<OutcomeDetail> {
@@ -186,30 +172,23 @@ export class SessionWorld {
 
   async close(): Promise<void> {
     // Ends everything that a test has left running.
-    this.log.isHeld = false;
-    this.log.release();
+    this.log.resume();
     await this.engine.close();
-    await this.#reach.close();
+    await this.#reach.close?.();
   }
 }
 
-/** Gives whatever must not happen the time to happen. */
-export function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => {
-    setTimeout(resolve, ms);
-  });
+/**
+ * Gives whatever must not happen its chance. Engine and handlers share this process, so a message between them takes some turns of the
+ * event loop, however busy the machine is.
+ */
+export function settle(): Promise<void> {
+  return turns(50);
 }
 
-/** Counts the attempts that a handler's process holds in memory: started, and neither ended nor suspended. */
-export class AttemptsInMemory {
-  current = 0;
-  begun = 0;
-
-  enter(signal: AbortSignal): void {
-    this.current += 1;
-    this.begun += 1;
-    signal.addEventListener("abort", () => {
-      this.current -= 1;
-    });
-  }
+/** Settings with which a failed attempt is followed at once by the next. */
+export function quickRetries(maxAttempts: number): Pick<FoldSettings, "retryPolicy"> {
+  return {
+    retryPolicy: { initialIntervalMs: 1, factor: 1, maxIntervalMs: 1, maxAttempts, onMaxAttempts: "pause" },
+  };
 }

@@ -36,6 +36,15 @@ export async function turns(count = 4): Promise<void> {
   }
 }
 
+export function registration(
+  id: string,
+  url: string,
+  manifest: EndpointManifest,
+): Extract<RecordBody, { readonly kind: "register-deployment" }> {
+  const rest = { metadata: {}, headers: {}, force: false, breaking: false, dryRun: false };
+  return { kind: "register-deployment", id, url, manifest, ...rest };
+}
+
 /** A memory log whose appends wait until the test releases them or makes them fail. */
 export class StagedLog implements PartitionLog {
   readonly memory: LogMemory;
@@ -91,6 +100,12 @@ export class StagedLog implements PartitionLog {
   /** Makes everything durable that was appended until now. Later appends wait again while `isHeld`. */
   release(): void {
     for (const run of this.#held.splice(0)) run();
+  }
+
+  /** Like `release`, and later appends do not wait. */
+  resume(): void {
+    this.isHeld = false;
+    this.release();
   }
 
   read(from: number): AsyncIterable<LogBatch> {
@@ -231,17 +246,7 @@ export class PartitionRig {
 
   async #start({ whileStarting, afterCrash }: RigOptions): Promise<void> {
     const wasCrash = afterCrash !== undefined;
-    await this.processor.propose({
-      kind: "register-deployment",
-      id: "dp_rig",
-      url: "in-process:rig",
-      manifest: rigManifest,
-      metadata: {},
-      headers: {},
-      force: false,
-      breaking: false,
-      dryRun: false,
-    });
+    await this.processor.propose(registration("dp_rig", "in-process:rig", rigManifest));
     const started = this.processor.start(
       {
         perform: (effect) => this.performed.push(effect),

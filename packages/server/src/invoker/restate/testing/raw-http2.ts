@@ -1,6 +1,8 @@
 /** The server side of HTTP/2 as single frames, for behaviour that no HTTP/2 server has. */
 
-import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
+import { createServer, type Socket } from "node:net";
+
+import { listen, type Listener } from "../../../http/testing/loopback.ts";
 
 export const FrameType = { Data: 0, Headers: 1, Reset: 3, Settings: 4, GoAway: 7 } as const;
 const END_STREAM = 1;
@@ -25,7 +27,7 @@ export class RawHttp2Connection {
 
   constructor(socket: Socket, onFrame: (frame: Http2Frame) => void) {
     this.#socket = socket;
-    socket.on("error", () => {}); // "close" follows.
+
     socket.on("end", () => {
       this.isEnded = true;
     });
@@ -98,43 +100,21 @@ export class RawHttp2Connection {
     payload.writeUInt32BE(lastStream, 0);
     this.#send(FrameType.GoAway, 0, 0, payload);
   }
-
-  destroy(): void {
-    this.#socket.destroy();
-  }
 }
 
-export class RawHttp2 {
-  readonly connections: RawHttp2Connection[] = [];
-  readonly #server: Server;
+export type RawHttp2 = Listener & { readonly connections: readonly RawHttp2Connection[] };
 
-  private constructor(windowBytes: number, onRequest: (from: RawHttp2Connection, stream: number) => void) {
-    this.#server = createServer({ allowHalfOpen: true }, (socket) => {
-      const connection: RawHttp2Connection = new RawHttp2Connection(socket, ({ type, stream }) => {
-        if (type === FrameType.Headers) onRequest(connection, stream);
-      });
-      this.connections.push(connection);
-      connection.welcome(windowBytes);
+export async function listenRawHttp2(
+  windowBytes: number,
+  onRequest: (from: RawHttp2Connection, stream: number) => void,
+): Promise<RawHttp2> {
+  const connections: RawHttp2Connection[] = [];
+  const server = createServer({ allowHalfOpen: true }, (socket) => {
+    const connection: RawHttp2Connection = new RawHttp2Connection(socket, ({ type, stream }) => {
+      if (type === FrameType.Headers) onRequest(connection, stream);
     });
-  }
-
-  static async listen(
-    windowBytes: number,
-    onRequest: (from: RawHttp2Connection, stream: number) => void,
-  ): Promise<RawHttp2> {
-    const peer = new RawHttp2(windowBytes, onRequest);
-    await new Promise<void>((resolve) => {
-      peer.#server.listen(0, "127.0.0.1", resolve);
-    });
-    return peer;
-  }
-
-  get url(): string {
-    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
-  }
-
-  close(): void {
-    for (const connection of this.connections) connection.destroy();
-    this.#server.close();
-  }
+    connections.push(connection);
+    connection.welcome(windowBytes);
+  });
+  return { ...(await listen(server)), connections };
 }

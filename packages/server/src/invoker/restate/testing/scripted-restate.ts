@@ -8,10 +8,10 @@ import {
   type ServerHttp2Stream,
   type Settings,
 } from "node:http2";
-import type { AddressInfo } from "node:net";
 
 import { decodeMessage, encodeMessage, MessageType, type Message } from "@holdfast/protocol";
 
+import { listen, type Listener } from "../../../http/testing/loopback.ts";
 import {
   RESTATE_HEADER_BYTES,
   RestateFrameReader,
@@ -112,6 +112,7 @@ export class ScriptedRestate {
   /** Called when an attempt begins. */
   onAttempt: (attempt: ScriptedAttempt) => void = () => {};
   readonly #server: Http2Server;
+  #listener!: Listener;
 
   private constructor(settings: Settings) {
     this.#server = createServer({ settings });
@@ -136,21 +137,20 @@ export class ScriptedRestate {
 
   static async listen(settings: Settings = {}): Promise<ScriptedRestate> {
     const endpoint = new ScriptedRestate(settings);
-    await new Promise<void>((resolve) => {
-      endpoint.#server.listen(0, "127.0.0.1", resolve);
-    });
+    endpoint.#listener = await listen(endpoint.#server);
     return endpoint;
   }
 
   get url(): string {
-    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
+    return this.#listener.url;
   }
 
-  async close(): Promise<void> {
-    const closed = new Promise<void>((resolve) => {
-      this.#server.close(() => resolve());
-    });
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  close(): Promise<void> {
     for (const session of this.sessions) session.destroy();
-    await closed;
+    return this.#listener.close();
   }
 }

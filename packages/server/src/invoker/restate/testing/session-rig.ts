@@ -11,6 +11,7 @@ import {
   type StartMessage,
 } from "@holdfast/protocol";
 
+import { START } from "../../testing/scripted-endpoint.ts";
 import type { SessionListener } from "../../wire.ts";
 import type { Exchange, ExchangeListener, ExchangeRequest, Transport } from "../exchange.ts";
 import { sessionMediaType } from "../protocol-versions.ts";
@@ -53,28 +54,17 @@ export class FakeExchange implements Exchange {
     this.log.push("cancel");
   }
 
+  /** A transport whose only exchange this is. */
+  get transport(): Transport {
+    const open = (_request: ExchangeRequest, listener: ExchangeListener): Exchange =>
+      Object.assign(this, { listener });
+    return { isReachable: true, close: () => {}, open };
+  }
+
   types(): number[] {
     return this.frames.map(({ type }) => type);
   }
 }
-
-const start: StartMessage = {
-  type: MessageType.Start,
-  invocationId: "inv_1foAirY4KKzi4tTP0Tg6aeuiRBSQFCQt9k",
-  knownEntries: 1,
-  state: [],
-  partialState: true,
-  key: "",
-  retryCount: 0,
-  sinceLastEntryMs: 0,
-  randomSeed: 1n,
-  service: "a",
-  handler: "b",
-  attempt: 1,
-  stepFailures: [],
-  recordedOn: "",
-  deployment: "",
-};
 
 export const entry = (message: Message): JournalEntry => ({
   type: message.type,
@@ -122,25 +112,17 @@ export function open(journal: readonly JournalEntry[] = [input], options: Sessio
   const clock = new ManualClock();
   const exchange = new FakeExchange();
   const heard = new Heard();
-  const transport: Transport = {
-    isReachable: true,
-    close: () => {},
-    open: (_request, listener) => {
-      exchange.listener = listener;
-      return exchange;
-    },
-  };
   const session = new RestateSession(
     {
       clock,
-      transport,
+      transport: exchange.transport,
       request: REQUEST,
       contentType,
       protocolVersion: version,
       isRequestResponse,
       messageBytesMax: 64 * 1024 * 1024,
     },
-    { ...start, ...options.start, knownEntries: journal.length },
+    { ...START, ...options.start, knownEntries: journal.length },
     journal,
     heard,
   );
@@ -152,11 +134,4 @@ export function open(journal: readonly JournalEntry[] = [input], options: Sessio
     exchange.listener.onHead(200, { "content-type": contentType });
   };
   return { clock, exchange, heard, session, say, begin };
-}
-
-/** Waits for the end of the turn, when messages are written. */
-export function turn(): Promise<void> {
-  return new Promise((resolve) => {
-    setImmediate(resolve);
-  });
 }

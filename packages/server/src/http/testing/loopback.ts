@@ -1,0 +1,29 @@
+/** Servers of tests, of any protocol, on a free port of this machine. */
+
+import { once } from "node:events";
+import type { AddressInfo, Server, Socket } from "node:net";
+
+export type Listener = AsyncDisposable & {
+  readonly port: number;
+  /** Like that of an HTTP server. */
+  readonly url: string;
+  /** Also cuts all connections. */
+  readonly close: () => Promise<void>;
+};
+
+export async function listen(server: Server): Promise<Listener> {
+  const sockets = new Set<Socket>();
+  server.prependListener("connection", (socket: Socket) => {
+    sockets.add(socket);
+    socket.on("error", () => {}); // "close" follows.
+    socket.on("close", () => sockets.delete(socket));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const { port } = server.address() as AddressInfo;
+  const close = (): Promise<void> =>
+    new Promise((resolve) => {
+      server.close(() => resolve());
+      for (const socket of sockets) socket.destroy();
+    });
+  return { port, url: `http://127.0.0.1:${port}`, close, [Symbol.asyncDispose]: close };
+}

@@ -1,0 +1,39 @@
+import assert from "node:assert/strict";
+
+import type { Exchange, Transport } from "../exchange.ts";
+
+export type HeardExchange = { readonly events: string[]; readonly exchange: Exchange };
+
+export type Asked = {
+  /** Size of a body after which the request ends. Default: it stays open. */
+  readonly bytes?: number;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly onHead?: (exchange: Exchange) => void;
+};
+
+/** Opens an exchange, and notes what comes of it. */
+export function ask(transport: Transport, { bytes, headers = {}, onHead }: Asked = {}): HeardExchange {
+  const events: string[] = [];
+  let hasWritten = false;
+  const exchange: Exchange = transport.open(
+    { method: "POST", path: "/invoke/script/go", headers },
+    {
+      onWritable: () => {
+        if (hasWritten || bytes === undefined) return;
+        hasWritten = true;
+        exchange.write(new Uint8Array(bytes));
+        exchange.end();
+      },
+      onHead: (status) => {
+        events.push(`head ${status}`);
+        onHead?.(exchange);
+      },
+      onData: (chunk) => events.push(`data ${chunk.length}`),
+      onEnd: () => events.push("end"),
+      onBroken: (reason, isReached) =>
+        events.push(`broken ${isReached ? "reached" : "unreached"}: ${reason}`),
+    },
+  );
+  assert.deepEqual(events, [], "nothing is told before it returns");
+  return { events, exchange };
+}
