@@ -75,7 +75,7 @@ describe("a POST that a page can send unasked", () => {
               `Content-Length: ${body.length}`,
             ];
             const [answer] = answersIn(
-              await exchangeRaw(rig.server.port, `${lines.join("\r\n")}\r\n\r\n${body}`, 5),
+              await exchangeRaw(rig.server.port, `${lines.join("\r\n")}\r\n\r\n${body}`),
             );
             assert.ok(answer?.status === 403 || answer?.status === 415, `${what}: ${answer?.status}`);
           }
@@ -106,7 +106,6 @@ describe("what a browser asks first for", () => {
       const received = await exchangeRaw(
         rig.server.port,
         `${lines.join("\r\n")}\r\nContent-Length: ${body.length}\r\n\r\n${body}`,
-        30,
       );
       assert.equal(answersIn(received)[0]?.status, status);
       assert.doesNotMatch(received, /access-control/i);

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { hash, randomBytes } from "node:crypto";
-import { once } from "node:events";
 import { createServer } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 
+import { listen } from "../http/testing/loopback.ts";
 import { backupPlace } from "./backup-place.ts";
 import { S3Bucket } from "./s3.ts";
 
@@ -45,10 +45,10 @@ async function lockedBucket(t, faults = {}) {
     if (fault === undefined) carryOut(kind, request, body, response);
     else fault(response, () => carryOut(kind, request, body, { end: () => response.destroy() }));
   };
-  const server = createServer((request, response) => void answer(request, response));
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  t.after(() => server.close().closeAllConnections());
-  const endpoint = `http://127.0.0.1:${server.address().port}`;
+  const { url: endpoint, close } = await listen(
+    createServer((request, response) => void answer(request, response)),
+  );
+  t.after(close);
   const settings = { endpoint, region: "here", accessKeyId: "a", secretAccessKey: "b", firstRetryMs: 1 };
   const bucket = new S3Bucket(settings, "backups");
   const put = (bytes) => bucket.put("key", ReadableStream.from([bytes]), bytes.length);

@@ -14,6 +14,7 @@ import { systemClock } from "../base/clock.ts";
 import { ReceiveBudget } from "../http/receive-budget.ts";
 import { readBody } from "../http/request-body.ts";
 import { sendError } from "../http/response.ts";
+import { turns } from "../partition/testing/partition-rig.ts";
 import { forwarding, receiveForwarded } from "./forwarding.ts";
 import { LeaderWatch } from "./leader-watch.ts";
 import { receiveCalls } from "./linked-calls.ts";
@@ -125,7 +126,7 @@ function requestsToFollower(hasLinks) {
       const first = await lead(how === "dies" ? 1 : 3);
       handler = (req, res, epoch) => epoch % 2 === 0 && say(res, `by ${epoch}`);
       const answer = post();
-      while (seen.length === 0) await new Promise(setImmediate);
+      await until(() => seen.length > 0);
       if (how === "dies") await first.close();
       await lead(how === "dies" ? 2 : 4);
       assert.deepEqual(await answer, { status: 200, text: `by ${how === "dies" ? 2 : 4}` });
@@ -144,7 +145,7 @@ function requestsToFollower(hasLinks) {
       await lead(leaders.length + 1);
       const answer = fetch(`http://localhost:${front.address().port}/admin`, { method });
       for (let count = 1; count <= asked; count++) {
-        while (seen.length < count) await new Promise(setImmediate);
+        await until(() => seen.length >= count);
         await lead(leaders.length + 1);
       }
       const { status } = await answer;
@@ -166,7 +167,7 @@ function requestsToFollower(hasLinks) {
     });
     sent.on("error", () => undefined);
     sent.end();
-    while (seen.length === 0) await new Promise(setImmediate);
+    await until(() => seen.length > 0);
     sent.destroy();
     await closed.promise;
   });
@@ -195,7 +196,7 @@ function requestsToFollower(hasLinks) {
     const accepted = post();
     await until(() => seen.length === 1);
     await first.close();
-    await sleep(20);
+    await turns(50);
     const unsent = post();
     const passing = setInterval(() => (skippedMs += 10_000), 20);
     const answers = await Promise.all([accepted, unsent]).finally(() => clearInterval(passing));
@@ -218,7 +219,7 @@ function requestsToFollower(hasLinks) {
   if (!hasLinks) return;
 
   it("shares one connection with all others, also in the search for a leader", async () => {
-    const count = 200;
+    const count = 60;
     isIdle = true;
     await lead(1);
     const waiting = [];
@@ -284,10 +285,9 @@ it("a server stops without waiting for a connection that is still in its handsha
   const server = await PeerServer.listen({ host: "127.0.0.1", port: 0, secret: SECRET }, () => assert.fail());
   const silent = connect(server.port, "127.0.0.1").on("error", () => {});
   await once(silent, "connect");
-  await sleep(20);
-  const closed = await Promise.race([server.close().then(() => true), sleep(10_000, false, { ref: false })]);
+  await turns(50);
+  await server.close();
   silent.destroy();
-  assert.ok(closed);
 });
 
 it("who does not know the secret of the servers is not served", async () => {

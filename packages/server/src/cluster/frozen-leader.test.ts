@@ -1,11 +1,9 @@
 /** A leader stands still between the record of an attempt and the moment in which its connection takes the journal. */
 
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { createServer } from "node:http";
 import { createServer as createHttp2Server } from "node:http2";
 import { describe, it } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 
 import { serve, service } from "@holdfast/sdk";
 import { MemoryStore } from "@holdfast/storage";
@@ -16,6 +14,9 @@ import { systemClock } from "../base/clock.ts";
 import { endpointsOf } from "../embedded/endpoints.ts";
 import { LocalClient } from "../embedded/local-client.ts";
 import { Engine } from "../engine/engine.ts";
+import { listen } from "../http/testing/loopback.ts";
+import { settle } from "../invoker/testing/session-harness.ts";
+import { registration } from "../partition/testing/partition-rig.ts";
 
 const restate = { minProtocolVersion: 5, maxProtocolVersion: 6, mode: "request-response" };
 const WIRES = {
@@ -61,10 +62,7 @@ async function leaderWith(wire, onHead = (_leader) => Promise.resolve()) {
     const server = ((wire.restate ?? wire).http === "2" ? createHttp2Server : createServer)(
       (req) => void take(req),
     );
-    server.on("connection", (socket) => stack.defer(() => void socket.destroy()));
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    stack.defer(() => void server.close());
-    url = `http://127.0.0.1:${server.address().port}`;
+    ({ url } = stack.use(await listen(server)));
   }
   const log = await logOf("one 10.0.0.1:1");
   await log.lead();
@@ -79,17 +77,7 @@ async function leaderWith(wire, onHead = (_leader) => Promise.resolve()) {
   });
   stack.defer(() => engine.abandon());
   const [{ manifest }] = endpointsOf([bank]).values();
-  const registered = await engine.propose({
-    kind: "register-deployment",
-    id: engine.deploymentId(),
-    url,
-    manifest: { ...manifest, ...wire },
-    metadata: {},
-    headers: {},
-    force: false,
-    breaking: true,
-    dryRun: false,
-  });
+  const registered = await engine.propose(registration(engine.deploymentId(), url, { ...manifest, ...wire }));
   assert.ok(registered.ok);
   return leader;
 }
@@ -108,7 +96,7 @@ for (const [name, wire] of Object.entries(WIRES)) {
       await leader.send("order");
       leader.standStill(true);
       await until(() => leader.isFenced || leader.attempts > 0);
-      await sleep(30);
+      await settle();
       assert.equal(leader.attempts, 0);
     });
   });
@@ -122,7 +110,7 @@ for (const isReplaced of [false, true]) {
     });
     await leader.send("x".repeat(500_000));
     await until(() => leader.isFenced || leader.attempts > 0);
-    await sleep(30);
+    await settle();
     assert.equal(leader.attempts, isReplaced ? 0 : 1);
   });
 }

@@ -5,10 +5,8 @@ import { HoldfastError } from "@holdfast/protocol";
 import { LogCorruptError, SHARED_LOG } from "@holdfast/storage";
 import { EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared";
 
-import { type Clock, systemClock } from "../base/clock.ts";
+import type { Clock } from "../base/clock.ts";
 import { Member, type Standby } from "./member.ts";
-
-const fit = { whyUnfit: () => undefined, hasSuccessor: () => false };
 
 it("a server that cannot start says why, and what to do, once", async () => {
   const damage = { file: SHARED_LOG, offset: 0, position: 1, witness: "" };
@@ -16,16 +14,9 @@ it("a server that cannot start says why, and what to do, once", async () => {
     new HoldfastError("config-invalid", {}, { message: "The directory has data", hint: "Move it." }),
     new LogCorruptError("The shared log is damaged", damage),
   ]) {
-    const member = new Member({
-      clock: systemClock,
-      node: { name: "one", host: "127.0.0.1", port: 1 },
+    const member = memberOn(new EntryMemory(), {
       openLog: () => Promise.reject(reason),
-      openStandby: () => assert.fail(),
-      takeOverMs: 1,
-      ...fit,
-      onRole: () => undefined,
       onWarning: assert.fail,
-      onFailed: assert.fail,
     });
     await assert.rejects(member.start(), reason);
     await member.close();
@@ -70,20 +61,26 @@ function standbyOn(log: SharedLog): Standby {
   };
 }
 
-it("a replaced leader does not follow a history that lacks what it had written", async () => {
-  const memory = new EntryMemory();
-  const { promise: ended, resolve: end } = Promise.withResolvers<Error>();
-  const member = new Member({
+function memberOn(memory: EntryMemory, changes: object): Member {
+  return new Member({
     clock: hurriedClock(),
     node: { name: "one", host: "10.0.0.1", port: 1 },
     openLog: () => openLog(memory, "one 10.0.0.1:1"),
     openStandby: (log) => Promise.resolve(standbyOn(log)),
     takeOverMs: 1_500,
-    ...fit,
+    whyUnfit: () => undefined,
+    hasSuccessor: () => false,
     onRole: () => undefined,
     onWarning: () => undefined,
-    onFailed: end,
+    onFailed: assert.fail,
+    ...changes,
   });
+}
+
+it("a replaced leader does not follow a history that lacks what it had written", async () => {
+  const memory = new EntryMemory();
+  const { promise: ended, resolve: end } = Promise.withResolvers<Error>();
+  const member = memberOn(memory, { onFailed: end });
   await member.start();
   while (memory.last < 6) await new Promise(setImmediate);
   // A failover to a copy that lacked the newest entries, from which another server has gone on.
@@ -99,24 +96,12 @@ it("a server that is told to stop while it cannot begin to lead ends", async () 
   const memory = new EntryMemory();
   const { promise: beginning, resolve: begin } = Promise.withResolvers<void>();
   let isAbandoned = false;
-  const member = new Member({
-    clock: hurriedClock(),
-    node: { name: "one", host: "10.0.0.1", port: 1 },
-    openLog: () => openLog(memory, "one 10.0.0.1:1"),
-    openStandby: (log) =>
-      Promise.resolve({
-        ...standbyOn(log),
-        lead: () => {
-          begin();
-          return new Promise(() => undefined);
-        },
-        abandon: async () => void (isAbandoned = true),
-      }),
-    takeOverMs: 1_500,
-    ...fit,
-    onRole: () => undefined,
-    onWarning: () => undefined,
-    onFailed: assert.fail,
+  const member = memberOn(memory, {
+    openStandby: async (log) => ({
+      ...standbyOn(log),
+      lead: () => new Promise(() => begin()),
+      abandon: async () => void (isAbandoned = true),
+    }),
   });
   await member.start();
   await beginning;
@@ -129,17 +114,11 @@ it("an unfit leader gives way once a minute while nobody takes over, and at once
   const clock = hurriedClock();
   const gaveWayAt: number[] = [];
   let hasSuccessor = false;
-  const member = new Member({
+  const member = memberOn(memory, {
     clock,
-    node: { name: "one", host: "10.0.0.1", port: 1 },
-    openLog: () => openLog(memory, "one 10.0.0.1:1"),
-    openStandby: (log) => Promise.resolve(standbyOn(log)),
-    takeOverMs: 1_500,
     whyUnfit: () => "its disk is full",
     hasSuccessor: () => hasSuccessor,
-    onRole: () => undefined,
     onWarning: () => gaveWayAt.push(clock.elapsed()),
-    onFailed: assert.fail,
   });
   const reach = async (isThere) => {
     while (!isThere()) await new Promise(setImmediate);

@@ -10,6 +10,7 @@ import { problemsOf } from "../admin/problems.ts";
 import { systemClock } from "../base/clock.ts";
 import { LocalClient } from "../embedded/local-client.ts";
 import { Engine } from "../engine/engine.ts";
+import { registration } from "../partition/testing/partition-rig.ts";
 
 it("handlers that have served a later leader than that of a restored log are named in health, with the way out", async (t) => {
   const greeter = service("greeter", { greet: async () => "hello" });
@@ -21,9 +22,7 @@ it("handlers that have served a later leader than that of a restored log are nam
     const parts = { clock: systemClock, log, store: await MemoryStore.open(), sharedLogId: "log" };
     const engine = await Engine.open({ ...parts, onFailed: assert.fail, onWarning: assert.fail });
     const { url } = served;
-    const deployment = { id: engine.deploymentId(), url, manifest: await engine.discover(url, {}) };
-    const rest = { metadata: {}, headers: {}, force: false, breaking: true, dryRun: false };
-    await engine.propose({ kind: "register-deployment", ...deployment, ...rest });
+    await engine.propose(registration(engine.deploymentId(), url, await engine.discover(url, {})));
     return engine;
   };
   const later = await leadIn(3);

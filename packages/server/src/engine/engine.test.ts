@@ -1,43 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import {
-  type AppendOutcome,
-  type LogBatch,
-  type PartitionLog,
-  MemoryLog,
-  MemoryStore,
-} from "@holdfast/storage";
+import { MemoryLog, MemoryStore } from "@holdfast/storage";
 
 import { systemClock } from "../base/clock.ts";
+import { StagedLog } from "../partition/testing/partition-rig.ts";
 import { Engine } from "./engine.ts";
-
-/** A log whose appends are held back until they are let go. */
-function heldLog(log: PartitionLog): { log: PartitionLog; hold: () => void; letGo: () => void } {
-  let gate = Promise.resolve();
-  let open = (): void => {};
-  const held: PartitionLog = {
-    epoch: log.epoch,
-    tail: () => log.tail(),
-    head: () => log.head(),
-    append: async (batch: LogBatch, expectedTail: number): Promise<AppendOutcome> => {
-      await gate;
-      return log.append(batch, expectedTail);
-    },
-    read: (from) => log.read(from),
-    trim: (upTo) => log.trim(upTo),
-    close: () => log.close(),
-  };
-  return {
-    log: held,
-    hold: () => {
-      gate = new Promise((resolve) => {
-        open = resolve;
-      });
-    },
-    letGo: () => open(),
-  };
-}
 
 test("an effect that cannot be performed ends the engine, and is told to whoever embeds it", async () => {
   const failed = Promise.withResolvers<Error>();
@@ -57,7 +25,7 @@ test("an effect that cannot be performed ends the engine, and is told to whoever
 });
 
 test("health tells what is applied from what is durable, so that nobody is told of what a crash could undo", async () => {
-  const { log, hold, letGo } = heldLog(await MemoryLog.open());
+  const log = await StagedLog.open();
   const engine = await Engine.open({
     clock: systemClock,
     log,
@@ -66,11 +34,11 @@ test("health tells what is applied from what is durable, so that nobody is told 
     onWarning: assert.fail,
   });
   assert.equal(engine.health().appliedPosition, engine.health().durablePosition);
-  hold();
+  log.isHeld = true;
   const proposed = engine.propose({ kind: "expire", ids: [], budget: false });
   const { appliedPosition, durablePosition } = engine.health();
   assert.equal(appliedPosition, durablePosition + 1);
-  letGo();
+  log.resume();
   await proposed;
   assert.equal(engine.health().durablePosition, appliedPosition);
   await engine.close();

@@ -3,8 +3,8 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { Server } from "node:net";
 import { it } from "node:test";
 
+import { listenOptions } from "../ingress/testing/ingress-rig.ts";
 import { HttpServer } from "./http-server.ts";
-import { ReceiveBudget } from "./receive-budget.ts";
 
 const LISTENING = "tracing:net.server.listen:asyncStart";
 
@@ -17,18 +17,7 @@ it("a listener that cannot accept for a while says so once, and goes on", async 
   subscribe(LISTENING, find);
   const defects: unknown[] = [];
   const server = await HttpServer.listen({
-    handler: (_req, res) => res.end("served"),
-    source: "ingress",
-    host: "127.0.0.1",
-    port: 0,
-    headerBytesMax: 8_192,
-    urlBytesMax: 1_024,
-    headersMax: 50,
-    connectionsMax: 10,
-    bodyBytesMax: 1_000,
-    budget: new ReceiveBudget(1_000, "ingress.receivingBytesMax"),
-    requestTimeoutMs: 60_000,
-    idleTimeoutMs: 60_000,
+    ...listenOptions((_req, res) => res.end("served")),
     onDefect: (error) => defects.push(error),
   });
   unsubscribe(LISTENING, find);

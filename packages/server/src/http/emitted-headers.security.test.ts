@@ -105,7 +105,7 @@ describe("what callers send and get back", () => {
         `OPTIONS /Greeter/greet HTTP/1.1\r\nHost: localhost\r\nOrigin: ${trick}\r\n\r\n`,
       ];
       for (const request of requests) {
-        const received = await exchangeRaw(rig.server.port, request, 10);
+        const received = await exchangeRaw(rig.server.port, request);
         const answers = answersIn(received);
         assert.equal(answers.length, 1, received);
         assert.doesNotMatch(answers[0]?.head ?? "", /evil/i);
@@ -133,7 +133,7 @@ describe("what callers send and get back", () => {
       "X-Fine: a\tb",
       "Content-Length: 0",
     ];
-    const received = await exchangeRaw(rig.server.port, `${lines.join("\r\n")}\r\n\r\n`, 30);
+    const received = await exchangeRaw(rig.server.port, `${lines.join("\r\n")}\r\n\r\n`);
     assert.equal(answersIn(received)[0]?.status, 200);
     const record = rig.engine.proposed.findLast(({ kind }) => kind === "invoke");
     assert.ok(record?.kind === "invoke");

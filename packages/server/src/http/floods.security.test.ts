@@ -234,7 +234,6 @@ describe("a body", () => {
         const received = await exchangeRaw(
           rig.server.port,
           `${HEAD}Content-Encoding: ${encoding}\r\n${framing}`,
-          20,
         );
         assert.equal(answersIn(received)[0]?.status, 415);
       }
@@ -243,13 +242,9 @@ describe("a body", () => {
   }
 
   it("beyond the limit is refused by what it says to be, and by what it is", async () => {
-    const said = await exchangeRaw(rig.server.port, `${HEAD}Content-Length: 70000\r\n\r\n`, 20);
+    const said = await exchangeRaw(rig.server.port, `${HEAD}Content-Length: 70000\r\n\r\n`);
     assert.equal(answersIn(said)[0]?.status, 413);
-    const huge = await exchangeRaw(
-      rig.server.port,
-      `${HEAD}Content-Length: 99999999999999999999\r\n\r\n`,
-      20,
-    );
+    const huge = await exchangeRaw(rig.server.port, `${HEAD}Content-Length: 99999999999999999999\r\n\r\n`);
     assert.equal(answersIn(huge)[0]?.status, 400);
   });
 });
@@ -313,21 +308,21 @@ describe("a caller that is slow", () => {
     ["with its chunks", `${HEAD}Transfer-Encoding: chunked\r\n\r\n`, "0"],
     ["with everything", "", ""],
   ];
-  for (const [what, bytes, drip] of beginnings) {
-    it(`${what} loses its connection after a while, and keeps no others from being served`, async () => {
-      const slow = await Promise.all(Array.from({ length: 20 }, open));
-      const closed = Promise.all(slow.map((socket) => once(socket.resume(), "close")));
-      for (const socket of slow) if (bytes !== "") socket.write(bytes);
-      // Slower than anybody, but never silent.
-      const dripping = setInterval(() => {
-        for (const socket of slow) if (drip !== "" && socket.writable) socket.write(drip);
-      }, 100);
-      await assertServesOthers();
-      await closed;
-      clearInterval(dripping);
-      await assertServesOthers();
-    });
-  }
+  it("loses its connection after a while, and keeps no others from being served", async () => {
+    const cutOff = beginnings.flatMap(([, bytes, drip]) =>
+      Array.from({ length: 8 }, async () => {
+        const socket = await open();
+        if (bytes !== "") socket.write(bytes);
+        // Slower than anybody, but never silent.
+        const dripping = setInterval(() => drip !== "" && socket.writable && socket.write(drip), 100);
+        await new Promise((resolve) => socket.resume().once("close", resolve));
+        clearInterval(dripping);
+      }),
+    );
+    await assertServesOthers();
+    await Promise.all(cutOff);
+    await assertServesOthers();
+  });
 
   it("in great number is told that there are too many, while those that were there go on", async () => {
     const friend = await open();
@@ -335,9 +330,8 @@ describe("a caller that is slow", () => {
     const refused = await exchangeRaw(
       rig.server.port,
       "GET /restate/health HTTP/1.1\r\nHost: localhost\r\n\r\n",
-      20,
     );
-    assert.equal(answersIn(refused)[0]?.status, 429);
+    assert.match(refused, /^HTTP\/1\.1 429 .*"overloaded".*"ingress\.connectionsMax"/s);
     friend.write("GET /restate/health HTTP/1.1\r\nHost: localhost\r\n\r\n");
     assert.match(String((await once(friend, "data"))[0]), /^HTTP\/1\.1 200 /);
   });

@@ -3,7 +3,8 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import { after, before, describe, it } from "node:test";
+import { text } from "node:stream/consumers";
+import { after, describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
@@ -11,16 +12,9 @@ import { AdminRig } from "../admin/testing/admin-rig.ts";
 import { IngressRig } from "../ingress/testing/ingress-rig.ts";
 import { answersIn, type RawAnswer } from "./testing/raw-http.ts";
 
-let ingress: IngressRig;
-let admin: AdminRig;
-before(async () => {
-  ingress = await IngressRig.start();
-  admin = await AdminRig.start();
-});
-after(async () => {
-  await ingress.close();
-  await admin.close();
-});
+const ingress = await IngressRig.start();
+const admin = await AdminRig.start();
+after(() => Promise.all([ingress.close(), admin.close()]));
 
 function post(path: string, body: string, headers = ""): string {
   return `POST ${path} HTTP/1.1\r\nhost: localhost\r\n${headers}content-length: ${body.length}\r\n\r\n${body}`;
@@ -48,9 +42,7 @@ async function ended(port: number, request: string): Promise<Socket> {
 
 /** All answers, until the server has ended its side as well. */
 async function answersTo(port: number, request: string): Promise<RawAnswer[]> {
-  let received = "";
-  for await (const chunk of await ended(port, request)) received += String(chunk);
-  return answersIn(received);
+  return answersIn(await text(await ended(port, request)));
 }
 
 function shown({ status, body }: RawAnswer): string {
@@ -100,14 +92,11 @@ describe("a client that ends its side behind its request", () => {
     ["Node's", "connection: close\r\n"],
   ] as const) {
     it(`gets it whole when it takes long: ${parser} parser`, async () => {
-      const answers = answersTo(ingress.server.port, post("/Greeter/hang", "1", headers));
-      await until(() => ingress.engine.listenerCount === 1);
-      // Longer than until the client is looked for.
-      await new Promise((resolve) => {
-        setTimeout(resolve, 400);
-      });
+      const socket = await ended(ingress.server.port, post("/Greeter/hang", "1", headers));
+      // The first byte comes ahead when the client is looked for.
+      await once(socket, "readable");
       await ingress.engine.propose({ kind: "kill", id: ingress.lastInvoked() });
-      const [answer, ...others] = await answers;
+      const [answer, ...others] = answersIn(await text(socket));
       assert.deepEqual([answer?.status, JSON.parse(answer?.body ?? "").error, others], [409, "killed", []]);
     });
 

@@ -4,23 +4,15 @@
  */
 
 import assert from "node:assert/strict";
-import { after, before, describe, it } from "node:test";
+import { after, describe, it } from "node:test";
 
 import { AdminRig } from "../admin/testing/admin-rig.ts";
 import { IngressRig } from "../ingress/testing/ingress-rig.ts";
 import { answersIn, exchangeRaw } from "./testing/raw-http.ts";
 
-let ingress: IngressRig;
-let admin: AdminRig;
-
-before(async () => {
-  ingress = await IngressRig.start();
-  admin = await AdminRig.start();
-});
-after(async () => {
-  await ingress.close();
-  await admin.close();
-});
+const ingress = await IngressRig.start();
+const admin = await AdminRig.start();
+after(() => Promise.all([ingress.close(), admin.close()]));
 
 type Row = readonly [what: string, lines: readonly string[], status: number];
 
@@ -91,7 +83,7 @@ for (const listener of ["ingress", "admin"] as const) {
         const { port } = listener === "ingress" ? ingress.server : admin.server;
         const lines = [first.replace("PATH", path), ...rest];
         // The last one shows that the connection was not read past the request as if it were two.
-        const received = await exchangeRaw(port, `${lines.join("\r\n")}\r\n\r\n`, 30);
+        const received = await exchangeRaw(port, `${lines.join("\r\n")}\r\n\r\n`);
         const answers = answersIn(received);
         assert.deepEqual(
           answers.map((answer) => answer.status),

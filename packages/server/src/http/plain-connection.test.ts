@@ -2,10 +2,11 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { after, before, describe, it } from "node:test";
-import { setTimeout as delay } from "node:timers/promises";
 
 import { until } from "@holdfast/testkit";
 
+import { listenOptions } from "../ingress/testing/ingress-rig.ts";
+import { turns } from "../partition/testing/partition-rig.ts";
 import type { HttpHandler } from "./exchange.ts";
 import { HttpServer } from "./http-server.ts";
 import { ReceiveBudget } from "./receive-budget.ts";
@@ -28,7 +29,7 @@ const echo: HttpHandler = (req, res) => {
       const isLate = url.startsWith("/late");
       arrived.push(url);
       if (url.startsWith("/never")) res.on("close", () => gone.push(url));
-      else if (isLate) setTimeout(answer, 20);
+      else if (isLate) void turns(20).then(answer);
       else answer();
     },
     (error) => {
@@ -58,23 +59,8 @@ describe("a plain connection", () => {
   after(() => server.close());
 
   async function start(idleTimeoutMs: number, connectionsMax = 100): Promise<HttpServer> {
-    return HttpServer.listen({
-      bodyBytesMax: 100_000,
-      budget,
-      handler: echo,
-      source: "ingress",
-      host: "127.0.0.1",
-      port: 0,
-      headerBytesMax: 8_192,
-      urlBytesMax: 1_024,
-      headersMax: 50,
-      connectionsMax,
-      requestTimeoutMs: 60_000,
-      idleTimeoutMs,
-      onDefect: (error) => {
-        throw error;
-      },
-    });
+    const limits = { bodyBytesMax: 100_000, budget, connectionsMax, requestTimeoutMs: 60_000, idleTimeoutMs };
+    return HttpServer.listen({ ...listenOptions(echo), ...limits });
   }
 
   async function open(to = server): Promise<Socket> {
@@ -90,7 +76,7 @@ describe("a plain connection", () => {
     const answers = readAnswers(socket, count);
     for (const part of parts) {
       socket.write(Buffer.from(part, "latin1"));
-      await delay(parts.length > 1 ? 1 : 0);
+      await turns(2);
     }
     try {
       return await answers;
@@ -210,7 +196,7 @@ describe("a plain connection", () => {
     while (socket.writableLength < 1024 * 1024 && written < 64 * 1024 * 1024) {
       socket.write(chunk);
       written += chunk.length;
-      await delay(0);
+      await turns(2);
     }
     assert.ok(written < 64 * 1024 * 1024, "everything was read");
     socket.destroy();
@@ -240,10 +226,7 @@ describe("a plain connection", () => {
     assert.match(text, /^HTTP\/1\.1 \d+ .*\r\n[^]*Connection: close/);
     // The server's side is gone altogether: what is still written to it is answered with a reset.
     const reset = once(second, "error");
-    for (let count = 0; count < 100 && !second.destroyed; count++) {
-      second.write("x");
-      await delay(5);
-    }
+    await until(() => second.destroyed || void second.write("x"));
     const [error] = (await reset) as [NodeJS.ErrnoException];
     assert.match(error.code ?? "", /ECONNRESET|EPIPE/);
     first.destroy();
@@ -254,8 +237,9 @@ describe("a plain connection", () => {
     const closing = await start(60_000);
     const socket = await open(closing);
     socket.write(plain("/late", "1"));
-    await until(() => arrived.at(-1) === "/late");
-    const closed = closing.close(5_000);
+    arrived.length = 0;
+    while (arrived.length === 0) await turns(1);
+    const closed = closing.close(60_000);
     let text = "";
     for await (const chunk of socket) text += String(chunk);
     await closed;

@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { request } from "node:http";
 import { describe, it, type TestContext } from "node:test";
 
 import { until } from "@holdfast/testkit";
@@ -93,11 +95,11 @@ describe("requests before the server is ready", () => {
   it("are not served any more when their client has gone", async (t) => {
     await start(t);
     const client = new AbortController();
-    const gone = ask("/Greeter/greet", { method: "POST", signal: client.signal });
+    const gone = request(`${server.url}/Greeter/greet`, { method: "POST", signal: client.signal }).end();
     const stays = ask("/deployments");
     await until(() => server.use.connections === 2);
     client.abort();
-    await assert.rejects(gone);
+    await once(gone, "error");
     await until(() => server.use.connections === 1);
     open();
     await stays;

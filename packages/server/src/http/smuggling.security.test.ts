@@ -215,7 +215,7 @@ async function attempt(
   bytes: string,
 ): Promise<{ readonly seen: readonly Seen[]; readonly statuses: readonly number[] }> {
   seen = [];
-  const statuses = answersIn(await exchangeRaw(server.port, bytes, 15)).map(({ status }) => status);
+  const statuses = answersIn(await exchangeRaw(server.port, bytes)).map(({ status }) => status);
   return { seen: seen.filter(({ url }) => url !== "/unusual"), statuses };
 }
 

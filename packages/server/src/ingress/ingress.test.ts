@@ -1,9 +1,7 @@
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { connect } from "node:net";
-import { after, before, describe, it } from "node:test";
+import { after, describe, it } from "node:test";
 
-import { formatAwakeableId, HoldfastError, MessageType, type ProblemJson } from "@holdfast/protocol";
+import { formatAwakeableId, HoldfastError, MessageType } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
 import { value } from "../engine/testing/fake-engine.ts";
@@ -11,10 +9,7 @@ import { HttpServer } from "../http/http-server.ts";
 import { createIngress } from "./ingress.ts";
 import { assertProblem, IngressRig, listenOptions, settings } from "./testing/ingress-rig.ts";
 
-let rig: IngressRig;
-before(async () => {
-  rig = await IngressRig.start();
-});
+const rig = await IngressRig.start();
 after(() => rig.close());
 
 describe("ingress calls", () => {
@@ -271,7 +266,7 @@ describe("idempotency keys", () => {
     });
     const path = "/restate/invocation/Greeter/greet/k5";
     for (const verb of ["attach", "output"]) {
-      const answer = await rig.request(`${path}/${verb}`, { method: "GET" });
+      const answer = await rig.get(`${path}/${verb}`);
       assert.deepEqual([answer.status, answer.json], [200, "hello Ada"]);
       assert.equal(answer.headers.get("x-restate-id"), headers.get("x-restate-id"));
     }
@@ -287,10 +282,7 @@ describe("idempotency keys", () => {
       headers.get("x-restate-id"),
     );
     await rig.request("/Counter/c/get", { headers: { "idempotency-key": "k6" } });
-    assert.equal(
-      (await rig.request("/restate/invocation/Counter/c/get/k6/attach", { method: "GET" })).json,
-      "c",
-    );
+    assert.equal((await rig.get("/restate/invocation/Counter/c/get/k6/attach")).json, "c");
   });
 });
 
@@ -298,23 +290,19 @@ describe("workflows", () => {
   it("run once per key; attach and output lead to the result", async () => {
     const first = await rig.request("/Deploy/w1/run/send");
     const id = first.json.invocationId;
-    assertProblem(
-      await rig.request("/restate/workflow/Deploy/w1/output", { method: "GET" }),
-      470,
-      "output-not-ready",
-    );
+    assertProblem(await rig.get("/restate/workflow/Deploy/w1/output"), 470, "output-not-ready");
     assert.equal((await rig.request("/Deploy/w1/run/send")).json.status, "PreviouslyAccepted");
     const again = await rig.request("/Deploy/w1/run");
     assertProblem(again, 409, "workflow-already-started");
     assert.equal(again.headers.get("x-restate-id"), id);
-    const attached = rig.request("/restate/workflow/Deploy/w1/attach", { method: "GET" });
+    const attached = rig.get("/restate/workflow/Deploy/w1/attach");
     await until(() => rig.engine.listenerCount === 1);
     rig.engine.send(id, 1, [{ type: MessageType.Output, result: value("live") }, { type: MessageType.End }]);
     assert.equal((await attached).json, "live");
     const json = { target: "workflow", workflowName: "Deploy", workflowKey: "w1" };
     assert.equal((await rig.request("/restate/attach", { json })).json, "live");
-    assert.equal((await rig.request(`/restate/output/${id}`, { method: "GET" })).json, "live");
-    assert.equal((await rig.request(`/restate/invocation/${id}/output`, { method: "GET" })).json, "live");
+    assert.equal((await rig.get(`/restate/output/${id}`)).json, "live");
+    assert.equal((await rig.get(`/restate/invocation/${id}/output`)).json, "live");
     assertProblem(await rig.request("/Deploy/w1/run"), 409, "workflow-already-started");
   });
 
@@ -352,13 +340,13 @@ describe("workflows", () => {
   it("have promises that are settled once", async () => {
     await rig.request("/Deploy/w2/run/send");
     const path = "/restate/promises/Deploy/w2/approval";
-    assert.deepEqual((await rig.request(path, { method: "GET" })).json, { status: "pending" });
+    assert.deepEqual((await rig.get(path)).json, { status: "pending" });
     const now = await rig.request(`${path}/resolve`, { json: { by: "ada", at: 1 } });
     assert.deepEqual(
       [now.status, now.json],
       [200, { settled: "now", status: "resolved", value: { by: "ada", at: 1 } }],
     );
-    assert.deepEqual((await rig.request(path, { method: "GET" })).json, {
+    assert.deepEqual((await rig.get(path)).json, {
       status: "resolved",
       value: { by: "ada", at: 1 },
     });
@@ -372,12 +360,12 @@ describe("workflows", () => {
 
   it("have promises that are settled, and looked at, before they begin", async () => {
     const path = "/restate/promises/Deploy/early/approval";
-    assert.deepEqual((await rig.request(path, { method: "GET" })).json, { status: "pending" });
+    assert.deepEqual((await rig.get(path)).json, { status: "pending" });
     assert.equal((await rig.request(`${path}/resolve`, { json: { by: "ada" } })).json.settled, "now");
     const there = { status: "resolved", value: { by: "ada" } };
-    assert.deepEqual((await rig.request(path, { method: "GET" })).json, there);
+    assert.deepEqual((await rig.get(path)).json, there);
     await rig.request("/Deploy/early/run/send");
-    assert.deepEqual((await rig.request(path, { method: "GET" })).json, there);
+    assert.deepEqual((await rig.get(path)).json, there);
   });
 
   it("have promises that can be rejected, and that close with the workflow", async () => {
@@ -444,10 +432,10 @@ describe("awakeables", () => {
 
 describe("ingress as a whole", () => {
   it("is healthy while the engine is, and says which services there are", async () => {
-    const answer = await rig.request("/restate/health", { method: "GET" });
+    const answer = await rig.get("/restate/health");
     assert.deepEqual(answer.json, { services: ["Counter", "Deploy", "Foreign", "Greeter", "Secret"] });
     rig.engine.healthNow = { status: "failed", reason: "the disk is gone" };
-    assertProblem(await rig.request("/restate/health", { method: "GET" }), 503, "shutting-down");
+    assertProblem(await rig.get("/restate/health"), 503, "shutting-down");
     rig.engine.healthNow = {};
   });
 
@@ -470,7 +458,7 @@ describe("ingress as a whole", () => {
       }
       rig.engine.isBehind = true;
       const path = "/restate/promises/Deploy/refusing/anything";
-      assertProblem(await rig.request(path, { method: "GET" }), status, code);
+      assertProblem(await rig.get(path), status, code);
       rig.engine.isBehind = false;
     }
     rig.engine.refusal = undefined;
@@ -483,7 +471,7 @@ describe("ingress as a whole", () => {
     await until(() => rig.engine.tables.invocations.get(json.invocationId)?.status === "completed");
     rig.engine.isBehind = true;
     const before = rig.engine.waited;
-    assert.equal((await rig.request(`/restate/attach/${json.invocationId}`, { method: "GET" })).status, 200);
+    assert.equal((await rig.get(`/restate/attach/${json.invocationId}`)).status, 200);
     assert.equal(rig.engine.waited, before + 1);
     rig.engine.isBehind = false;
   });
@@ -495,7 +483,7 @@ describe("ingress as a whole", () => {
     for (const verb of ["attach", "output"]) {
       rig.engine.isBehind = true;
       const before = rig.engine.waited;
-      const gone = await rig.request(`/restate/${verb}/${json.invocationId}`, { method: "GET" });
+      const gone = await rig.get(`/restate/${verb}/${json.invocationId}`);
       assertProblem(gone, 404, "invocation-not-found");
       assert.equal(rig.engine.waited, before + 1);
       rig.engine.isBehind = false;
@@ -527,22 +515,5 @@ describe("ingress as a whole", () => {
     });
     assert.equal(evil.status, 403);
     await other.close();
-  });
-
-  it("tells connections beyond the limit why", async () => {
-    const small = await HttpServer.listen({
-      ...listenOptions(createIngress(rig.engine, settings)),
-      connectionsMax: 1,
-    });
-    const first = connect(small.port, "127.0.0.1");
-    await once(first, "connect");
-    const answer = await fetch(`${small.url}/restate/health`);
-    const problem = (await answer.json()) as ProblemJson;
-    assert.deepEqual(
-      [answer.status, problem.error, problem.details?.["name"]],
-      [429, "overloaded", "ingress.connectionsMax"],
-    );
-    first.destroy();
-    await small.close();
   });
 });

@@ -1,15 +1,12 @@
 /** What a handler's schema takes is taken from callers over HTTP, and what it refuses they are told, once. */
 
 import assert from "node:assert/strict";
-import { join } from "node:path";
-import { after, before, describe, it } from "node:test";
+import { after, describe, it } from "node:test";
 
 import { handler, service, workflow } from "@holdfast/sdk";
-import { TemporaryDirectory } from "@holdfast/testkit";
 import { z } from "zod";
 
-import { loadConfig } from "../server/config.ts";
-import { startServer, type RunningServer } from "../server/server.ts";
+import { QueryRig } from "../query/testing/query-rig.ts";
 import { assertProblem, send, type Answer, type RigRequest } from "./testing/ingress-rig.ts";
 
 /** As a library other than zod has it: what it says in JSON Schema is less than what it takes. */
@@ -83,18 +80,8 @@ const approval = workflow(
   async (ctx, { days }) => `${(await ctx.promise("by")).name} for ${days}`,
 );
 
-const directory = new TemporaryDirectory().path;
-let server: RunningServer;
-before(async () => {
-  server = await startServer({
-    config: loadConfig({ arguments: { data: join(directory, "data"), "ingress.port": 0, "admin.port": 0 } }),
-    services: [checks, approval],
-    onWarning: () => {},
-  });
-});
-after(async () => {
-  await server.close();
-});
+const { server } = await QueryRig.start({ after }, [checks, approval]);
+
 const call = (path: string, init: RigRequest = {}): Promise<Answer> => send(server.ingressUrl + path, init);
 
 describe("an input that the schema takes", () => {

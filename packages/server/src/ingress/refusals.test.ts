@@ -1,295 +1,179 @@
 import assert from "node:assert/strict";
-import { after, before, describe, it } from "node:test";
+import { after, describe, it } from "node:test";
 
 import type { ProblemJson } from "@holdfast/protocol";
+import { until } from "@holdfast/testkit";
 
-import { exchangeRaw } from "../http/testing/raw-http.ts";
+import { answersIn, exchangeRaw } from "../http/testing/raw-http.ts";
 import { assertProblem, IngressRig, type RigRequest } from "./testing/ingress-rig.ts";
 
-/** After the last byte of an answer. */
-const QUIET_MS = 150;
-
-let rig: IngressRig;
-before(async () => {
-  rig = await IngressRig.start();
-});
+const rig = await IngressRig.start();
 after(() => rig.close());
 
 describe("ingress refuses what callers get wrong, in one format", () => {
-  type Row = readonly [what: string, path: string, init: RigRequest, status: number, error: string];
+  const GET = { method: "GET" };
+  const asJson = (body: BodyInit): RigRequest => ({ body, headers: { "content-type": "application/json" } });
   const longKey = "k".repeat(8 * 1024 + 1);
-  const rows: readonly Row[] = [
-    ["unknown service", "/Nobody/greet", {}, 404, "service-not-found"],
-    ["unknown handler", "/Greeter/shout", {}, 404, "handler-not-found"],
-    ["no path", "/", {}, 400, "path-invalid"],
-    ["a path that is too short", "/Greeter", {}, 400, "path-invalid"],
-    ["a path that is too long", "/Counter/a/b/c/d", {}, 400, "path-invalid"],
-    ["an object without key", "/Counter/add", {}, 400, "key-missing"],
-    ["an object with an empty key", "/Counter//add", {}, 400, "key-missing"],
-    ["a plain service with a longer path", "/Greeter/greet/k/x", {}, 400, "key-invalid"],
-    ["a key before a plain handler", "/Greeter/echo/echo", {}, 400, "key-invalid"],
-    ["a key for a plain service", "/Greeter/ada/echo", {}, 400, "key-invalid"],
-    ["a key that is not UTF-8", "/Counter/%ff/add", {}, 400, "path-invalid"],
-    ["a broken percent sign", "/Counter/%zz/add", {}, 400, "path-invalid"],
-    ["NUL in a key", "/Counter/a%00b/add", {}, 400, "path-invalid"],
-    ["a key beyond the limit", `/Counter/${longKey}/get`, {}, 400, "key-invalid"],
-    ["a URL beyond the limit", `/Counter/${"k".repeat(13_000)}/get`, {}, 414, "url-too-long"],
-    ["method PUT", "/Greeter/echo", { method: "PUT" }, 405, "method-not-allowed"],
-    ["method DELETE", "/Greeter/echo", { method: "DELETE" }, 405, "method-not-allowed"],
-    ["OPTIONS without CORS", "/Greeter/echo", { method: "OPTIONS" }, 405, "method-not-allowed"],
-    [
-      "a wrong content type",
-      "/Greeter/echo",
-      { body: "hi", headers: { "content-type": "text/plain" } },
-      415,
-      "content-type-mismatch",
+  /** By status and code of the answer. */
+  const refused: Record<string, ReadonlyArray<[what: string, path: string, init?: RigRequest]>> = {
+    "404 service-not-found": [
+      ["unknown service", "/Nobody/greet"],
+      [
+        "lookup of an unknown service",
+        "/restate/lookup",
+        { json: { target: "workflow", workflowName: "Nope", workflowKey: "k" } },
+      ],
+      [
+        "a promise of a workflow that nobody serves",
+        "/restate/promises/Deplay/k/approval/resolve",
+        { json: { by: "me" } },
+      ],
     ],
-    [
-      "malformed JSON",
-      "/Greeter/echo",
-      { body: "{nope", headers: { "content-type": "application/json" } },
-      400,
-      "body-invalid-json",
+    "404 handler-not-found": [["unknown handler", "/Greeter/shout"]],
+    "400 path-invalid": [
+      ["no path", "/"],
+      ["a path that is too short", "/Greeter"],
+      ["a path that is too long", "/Counter/a/b/c/d"],
+      ["a key that is not UTF-8", "/Counter/%ff/add"],
+      ["a broken percent sign", "/Counter/%zz/add"],
+      ["NUL in a key", "/Counter/a%00b/add"],
     ],
-    [
-      "malformed JSON without content type",
-      "/Greeter/echo",
-      { body: new Blob(["{nope"]) },
-      400,
-      "body-invalid-json",
+    "400 key-missing": [
+      ["an object without key", "/Counter/add"],
+      ["an object with an empty key", "/Counter//add"],
     ],
-    [
-      "bytes that are not UTF-8",
-      "/Greeter/echo",
-      { body: Buffer.from([0x22, 0xff, 0x22]), headers: { "content-type": "application/json" } },
-      400,
-      "body-invalid-json",
+    "400 key-invalid": [
+      ["a plain service with a longer path", "/Greeter/greet/k/x"],
+      ["a key before a plain handler", "/Greeter/echo/echo"],
+      ["a key for a plain service", "/Greeter/ada/echo"],
+      ["a key beyond the limit", `/Counter/${longKey}/get`],
     ],
-    ["JSON of another type than the schema's", "/Greeter/greet", { json: { name: 7 } }, 400, "input-invalid"],
-    ["JSON that lacks a required field", "/Greeter/greet/send", { json: {} }, 400, "input-invalid"],
-    [
-      "JSON that is nested too deeply",
-      "/Greeter/echo",
-      { body: "[".repeat(200) + "]".repeat(200), headers: { "content-type": "application/json" } },
-      400,
-      "body-invalid-json",
+    "414 url-too-long": [["a URL beyond the limit", `/Counter/${"k".repeat(13_000)}/get`]],
+    "405 method-not-allowed": [
+      ["method PUT", "/Greeter/echo", { method: "PUT" }],
+      ["method DELETE", "/Greeter/echo", { method: "DELETE" }],
+      ["OPTIONS without CORS", "/Greeter/echo", { method: "OPTIONS" }],
+      ["a result with POST", "/restate/workflow/Deploy/k/output"],
+      ["GET on an awakeable", "/restate/a/sign_1oops/resolve", GET],
     ],
-    ["a body beyond the limit", "/Greeter/echo", { json: "x".repeat(70_000) }, 413, "body-too-large"],
-    [
-      "a compressed body",
-      "/Greeter/echo",
-      { body: "x", headers: { "content-encoding": "gzip" } },
-      415,
-      "media-type-unsupported",
+    "415 content-type-mismatch": [
+      ["a wrong content type", "/Greeter/echo", { body: "hi", headers: { "content-type": "text/plain" } }],
     ],
-    ["a delay on a call", "/Greeter/echo?delay=1s", {}, 400, "delay-not-allowed"],
-    ["a delay that is none", "/Greeter/echo/send?delay=bogus", {}, 400, "delay-invalid"],
-    ["a negative delay", "/Greeter/echo/send?delay=-5s", {}, 400, "delay-invalid"],
-    ["an empty delay", "/Greeter/echo/send?delay=", {}, 400, "delay-invalid"],
-    ["a delay beyond all dates", "/Greeter/echo/send?delay=9999999999d", {}, 400, "delay-invalid"],
-    [
-      "an empty idempotency key",
-      "/Greeter/echo",
-      { headers: { "idempotency-key": "" } },
-      400,
-      "idempotency-key-invalid",
+    "400 body-invalid-json": [
+      ["malformed JSON", "/Greeter/echo", asJson("{nope")],
+      ["malformed JSON without content type", "/Greeter/echo", { body: new Blob(["{nope"]) }],
+      ["bytes that are not UTF-8", "/Greeter/echo", asJson(Buffer.from([0x22, 0xff, 0x22]))],
+      ["JSON that is nested too deeply", "/Greeter/echo", asJson("[".repeat(200) + "]".repeat(200))],
+      ["attach with malformed JSON", "/restate/attach", asJson("{")],
     ],
-    [
-      "a long idempotency key",
-      "/Greeter/echo",
-      { headers: { "idempotency-key": "i".repeat(257) } },
-      400,
-      "idempotency-key-invalid",
+    "400 input-invalid": [
+      ["JSON of another type than the schema's", "/Greeter/greet", { json: { name: 7 } }],
+      ["JSON that lacks a required field", "/Greeter/greet/send", { json: {} }],
+      [
+        "a promise value that does not match",
+        "/restate/promises/Deploy/never/approval/resolve",
+        { json: {} },
+      ],
     ],
-    [
-      "an idempotency key on a workflow's run",
-      "/Deploy/a/run",
-      { headers: { "idempotency-key": "i" } },
-      400,
-      "idempotency-key-not-allowed",
+    "413 body-too-large": [["a body beyond the limit", "/Greeter/echo", { json: "x".repeat(70_000) }]],
+    "415 media-type-unsupported": [
+      ["a compressed body", "/Greeter/echo", { body: "x", headers: { "content-encoding": "gzip" } }],
     ],
-    ["a private handler", "/Greeter/hidden", {}, 400, "service-private"],
-    ["a handler of a private service", "/Secret/run", {}, 400, "service-private"],
-    ["a scope with a space", "/restate/scope/a%20b/call/Greeter/echo", {}, 400, "scope-invalid"],
-    ["an empty scope", "/restate/scope//call/Greeter/echo", {}, 400, "scope-invalid"],
-    [
-      "a scope of 37 characters",
-      `/restate/scope/${"s".repeat(37)}/call/Greeter/echo`,
-      {},
-      400,
-      "scope-invalid",
+    "400 delay-not-allowed": [["a delay on a call", "/Greeter/echo?delay=1s"]],
+    "400 delay-invalid": [
+      ["a delay that is none", "/Greeter/echo/send?delay=bogus"],
+      ["a negative delay", "/Greeter/echo/send?delay=-5s"],
+      ["an empty delay", "/Greeter/echo/send?delay="],
+      ["a delay beyond all dates", "/Greeter/echo/send?delay=9999999999d"],
     ],
-    ["a scope in a scope", "/restate/scope/s/scope/t/call/Greeter/echo", {}, 404, "not-found"],
-    ["a scope of nothing", "/restate/scope/s", {}, 404, "not-found"],
-    [
-      "a limit key without a scope",
-      "/Greeter/echo",
-      { headers: { "x-restate-limit-key": "tenant" } },
-      400,
-      "scope-invalid",
+    "400 idempotency-key-invalid": [
+      ["an empty idempotency key", "/Greeter/echo", { headers: { "idempotency-key": "" } }],
+      ["a long idempotency key", "/Greeter/echo", { headers: { "idempotency-key": "i".repeat(257) } }],
     ],
-    ["a limit key in the query without a scope", "/Greeter/echo?limit-key=tenant", {}, 400, "scope-invalid"],
-    [
-      "a limit key of three parts",
-      "/restate/scope/s/call/Greeter/echo?limit-key=a/b/c",
-      {},
-      400,
-      "scope-invalid",
+    "400 idempotency-key-not-allowed": [
+      ["an idempotency key on a workflow's run", "/Deploy/a/run", { headers: { "idempotency-key": "i" } }],
     ],
-    [
-      "a target in no scope",
-      "/restate/attach",
-      { json: { target: "workflow", workflowName: "Deploy", workflowKey: "a", scope: "" } },
-      400,
-      "scope-invalid",
+    "400 service-private": [
+      ["a private handler", "/Greeter/hidden"],
+      ["a handler of a private service", "/Secret/run"],
     ],
-    ["an unknown path below restate", "/restate/nonsense", {}, 404, "not-found"],
-    ["an unknown verb for a workflow", "/restate/workflow/Deploy/k/submit", {}, 404, "not-found"],
-    ["a result with POST", "/restate/workflow/Deploy/k/output", {}, 405, "method-not-allowed"],
-    [
-      "a bad invocation id",
-      "/restate/invocation/inv_1oops/attach",
-      { method: "GET" },
-      400,
-      "invocation-id-invalid",
+    "400 scope-invalid": [
+      ["a scope with a space", "/restate/scope/a%20b/call/Greeter/echo"],
+      ["an empty scope", "/restate/scope//call/Greeter/echo"],
+      ["a scope of 37 characters", `/restate/scope/${"s".repeat(37)}/call/Greeter/echo`],
+      ["a limit key without a scope", "/Greeter/echo", { headers: { "x-restate-limit-key": "tenant" } }],
+      ["a limit key in the query without a scope", "/Greeter/echo?limit-key=tenant"],
+      ["a limit key of three parts", "/restate/scope/s/call/Greeter/echo?limit-key=a/b/c"],
+      [
+        "a target in no scope",
+        "/restate/attach",
+        { json: { target: "workflow", workflowName: "Deploy", workflowKey: "a", scope: "" } },
+      ],
     ],
-    ["output of a bad id", "/restate/output/dp_1oops", { method: "GET" }, 400, "invocation-id-invalid"],
-    ["a bad awakeable id", "/restate/awakeables/sign_1oops/resolve", {}, 400, "awakeable-id-invalid"],
-    ["GET on an awakeable", "/restate/a/sign_1oops/resolve", { method: "GET" }, 405, "method-not-allowed"],
-    [
-      "workflow output of an unknown key",
-      "/restate/workflow/Deploy/unknown/output",
-      { method: "GET" },
-      404,
-      "invocation-not-found",
+    "404 not-found": [
+      ["a scope in a scope", "/restate/scope/s/scope/t/call/Greeter/echo"],
+      ["a scope of nothing", "/restate/scope/s"],
+      ["an unknown path below restate", "/restate/nonsense"],
+      ["an unknown verb for a workflow", "/restate/workflow/Deploy/k/submit"],
     ],
-    [
-      "workflow attach of an unknown key",
-      "/restate/workflow/Deploy/unknown/attach",
-      { method: "GET" },
-      404,
-      "invocation-not-found",
+    "400 invocation-id-invalid": [
+      ["a bad invocation id", "/restate/invocation/inv_1oops/attach", GET],
+      ["output of a bad id", "/restate/output/dp_1oops", GET],
     ],
-    [
-      "workflow attach of something else",
-      "/restate/workflow/Counter/k/attach",
-      { method: "GET" },
-      400,
-      "request-invalid",
+    "400 awakeable-id-invalid": [["a bad awakeable id", "/restate/awakeables/sign_1oops/resolve"]],
+    "404 invocation-not-found": [
+      ["workflow output of an unknown key", "/restate/workflow/Deploy/unknown/output", GET],
+      ["workflow attach of an unknown key", "/restate/workflow/Deploy/unknown/attach", GET],
     ],
-    [
-      "attach with malformed JSON",
-      "/restate/attach",
-      { body: "{", headers: { "content-type": "application/json" } },
-      400,
-      "body-invalid-json",
+    "400 request-invalid": [
+      ["workflow attach of something else", "/restate/workflow/Counter/k/attach", GET],
+      ["attach with an unknown target", "/restate/attach", { json: { target: "workflw" } }],
+      ["attach without a target", "/restate/attach", { json: {} }],
+      ["attach without a body", "/restate/attach"],
+      [
+        "output with a field of another target",
+        "/restate/output",
+        { json: { target: "workflow", workflowName: "Deploy", workflowKey: "a", service: "x" } },
+      ],
+      [
+        "lookup with an unknown field",
+        "/restate/lookup",
+        { json: { target: "workflow", workflowNam: "Deploy" } },
+      ],
+      ["lookup with a doubled key", "/restate/lookup", asJson('{"target":"workflow","target":"invocation"}')],
     ],
-    [
-      "attach with an unknown target",
-      "/restate/attach",
-      { json: { target: "workflw" } },
-      400,
-      "request-invalid",
+    "404 promise-not-found": [
+      ["a promise of a plain service", "/restate/promises/Greeter/k/approval", GET],
+      ["an undeclared promise", "/restate/promises/Deploy/k/aproval", GET],
+      ["an undeclared promise that is settled", "/restate/promises/Deploy/k/aproval/reject"],
     ],
-    ["attach without a target", "/restate/attach", { json: {} }, 400, "request-invalid"],
-    ["attach without a body", "/restate/attach", {}, 400, "request-invalid"],
-    [
-      "output with a field of another target",
-      "/restate/output",
-      { json: { target: "workflow", workflowName: "Deploy", workflowKey: "a", service: "x" } },
-      400,
-      "request-invalid",
+    "403 origin-not-allowed": [
+      ["another site's page", "/Greeter/echo", { headers: { origin: "http://evil.example" } }],
+      [
+        "another site's image",
+        "/Greeter/echo",
+        { method: "GET", headers: { "sec-fetch-site": "cross-site" } },
+      ],
     ],
-    [
-      "lookup of an unknown service",
-      "/restate/lookup",
-      { json: { target: "workflow", workflowName: "Nope", workflowKey: "k" } },
-      404,
-      "service-not-found",
-    ],
-    [
-      "lookup with an unknown field",
-      "/restate/lookup",
-      { json: { target: "workflow", workflowNam: "Deploy" } },
-      400,
-      "request-invalid",
-    ],
-    [
-      "lookup with a doubled key",
-      "/restate/lookup",
-      {
-        body: '{"target":"workflow","target":"invocation"}',
-        headers: { "content-type": "application/json" },
-      },
-      400,
-      "request-invalid",
-    ],
-    [
-      "a promise of a plain service",
-      "/restate/promises/Greeter/k/approval",
-      { method: "GET" },
-      404,
-      "promise-not-found",
-    ],
-    [
-      "an undeclared promise",
-      "/restate/promises/Deploy/k/aproval",
-      { method: "GET" },
-      404,
-      "promise-not-found",
-    ],
-    [
-      "a promise of a workflow that nobody serves",
-      "/restate/promises/Deplay/k/approval/resolve",
-      { json: { by: "me" } },
-      404,
-      "service-not-found",
-    ],
-    [
-      "an undeclared promise that is settled",
-      "/restate/promises/Deploy/k/aproval/reject",
-      {},
-      404,
-      "promise-not-found",
-    ],
-    [
-      "a promise value that does not match",
-      "/restate/promises/Deploy/never/approval/resolve",
-      { json: {} },
-      400,
-      "input-invalid",
-    ],
-    [
-      "another site's page",
-      "/Greeter/echo",
-      { headers: { origin: "http://evil.example" } },
-      403,
-      "origin-not-allowed",
-    ],
-    [
-      "another site's image",
-      "/Greeter/echo",
-      { method: "GET", headers: { "sec-fetch-site": "cross-site" } },
-      403,
-      "origin-not-allowed",
-    ],
-  ];
-
-  for (const [what, path, init, status, error] of rows) {
-    it(`${what}: ${status} ${error}`, async () => {
-      const proposed = rig.engine.proposed.length;
-      const answer = await rig.request(path, init);
-      assertProblem(answer, status, error);
-      assert.equal(rig.engine.proposed.length, proposed, "nothing was proposed");
-      if (status === 405) assert.ok(answer.headers.get("allow"));
-    });
+  };
+  for (const [expected, rows] of Object.entries(refused)) {
+    const [status, error] = expected.split(" ");
+    for (const [what, path, init] of rows) {
+      it(`${what}: ${expected}`, async () => {
+        const proposed = rig.engine.proposed.length;
+        const answer = await rig.request(path, init);
+        assertProblem(answer, Number(status), error);
+        assert.equal(rig.engine.proposed.length, proposed, "nothing was proposed");
+        if (answer.status === 405) assert.ok(answer.headers.get("allow"));
+      });
+    }
   }
 
   it("says what was probably meant", async () => {
     assert.match((await rig.request("/Greter/greet")).json.hint, /Did you mean "Greeter"\?/);
     assert.match((await rig.request("/Greeter/gret")).json.hint, /Did you mean "greet"\?/);
     assert.match((await rig.request("/Greeter/shout")).json.hint, /It has: .*greet.* register .* again/);
-    const promise = await rig.request("/restate/promises/Deploy/k/aproval", { method: "GET" });
+    const promise = await rig.get("/restate/promises/Deploy/k/aproval");
     assert.match(promise.json.hint, /Did you mean "approval"\?/);
   });
 
@@ -301,7 +185,7 @@ describe("ingress refuses what callers get wrong, in one format", () => {
     ];
     for (const [path, message] of rows) {
       for (const verb of ["attach", "output", "status"]) {
-        const answer = await rig.request(`/restate/${path}/${verb}`, { method: "GET" });
+        const answer = await rig.get(`/restate/${path}/${verb}`);
         assert.equal(assertProblem(answer, 404, "invocation-not-found").message, message);
       }
     }
@@ -317,90 +201,38 @@ describe("ingress refuses what callers get wrong, in one format", () => {
 });
 
 describe("ingress refuses what the parser refuses, in the same format", { concurrency: true }, () => {
+  const post = "POST /Greeter/echo HTTP/1.1\r\nhost: localhost\r\n";
+  const chunked = "transfer-encoding: chunked\r\n\r\n";
+  const malformed = [400, "request-malformed"] as const;
   const rows: ReadonlyArray<readonly [what: string, text: string, status: number, error: string]> = [
     ["no HTTP at all", "hello\r\n\r\n", 405, "method-not-allowed"],
-    [
-      "an unknown method",
-      "BREW /Greeter/echo HTTP/1.1\r\nhost: localhost\r\n\r\n",
-      405,
-      "method-not-allowed",
-    ],
+    ["an unknown method", "BREW / HTTP/1.1\r\nhost: localhost\r\n\r\n", 405, "method-not-allowed"],
     ["CONNECT", "CONNECT a:1 HTTP/1.1\r\nhost: localhost\r\n\r\n", 405, "method-not-allowed"],
-    ["HTTP/2 without TLS", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", 400, "request-malformed"],
-    ["a header name with a space", "GET / HTTP/1.1\r\nho st: localhost\r\n\r\n", 400, "request-malformed"],
-    ["no Host", "GET /restate/health HTTP/1.1\r\n\r\n", 400, "request-malformed"],
+    ["HTTP/2 without TLS", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", ...malformed],
+    ["a header name with a space", `${post}ho st: localhost\r\n\r\n`, ...malformed],
+    ["no Host", "GET /restate/health HTTP/1.1\r\n\r\n", ...malformed],
+    ["two Hosts", `${post}host: evil\r\n\r\n`, ...malformed],
+    ["a foreign Host", "GET / HTTP/1.1\r\nhost: evil.example\r\n\r\n", 421, "host-not-allowed"],
+    ["a target of another host", "GET http://evil/ HTTP/1.1\r\nhost: localhost\r\n\r\n", ...malformed],
+    ["a path that is not encoded", "GET /\u043a/get HTTP/1.1\r\nhost: localhost\r\n\r\n", ...malformed],
+    ["length and chunks together", `${post}content-length: 1\r\n${chunked}0\r\n\r\n`, ...malformed],
+    ["a broken chunk", `${post}${chunked}zz\r\n`, ...malformed],
+    ["headers beyond the limit", `${post}x-big: ${"x".repeat(40_000)}\r\n\r\n`, 431, "header-too-large"],
+    ["too many headers", `${post}${"x-a: 1\r\n".repeat(80)}\r\n`, 431, "header-too-large"],
+    ["an expectation", `${post}expect: cake\r\ncontent-length: 0\r\n\r\n`, 417, "expectation-failed"],
+    ["a body that never comes", `${post}content-length: 10\r\n\r\n1`, 408, "request-timeout"],
+    ["headers that never end", post, 408, "request-timeout"],
+    ["a body that claims too much", `${post}content-length: 99999999\r\n\r\n`, 413, "body-too-large"],
     [
-      "two Hosts",
-      "GET /restate/health HTTP/1.1\r\nhost: localhost\r\nhost: evil\r\n\r\n",
-      400,
-      "request-malformed",
-    ],
-    ["a foreign Host", "GET /restate/health HTTP/1.1\r\nhost: evil.example\r\n\r\n", 421, "host-not-allowed"],
-    [
-      "a Host with a trailing dot",
-      "GET /restate/health HTTP/1.1\r\nhost: localhost.\r\n\r\n",
-      421,
-      "host-not-allowed",
-    ],
-    [
-      "a target of another host",
-      "GET http://evil/restate/health HTTP/1.1\r\nhost: localhost\r\n\r\n",
-      400,
-      "request-malformed",
-    ],
-    [
-      "a path that is not encoded",
-      "GET /Counter/\u043a/get HTTP/1.1\r\nhost: localhost\r\n\r\n",
-      400,
-      "request-malformed",
-    ],
-    [
-      "length and chunks together",
-      "POST /Greeter/echo HTTP/1.1\r\nhost: localhost\r\ncontent-length: 1\r\ntransfer-encoding: chunked\r\n\r\n0\r\n\r\n",
-      400,
-      "request-malformed",
-    ],
-    [
-      "headers beyond the limit",
-      `GET / HTTP/1.1\r\nhost: localhost\r\nx-big: ${"x".repeat(40_000)}\r\n\r\n`,
-      431,
-      "header-too-large",
-    ],
-    [
-      "too many headers",
-      `GET /Greeter/echo HTTP/1.1\r\nhost: localhost\r\n${"x-a: 1\r\n".repeat(80)}\r\n`,
-      431,
-      "header-too-large",
-    ],
-    [
-      "an expectation",
-      "POST /Greeter/echo HTTP/1.1\r\nhost: localhost\r\nexpect: cake\r\ncontent-length: 0\r\n\r\n",
-      417,
-      "expectation-failed",
-    ],
-    [
-      "a body that never comes",
-      "POST /Greeter/echo HTTP/1.1\r\nhost: localhost\r\ncontent-length: 10\r\n\r\n1",
-      408,
-      "request-timeout",
-    ],
-    [
-      "a broken chunk",
-      "POST /Greeter/echo HTTP/1.1\r\nhost: localhost\r\ntransfer-encoding: chunked\r\n\r\nzz\r\n",
-      400,
-      "request-malformed",
-    ],
-    ["headers that never end", "POST /Greeter/echo HTTP/1.1\r\nhost: localhost\r\n", 408, "request-timeout"],
-    [
-      "a body that claims too much",
-      "POST /Greeter/echo HTTP/1.1\r\nhost: localhost\r\ncontent-length: 99999999\r\n\r\n",
+      "too many chunks",
+      post + chunked + `8000\r\n${"x".repeat(0x8000)}\r\n`.repeat(3),
       413,
       "body-too-large",
     ],
   ];
   for (const [what, text, status, error] of rows) {
     it(`${what}: ${status} ${error}`, async () => {
-      const answer = await exchangeRaw(rig.server.port, Buffer.from(text), QUIET_MS);
+      const answer = await exchangeRaw(rig.server.port, Buffer.from(text));
       const [head = "", body = ""] = answer.split("\r\n\r\n");
       assert.match(head, new RegExp(`^HTTP/1.1 ${status} `));
       assert.match(head, /content-type: application\/json/i);
@@ -412,22 +244,10 @@ describe("ingress refuses what the parser refuses, in the same format", { concur
   }
 
   it("never writes an answer to garbage in place of the answer to a call that waits", async () => {
-    const answer = await exchangeRaw(
-      rig.server.port,
-      "POST /Greeter/hang HTTP/1.1\r\nhost: localhost\r\ncontent-length: 0\r\n\r\n\u0001\u0002\r\n\r\n",
-      QUIET_MS,
-    );
-    assert.equal(answer, "");
-  });
-
-  it("answers a chunked body beyond the limit with 413", async () => {
-    const chunk = `8000\r\n${"x".repeat(0x8000)}\r\n`;
-    const answer = await exchangeRaw(
-      rig.server.port,
-      `POST /Greeter/echo HTTP/1.1\r\nhost: localhost\r\ntransfer-encoding: chunked\r\n\r\n${chunk.repeat(3)}0\r\n\r\n`,
-      QUIET_MS,
-    );
-    assert.match(answer, /^HTTP\/1.1 413 /);
-    assert.match(answer, /"error":"body-too-large"/);
+    const call = "POST /Greeter/hang HTTP/1.1\r\nhost: localhost\r\ncontent-length: 0\r\n\r\n";
+    const received = exchangeRaw(rig.server.port, `${call}\u0001\u0002\r\n\r\n`);
+    await until(() => rig.engine.listenerCount === 1);
+    await rig.engine.propose({ kind: "kill", id: rig.lastInvoked() });
+    assert.equal(answersIn(await received)[0]?.status, 409);
   });
 });

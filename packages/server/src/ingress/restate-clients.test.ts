@@ -1,16 +1,14 @@
 /** Handlers of ours behind a real server, called with the client that Restate publishes for TypeScript. */
 
 import assert from "node:assert/strict";
-import { join } from "node:path";
-import { after, before, describe, it } from "node:test";
+import { after, describe, it } from "node:test";
 
 import { object, service, shared, TerminalError, workflow } from "@holdfast/sdk";
-import { TemporaryDirectory, until } from "@holdfast/testkit";
+import { until } from "@holdfast/testkit";
 import * as clients from "@restatedev/restate-sdk-clients";
 import { z } from "zod";
 
-import { loadConfig } from "../server/config.ts";
-import { startServer, type RunningServer } from "../server/server.ts";
+import { QueryRig } from "../query/testing/query-rig.ts";
 import { send as request } from "./testing/ingress-rig.ts";
 
 type Order = { readonly item: string; readonly count: number };
@@ -59,38 +57,10 @@ const release = workflow("Release", { promises: { approval: z.string() } }, asyn
   return `${version} by ${await ctx.promise("approval")}`;
 });
 
-type ShopApi = {
-  order(ctx: unknown, order: Order): Promise<Order & { readonly accepted: boolean }>;
-  nothing(ctx: unknown): Promise<void>;
-  headers(ctx: unknown): Promise<Record<string, string>>;
-  charge(ctx: unknown): Promise<number>;
-  refuse(ctx: unknown, status: number): Promise<void>;
-  approval(ctx: unknown): Promise<string>;
-};
-type CounterApi = { add(ctx: unknown, by: number): Promise<number>; get(ctx: unknown): Promise<number> };
-type BoardApi = { read(ctx: unknown): Promise<string | null> };
-type ReleaseApi = { run(ctx: unknown, version: string): Promise<string> };
+const [SHOP, COUNTER, BOARD, RELEASE] = ["Shop", "Counter", "Board", "Release"].map((name) => ({ name }));
 
-const SHOP: clients.ServiceDefinition<"Shop", ShopApi> = { name: "Shop" };
-const COUNTER: clients.VirtualObjectDefinition<"Counter", CounterApi> = { name: "Counter" };
-const BOARD: clients.VirtualObjectDefinition<"Board", BoardApi> = { name: "Board" };
-const RELEASE: clients.WorkflowDefinition<"Release", ReleaseApi> = { name: "Release" };
-
-const directory = new TemporaryDirectory().path;
-let server: RunningServer;
-let ingress: clients.Ingress;
-
-before(async () => {
-  server = await startServer({
-    config: loadConfig({ arguments: { data: join(directory, "data"), "ingress.port": 0, "admin.port": 0 } }),
-    services: [shop, counter, board, release],
-    onWarning: () => {},
-  });
-  ingress = clients.connect({ url: server.ingressUrl });
-});
-after(async () => {
-  await server.close();
-});
+const { server } = await QueryRig.start({ after }, [shop, counter, board, release]);
+const ingress = clients.connect({ url: server.ingressUrl });
 
 async function failureOf(call: PromiseLike<unknown>): Promise<clients.HttpCallError> {
   try {
@@ -250,8 +220,7 @@ describe("a failure", () => {
   });
 
   it("of the call itself says what is wrong with it", async () => {
-    const unknown: clients.ServiceDefinition<"Nobody", ShopApi> = { name: "Nobody" };
-    const failure = await failureOf(ingress.serviceClient(unknown).nothing());
+    const failure = await failureOf(ingress.serviceClient({ name: "Nobody" }).nothing());
     assert.equal(failure.status, 404);
     assert.equal(JSON.parse(failure.responseText).source, "ingress");
     const scoped = await failureOf(ingress.scope("a tenant").serviceClient(SHOP).nothing());

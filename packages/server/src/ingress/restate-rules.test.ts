@@ -7,6 +7,7 @@ import { formatAwakeableId, type EndpointManifest, type HandlerManifest } from "
 import { until } from "@holdfast/testkit";
 
 import { manifestOf, type FakeInput } from "../engine/testing/fake-engine.ts";
+import { registration } from "../partition/testing/partition-rig.ts";
 import { assertProblem, IngressRig } from "./testing/ingress-rig.ts";
 
 const handlers: ReadonlyArray<Pick<HandlerManifest, "name" | "inputRule" | "outputRule">> = [
@@ -25,17 +26,7 @@ const handlers: ReadonlyArray<Pick<HandlerManifest, "name" | "inputRule" | "outp
 ];
 
 async function register(url: string, manifest: EndpointManifest): Promise<void> {
-  const outcome = await rig.engine.propose({
-    kind: "register-deployment",
-    id: rig.engine.deploymentId(),
-    url,
-    manifest,
-    metadata: {},
-    headers: {},
-    force: false,
-    breaking: false,
-    dryRun: false,
-  });
+  const outcome = await rig.engine.propose(registration(rig.engine.deploymentId(), url, manifest));
   assert.ok(outcome.ok);
 }
 

@@ -38,6 +38,8 @@ function caller(name: string) {
 
 const ada = caller("ada");
 const bob = caller("bob");
+const newId = (handler = "greet"): string =>
+  rig.engine.invocationIdFor({ service: "Greeter", handler, key: "", isRun: false });
 const idOf = (answer: Answer): string => answer.headers.get("x-restate-id") ?? "";
 /** What a refusal says, without what the request said itself. */
 const said = (answer: Answer, ...given: string[]): string =>
@@ -94,12 +96,7 @@ describe("an invocation's id", () => {
   it("is not enough to have the result, and an id that does not exist is refused in the same words", async () => {
     const id = idOf(await ada("/Greeter/greet", { json: { name: "Ada" } }));
     const hanging = (await ada("/Greeter/hang/send", { json: 1 })).json.invocationId as string;
-    const unknown = rig.engine.invocationIdFor({
-      service: "Greeter",
-      handler: "greet",
-      key: "",
-      isRun: false,
-    });
+    const unknown = newId();
     for (const path of [
       "/restate/invocation/ID/output",
       "/restate/output/ID",
@@ -121,18 +118,13 @@ describe("an invocation's id", () => {
 
   it("of a call that its own call made is the caller's as well", async () => {
     const parent = (await ada("/Greeter/hang/send", { json: 1 })).json.invocationId as string;
-    const child = rig.engine.invocationIdFor({ service: "Greeter", handler: "greet", key: "", isRun: false });
+    const child = newId();
     const record = rig.engine.proposed.findLast(({ kind }) => kind === "invoke");
     assert.ok(record?.kind === "invoke");
     await rig.engine.propose({ ...record, id: child, source: { kind: "invocation", id: parent } });
     assertProblem(await ada(`/restate/output/${child}`, { method: "GET" }), 470, "output-not-ready");
     assertProblem(await bob(`/restate/output/${child}`, { method: "GET" }), 404, "invocation-not-found");
-    const orphan = rig.engine.invocationIdFor({
-      service: "Greeter",
-      handler: "greet",
-      key: "",
-      isRun: false,
-    });
+    const orphan = newId();
     await rig.engine.propose({ ...record, id: orphan, source: { kind: "invocation", id: "inv_gone" } });
     assertProblem(await ada(`/restate/output/${orphan}`, { method: "GET" }), 404, "invocation-not-found");
   });
@@ -140,19 +132,9 @@ describe("an invocation's id", () => {
   it("from before callers had names, or of a private handler, is nobody's", async () => {
     const record = rig.engine.proposed.findLast(({ kind }) => kind === "invoke");
     assert.ok(record?.kind === "invoke");
-    const nameless = rig.engine.invocationIdFor({
-      service: "Greeter",
-      handler: "greet",
-      key: "",
-      isRun: false,
-    });
+    const nameless = newId();
     await rig.engine.propose({ ...record, id: nameless, source: { kind: "ingress", id: "" } });
-    const hidden = rig.engine.invocationIdFor({
-      service: "Greeter",
-      handler: "hidden",
-      key: "",
-      isRun: false,
-    });
+    const hidden = newId("hidden");
     const target = { service: "Greeter", handler: "hidden", key: "", kind: "plain" } as const;
     await rig.engine.propose({ ...record, id: hidden, target, source: { kind: "ingress", id: "ada" } });
     for (const id of [nameless, hidden]) {

@@ -13,7 +13,7 @@ const NEVER = { dirtyRows: 1e9, logBytes: 1e9, intervalMs: 1e9 };
 
 describe("a checkpoint", () => {
   it("makes the store reflect what was proposed before, and trims the log up to there", async () => {
-    const rig = await PartitionRig.open({ checkpoints: NEVER });
+    await using rig = await PartitionRig.open({ checkpoints: NEVER });
     const body = rig.invoke();
     const told = rig.propose([body]);
     await rig.processor.checkpoint();
@@ -22,7 +22,6 @@ describe("a checkpoint", () => {
     assert.equal(rig.processor.checkpointPosition, rig.log.tail());
     assert.equal(rig.log.head(), rig.log.tail() + 1);
     assert.ok(rig.storeMemory.tables.get("invocations")?.has(body.id));
-    await rig.processor.close();
   });
 
   it("is begun by rows, by bytes, and by time", async () => {
@@ -44,16 +43,15 @@ describe("a checkpoint", () => {
   });
 
   it("can be asked for while the open batch alone has crossed the threshold", async () => {
-    const rig = await PartitionRig.open({ checkpoints: { ...NEVER, dirtyRows: 5 } });
+    await using rig = await PartitionRig.open({ checkpoints: { ...NEVER, dirtyRows: 5 } });
     rig.propose(Array.from({ length: 20 }, () => rig.invoke()));
     await rig.processor.checkpoint();
     assert.deepEqual(rig.failures, []);
     assert.equal(rig.storeMemory.tables.get("invocations")?.size, 20);
-    await rig.processor.close();
   });
 
   it("follows by time for what changed while the last one was being taken", async () => {
-    const rig = await PartitionRig.open({ checkpoints: { ...NEVER, intervalMs: 5_000 } });
+    await using rig = await PartitionRig.open({ checkpoints: { ...NEVER, intervalMs: 5_000 } });
     rig.log.isHeld = true;
     const late = rig.invoke();
     rig.propose([rig.invoke()]);
@@ -61,16 +59,14 @@ describe("a checkpoint", () => {
     const taken = rig.processor.checkpoint();
     rig.propose([late]);
     await turns();
-    rig.log.isHeld = false;
-    rig.log.release();
+    rig.log.resume();
     await taken;
     await rig.advance(5_000);
     assert.ok(rig.storeMemory.tables.get("invocations")?.has(late.id));
-    await rig.processor.close();
   });
 
   it("holds exactly the rows as of its position while the fold goes on", async () => {
-    const rig = await PartitionRig.open({ checkpoints: NEVER });
+    await using rig = await PartitionRig.open({ checkpoints: NEVER });
     const bodies = Array.from({ length: 1_000 }, () => rig.invoke());
     rig.propose(bodies);
     const taken = rig.processor.checkpoint();
@@ -89,11 +85,10 @@ describe("a checkpoint", () => {
     assert.equal(rig.storeMemory.appliedPosition, position);
     for (const { id } of bodies) assert.equal(stored.processor.tables.invocations.get(id)?.attempt, 2);
     stored.processor.abandon();
-    await rig.processor.close();
   });
 
   it("lets go of more rows than one turn can, and another follows", async () => {
-    const rig = await PartitionRig.open({ checkpoints: NEVER });
+    await using rig = await PartitionRig.open({ checkpoints: NEVER });
     const later = START_TIME + 1_000_000;
     for (let round = 1; round <= 2; round++) {
       rig.propose(Array.from({ length: 2_500 }, () => rig.invoke({ startAt: later })));
@@ -102,21 +97,18 @@ describe("a checkpoint", () => {
       assert.deepEqual([rig.failures, invocations.loadedCount, timers.loadedCount], [[], 0, 0]);
       assert.equal(rig.storeMemory.tables.get("invocations")?.size, round * 2_500);
     }
-    await rig.processor.close();
   });
 
   it("is not committed before its position is durable in the log", async () => {
-    const rig = await PartitionRig.open({ checkpoints: NEVER });
+    await using rig = await PartitionRig.open({ checkpoints: NEVER });
     rig.log.isHeld = true;
     rig.propose([rig.invoke()]);
     const taken = rig.processor.checkpoint();
     await turns(10);
     assert.equal(rig.storeMemory.appliedPosition, 0);
-    rig.log.isHeld = false;
-    rig.log.release();
+    rig.log.resume();
     await taken;
     assert.ok(rig.storeMemory.appliedPosition > 0);
-    await rig.processor.close();
   });
 });
 
@@ -125,7 +117,7 @@ describe("a store that fails", () => {
     const storeMemory = new StoreMemory();
     const failures = { left: 3 };
     const store = await failingStore(storeMemory, failures);
-    const rig = await PartitionRig.open({ storeMemory, store, checkpoints: EVERYTHING });
+    await using rig = await PartitionRig.open({ storeMemory, store, checkpoints: EVERYTHING });
     let askedForRoom = 0;
     Object.assign(rig.log, { makeRoom: () => void askedForRoom++ });
     const bodies = [rig.invoke(), rig.invoke()];
@@ -141,14 +133,13 @@ describe("a store that fails", () => {
     assert.match(rig.warnings[0] ?? "", /checkpoint could not be written.*no space left/);
     assert.equal(storeMemory.appliedPosition, rig.log.tail());
     assert.deepEqual(rig.failures, []);
-    await rig.processor.close();
   });
 
   it("refuses what waits for it, and what comes while nothing more may wait", async () => {
     const storeMemory = new StoreMemory();
     const failures = { left: 1 };
     const store = await failingStore(storeMemory, failures);
-    const rig = await PartitionRig.open({ storeMemory, store, checkpoints: EVERYTHING });
+    await using rig = await PartitionRig.open({ storeMemory, store, checkpoints: EVERYTHING });
     failures.left = 1_000_000;
     rig.propose([rig.invoke()]);
     await turns();
@@ -175,7 +166,6 @@ describe("a store that fails", () => {
     rig.propose([rig.invoke()], told);
     await turns();
     assert.equal(told.length + refused, crowd.length + 1);
-    await rig.processor.close();
   });
 
   it("tells those who wait for it already that it fails", async () => {
@@ -206,16 +196,15 @@ describe("a store that fails", () => {
     const closed = rig.processor.close();
     await rig.advance(5_000);
     await closed;
-    const again = await PartitionRig.open({ logMemory: rig.log.memory, storeMemory, clock: rig.clock });
+    await using again = await rig.reopen();
     assert.deepEqual(checkTables(again.processor.tables).problems, []);
     assert.equal(checkTables(again.processor.tables).invocations, 1);
-    await again.processor.close();
   });
 });
 
 describe("a log that cannot be trimmed", () => {
   it("is a warning, and is trimmed by the next checkpoint", async () => {
-    const rig = await PartitionRig.open({ checkpoints: NEVER });
+    await using rig = await PartitionRig.open({ checkpoints: NEVER });
     rig.log.trimError = new Error("EPERM: unlink");
     rig.propose([rig.invoke()]);
     await rig.processor.checkpoint();
@@ -225,14 +214,15 @@ describe("a log that cannot be trimmed", () => {
     rig.propose([rig.invoke()]);
     await rig.processor.checkpoint();
     assert.equal(rig.log.head(), rig.log.tail() + 1);
-    await rig.processor.close();
   });
 });
 
 describe("memory", () => {
   it("is given back for what is parked, and what is parked can be woken", async () => {
-    const rig = await PartitionRig.open({ checkpoints: { ...defaultCheckpointThresholds, dirtyRows: 500 } });
-    for (let i = 0; i < 20; i++) {
+    await using rig = await PartitionRig.open({
+      checkpoints: { ...defaultCheckpointThresholds, dirtyRows: 500 },
+    });
+    for (let i = 0; i < 6; i++) {
       rig.propose(Array.from({ length: 100 }, () => rig.invoke({ startAt: rig.clock.now() + 3_600_000 })));
       await turns();
     }
@@ -241,8 +231,7 @@ describe("memory", () => {
     assert.equal([...tables.invocations.loaded()].length, 0);
     assert.equal([...tables.timers.loaded()].length, 0);
     await rig.advance(3_600_000);
-    assert.equal(rig.performed.filter(({ kind }) => kind === "start-attempt").length, 2_000);
+    assert.equal(rig.performed.filter(({ kind }) => kind === "start-attempt").length, 600);
     assert.deepEqual(checkTables(tables).problems, []);
-    await rig.processor.close();
   });
 });

@@ -77,13 +77,7 @@ describe("an invocation that was running when the engine crashed", () => {
   const rules: CrashRules = { crashesMax: 3, holdMs: 1_000 };
 
   async function reopen(crashed: PartitionRig, afterCrash: CrashRules | undefined): Promise<PartitionRig> {
-    crashed.processor.abandon();
-    const rig = await PartitionRig.open({
-      clock: crashed.clock,
-      logMemory: crashed.log.memory,
-      storeMemory: crashed.storeMemory,
-      ...(afterCrash === undefined ? {} : { afterCrash }),
-    });
+    const rig = await crashed.reopen(afterCrash === undefined ? {} : { afterCrash });
     await turns();
     return rig;
   }
@@ -96,7 +90,7 @@ describe("an invocation that was running when the engine crashed", () => {
     const statuses: Array<string | undefined> = [];
     for (let crash = 1; crash <= 3; crash++) {
       rig = await reopen(rig, rules);
-      statuses.push(rig.processor.tables.invocations.get(body.id)?.status);
+      statuses.push(rig.status(body.id));
       // A checkpoint must not make it forget.
       await rig.processor.checkpoint();
     }
@@ -116,7 +110,7 @@ describe("an invocation that was running when the engine crashed", () => {
     for (let crash = 1; crash <= 3; crash++) rig = await reopen(rig, rules);
     assert.ok((await rig.processor.propose({ kind: "resume", id: body.id, deployment: undefined })).ok);
     rig = await reopen(rig, rules);
-    assert.equal(rig.processor.tables.invocations.get(body.id)?.status, "running");
+    assert.equal(rig.status(body.id), "running");
     await rig.processor.close();
   });
 
@@ -126,7 +120,7 @@ describe("an invocation that was running when the engine crashed", () => {
     rig.propose([body]);
     await turns();
     for (let restart = 0; restart < 10; restart++) rig = await reopen(rig, undefined);
-    assert.equal(rig.processor.tables.invocations.get(body.id)?.status, "running");
+    assert.equal(rig.status(body.id), "running");
     await rig.processor.close();
   });
 });

@@ -16,8 +16,7 @@ async function rigOnFullDisk(): Promise<{ rig: PartitionRig; accepted: string[];
   const second = rig.invoke();
   rig.propose([second], told);
   await turns();
-  rig.log.isHeld = false;
-  rig.log.release();
+  rig.log.resume();
   await turns();
   return { rig, accepted: [first.id, second.id], told };
 }
@@ -107,7 +106,7 @@ function readerOf({ processor }: PartitionRig): string[] {
 
 describe("readers of what is not durable yet", () => {
   it("are told when it is, without a record of their own", async () => {
-    const rig = await PartitionRig.open();
+    await using rig = await PartitionRig.open();
     rig.log.isHeld = true;
     rig.propose([rig.invoke()]);
     const first = readerOf(rig);
@@ -121,11 +120,10 @@ describe("readers of what is not durable yet", () => {
     assert.deepEqual([first, second], [["told"], ["told"]]);
     assert.deepEqual(readerOf(rig), ["told"]);
     assert.equal(rig.log.appended.length, 2);
-    await rig.processor.close();
   });
 
   it("are refused when the disk turns out to be full while they wait, and while it is", async () => {
-    const rig = await PartitionRig.open();
+    await using rig = await PartitionRig.open();
     rig.log.memory.capacityBytes = rig.log.memory.usedBytes;
     rig.propose([rig.invoke()]);
     const waiting = readerOf(rig);
@@ -135,7 +133,6 @@ describe("readers of what is not durable yet", () => {
     rig.log.memory.capacityBytes = Number.POSITIVE_INFINITY;
     await rig.advance(1_000);
     assert.deepEqual(readerOf(rig), ["told"]);
-    await rig.processor.close();
   });
 
   it("are refused when the partition ends before", async () => {

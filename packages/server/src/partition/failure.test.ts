@@ -14,14 +14,10 @@ import {
 import { HeldProposals } from "./held-proposals.ts";
 import { PartitionRig, START_TIME, turns } from "./testing/partition-rig.ts";
 
-const verdicts: ReadonlyArray<{
-  readonly name: string;
-  readonly verdict: AppendOutcome | Error;
-  readonly reason: RegExp;
-}> = [
-  { name: "an append that rejects", verdict: new Error("EIO: fdatasync"), reason: /EIO: fdatasync/ },
-  { name: "another writer", verdict: "fenced", reason: /taken over/ },
-  { name: "an append of unknown outcome", verdict: "unknown", reason: /unknown/ },
+const verdicts: ReadonlyArray<[name: string, verdict: AppendOutcome | Error, reason: RegExp]> = [
+  ["an append that rejects", new Error("EIO: fdatasync"), /EIO: fdatasync/],
+  ["another writer", "fenced", /taken over/],
+  ["an append of unknown outcome", "unknown", /unknown/],
 ];
 
 describe("a log that others may take over", () => {
@@ -57,10 +53,10 @@ describe("a log that others may take over", () => {
   });
 });
 
-for (const { name, verdict, reason } of verdicts) {
+for (const [name, verdict, reason] of verdicts) {
   describe(`after ${name}`, () => {
     it("the partition has failed, once, and nothing is performed or told any more", async () => {
-      const rig = await PartitionRig.open();
+      await using rig = await PartitionRig.open();
       rig.log.isHeld = true;
       const before = rig.propose([rig.invoke()]);
       await turns();
@@ -69,8 +65,7 @@ for (const { name, verdict, reason } of verdicts) {
       const lost = rig.propose([rig.invoke()]);
       await turns();
       // The one before was on its way when the log failed: it may have become durable, but this process is done acting.
-      rig.log.isHeld = false;
-      rig.log.release();
+      rig.log.resume();
       await turns(10);
       assert.equal(rig.failures.length, 1);
       assert.match(rig.failures[0]?.message ?? "", reason);
@@ -81,18 +76,16 @@ for (const { name, verdict, reason } of verdicts) {
       await turns();
       assert.equal(rig.log.appended.length, 1);
       assert.equal(rig.failures.length, 1);
-      await rig.processor.close();
     });
 
     it("whoever waits for the outcome of a proposal is told that it is unknown", async () => {
-      const rig = await PartitionRig.open();
+      await using rig = await PartitionRig.open();
       rig.log.verdict = () => verdict;
       await assert.rejects(rig.processor.propose(rig.invoke()), (error: Error) => {
         assert.match(error.message, /before it could tell whether this was recorded/);
         assert.match(error.message, reason);
         return true;
       });
-      await rig.processor.close();
     });
 
     it("everybody whose proposal is not durable is answered by a process that goes on without it", async () => {
@@ -110,20 +103,14 @@ for (const { name, verdict, reason } of verdicts) {
 
     it("a start that meets it rejects instead of waiting for ever", async () => {
       const crashed = await PartitionRig.open();
-      crashed.processor.abandon();
-      const logMemory = crashed.log.memory;
-      const opening = PartitionRig.open({
-        logMemory,
-        whileStarting: (rig) => {
-          rig.log.verdict = () => verdict;
-          return Promise.resolve();
-        },
+      const opening = crashed.reopen({
+        whileStarting: async ({ log }) => void (log.verdict = () => verdict),
       });
       await assert.rejects(opening, reason);
     });
 
     it("fires no timer any more", async () => {
-      const rig = await PartitionRig.open();
+      await using rig = await PartitionRig.open();
       rig.propose([rig.invoke({ startAt: rig.clock.now() + 1_000 })]);
       await turns();
       rig.log.verdict = () => verdict;
@@ -133,7 +120,6 @@ for (const { name, verdict, reason } of verdicts) {
       await rig.advance(10_000);
       assert.equal(rig.failures.length, 1);
       assert.deepEqual(rig.performed, []);
-      await rig.processor.close();
     });
 
     it("closing ends, also while a checkpoint waits for the log", async () => {
@@ -173,7 +159,7 @@ async function damage(rig: PartitionRig) {
 
 describe("a record that the fold finds impossible", () => {
   it("fails the partition and does not reach the log, nor does what shares its batch", async () => {
-    const rig = await PartitionRig.open();
+    await using rig = await PartitionRig.open();
     await damage(rig);
     const durable = rig.log.tail();
     const told = rig.propose([rig.invoke()]);
@@ -183,36 +169,23 @@ describe("a record that the fold finds impossible", () => {
     assert.match(rig.failures[0]?.message ?? "", /start timer of .* which is paused/);
     assert.equal(rig.log.tail(), durable);
     assert.deepEqual(told, []);
-    await rig.processor.close();
   });
 
   it("leaves what was durable to the next start", async () => {
     const rig = await PartitionRig.open();
     const kept = await damage(rig);
     rig.clock.step(rig.clock.now() + 1);
-    const again = await PartitionRig.open({ logMemory: rig.log.memory, clock: rig.clock });
-    assert.equal(again.processor.tables.invocations.get(kept.id)?.status, "scheduled");
+    await using again = await rig.reopen();
+    assert.equal(again.status(kept.id), "scheduled");
     await again.advance(1_000);
-    assert.equal(again.processor.tables.invocations.get(kept.id)?.status, "running");
-    await again.processor.close();
+    assert.equal(again.status(kept.id), "running");
   });
 });
 
 describe("when the store is damaged", () => {
   /** An empty store with the methods that the test gives. */
   async function storeWith(methods: Partial<CheckpointStore>): Promise<CheckpointStore> {
-    const store = await MemoryStore.open();
-    return {
-      appliedPosition: () => store.appliedPosition(),
-      get: (table, key) => store.get(table, key),
-      scan: (table, from, to, limit) => store.scan(table, from, to, limit),
-      findInvocations: (query) => store.findInvocations(query),
-      countInvocations: () => store.countInvocations(),
-      completedBytes: () => store.completedBytes(),
-      commit: (writes, position) => store.commit(writes, position),
-      close: () => store.close(),
-      ...methods,
-    };
+    return Object.assign(await MemoryStore.open(), methods);
   }
 
   it("the partition fails, whoever it was that wanted to read", async () => {
@@ -250,7 +223,7 @@ describe("a record that cannot be written down", () => {
   const unwritable = (rig: PartitionRig) => ({ ...rig.invoke(), startAt: 0.5 });
 
   it("is refused alone: nothing of it is in the tables, and what shares its batch becomes durable", async () => {
-    const rig = await PartitionRig.open();
+    await using rig = await PartitionRig.open();
     const [before, after, refused] = [rig.invoke(), rig.invoke(), unwritable(rig)];
     const told = rig.propose([before]);
     assert.throws(() => rig.propose([refused]), {
@@ -266,22 +239,20 @@ describe("a record that cannot be written down", () => {
     );
     assert.equal(told.length, 2);
     assert.deepEqual(rig.failures, []);
-    await rig.processor.close();
   });
 
   it("rejects the promise of whoever waits for its outcome, and only that one", async () => {
-    const rig = await PartitionRig.open();
+    await using rig = await PartitionRig.open();
     const accepted = rig.processor.propose(rig.invoke());
     await assert.rejects(rig.processor.propose(unwritable(rig)), { code: "request-invalid" });
     assert.equal((await accepted).ok, true);
-    await rig.processor.close();
   });
 
   it("is told when its turn comes, if it had to wait for the store", async () => {
     const outcomes: Outcome[] = [];
     const done = (outcome: Outcome): number => outcomes.push(outcome);
     let mustWait = true;
-    const rig = await PartitionRig.open();
+    await using rig = await PartitionRig.open();
     const held = new HeldProposals({
       soon: (run) => setImmediate(run),
       mustWait: () => mustWait,
@@ -296,11 +267,10 @@ describe("a record that cannot be written down", () => {
       outcomes.map((outcome) => outcome.ok || outcome.code),
       ["request-invalid", true],
     );
-    await rig.processor.close();
   });
 
   it("fails the partition when the engine itself must record it", async () => {
-    const rig = await PartitionRig.open();
+    await using rig = await PartitionRig.open();
     rig.propose([rig.invoke({ startAt: rig.clock.now() + 1 })]);
     await turns();
     // A clock that is broken stands for whatever could make its own records unwritable.
@@ -308,17 +278,15 @@ describe("a record that cannot be written down", () => {
     rig.clock.step(START_TIME + 1);
     await turns();
     assert.match(rig.failures[0]?.message ?? "", /cannot be recorded as "timers-fired"/);
-    await rig.processor.close();
   });
 });
 
 describe("a log that finds out by itself that it can take nothing more", () => {
   it("ends the partition at once, and not with the next proposal", async () => {
-    const rig = await PartitionRig.open();
+    await using rig = await PartitionRig.open();
     rig.log.tellFailure(new Error("EIO: the seal"));
     assert.match(rig.failures[0]?.message ?? "", /the seal/);
     await assert.rejects(rig.processor.propose(rig.invoke()), { code: "shutting-down" });
-    await rig.processor.close();
   });
 
   it("says nothing of a partition that is closing anyway", async () => {

@@ -15,3 +15,10 @@ it("ids of plain calls that begin together are neighbours in the order of their 
   const beginnings = new Set(made.map((id) => id.slice("inv_1".length, "inv_1".length + 3)));
   assert.ok(beginnings.size <= 2, `${beginnings.size} beginnings`);
 });
+
+it("a call that another server passes on twice gets one id", () => {
+  const ids = new InvocationIds(Date.now);
+  const address = { service: "Counter", handler: "add", key: "k", isRun: false, request: "a1b2" };
+  assert.equal(ids.forInvocation(address), ids.forInvocation(address));
+  assert.notEqual(ids.forInvocation(address), ids.forInvocation({ ...address, request: "other" }));
+});

@@ -11,7 +11,7 @@ const OK_CREATED = (id: string): Outcome => ({ ok: true, detail: { id, existed: 
 
 describe("group commit", () => {
   it("puts what is proposed in one turn into one batch", async () => {
-    const rig = await PartitionRig.open();
+    await using rig = await PartitionRig.open();
     const bodies = Array.from({ length: 50 }, () => rig.invoke());
     const outcomes = rig.propose(bodies);
     await turns();
@@ -20,7 +20,6 @@ describe("group commit", () => {
       outcomes,
       bodies.map(({ id }) => OK_CREATED(id)),
     );
-    await rig.processor.close();
   });
 
   for (const [log, isShared, appends] of [
@@ -28,7 +27,7 @@ describe("group commit", () => {
     ["a log that servers share, which are slow", true, 1],
   ] as const) {
     it(`gathers what comes during the appends to ${log}, into one more batch`, async () => {
-      const rig = await PartitionRig.open();
+      await using rig = await PartitionRig.open();
       rig.log.isShared = isShared;
       rig.log.isHeld = true;
       const outcomes: Outcome[] = [];
@@ -37,27 +36,24 @@ describe("group commit", () => {
         await turns(2);
       }
       assert.equal(rig.log.appended.length, appends);
-      rig.log.isHeld = false;
-      rig.log.release();
+      rig.log.resume();
       await turns();
       assert.equal(rig.log.appended.length, appends + 1);
       assert.equal(outcomes.length, 10);
-      await rig.processor.close();
     });
   }
 
   it("closes a batch early that reaches its largest size", async () => {
-    const rig = await PartitionRig.open({ batchBytesMax: 10_000 });
+    await using rig = await PartitionRig.open({ batchBytesMax: 10_000 });
     const outcomes = rig.propose(Array.from({ length: 10 }, () => rig.invoke({ bytes: 4_000 })));
     await turns();
     assert.equal(rig.log.appended.length, 4);
     for (const { payload } of rig.log.appended) assert.ok(payload.length < 15_000, `${payload.length}`);
     assert.equal(outcomes.length, 10);
-    await rig.processor.close();
   });
 
   it("takes what sessions hand over at the end of the turn into the same batch", async () => {
-    const rig = await PartitionRig.open();
+    await using rig = await PartitionRig.open();
     const handedOver = rig.invoke();
     let pending: typeof handedOver | undefined = handedOver;
     rig.onFlush = () => {
@@ -69,7 +65,6 @@ describe("group commit", () => {
     await turns();
     assert.equal(rig.log.appended.length, 1);
     assert.ok(rig.processor.tables.invocations.get(handedOver.id));
-    await rig.processor.close();
   });
 });
 
@@ -84,7 +79,7 @@ describe("a deferrable record", () => {
   }
 
   it("that only queues up joins the batch of the next one that somebody waits for", async () => {
-    const rig = await rigWithBusyObject();
+    await using rig = await rigWithBusyObject();
     const outcomes: Outcome[] = [];
     const queued = rig.invoke({ key: "busy" });
     rig.processor.submitFromOutside(queued, (outcome) => outcomes.push(outcome), "deferrable");
@@ -94,11 +89,10 @@ describe("a deferrable record", () => {
     await turns();
     assert.deepEqual([rig.log.appended.length, outcomes.length], [1, 2]);
     assert.deepEqual(outcomes[0], OK_CREATED(queued.id));
-    await rig.processor.close();
   });
 
   it("becomes durable by itself after a moment", async () => {
-    const rig = await rigWithBusyObject();
+    await using rig = await rigWithBusyObject();
     const outcomes: Outcome[] = [];
     for (let count = 0; count < 3; count++) {
       const done = (outcome: Outcome): number => outcomes.push(outcome);
@@ -107,7 +101,6 @@ describe("a deferrable record", () => {
     await rig.advance(1);
     await turns();
     assert.deepEqual([rig.log.appended.length, outcomes.length], [1, 3]);
-    await rig.processor.close();
   });
 
   it("becomes durable when the partition closes", async () => {
@@ -120,25 +113,24 @@ describe("a deferrable record", () => {
   });
 
   it("that sets something in motion does not wait", async () => {
-    const rig = await rigWithBusyObject();
+    await using rig = await rigWithBusyObject();
     const outcomes: Outcome[] = [];
     const done = (outcome: Outcome): number => outcomes.push(outcome);
     rig.processor.submitFromOutside(rig.invoke({ key: "idle" }), done, "deferrable");
     await turns();
     assert.deepEqual([rig.log.appended.length, outcomes.length], [1, 1]);
-    await rig.processor.close();
   });
 });
 
 describe("acting after durability", () => {
   it("applies at once, and performs and tells nothing before the append has resolved", async () => {
-    const rig = await PartitionRig.open();
+    await using rig = await PartitionRig.open();
     rig.log.isHeld = true;
     const body = rig.invoke();
     const completed: string[] = [];
     rig.processor.onCompleted(body.id, () => completed.push(body.id));
     const outcomes = rig.propose([body, rig.end(body.id)]);
-    assert.equal(rig.processor.tables.invocations.get(body.id)?.status, "completed");
+    assert.equal(rig.status(body.id), "completed");
     await turns(10);
     assert.deepEqual([outcomes, rig.performed, completed], [[], [], []]);
     rig.log.release();
@@ -150,11 +142,10 @@ describe("acting after durability", () => {
     );
     assert.deepEqual(completed, [body.id]);
     rig.log.isHeld = false;
-    await rig.processor.close();
   });
 
   it("performs effects in the order of their records, and tells outcomes in the order of the proposals", async () => {
-    const rig = await PartitionRig.open();
+    await using rig = await PartitionRig.open();
     const order: string[] = [];
     rig.log.isHeld = true;
     const first = [rig.invoke(), rig.invoke(), rig.invoke()];
@@ -179,11 +170,10 @@ describe("acting after durability", () => {
       ...second.map(({ id }) => `outcome ${id}`),
     ]);
     rig.log.isHeld = false;
-    await rig.processor.close();
   });
 
   it("stops announcing to whoever has stopped listening", async () => {
-    const rig = await PartitionRig.open();
+    await using rig = await PartitionRig.open();
     const body = rig.invoke();
     const heard: string[] = [];
     const stop = rig.processor.onCompleted(body.id, () => heard.push("stopped"));
@@ -193,13 +183,12 @@ describe("acting after durability", () => {
     rig.propose([body, rig.end(body.id)]);
     await turns();
     assert.deepEqual(heard, ["listening"]);
-    await rig.processor.close();
   });
 });
 
 describe("time", () => {
   it("never goes back in the log, whatever the machine's clock does", async () => {
-    const rig = await PartitionRig.open();
+    await using rig = await PartitionRig.open();
     const stamps = [0, 5_000, -3_600_000, 10, 7_000];
     for (const shift of stamps) {
       rig.clock.now = () => START_TIME + shift;
@@ -212,13 +201,29 @@ describe("time", () => {
       times.toSorted((a, b) => a - b),
     );
     assert.equal(times.at(-1), START_TIME + 7_000);
-    await rig.processor.close();
+  });
+});
+
+describe("a disk that takes seconds for an append", () => {
+  it("is noticed, but not by the wall clock, and forgotten when it has caught up", async () => {
+    await using rig = await PartitionRig.open();
+    const { clock, log, processor } = rig;
+    log.isHeld = true;
+    rig.propose([rig.invoke()]);
+    await turns();
+    clock.now = () => clock.elapsed() + 3_600_000;
+    assert.equal(processor.isSlow, false);
+    clock.step(clock.elapsed() + 2_001);
+    assert.equal(processor.isSlow, true);
+    log.resume();
+    await turns();
+    assert.equal(processor.isSlow, false);
   });
 });
 
 describe("overload", () => {
   it("refuses outside proposals while too much is accepted and not durable, and takes them again afterwards", async () => {
-    const rig = await PartitionRig.open({ pendingBytesMax: 50_000, batchBytesMax: 10_000 });
+    await using rig = await PartitionRig.open({ pendingBytesMax: 50_000, batchBytesMax: 10_000 });
     rig.log.isHeld = true;
     const outcomes: Outcome[] = [];
     let refusal: unknown;
@@ -238,14 +243,12 @@ describe("overload", () => {
     await assert.rejects(rig.processor.propose(rig.invoke()), { code: "overloaded" });
     // What the engine itself must record is never refused.
     rig.processor.submit({ kind: "timers-fired", keys: [] }, () => {});
-    rig.log.isHeld = false;
-    rig.log.release();
+    rig.log.resume();
     await turns(10);
     assert.equal(outcomes.length, accepted);
     rig.propose([rig.invoke()], outcomes);
     await turns();
     assert.equal(outcomes.length, accepted + 1);
-    await rig.processor.close();
   });
 });
 
@@ -255,7 +258,7 @@ describe("a store that cannot keep up", () => {
     const slow = await slowStore(storeMemory);
     const { store } = slow;
     const checkpoints = { dirtyRows: 10, logBytes: 1e9, intervalMs: 1e9 };
-    const rig = await PartitionRig.open({ store, storeMemory, checkpoints });
+    await using rig = await PartitionRig.open({ store, storeMemory, checkpoints });
     slow.hold();
     const outcomes = rig.propose([rig.invoke({ startAt: START_TIME + 5_000 })]);
     await turns();
@@ -295,7 +298,6 @@ describe("a store that cannot keep up", () => {
     );
     const first = outcomes[0]?.ok === true ? outcomes[0].detail?.id : undefined;
     assert.ok(rig.performed.some((effect) => effect.kind === "start-attempt" && effect.id === first));
-    await rig.processor.close();
   });
 
   it("leaves nobody without an answer when the process goes on without the partition", async () => {

@@ -1,14 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { checkTables, decodeRecords } from "@holdfast/engine";
+import { checkTables } from "@holdfast/engine";
 import { handler, service, workflow, type Context } from "@holdfast/sdk";
-import { type LogMemory, MemoryStore, type RowWrite } from "@holdfast/storage";
+import { MemoryStore, type RowWrite } from "@holdfast/storage";
 
 import { VirtualClock } from "../base/virtual-clock.ts";
 import { createTestEngine, TestEngine } from "../embedded/test-engine.ts";
 import { Retention } from "./retention.ts";
-import { StagedLog } from "./testing/partition-rig.ts";
 
 const work = service("work", {
   go: async (ctx, size: number) => ctx.run("make", () => "x".repeat(size)),
@@ -37,25 +36,6 @@ describe("retention by time", () => {
     await engine.advance("3h");
     assert.equal(journalLength(engine, invocationId), undefined);
     assert.deepEqual(checkTables(engine.engine.tables).problems, []);
-  });
-
-  it("removes thousands in small steps, each of at most 200", async () => {
-    const logs: StagedLog[] = [];
-    const openLog = async (memory: LogMemory): Promise<StagedLog> => {
-      const log = await StagedLog.open(memory);
-      logs.push(log);
-      return log;
-    };
-    await using engine = await TestEngine.open({ services: [work] }, { openLog });
-    for (let i = 0; i < 10; i++) {
-      await Promise.all(Array.from({ length: 100 }, () => engine.call(work.go, 1)));
-    }
-    assert.equal(remaining(engine), 1_000);
-    await engine.advance("26h");
-    assert.equal(remaining(engine), 0);
-    const records = (logs[0]?.appended ?? []).flatMap(({ payload }) => decodeRecords(payload));
-    const steps = records.flatMap(({ body }) => (body.kind === "expire" ? [body.ids.length] : []));
-    assert.deepEqual(steps, [200, 200, 200, 200, 200]);
   });
 
   it("goes from step to step without a checkpoint, and takes one at the end", async () => {

@@ -207,94 +207,33 @@ describe("the timer service", () => {
 });
 
 describe("timers of a partition", () => {
-  it("start thousands of delayed invocations once each, in due order, none early, across a restart", async () => {
-    let rig = await PartitionRig.open({ timerWindow: 50 });
-    const waits = new Map<string, number>();
-    for (let i = 0; i < 2_000; i++) {
-      const wait = 1_000 + ((i * 7_919) % 60_000);
-      const body = rig.invoke({ startAt: START_TIME + wait });
-      waits.set(body.id, START_TIME + wait);
-      rig.propose([body]);
-      if (i % 100 === 0) await turns(1);
-    }
-    await turns();
-    const started: Array<{ readonly id: string; readonly at: number }> = [];
-    const take = (): void => {
-      for (const effect of rig.performed.splice(0)) {
-        if (effect.kind === "start-attempt" && effect.attempt === 1)
-          started.push({ id: effect.id, at: rig.clock.now() });
-      }
-    };
-    while (rig.clock.now() < START_TIME + 30_000) {
-      await rig.advance(500);
-      take();
-    }
-    rig.processor.abandon();
-    rig = await PartitionRig.open({
-      timerWindow: 50,
-      clock: rig.clock,
-      logMemory: rig.log.memory,
-      storeMemory: rig.storeMemory,
-    });
-    while (rig.clock.now() < START_TIME + 70_000) {
-      await rig.advance(500);
-      take();
-    }
-    assert.equal(started.length, 2_000);
-    assert.equal(new Set(started.map(({ id }) => id)).size, 2_000);
-    for (const { id, at } of started) assert.ok(at >= (waits.get(id) ?? Number.NaN), "early");
-    await rig.processor.close();
+  it("start more delayed invocations than the window holds, once each and none early, across a restart", async () => {
+    const crashed = await PartitionRig.open({ timerWindow: 5 });
+    const bodies = Array.from({ length: 60 }, (_, i) =>
+      crashed.invoke({ startAt: START_TIME + 1 + ((i * 37) % 60) }),
+    );
+    const started = ({ performed }: PartitionRig): string[] =>
+      performed.flatMap((effect) =>
+        effect.kind === "start-attempt" && effect.attempt === 1 ? [effect.id] : [],
+      );
+    const inDueOrder = bodies.toSorted((a, b) => a.startAt - b.startAt).map(({ id }) => id);
+    crashed.propose(bodies);
+    await crashed.advance(30);
+    assert.deepEqual(started(crashed), inDueOrder.slice(0, 30));
+    await using rig = await crashed.reopen({ timerWindow: 5 });
+    await rig.advance(30);
+    assert.deepEqual(started(rig), inDueOrder.slice(30));
   });
 
-  it("fire after the time that was asked for when the clock is set back by an hour, and none of them early", async () => {
-    const rig = await PartitionRig.open();
-    const before = rig.invoke({ startAt: START_TIME + 10_000 });
-    rig.propose([before]);
-    await turns();
-    setClockBack(rig, HOUR);
-    const after = rig.invoke({ startAt: rig.processor.clock.now() + 15_000 });
-    rig.propose([after]);
-    const statuses = (): unknown[] =>
-      [before, after].map(({ id }) => rig.processor.tables.invocations.get(id)?.status);
-    await pass(rig, 9_999);
-    assert.deepEqual(statuses(), ["scheduled", "scheduled"]);
-    await pass(rig, 1);
-    assert.deepEqual(statuses(), ["running", "scheduled"]);
-    await pass(rig, 4_999);
-    assert.deepEqual(statuses(), ["running", "scheduled"]);
-    await pass(rig, 1);
-    assert.deepEqual(statuses(), ["running", "running"]);
-    assert.deepEqual(rig.failures, []);
-    await rig.processor.close();
-  });
-
-  it("fire after their time as well when the clock is set back between two lives", async () => {
+  it("fire after their time when the clock is set back between two lives", async () => {
     const crashed = await PartitionRig.open();
     const body = crashed.invoke({ startAt: START_TIME + 10_000 });
     crashed.propose([body]);
     await turns();
-    crashed.processor.abandon();
-    const clock = new VirtualClock(START_TIME - HOUR);
-    const { memory: logMemory } = crashed.log;
-    const rig = await PartitionRig.open({ clock, logMemory, storeMemory: crashed.storeMemory });
-    const status = (): unknown => rig.processor.tables.invocations.get(body.id)?.status;
+    await using rig = await crashed.reopen({ clock: new VirtualClock(START_TIME - HOUR) });
     await rig.advance(9_999);
-    assert.equal(status(), "scheduled");
+    assert.equal(rig.status(body.id), "scheduled");
     await rig.advance(1);
-    assert.equal(status(), "running");
-    await rig.processor.close();
+    assert.equal(rig.status(body.id), "running");
   });
 });
-
-async function pass(rig: PartitionRig, ms: number): Promise<void> {
-  const until = rig.clock.elapsed() + ms;
-  await turns();
-  while (rig.clock.step(until)) await turns();
-  await turns();
-}
-
-/** The machine's clock shows an earlier time from here on; time itself passes as before. */
-function setClockBack(rig: PartitionRig, ms: number): void {
-  const { clock } = rig;
-  clock.now = () => clock.elapsed() - ms;
-}

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, before, describe, it } from "node:test";
+import { after, describe, it } from "node:test";
 
 import { service } from "@holdfast/sdk";
 
@@ -11,16 +11,8 @@ import { QueryRig, type Row } from "./testing/query-rig.ts";
 
 const greeter = service("greeter", { greet: async (_ctx, name: string) => `hello ${name}` });
 
-let rig: QueryRig;
-const cleanups: Array<() => unknown> = [];
-before(async () => {
-  const t = { after: (cleanup: unknown) => void cleanups.push(cleanup as () => unknown) };
-  rig = await QueryRig.start(t, [greeter]);
-  await rig.call("/greeter/greet", "Ada");
-});
-after(async () => {
-  for (const cleanup of cleanups) await cleanup();
-});
+const rig = await QueryRig.start({ after }, [greeter]);
+await rig.call("/greeter/greet", "Ada");
 
 describe("what changes something, or reaches beyond the views", () => {
   const REFUSED: ReadonlyArray<readonly [sql: string, why: RegExp]> = [

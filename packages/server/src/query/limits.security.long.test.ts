@@ -1,7 +1,7 @@
 /** Limits of queries: time, rows, memory, and how many run at once. */
 
 import assert from "node:assert/strict";
-import { after, before, describe, it } from "node:test";
+import { after, describe, it } from "node:test";
 
 import { service } from "@holdfast/sdk";
 
@@ -20,16 +20,8 @@ const limits = {
   "query.waitingMax": 2,
 };
 
-let rig: QueryRig;
-const cleanups: Array<() => unknown> = [];
-before(async () => {
-  const t = { after: (cleanup: unknown) => void cleanups.push(cleanup as () => unknown) };
-  rig = await QueryRig.start(t, [greeter], limits);
-  await rig.call("/greeter/greet", "Ada");
-});
-after(async () => {
-  for (const cleanup of cleanups) await cleanup();
-});
+const rig = await QueryRig.start({ after }, [greeter], limits);
+await rig.call("/greeter/greet", "Ada");
 
 /** Numbers without an end, and without anything that calls back. */
 const ENDLESS = "WITH RECURSIVE n(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n)";

@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { rmSync } from "node:fs";
 import { getPriority } from "node:os";
 import { it } from "node:test";
 
@@ -15,7 +14,7 @@ const LOWEST_PRIORITY = 19;
 for (const lowered of [0, 15]) {
   it(`queries have a low priority, and never a higher one than the engine: nice ${lowered}`, async (t) => {
     const dir = new TemporaryDirectory().path;
-    t.after(() => rmSync(dir, { recursive: true, force: true }));
+
     await using store = await SqliteStore.open({ dir });
     const { file, args } = queryProgram();
     const program = { file: "nice", args: ["-n", String(lowered), file, ...args] };

@@ -1,24 +1,15 @@
 /** Every view against a world with invocations in every status. */
 
 import assert from "node:assert/strict";
-import { after, before, describe, it } from "node:test";
+import { after, describe, it } from "node:test";
 
 import { CANCEL_SIGNAL } from "@holdfast/protocol";
 import { tableFromIPC } from "@uwdata/flechette";
 
-import type { QueryRig, Row } from "./testing/query-rig.ts";
-import { startWorld, type World } from "./testing/query-world.ts";
+import type { Row } from "./testing/query-rig.ts";
+import { startWorld } from "./testing/query-world.ts";
 
-let rig: QueryRig;
-let ids: World["ids"];
-const cleanups: Array<() => unknown> = [];
-
-before(async () => {
-  ({ rig, ids } = await startWorld({ after: (cleanup) => void cleanups.push(cleanup as () => unknown) }));
-});
-after(async () => {
-  for (const cleanup of cleanups) await cleanup();
-});
+const { rig, ids } = await startWorld({ after });
 
 type FailedOutput = {
   readonly Command: { readonly Output: { readonly result: { readonly Failure: Row } } };

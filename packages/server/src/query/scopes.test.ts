@@ -27,8 +27,7 @@ const approval = workflow(
   {},
 );
 
-const closing: Array<() => unknown> = [];
-let rig: QueryRig;
+const rig = await QueryRig.start({ after }, [work, cart, approval], { "session.inactivityTimeout": "50ms" });
 const ids: Record<string, string> = {};
 
 const send = async (scope: string, path: string, input: unknown = null): Promise<string> =>
@@ -47,10 +46,6 @@ const admin = async (method: string, path: string, body?: unknown): Promise<Row>
 
 /** In the scope "s", where one runs: one that runs, one that has begun and waits, and one that has not begun. */
 before(async () => {
-  const context = { after: (end: () => unknown) => closing.push(end) } as Parameters<
-    typeof QueryRig.start
-  >[0];
-  rig = await QueryRig.start(context, [work, cart, approval], { "session.inactivityTimeout": "50ms" });
   await admin("PUT", "/limits/rules", { pattern: "s", concurrency: 1, description: "one by one" });
   await admin("PUT", "/limits/rules", { pattern: "s/*", concurrency: 5 });
   await admin("PUT", "/limits/rules", { pattern: "old", disabled: true });
@@ -71,9 +66,6 @@ before(async () => {
   const waiting = await send("t", "/approval/w/run");
   await rig.until(waiting, "suspended");
   Object.assign(ids, { begun, running, fresh, holding, queued });
-});
-after(async () => {
-  for (const end of closing) await end();
 });
 
 describe("an invocation under a scope", () => {

@@ -1,7 +1,6 @@
 /** Statements that nobody wrote: whatever they are, they are refused in one way, read nothing that is closed, and take no time. */
 
 import assert from "node:assert/strict";
-import { rmSync } from "node:fs";
 import { test } from "node:test";
 
 import { SqliteStore } from "@holdfast/storage/parts";
@@ -27,7 +26,7 @@ const WORDS = `
 
 test("statements of random words are refused as statements, and none reads a closed table", async (t) => {
   const dir = new TemporaryDirectory().path;
-  t.after(() => rmSync(dir, { recursive: true, force: true }));
+
   await using store = await SqliteStore.open({ dir });
   const value = Buffer.from(CANARY);
   for (const table of ["meta", "timers"] as const) await store.commit([{ table, key: CANARY, value }], 1);

@@ -1,7 +1,7 @@
 /** Times compare as times, however they are written. */
 
 import assert from "node:assert/strict";
-import { after, before, describe, it } from "node:test";
+import { after, describe, it } from "node:test";
 
 import { service } from "@holdfast/sdk";
 
@@ -9,18 +9,9 @@ import { QueryRig, type Row } from "./testing/query-rig.ts";
 
 const mail = service("mail", { deliver: async () => "sent" });
 
-let rig: QueryRig;
-let createdAt = "";
-const cleanups: Array<() => unknown> = [];
-
-before(async () => {
-  rig = await QueryRig.start({ after: (cleanup) => void cleanups.push(cleanup as () => unknown) }, [mail]);
-  await rig.call("/mail/deliver");
-  createdAt = String((await rig.rows("SELECT created_at FROM sys_invocation"))[0]?.["created_at"]);
-});
-after(async () => {
-  for (const cleanup of cleanups) await cleanup();
-});
+const rig = await QueryRig.start({ after }, [mail]);
+await rig.call("/mail/deliver");
+const [{ created_at: createdAt }] = await rig.rows("SELECT created_at FROM sys_invocation");
 
 async function count(condition: string, parameters: readonly string[] = []): Promise<Row[string]> {
   const [row] = await rig.rows(
@@ -63,8 +54,14 @@ describe("a time of the views", () => {
         [`coalesce(scheduled_at, created_at) < ${form(earlier)}`, 0],
         [`datetime(created_at) > ${form(earlier)}`, 1],
       ] as const;
-      for (const [condition, expected] of conditions)
-        assert.equal(await count(condition), expected, condition);
+      const counts = conditions.map(
+        ([condition]) => `SELECT count(*) AS n FROM sys_invocation AS i WHERE ${condition}`,
+      );
+      const found = await rig.rows(counts.join(" UNION ALL "));
+      assert.deepEqual(
+        found.map(({ n }, at) => [conditions[at][0], n]),
+        conditions,
+      );
     }
     assert.equal(await count("created_at > ? AND created_at < ?", [plain(earlier), plain(later)]), 1);
     const renamed = `SELECT begun FROM (SELECT created_at AS begun FROM sys_invocation) WHERE begun > '${plain(later)}'`;

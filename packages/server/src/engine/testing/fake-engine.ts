@@ -23,7 +23,7 @@ import {
   type Result,
   type StartMessage,
 } from "@holdfast/protocol";
-import { MemoryStore, type CheckpointStore } from "@holdfast/storage";
+import { MemoryStore, rowSource, type CheckpointStore } from "@holdfast/storage";
 
 import type { WholeAnswer } from "../../invoker/restate/whole-answer.ts";
 import { HandlerMeters } from "../../metrics/handler-meters.ts";
@@ -78,10 +78,7 @@ export class FakeEngine implements EngineAccess {
 
   private constructor(store: CheckpointStore) {
     this.store = store;
-    this.tables = new Tables({
-      get: (table, key) => store.get(table as never, key),
-      scan: (table, from, to, limit) => store.scan(table as never, from, to, limit),
-    });
+    this.tables = new Tables(rowSource(store));
     this.#partition = new Partition(this.tables, this.#meters);
     this.#meters.start();
   }

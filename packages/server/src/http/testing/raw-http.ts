@@ -5,27 +5,23 @@ import { connect } from "node:net";
 
 export type RawAnswer = { readonly status: number; readonly head: string; readonly body: string };
 
-/** Sends `bytes` and returns everything received until the server closes the connection or is silent for `quietMs`. */
-export async function exchangeRaw(port: number, bytes: string | Uint8Array, quietMs = 100): Promise<string> {
+/** The server is in this process, so whatever it has to say at once takes some turns of the event loop, however busy the machine is. */
+const QUIET_TURNS = 30;
+
+/** Sends `bytes`, and returns everything received until the server closes the connection, or has answered and fallen silent. */
+export async function exchangeRaw(port: number, bytes: string | Uint8Array): Promise<string> {
   const socket = connect(port, "127.0.0.1");
   // A server that refuses a request may close the connection while the client is still sending.
   socket.on("error", () => socket.destroy());
   await once(socket, "connect");
   socket.write(typeof bytes === "string" ? Buffer.from(bytes, "latin1") : bytes);
   const received: Buffer[] = [];
-  await new Promise<void>((resolve) => {
-    // Wait long for the first byte, but only `quietMs` after each later one.
-    let timer = setTimeout(resolve, 5_000);
-    socket.on("data", (chunk) => {
-      received.push(chunk);
-      clearTimeout(timer);
-      timer = setTimeout(resolve, quietMs);
-    });
-    socket.on("close", () => {
-      clearTimeout(timer);
-      resolve();
-    });
-  });
+  socket.on("data", (chunk: Buffer) => received.push(chunk));
+  await new Promise((resolve) => socket.once("data", resolve).once("close", resolve));
+  for (let seen = 0; seen < received.length;) {
+    seen = received.length;
+    for (let turn = 0; turn < QUIET_TURNS; turn++) await new Promise(setImmediate);
+  }
   socket.destroy();
   return Buffer.concat(received).toString("latin1");
 }

@@ -2,11 +2,11 @@
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { createServer, type Server, type ServerResponse } from "node:http";
-import type { AddressInfo } from "node:net";
+import { createServer, type ServerResponse } from "node:http";
 import { afterEach, beforeEach, describe, it } from "node:test";
 
 import { systemClock } from "../../base/clock.ts";
+import { listen, type Listener } from "../../http/testing/loopback.ts";
 import { answersIn, exchangeRaw } from "../../http/testing/raw-http.ts";
 import { authenticationOf } from "../../server/authentication-settings.ts";
 import { loadConfig } from "../../server/config.ts";
@@ -176,18 +176,15 @@ describe("limits on callers", () => {
 });
 
 describe("an ingress with JWT", () => {
-  let issuer: Server;
+  let issuer: Listener;
   let answer: (response: ServerResponse) => void;
 
   beforeEach(async () => {
     answer = (response) => response.end(JSON.stringify(keySetDocument()));
-    issuer = createServer((_req, response) => answer(response));
-    await new Promise<void>((resolve) => {
-      issuer.listen(0, "127.0.0.1", resolve);
-    });
+    issuer = await listen(createServer((_req, response) => answer(response)));
     rig = await startWith({
       "ingress.auth": "jwt",
-      "ingress.jwt.jwksUrl": `http://127.0.0.1:${(issuer.address() as AddressInfo).port}/keys`,
+      "ingress.jwt.jwksUrl": `${issuer.url}/keys`,
       "ingress.jwt.issuer": ISSUER,
       "ingress.jwt.audiences": [AUDIENCE],
       "ingress.authFailuresMax": 5,
@@ -195,8 +192,7 @@ describe("an ingress with JWT", () => {
   });
   afterEach(async () => {
     await rig.close();
-    issuer.closeAllConnections();
-    await new Promise((resolve) => issuer.close(resolve));
+    await issuer.close();
   });
 
   it("fetches the issuer's keys and lets its tokens in, with and without a body that is still coming", async () => {

@@ -8,6 +8,7 @@ import { FakeEngine, manifestOf, value } from "../../engine/testing/fake-engine.
 import type { HttpHandler } from "../../http/exchange.ts";
 import { HttpServer, type HttpServerOptions } from "../../http/http-server.ts";
 import { ReceiveBudget } from "../../http/receive-budget.ts";
+import { registration } from "../../partition/testing/partition-rig.ts";
 import type { IngressSettings } from "../ingress-settings.ts";
 import { createIngress } from "../ingress.ts";
 
@@ -117,6 +118,10 @@ export class IngressRig {
     return send(this.server.url + path, init);
   }
 
+  get(path: string): Promise<Answer> {
+    return this.request(path, { method: "GET" });
+  }
+
   lastInvoked(): string {
     const record = this.engine.proposed.findLast(({ kind }) => kind === "invoke");
     assert.ok(record?.kind === "invoke");
@@ -200,7 +205,7 @@ export function listenOptions(handler: HttpHandler): HttpServerOptions {
 export async function startEngine(): Promise<FakeEngine> {
   const engine = await FakeEngine.open();
   addHandlers(engine);
-  await register(engine);
+  assert.ok((await engine.propose(registration(DEPLOYMENT, "http://localhost:9080", manifest))).ok);
   return engine;
 }
 
@@ -219,19 +224,4 @@ function addHandlers({ handlers }: FakeEngine): void {
   handlers.set("Counter/add", ({ start }) => value(start.key));
   handlers.set("Counter/get", ({ start }) => value(start.key));
   handlers.set("Deploy/status", () => value("ok"));
-}
-
-async function register(engine: FakeEngine): Promise<void> {
-  const outcome = await engine.propose({
-    kind: "register-deployment",
-    id: DEPLOYMENT,
-    url: "http://localhost:9080",
-    manifest,
-    metadata: {},
-    headers: {},
-    force: false,
-    breaking: false,
-    dryRun: false,
-  });
-  assert.ok(outcome.ok);
 }

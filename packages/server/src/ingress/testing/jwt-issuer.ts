@@ -17,13 +17,15 @@ export const ISSUER = "https://issuer.test/";
 export const AUDIENCE = "holdfast";
 
 const rsaPair = (): Pair => generateKeyPairSync("rsa", { modulusLength: 2_048 });
+// Each takes a while to make, so the sizes of hashes share one.
+const [pkcs1, pss] = [rsaPair(), rsaPair()];
 const pairs: Readonly<Record<JwtAlgorithm, Pair>> = {
-  RS256: rsaPair(),
-  RS384: rsaPair(),
-  RS512: rsaPair(),
-  PS256: rsaPair(),
-  PS384: rsaPair(),
-  PS512: rsaPair(),
+  RS256: pkcs1,
+  RS384: pkcs1,
+  RS512: pkcs1,
+  PS256: pss,
+  PS384: pss,
+  PS512: pss,
   ES256: generateKeyPairSync("ec", { namedCurve: "P-256" }),
   ES384: generateKeyPairSync("ec", { namedCurve: "P-384" }),
   ES512: generateKeyPairSync("ec", { namedCurve: "P-521" }),

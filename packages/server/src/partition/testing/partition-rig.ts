@@ -189,57 +189,38 @@ export type RigOptions = Partial<ProcessorOptions> & {
 };
 
 export class PartitionRig {
-  readonly clock: VirtualClock;
-  readonly log: StagedLog;
-  readonly storeMemory: StoreMemory;
-  readonly processor: PartitionProcessor;
+  clock!: VirtualClock;
+  log!: StagedLog;
+  storeMemory!: StoreMemory;
+  processor!: PartitionProcessor;
   /** Effects for the invoker, in the order they were performed. */
   readonly performed: Effect[] = [];
   readonly failures: Error[] = [];
   readonly warnings: string[] = [];
   /** Runs when the processor calls `flush`. */
   onFlush: () => void = () => {};
-  /** Runs when the processor calls `send`. */
-  onSend: () => void = () => {};
-  #nextId = 1;
 
-  private constructor(parts: {
-    readonly clock: VirtualClock;
-    readonly log: StagedLog;
-    readonly storeMemory: StoreMemory;
-    readonly processor: PartitionProcessor;
-    readonly failures: Error[];
-    readonly warnings: string[];
-  }) {
-    this.clock = parts.clock;
-    this.log = parts.log;
-    this.storeMemory = parts.storeMemory;
-    this.processor = parts.processor;
-    this.failures = parts.failures;
-    this.warnings = parts.warnings;
-  }
+  #nextId = 1;
 
   /** Recovers a partition and starts it, with the rig's deployment registered. */
   static async open(options: RigOptions = {}): Promise<PartitionRig> {
-    const clock = (options.clock as VirtualClock | undefined) ?? new VirtualClock(START_TIME);
-    const log = await StagedLog.open(options.logMemory);
-    const storeMemory = options.storeMemory ?? new StoreMemory();
-    const failures: Error[] = [];
-    const warnings: string[] = [];
-    const processor = await PartitionProcessor.recover({
-      clock,
-      log,
-      store: await MemoryStore.open({ memory: storeMemory }),
+    const rig = new PartitionRig();
+    rig.clock = (options.clock as VirtualClock | undefined) ?? new VirtualClock(START_TIME);
+    rig.log = await StagedLog.open(options.logMemory);
+    rig.storeMemory = options.storeMemory ?? new StoreMemory();
+    rig.processor = await PartitionProcessor.recover({
+      clock: rig.clock,
+      log: rig.log,
+      store: await MemoryStore.open({ memory: rig.storeMemory }),
       settings: defaultFoldSettings,
       checkpoints: defaultCheckpointThresholds,
       batchBytesMax: 1024 * 1024,
       pendingBytesMax: 64 * 1024 * 1024,
       afterCrash: { crashesMax: 20, holdMs: 30_000 },
-      onFailed: (reason) => failures.push(reason),
-      onWarning: (message) => warnings.push(message),
+      onFailed: (reason) => rig.failures.push(reason),
+      onWarning: (message) => rig.warnings.push(message),
       ...options,
     });
-    const rig = new PartitionRig({ clock, log, storeMemory, processor, failures, warnings });
     await rig.#start(options);
     return rig;
   }
@@ -251,13 +232,28 @@ export class PartitionRig {
       {
         perform: (effect) => this.performed.push(effect),
         flush: () => this.onFlush(),
-        send: () => this.onSend(),
+        send: () => {},
       },
       wasCrash,
     );
     await whileStarting?.(this);
     await started;
     this.log.appended.length = 0;
+  }
+
+  /** Abandons the partition, and opens another on what is durable. */
+  reopen(options: RigOptions = {}): Promise<PartitionRig> {
+    this.processor.abandon();
+    const { clock, log, storeMemory } = this;
+    return PartitionRig.open({ clock, logMemory: log.memory, storeMemory, ...options });
+  }
+
+  status(id: string): string | undefined {
+    return this.processor.tables.invocations.get(id)?.status;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.processor.close();
   }
 
   /** A new invocation of `greeter/greet`, or of `counter/<key>/add`. */

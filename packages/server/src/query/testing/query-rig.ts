@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 
 import type { Servable } from "@holdfast/sdk";
-import { TemporaryDirectory } from "@holdfast/testkit";
+import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { loadConfig } from "../../server/config.ts";
 import { startServer, type RunningServer } from "../../server/server.ts";
@@ -83,13 +83,10 @@ export class QueryRig {
 
   /** Waits until an invocation has a status. */
   async until(id: string, status: string): Promise<void> {
-    const { tables } = this.server.engine;
-    for (let tries = 0; tries < 1_000; tries++) {
-      if (tables.invocations.get(id)?.status === status) return;
-      await new Promise((resolve) => {
-        setTimeout(resolve, 10);
-      });
-    }
-    assert.fail(`${id} did not become ${status}, it is ${tables.invocations.get(id)?.status}`);
+    const now = () => this.server.engine.tables.invocations.get(id)?.status;
+    await until(
+      () => now() === status,
+      () => `${id} is ${now()}, and not ${status}`,
+    );
   }
 }

@@ -50,25 +50,8 @@ const approval = workflow(
 
 export const worldServices: readonly Servable[] = [flow, counter, approval];
 
-export type World = {
-  readonly rig: QueryRig;
-  /** Ids of the invocations, by their fate. */
-  readonly ids: {
-    readonly success: string;
-    readonly failure: string;
-    readonly forwarding: string;
-    readonly running: string;
-    readonly suspended: string;
-    readonly backingOff: string;
-    readonly paused: string;
-    readonly scheduled: string;
-    readonly holding: string;
-    readonly queued: string;
-    readonly workflow: string;
-  };
-};
-
-export async function startWorld(t: Pick<TestContext, "after">): Promise<World> {
+/** `ids`: of the invocations, by their fate. */
+export async function startWorld(t: Pick<TestContext, "after">) {
   const rig = await QueryRig.start(t, worldServices, { "session.inactivityTimeout": "50ms" });
   const started = async (path: string, status: string, input: unknown = null): Promise<string> => {
     const id = await rig.send(path, input);
