@@ -18,8 +18,8 @@ import {
 import { jetstreamManager, type JetStreamManager } from "@nats-io/jetstream";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 
-import { logContract, sequence } from "../../storage/src/log/log.contract.ts";
-import { testEntryStore } from "../../storage/src/shared/entry-store.contract.ts";
+import { sequence } from "../../storage/src/log/log.contract.ts";
+import { leading, testSharedLogIn } from "../../storage/src/shared/entry-store.contract.ts";
 import { openNatsEntries } from "./nats-entries.ts";
 import { readAddress } from "./server-address.ts";
 
@@ -56,7 +56,6 @@ if (natsProgram() === undefined) {
       let servers: NatsServers;
       let client: NatsConnection;
       let manager: JetStreamManager;
-      let logs = 0;
 
       before(async () => {
         servers = await NatsServers.start(count);
@@ -68,32 +67,7 @@ if (natsProgram() === undefined) {
         await servers.stop();
       });
 
-      testEntryStore("NATS JetStream", async () => {
-        const url = servers.url(`entries${++logs}`);
-        return { open: () => openNatsEntries(url), dispose: async () => {} };
-      });
-
-      logContract(
-        "the shared log in NATS JetStream",
-        async () => {
-          const url = servers.url(`log${++logs}`);
-          const stores: EntryStore[] = [];
-          return {
-            open: async () => {
-              const store = await openNatsEntries(url);
-              stores.push(store);
-              return leading(store);
-            },
-            crash: async () => {},
-            fill: () => {},
-            free: () => {},
-            dispose: async () => {
-              for (const store of stores) await store.close();
-            },
-          };
-        },
-        { cannotFill: true },
-      );
+      testSharedLogIn("NATS JetStream", (name) => openNatsEntries(servers.url(name)));
 
       it("a log has as many copies as there are servers", async (t) => {
         await openFor(t, servers.url("copies"));
@@ -338,12 +312,6 @@ async function openFor(t: TestContext, url: string): Promise<EntryStore> {
   const store = await openNatsEntries(url);
   t.after(() => store.close());
   return store;
-}
-
-async function leading(store: EntryStore): Promise<SharedLog> {
-  const log = await SharedLog.open({ store, writer: "test", edition: 1 });
-  await log.lead();
-  return log;
 }
 
 function appendTo(log: SharedLog, bytes = 1_000): Promise<string> {

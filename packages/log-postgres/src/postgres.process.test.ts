@@ -1,12 +1,9 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it, test } from "node:test";
 
-import { SharedLog } from "@holdfast/storage/shared";
 import { postgresPrograms, PostgresServer, until } from "@holdfast/testkit";
-import { Client } from "pg";
 
-import { logContract } from "../../storage/src/log/log.contract.ts";
-import { testEntryStore } from "../../storage/src/shared/entry-store.contract.ts";
+import { leading, testSharedLogIn } from "../../storage/src/shared/entry-store.contract.ts";
 import { readAddress } from "./database-address.ts";
 import { openPostgresEntries } from "./postgres-entries.ts";
 
@@ -47,41 +44,13 @@ if (postgresPrograms() === undefined) {
 } else {
   describe("with a server of PostgreSQL", () => {
     let server: PostgresServer;
-    let count = 0;
 
     before(async () => {
       server = await PostgresServer.start();
     });
     after(() => server.stop());
 
-    testEntryStore("PostgreSQL", async () => {
-      const url = server.url(`entries${++count}`);
-      return { open: () => openPostgresEntries(url), dispose: async () => {} };
-    });
-
-    logContract(
-      "the shared log in PostgreSQL",
-      async () => {
-        const url = server.url(`log${++count}`);
-        const stores = [];
-        return {
-          open: async () => {
-            const store = await openPostgresEntries(url);
-            stores.push(store);
-            const log = await SharedLog.open({ store, writer: "test", edition: 1 });
-            await log.lead();
-            return log;
-          },
-          crash: async () => {},
-          fill: () => {},
-          free: () => {},
-          dispose: async () => {
-            for (const store of stores) await store.close();
-          },
-        };
-      },
-      { cannotFill: true },
-    );
+    testSharedLogIn("PostgreSQL", (name) => openPostgresEntries(server.url(name)));
 
     it("a database that takes no writes is not used", async () => {
       const url = server.url("ro");
@@ -141,8 +110,7 @@ if (postgresPrograms() === undefined) {
 
     it("appends go on when the server was killed and is back", async () => {
       const store = await openPostgresEntries(server.url("killed"));
-      const log = await SharedLog.open({ store, writer: "test", edition: 1 });
-      await log.lead();
+      const log = await leading(store);
       const append = () => log.append({ position: log.tail() + 1, payload: new Uint8Array(100) }, log.tail());
       assert.equal(await append(), "ok");
       const before = log.tail();
@@ -176,33 +144,6 @@ if (postgresPrograms() === undefined) {
         assert.equal(store.caution, caution);
         await store.close();
       }
-    });
-
-    it("an entry that only one of two databases has is not believed", async (t) => {
-      const primary = await PostgresServer.start({ settings: ["synchronous_standby_names='*'"] });
-      t.after(() => primary.kill());
-      const standby = await PostgresServer.startStandby(primary, {});
-      t.after(() => standby.kill());
-      const store = await openPostgresEntries(primary.url());
-      assert.equal(await store.put(1, Buffer.from("both")), "stored");
-      standby.signal("SIGSTOP");
-      const put = assert.rejects(store.put(2, Buffer.from("one")));
-      const client = new Client({ connectionString: primary.url() });
-      // Its server is killed below.
-      client.on("error", () => {});
-      await client.connect();
-      await until(async () => {
-        const waiting = "SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
-        return (await client.query(waiting)).rowCount === 1;
-      }, "the entry to wait for the standby");
-      await primary.kill();
-      await put;
-      // Its own disk has the entry, and shows it from now on. If this machine is lost as well, the entry is, too.
-      await primary.start();
-      await assert.rejects(openPostgresEntries(primary.url()), /standby does not answer/);
-      standby.signal("SIGCONT");
-      assert.equal((await until(() => store.read(1).catch(() => undefined)))?.length, 2);
-      await store.close();
     });
   });
 }

@@ -1,16 +1,14 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { chownSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { temporaryDirectory } from "@holdfast/testkit";
+import { Child, temporaryDirectory } from "@holdfast/testkit";
 
 import { DirectoryLockedError, lockDirectory } from "./directory-lock.ts";
 
 /** A process that takes the lock, collects its garbage, says so, and keeps it until it is killed. */
-async function holder(directory: string): Promise<{ pid: number; kill: () => Promise<void> }> {
+async function holder(directory: string): Promise<Child> {
   const program = `
     import { lockDirectory } from ${JSON.stringify(new URL("directory-lock.ts", import.meta.url).href)};
     await lockDirectory(${JSON.stringify(directory)});
@@ -21,40 +19,22 @@ async function holder(directory: string): Promise<{ pid: number; kill: () => Pro
     console.log("locked");
     setInterval(() => {}, 1000);
   `;
-  const child = spawn(process.execPath, ["--expose-gc", "--input-type=module", "-e", program], {
-    stdio: ["ignore", "pipe", "inherit"],
-  });
-  await once(child.stdout, "data");
-  return {
-    pid: child.pid ?? 0,
-    kill: async () => {
-      child.kill("SIGKILL");
-      await once(child, "exit");
-    },
-  };
+  const args = ["--expose-gc", "--input-type=module", "-e", program];
+  const child = new Child({ command: process.execPath, args });
+  await child.says(/^locked$/m);
+  return child;
 }
 
-test("a second process is refused and told who has the directory", async (t) => {
+test("a second process is refused and told who has the directory, until that one is killed", async (t) => {
   const directory = temporaryDirectory(t);
-  const first = await holder(directory);
-  try {
-    await assert.rejects(lockDirectory(directory), (error) => {
-      assert.ok(error instanceof DirectoryLockedError);
-      assert.equal(error.pid, first.pid);
-      assert.match(error.message, new RegExp(directory));
-      return true;
-    });
-  } finally {
-    await first.kill();
-  }
-});
-
-test("the lock of a process that was killed is free at once", async (t) => {
-  const directory = temporaryDirectory(t);
-  const first = await holder(directory);
+  await using first = await holder(directory);
+  await assert.rejects(lockDirectory(directory), {
+    name: "DirectoryLockedError",
+    pid: first.pid,
+    message: new RegExp(directory),
+  });
   await first.kill();
-  const lock = await lockDirectory(directory);
-  await lock.release();
+  await (await lockDirectory(directory)).release();
 });
 
 test("the same process cannot take it twice, and can after releasing it", async (t) => {

@@ -1,19 +1,16 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { crc32 } from "node:zlib";
 
 import { seededRandom } from "@holdfast/testkit";
 
 import { errorCode } from "./disk.ts";
 import { packGroup } from "./frame-group.ts";
-import { readBatches } from "./log-reader.ts";
 import { LogWriter } from "./log-writer.ts";
 import { sequence } from "./log.contract.ts";
 import type { LogBatch } from "./log.ts";
 import type { LogWriterOptions } from "./open-log-directory.ts";
 import { FaultDisk, STOPPED } from "./testing/fault-disk.ts";
-
-const DIRECTORY = "/log";
+import { newLab, readLog } from "./testing/log-lab.ts";
 
 /**
  * What may be in the log. Every payload that was ever handed over is unique, so one that comes back from an abandoned try
@@ -69,11 +66,7 @@ function openAndCheck(disk: FaultDisk, options: LogWriterOptions, ledger: Ledger
   const writer = LogWriter.open(options);
   const head = writer.segments[0]?.firstPosition ?? 1;
   assert.ok(head <= ledger.trimmed + 1, what);
-  const { segments, tail: to } = writer;
-  const found = [
-    ...readBatches({ disk, directory: DIRECTORY, crc32, segments, from: head, to, head: () => head }),
-  ];
-  const kept = found.filter(({ position }) => position > ledger.trimmed);
+  const kept = readLog(disk, writer).filter(({ position }) => position > ledger.trimmed);
   ledger.meet(kept, ledger.trimmed + 1, what);
   return writer;
 }
@@ -115,23 +108,12 @@ function untilStopped(step: () => void): void {
   }
 }
 
-function newDisk(
-  seed: number,
-  segmentBytes: number,
-): { disk: FaultDisk; options: LogWriterOptions; random: () => number } {
-  const random = seededRandom(seed);
-  const disk = new FaultDisk({ random });
-  const nonce = (): Uint8Array => Uint8Array.from({ length: 8 }, () => Math.floor(random() * 256));
-  const options = { disk, directory: DIRECTORY, segmentBytes, minimumTail: undefined, crc32, nonce };
-  return { disk, options, random };
-}
-
 describe("a log whose machine stops", () => {
   it("keeps every acknowledged batch and brings nothing back, over many power cuts at random moments", () => {
     let cutInOpen = 0;
     let cutInWork = 0;
     for (let seed = 1; seed <= 80; seed++) {
-      const { disk, options, random } = newDisk(seed, 1536 + 512 * (seed % 20));
+      const { disk, options, random } = newLab(seed, 1536 + 512 * (seed % 20));
       const ledger = new Ledger();
       for (let life = 0; life < 12; life++) {
         const what = `seed ${seed}, life ${life}`;
@@ -153,14 +135,14 @@ describe("a log whose machine stops", () => {
 
   it("keeps its promises when it stops within any one call to the disk, while working or while opening", () => {
     const script = (writer: LogWriter, ledger: Ledger): void => work(writer, ledger, seededRandom(9), 25);
-    const rehearsal = newDisk(1, 4096);
+    const rehearsal = newLab(1, 4096);
     script(openAndCheck(rehearsal.disk, rehearsal.options, new Ledger(), "rehearsal"), new Ledger());
     const operations = rehearsal.disk.operations;
     assert.ok(operations > 50);
 
     for (let stop = 1; stop <= operations; stop++) {
       for (let again = 1; again <= 9; again += 3) {
-        const { disk, options, random } = newDisk(stop * 100 + again, 4096);
+        const { disk, options, random } = newLab(stop * 100 + again, 4096);
         const ledger = new Ledger();
         disk.stopAfter(stop);
         untilStopped(() => script(openAndCheck(disk, options, ledger, "first life"), ledger));
@@ -178,7 +160,7 @@ describe("a log whose machine stops", () => {
   it("keeps its promises when the disk also fills up and syncs fail", () => {
     let fulls = 0;
     for (let seed = 1; seed <= 80; seed++) {
-      const { disk, options, random } = newDisk(seed, 4096);
+      const { disk, options, random } = newLab(seed, 4096);
       const ledger = new Ledger();
       for (let life = 0; life < 8; life++) {
         disk.setCapacity(Number.POSITIVE_INFINITY);

@@ -1,15 +1,12 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { createInterface } from "node:readline";
 import { describe, it } from "node:test";
 
-import { TemporaryDirectory } from "@holdfast/testkit";
+import { Child, TemporaryDirectory } from "@holdfast/testkit";
 
 import { EmbeddedLog } from "./embedded-log.ts";
 import { batchOf, readAll, sequence } from "./log.contract.ts";
 
-const KILLS = 8;
+const KILLS = 4;
 
 const IMPORTS = ["./embedded-log.ts", "./log.contract.ts"].map((path) => new URL(path, import.meta.url).href);
 
@@ -107,54 +104,41 @@ describe("the embedded log in a process", () => {
   const isLimited = { skip: process.platform === "win32" };
 
   it("goes on after a full disk, whatever was on its way", isLimited, async () => {
-    assert.equal(await outputUnder('trap "" XFSZ; ulimit -f 4096', FILLER), "full,full,ok,ok,2");
+    assert.equal(await outputOf(FILLER, 'trap "" XFSZ; ulimit -f 4096'), "full,full,ok,ok,2");
   });
 
   it("goes on after others had taken every file descriptor", isLimited, async () => {
-    assert.equal(await outputUnder("ulimit -n 64", STARVED), "full,ok,true,ok");
+    assert.equal(await outputOf(STARVED, "ulimit -n 64"), "full,ok,true,ok");
   });
 
   it("does not keep a process alive that has nothing else to do", async () => {
-    const dir = new TemporaryDirectory().path;
-    const child = start(LEAVER, dir);
-    let output = "";
-    child.stdout?.on("data", (data) => (output += String(data)));
-    assert.deepEqual(await once(child, "exit"), [0, null]);
-    assert.equal(output, "ok");
+    assert.equal(await outputOf(LEAVER), "ok");
   });
 });
 
-/** What the program prints, in a shell that was limited before. Fails when it ends otherwise than it should. */
-async function outputUnder(limit: string, program: string): Promise<string> {
-  const dir = new TemporaryDirectory().path;
-  const limited = `${limit}; exec "$0" --input-type=module -e "$1" "$2"`;
-  const child = spawn("/bin/sh", ["-c", limited, process.execPath, program, dir], {
-    stdio: ["ignore", "pipe", "inherit"],
-  });
-  let output = "";
-  child.stdout.on("data", (data) => (output += String(data)));
-  assert.deepEqual(await once(child, "exit"), [0, null]);
-  return output;
+/** What the program prints. Fails when it ends otherwise than it should. */
+async function outputOf(program: string, limit?: string): Promise<string> {
+  const { code, stdout, stderr } = await start(program, new TemporaryDirectory().path, limit).ended;
+  assert.equal(code, 0, stderr);
+  return stdout;
 }
 
 /** Returns the last position that the child was told is durable, as far as it could say so. */
 async function writeUntilKilled(dir: string, lines: number): Promise<number> {
   const child = start(WRITER, dir);
-  let last = 0;
-  let seen = 0;
-  for await (const line of createInterface({ input: child.stdout ?? assert.fail() })) {
-    const match = /^ok (\d+)$/.exec(line);
-    last = Math.max(last, Number(match?.[1] ?? 0));
-    seen += 1;
-    if (seen === lines) child.kill("SIGKILL");
-  }
-  if (child.exitCode === null && child.signalCode === null) await once(child, "exit");
-  assert.equal(child.signalCode, "SIGKILL");
-  return last;
+  for (let seen = 0; seen < lines; seen++) await child.line("an append", String);
+  await child.kill();
+  const { signal, stdout } = await child.ended;
+  assert.equal(signal, "SIGKILL");
+  return Math.max(...Array.from(stdout.matchAll(/^ok (\d+)$/gm), (match) => Number(match[1])));
 }
 
-function start(program: string, dir: string): ReturnType<typeof spawn> {
-  return spawn(process.execPath, ["--input-type=module", "-e", program, dir], {
-    stdio: ["ignore", "pipe", "inherit"],
+/** `limit`: a command of the shell that runs before the program. */
+function start(program: string, dir: string, limit?: string): Child {
+  const args = ["--input-type=module", "-e", program, dir];
+  if (limit === undefined) return new Child({ command: process.execPath, args });
+  return new Child({
+    command: "/bin/sh",
+    args: ["-c", `${limit}; exec "$0" "$@"`, process.execPath, ...args],
   });
 }

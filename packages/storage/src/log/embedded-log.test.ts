@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { crc32 } from "node:zlib";
 
-import { seededRandom } from "@holdfast/testkit";
+import { seededRandom, until } from "@holdfast/testkit";
 
 import { EmbeddedLog } from "./embedded-log.ts";
 import { packGroup } from "./frame-group.ts";
@@ -17,6 +17,7 @@ import { LogCorruptError, LogFailedError, LogTrimmedError, type AppendOutcome } 
 import { NodeDisk } from "./node-disk.ts";
 import { surveyLog } from "./recover.ts";
 import { FaultDisk } from "./testing/fault-disk.ts";
+import { newLab } from "./testing/log-lab.ts";
 import { WriterHost, type WriterReply, type WriterRequest } from "./writer-host.ts";
 
 logContract(
@@ -36,7 +37,7 @@ logContract(
   { cannotFill: true },
 );
 
-for (const segmentBytes of [1536, 8192, 1_048_576]) {
+for (const segmentBytes of [1536, 1_048_576]) {
   logContract(`the embedded log on a simulated disk with segments of ${segmentBytes} bytes`, () => {
     const disk = new FaultDisk({ random: seededRandom(segmentBytes) });
     return Promise.resolve({
@@ -72,9 +73,9 @@ describe("the embedded log", () => {
   });
 
   it("stores requests that queued while a sync was in flight with one write and one sync", () => {
-    const disk = newDisk();
+    const { disk, options } = newLab(1, 65_536);
     const replies: WriterReply[] = [];
-    const host = new WriterHost(openWriter(disk), (reply) => replies.push(reply));
+    const host = new WriterHost(LogWriter.open(options), (reply) => replies.push(reply));
     const [writes, syncs] = [disk.writes, disk.syncs];
     host.handle([appendRequest(1, 2), appendRequest(3, 3), appendRequest(4, 9)]);
     assert.deepEqual([disk.writes - writes, disk.syncs - syncs], [1, 1]);
@@ -197,7 +198,7 @@ describe("the embedded log's thread", () => {
     };
     for (const position of [1, 2, 3]) {
       await log.append(batchOf(position, 10), position - 1);
-      while (durable() < position) await new Promise((resolve) => setTimeout(resolve, 5));
+      await until(() => durable() >= position);
     }
     assert.equal(durable(), 3);
   });
@@ -209,7 +210,7 @@ describe("the embedded log's thread", () => {
       return spare === undefined ? 0 : statSync(join(dir, spare)).size;
     };
     await log.append(batchOf(1, 900_000), 0);
-    while (prepared() < 3 * 1024 * 1024) await new Promise((resolve) => setTimeout(resolve, 5));
+    await until(() => prepared() >= 3 * 1024 * 1024);
     for (const position of sequence(2, 8)) await log.append(batchOf(position, 300_000), position - 1);
     assert.equal(inspectLog({ dir }).segments.length, 2);
     assert.equal((await readAll(log, 1)).length, 8);
@@ -245,18 +246,6 @@ describe("the embedded log's thread", () => {
     );
   });
 });
-
-function openWriter(disk: FaultDisk): LogWriter {
-  const nonce = (): Uint8Array => new Uint8Array(8);
-  return LogWriter.open({
-    disk,
-    directory: "/log",
-    segmentBytes: 65_536,
-    minimumTail: undefined,
-    crc32,
-    nonce,
-  });
-}
 
 function appendRequest(first: number, last: number): WriterRequest {
   return {

@@ -17,6 +17,8 @@ import {
 
 const NONCE = Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8);
 
+const THIRD: FrameHeader = { kind: "batch", position: 3, epoch: 1, durable: 2, payloadBytes: 0 };
+
 const header = fc.record<FrameHeader>({
   kind: fc.constantFrom("batch", "seal"),
   position: fc.maxSafeNat(),
@@ -101,20 +103,14 @@ describe("a frame", () => {
   });
 
   it("cut off anywhere is torn", () => {
-    const bytes = encode(
-      { kind: "batch", position: 3, epoch: 1, durable: 2, payloadBytes: 0 },
-      new Uint8Array(700),
-    );
+    const bytes = encode(THIRD, new Uint8Array(700));
     for (let length = 0; length < FRAME_HEADER_BYTES + 700 + 4; length++) {
       assert.equal(decodeFrame(bytes.subarray(0, length), 0, NONCE, crc32).kind, "torn");
     }
   });
 
   it("of another segment is foreign, however intact", () => {
-    const bytes = encode(
-      { kind: "batch", position: 3, epoch: 1, durable: 2, payloadBytes: 0 },
-      new Uint8Array(7),
-    );
+    const bytes = encode(THIRD, new Uint8Array(7));
     assert.equal(decodeFrame(bytes, 0, NONCE.toReversed(), crc32).kind, "foreign");
   });
 
@@ -123,10 +119,7 @@ describe("a frame", () => {
       [4, 2],
       [5, 9],
     ] as const) {
-      const bytes = encode(
-        { kind: "batch", position: 3, epoch: 1, durable: 2, payloadBytes: 0 },
-        new Uint8Array(7),
-      );
+      const bytes = encode(THIRD, new Uint8Array(7));
       bytes[at] = value;
       new DataView(bytes.buffer).setUint32(60, crc32(bytes.subarray(0, 60)), true);
       const version = at === 4 ? 2 : 1;
@@ -135,10 +128,7 @@ describe("a frame", () => {
   });
 
   it("that claims to be longer than what is there is torn before anything is allocated for it", () => {
-    const bytes = encode(
-      { kind: "batch", position: 3, epoch: 1, durable: 2, payloadBytes: 0 },
-      new Uint8Array(7),
-    );
+    const bytes = encode(THIRD, new Uint8Array(7));
     const view = new DataView(bytes.buffer);
     for (const length of [8, 444, 445, 0x4000_0000, 0xffff_ffff]) {
       view.setUint32(8, length, true);
@@ -149,10 +139,7 @@ describe("a frame", () => {
 
   it("with a number that JavaScript cannot hold is torn", () => {
     for (const field of [16, 24, 32]) {
-      const bytes = encode(
-        { kind: "batch", position: 3, epoch: 1, durable: 2, payloadBytes: 0 },
-        new Uint8Array(7),
-      );
+      const bytes = encode(THIRD, new Uint8Array(7));
       new DataView(bytes.buffer).setUint32(field + 4, 0x0020_0000, true);
       new DataView(bytes.buffer).setUint32(60, crc32(bytes.subarray(0, 60)), true);
       assert.equal(decodeFrame(bytes, 0, NONCE, crc32).kind, "torn");

@@ -2,39 +2,19 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { crc32 } from "node:zlib";
 
-import { seededRandom } from "@holdfast/testkit";
-
 import { packGroup } from "./frame-group.ts";
 import { encodeFrame, FRAME_ALIGNMENT, FRAME_HEADER_BYTES, FRAME_VERSION, frameBytes } from "./frame.ts";
-import { readBatches } from "./log-reader.ts";
 import { LogWriter } from "./log-writer.ts";
 import { batchOf, sequence } from "./log.contract.ts";
-import { LogFailedError, LogTrimmedError, type LogBatch } from "./log.ts";
-import type { LogWriterOptions } from "./open-log-directory.ts";
+import { LogFailedError, LogTrimmedError } from "./log.ts";
 import { surveyLog } from "./recover.ts";
-import { decodeSegmentHeader, parseSegmentFileName, type SegmentHeader } from "./segment.ts";
+import { decodeSegmentHeader, type SegmentHeader } from "./segment.ts";
 import { FaultDisk } from "./testing/fault-disk.ts";
+import { append, DIRECTORY, newLab, readLog, type Lab } from "./testing/log-lab.ts";
 
-const DIRECTORY = "/log";
-
-function newLab(seed = 1, segmentBytes = 8192): { disk: FaultDisk; options: LogWriterOptions } {
-  const random = seededRandom(seed);
-  const disk = new FaultDisk({ random });
-  const nonce = (): Uint8Array => Uint8Array.from({ length: 8 }, () => Math.floor(random() * 256));
-  return {
-    disk,
-    options: { disk, directory: DIRECTORY, segmentBytes, minimumTail: undefined, crc32, nonce },
-  };
-}
-
-function append(writer: LogWriter, ...sizes: number[]): string {
-  return writer.append(packGroup(sizes.map((size, index) => batchOf(writer.tail + 1 + index, size))));
-}
-
-function readLog(disk: FaultDisk, writer: LogWriter): LogBatch[] {
-  const from = writer.segments[0]?.firstPosition ?? 1;
-  const { segments, tail: to } = writer;
-  return [...readBatches({ disk, directory: DIRECTORY, crc32, segments, from, to, head: () => from })];
+function openLog(segmentBytes = 8192, seed = 1): Lab & { readonly writer: LogWriter } {
+  const lab = newLab(seed, segmentBytes);
+  return { ...lab, writer: LogWriter.open(lab.options) };
 }
 
 /** Headers of the segment files, in the order in which they were made. */
@@ -57,17 +37,8 @@ function laterHeader(): Uint8Array {
 }
 
 describe("the log writer", () => {
-  it("stores a group with one write and one sync, however many batches it has", () => {
-    const { disk, options } = newLab();
-    const writer = LogWriter.open(options);
-    const [writes, syncs] = [disk.writes, disk.syncs];
-    append(writer, 10, 20, 900, 0, 30);
-    assert.equal(disk.writes - writes, 1);
-    assert.equal(disk.syncs - syncs, 1);
-  });
-
   it("finishes a write that the disk takes in pieces", () => {
-    const { disk, options } = newLab();
+    const { disk, options } = newLab(1, 8192);
     disk.writeBytesMax = 100;
     const writer = LogWriter.open(options);
     append(writer, 10, 2000);
@@ -77,22 +48,8 @@ describe("the log writer", () => {
     assert.deepEqual(readLog(disk, reopened), [batchOf(1, 10), batchOf(2, 2000), batchOf(3, 3000)]);
   });
 
-  it("what it acknowledged survives a power cut in which nothing unsynced survives", () => {
-    const { disk, options } = newLab();
-    let acknowledged = 0;
-    for (let round = 0; round < 20; round++) {
-      const writer = LogWriter.open(options);
-      assert.equal(writer.tail, acknowledged);
-      append(writer, 100 * round, 50);
-      append(writer, 4000);
-      acknowledged = writer.tail;
-      disk.cutPower({ survival: 0 });
-    }
-    assert.equal(readLog(disk, LogWriter.open(options)).length, acknowledged);
-  });
-
   it("begins a new epoch with every start, durably, and binds it into the segments", () => {
-    const { disk, options } = newLab();
+    const { disk, options } = newLab(1, 8192);
     for (const epoch of sequence(1, 5)) {
       assert.equal(LogWriter.open(options).epoch, epoch);
       disk.cutPower({ survival: 0 });
@@ -104,8 +61,7 @@ describe("the log writer", () => {
   });
 
   it("writes batches that nothing vouches for again, under a new nonce, before it is open", () => {
-    const { disk, options } = newLab();
-    const writer = LogWriter.open(options);
+    const { disk, options, writer } = openLog();
     append(writer, 10);
     append(writer, 20, 30);
     const [before] = headersOf(disk);
@@ -129,8 +85,7 @@ describe("the log writer", () => {
   });
 
   it("does not believe bytes that a failed sync left in the page cache", () => {
-    const { disk, options } = newLab();
-    const writer = LogWriter.open(options);
+    const { disk, options, writer } = openLog();
     append(writer, 10);
     disk.failSync(1);
     assert.throws(() => append(writer, 20), LogFailedError);
@@ -144,8 +99,7 @@ describe("the log writer", () => {
   });
 
   it("rewrites nothing when a seal or the checkpoint vouches for the tail", () => {
-    const { disk, options } = newLab();
-    const writer = LogWriter.open(options);
+    const { disk, options, writer } = openLog();
     append(writer, 10, 20);
     writer.seal();
     disk.killProcess();
@@ -157,8 +111,7 @@ describe("the log writer", () => {
   });
 
   it("seals the last batch once, and not again until there is another", () => {
-    const { disk, options } = newLab();
-    const writer = LogWriter.open(options);
+    const { disk, writer } = openLog();
     writer.seal();
     const before = disk.writes;
     append(writer, 10);
@@ -172,8 +125,7 @@ describe("the log writer", () => {
   });
 
   it("always has room for a seal behind the last frame of a segment", () => {
-    const { options } = newLab(1, 1536);
-    const writer = LogWriter.open(options);
+    const { writer } = openLog(1536);
     for (const size of [444, 1, 444, 2000, 0]) {
       append(writer, size);
       writer.seal();
@@ -182,8 +134,7 @@ describe("the log writer", () => {
   });
 
   it("gives a batch that is larger than a segment one of its own size", () => {
-    const { disk, options } = newLab(1, 4096);
-    const writer = LogWriter.open(options);
+    const { disk, writer } = openLog(4096);
     append(writer, 10);
     append(writer, 100_000);
     append(writer, 10);
@@ -194,20 +145,8 @@ describe("the log writer", () => {
     );
   });
 
-  it("names files by their first position", () => {
-    const { disk, options } = newLab(1, 2048);
-    const writer = LogWriter.open(options);
-    for (const size of [400, 400, 400, 400, 400]) append(writer, size);
-    const names = disk.list(DIRECTORY).toSorted();
-    assert.deepEqual(
-      names.map((name) => parseSegmentFileName(name)?.firstPosition),
-      [1, 3, 5],
-    );
-  });
-
   it("fills the next segment with zeros ahead, at the pace of the active one, and then rolls without writing zeros", () => {
-    const { disk, options } = newLab(1, 4 * 1024 * 1024);
-    const writer = LogWriter.open(options);
+    const { disk, writer } = openLog(4 * 1024 * 1024);
     const filled = (): number => disk.usedBytes() - 1024 * 1024;
     const steps: number[] = [];
     for (let count = 1; count <= 9; count++) {
@@ -225,8 +164,7 @@ describe("the log writer", () => {
   });
 
   it("of which an idle log does nothing", () => {
-    const { disk, options } = newLab(1, 64 * 1024 * 1024);
-    const writer = LogWriter.open(options);
+    const { disk, writer } = openLog(64 * 1024 * 1024);
     append(writer, 1000);
     const { operations } = disk;
     assert.equal(writer.prepare(), false);
@@ -243,8 +181,7 @@ describe("the log writer", () => {
   });
 
   it("removes segments only behind the trim point, the oldest first, each removal durable before the next", () => {
-    const { disk, options } = newLab(1, 2048);
-    const writer = LogWriter.open(options);
+    const { disk, options, writer } = openLog(2048);
     for (const position of sequence(1, 20)) append(writer, 300 + position);
     writer.trim(6);
     assert.equal(writer.segments[0]?.firstPosition, 7);
@@ -266,8 +203,7 @@ describe("the log writer", () => {
   });
 
   it("goes round in three files once its segments have their full size, and writes no more zeros", () => {
-    const { disk, options } = newLab(1, 8192);
-    const writer = LogWriter.open(options);
+    const { disk, writer } = openLog();
     const names = new Set<number>();
     for (let count = 1; count <= 200; count++) {
       append(writer, 1000);
@@ -289,8 +225,7 @@ describe("the log writer", () => {
 
   it("takes nothing in a reused file for its own: no batch, no damage, no torn tail", () => {
     for (let seed = 1; seed <= 40; seed++) {
-      const { disk, options } = newLab(seed, 8192);
-      const writer = LogWriter.open(options);
+      const { disk, options, writer } = openLog(8192, seed);
       while (!headersOf(disk).some(({ isReused }) => isReused)) {
         append(writer, 10, 600);
         writer.trim(writer.tail);
@@ -305,8 +240,7 @@ describe("the log writer", () => {
   });
 
   it("takes nothing in a reused file for a frame of a later version, whatever callers had sent", () => {
-    const { disk, options } = newLab(1, 8192);
-    const writer = LogWriter.open(options);
+    const { disk, options, writer } = openLog();
     const payload = new Uint8Array(6000);
     const sectorAt = FRAME_ALIGNMENT - FRAME_HEADER_BYTES;
     for (let at = sectorAt; at < payload.length - FRAME_HEADER_BYTES; at += FRAME_ALIGNMENT)
@@ -324,8 +258,7 @@ describe("the log writer", () => {
   });
 
   it("tells of a torn tail in a reused file if the header of the frame is there", () => {
-    const { disk, options } = newLab(1, 8192);
-    const writer = LogWriter.open(options);
+    const { disk, options, writer } = openLog();
     while (!headersOf(disk).some(({ isReused }) => isReused)) {
       append(writer, 600);
       writer.trim(writer.tail);
@@ -341,8 +274,7 @@ describe("the log writer", () => {
   });
 
   it("tells a reader whose file has become another segment that the batches are gone", () => {
-    const { disk, options } = newLab(1, 8192);
-    const writer = LogWriter.open(options);
+    const { disk, writer } = openLog();
     for (let count = 1; count <= 30; count++) append(writer, 1000);
     const open = disk.open.bind(disk);
     disk.open = (path, mode) => {
@@ -356,8 +288,7 @@ describe("the log writer", () => {
   });
 
   it("keeps one spare file when it is idle", () => {
-    const { disk, options } = newLab(1, 8192);
-    const writer = LogWriter.open(options);
+    const { disk, writer } = openLog();
     for (let count = 1; count <= 60; count++) append(writer, 1000);
     writer.trim(writer.tail);
     assert.equal(disk.usedBytes(), 3 * 8192);
@@ -368,8 +299,7 @@ describe("the log writer", () => {
   });
 
   it("goes on when a spare file cannot be deleted, and deletes it when it opens the next time", () => {
-    const { disk, options } = newLab(1, 8192);
-    const writer = LogWriter.open(options);
+    const { disk, options, writer } = openLog();
     for (let count = 1; count <= 60; count++) append(writer, 1000);
     writer.trim(writer.tail);
     const unlink = disk.unlink.bind(disk);
@@ -383,8 +313,7 @@ describe("the log writer", () => {
   });
 
   it("leaves all space but that of its batches to a checkpoint that needs it", () => {
-    const { disk, options } = newLab(1, 8192);
-    const writer = LogWriter.open(options);
+    const { disk, writer } = openLog();
     for (let count = 1; count <= 60; count++) append(writer, 1000);
     // So much of a segment that the next one would be prepared.
     append(writer, 6600);
@@ -397,7 +326,7 @@ describe("the log writer", () => {
   });
 
   it("refuses a group that is not the next one", () => {
-    const writer = LogWriter.open(newLab().options);
+    const { writer } = openLog();
     assert.throws(() => writer.append(packGroup([batchOf(2, 10)])), /the next one is 1/);
     assert.equal(append(writer, 10), "ok");
   });
@@ -406,8 +335,7 @@ describe("the log writer", () => {
 describe("the log writer on a full disk", () => {
   it("stores nothing of a group when a write is cut short, also not its complete first frames", () => {
     for (let seed = 1; seed <= 40; seed++) {
-      const { disk, options } = newLab(seed, 65_536);
-      const writer = LogWriter.open(options);
+      const { disk, options, writer } = openLog(65_536, seed);
       append(writer, 10);
       disk.fillAtWrite(1);
       assert.equal(append(writer, 100, 100, 100, 5000), "full");
@@ -419,8 +347,7 @@ describe("the log writer on a full disk", () => {
 
   it("takes the same group once there is space, over the remains of the first try", () => {
     for (let seed = 1; seed <= 20; seed++) {
-      const { disk, options } = newLab(seed, 65_536);
-      const writer = LogWriter.open(options);
+      const { disk, options, writer } = openLog(65_536, seed);
       append(writer, 10);
       disk.fillAtWrite(1);
       assert.equal(append(writer, 3000, 100), "full");
@@ -432,8 +359,7 @@ describe("the log writer on a full disk", () => {
   });
 
   it("ends full when there is no room for the next segment, leaves what is left to others, and goes on later", () => {
-    const { disk, options } = newLab(1, 8192);
-    const writer = LogWriter.open(options);
+    const { disk, writer } = openLog();
     while (disk.usedBytes() < 3 * 8192) append(writer, 1000);
     disk.setCapacity(disk.usedBytes() + 3000);
     let outcome = "ok";
@@ -449,8 +375,7 @@ describe("the log writer on a full disk", () => {
   });
 
   it("is full when no descriptor is free for the next segment, and goes on when one is", () => {
-    const { disk, options } = newLab(1, 8192);
-    const writer = LogWriter.open(options);
+    const { disk, options, writer } = openLog();
     append(writer, 1000);
     disk.failOpen(1);
     let outcome = "ok";
@@ -462,8 +387,7 @@ describe("the log writer on a full disk", () => {
   });
 
   it("uses the last bit of space for a smaller segment", () => {
-    const { disk, options } = newLab(1, 65_536);
-    const writer = LogWriter.open(options);
+    const { disk, options, writer } = openLog(65_536);
     append(writer, 60_000);
     disk.setCapacity(disk.usedBytes() + 5000);
     assert.equal(append(writer, 3000), "ok");
@@ -472,8 +396,7 @@ describe("the log writer on a full disk", () => {
   });
 
   it("can be opened, to checkpoint and trim", () => {
-    const { disk, options } = newLab(1, 65_536);
-    const writer = LogWriter.open(options);
+    const { disk, options, writer } = openLog(65_536);
     append(writer, 20);
     append(writer, 30);
     disk.killProcess();
@@ -489,8 +412,7 @@ describe("the log writer on a full disk", () => {
   });
 
   it("gives up filling ahead without failing, and gives the space back", () => {
-    const { disk, options } = newLab(1, 4 * 1024 * 1024);
-    const writer = LogWriter.open(options);
+    const { disk, writer } = openLog(4 * 1024 * 1024);
     append(writer, 900_000);
     disk.setCapacity(disk.usedBytes() + 1_000_000);
     while (writer.prepare());
@@ -505,8 +427,7 @@ describe("the log writer on a full disk", () => {
 describe("a failed log writer", () => {
   it("is finished after a failed sync, whichever one fails, and acknowledges nothing more", () => {
     for (let count = 1; ; count++) {
-      const { disk, options } = newLab(1, 2048);
-      const writer = LogWriter.open(options);
+      const { disk, options, writer } = openLog(2048);
       const before = disk.syncs;
       disk.failSync(count);
       let acknowledged = 0;

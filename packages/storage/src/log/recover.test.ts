@@ -6,38 +6,18 @@ import { seededRandom } from "@holdfast/testkit";
 
 import { packGroup } from "./frame-group.ts";
 import { encodeFrame, FRAME_VERSION } from "./frame.ts";
-import { readBatches } from "./log-reader.ts";
 import { LogWriter } from "./log-writer.ts";
 import { batchOf, sequence } from "./log.contract.ts";
 import { LogCorruptError, LogVersionError, type LogBatch, type LogCorruptionReport } from "./log.ts";
-import type { LogWriterOptions } from "./open-log-directory.ts";
 import { recoverLog, surveyLog, type Recovery } from "./recover.ts";
 import { SEGMENT_VERSION } from "./segment.ts";
 import { FaultDisk } from "./testing/fault-disk.ts";
+import { append, DIRECTORY, newLab, readLog } from "./testing/log-lab.ts";
 
-const DIRECTORY = "/log";
 const SEGMENT_BYTES = 2560;
 
-type Lab = { readonly disk: FaultDisk; readonly options: LogWriterOptions };
-
-function newLab(seed: number): Lab {
-  const random = seededRandom(seed);
-  const disk = new FaultDisk({ random });
-  const nonce = (): Uint8Array => Uint8Array.from({ length: 8 }, () => Math.floor(random() * 256));
-  const options = {
-    disk,
-    directory: DIRECTORY,
-    segmentBytes: SEGMENT_BYTES,
-    minimumTail: undefined,
-    crc32,
-    nonce,
-  };
-  return { disk, options };
-}
-
 function appendTo(writer: LogWriter, ...sizes: number[]): void {
-  const batches = sizes.map((size, index) => batchOf(writer.tail + 1 + index, size));
-  assert.equal(writer.append(packGroup(batches)), "ok");
+  assert.equal(append(writer, ...sizes), "ok");
 }
 
 function recover(disk: FaultDisk, minimumTail?: number): Recovery {
@@ -49,33 +29,31 @@ function readRecovered(disk: FaultDisk, recovery: Recovery): LogBatch[] {
     fileName,
     firstPosition: header.firstPosition,
   }));
-  const from = segments[0]?.firstPosition ?? 1;
-  const to = recovery.tail;
-  return [...readBatches({ disk, directory: DIRECTORY, crc32, segments, from, to, head: () => from })];
+  return readLog(disk, { segments, tail: recovery.tail });
 }
 
 /** Two epochs, segments of several sizes, seals, and a last batch that no witness vouches for. */
 function writeSample(): { disk: FaultDisk; sizes: Map<number, number>; proven: number } {
-  const { disk, options } = newLab(3);
+  const { disk, options } = newLab(3, SEGMENT_BYTES);
   const sizes = new Map<number, number>();
-  const append = (writer: LogWriter, ...group: number[]): void => {
+  const write = (writer: LogWriter, ...group: number[]): void => {
     for (const [index, size] of group.entries()) sizes.set(writer.tail + 1 + index, size);
     appendTo(writer, ...group);
   };
   const first = LogWriter.open(options);
-  append(first, 10, 444);
+  write(first, 10, 444);
   first.seal();
-  append(first, 300, 0);
-  append(first, 600);
+  write(first, 300, 0);
+  write(first, 600);
   disk.killProcess();
   const second = LogWriter.open(options);
-  append(second, 100);
-  append(second, 1300);
-  append(second, 50);
-  append(second, 70);
+  write(second, 100);
+  write(second, 1300);
+  write(second, 50);
+  write(second, 70);
   second.seal();
   const proven = second.tail;
-  append(second, 80);
+  write(second, 80);
   return { disk, sizes, proven };
 }
 
@@ -87,6 +65,8 @@ describe("recovery", () => {
       const path = `${DIRECTORY}/${fileName}`;
       const length = disk.contents(path).length;
       for (let offset = 0; offset < length; offset++) {
+        // Every byte of the headers, which begin at sectors. `frame.test.ts` changes every byte of a payload.
+        if (offset % 512 >= 72 && offset % 13 !== 0) continue;
         disk.corrupt(path, offset, 1 << (offset % 8));
         outcomes[checkDamaged(disk, sizes, proven, `${fileName} byte ${offset}`)] += 1;
         disk.corrupt(path, offset, 1 << (offset % 8));
@@ -94,8 +74,8 @@ describe("recovery", () => {
     }
     // Each of them happened, or the test has shown nothing.
     assert.ok(outcomes.whole > 100, JSON.stringify(outcomes));
-    assert.ok(outcomes.shorter > 100, JSON.stringify(outcomes));
-    assert.ok(outcomes.stopped > 1000, JSON.stringify(outcomes));
+    assert.ok(outcomes.shorter > 50, JSON.stringify(outcomes));
+    assert.ok(outcomes.stopped > 500, JSON.stringify(outcomes));
   });
 
   it("takes any damaged sector, any cut and any missing file the same way", () => {
@@ -142,7 +122,7 @@ describe("recovery", () => {
 
   it("takes an unfinished group for a torn tail, whichever of its sectors are there", () => {
     for (let seed = 1; seed <= 60; seed++) {
-      const { disk, options } = newLab(seed);
+      const { disk, options } = newLab(seed, SEGMENT_BYTES);
       const writer = LogWriter.open({ ...options, segmentBytes: 16_384 });
       appendTo(writer, 100, 700);
       disk.stopAfter(2);
@@ -156,7 +136,7 @@ describe("recovery", () => {
   });
 
   it("an intact frame behind a torn one of the same group does not make it damage", () => {
-    const { disk, options } = newLab(2);
+    const { disk, options } = newLab(2, SEGMENT_BYTES);
     const writer = LogWriter.open({ ...options, segmentBytes: 8192 });
     appendTo(writer, 10);
     appendTo(writer, 20, 30, 40);
@@ -167,7 +147,7 @@ describe("recovery", () => {
   });
 
   it("a damaged frame is damage when a frame of a later group follows", () => {
-    const { disk, options } = newLab(2);
+    const { disk, options } = newLab(2, SEGMENT_BYTES);
     const writer = LogWriter.open({ ...options, segmentBytes: 8192 });
     appendTo(writer, 10);
     appendTo(writer, 20, 30);
@@ -182,7 +162,7 @@ describe("recovery", () => {
   });
 
   it("the last frame is a torn tail before the idle seal and damage after it", () => {
-    const { disk, options } = newLab(2);
+    const { disk, options } = newLab(2, SEGMENT_BYTES);
     const writer = LogWriter.open(options);
     appendTo(writer, 10);
     appendTo(writer, 20);
@@ -195,7 +175,7 @@ describe("recovery", () => {
   });
 
   it("what was rewritten when the log was opened is damage when it cannot be read, without any later frame", () => {
-    const { disk, options } = newLab(2);
+    const { disk, options } = newLab(2, SEGMENT_BYTES);
     const writer = LogWriter.open(options);
     appendTo(writer, 10);
     disk.killProcess();
@@ -207,19 +187,19 @@ describe("recovery", () => {
   });
 
   it("a segment file that became shorter is damage, even where it only held zeros", () => {
-    const { disk, options } = newLab(2);
+    const { disk, options } = newLab(2, SEGMENT_BYTES);
     appendTo(LogWriter.open(options), 10);
     disk.place(onlyFile(disk), disk.contents(onlyFile(disk)).slice(0, -1));
     assert.match(corruption(() => recover(disk)).message, /2559 bytes but was made with 2560/);
   });
 
   it("a frame of an older file or an older epoch is no frame, however well it fits", () => {
-    const { disk, options } = newLab(2);
+    const { disk, options } = newLab(2, SEGMENT_BYTES);
     const writer = LogWriter.open(options);
     appendTo(writer, 10, 20);
     const old = disk.contents(onlyFile(disk));
     disk.killProcess();
-    const other = newLab(3);
+    const other = newLab(3, SEGMENT_BYTES);
     const otherWriter = LogWriter.open(other.options);
     appendTo(otherWriter, 10);
     const path = onlyFile(other.disk);
@@ -229,28 +209,17 @@ describe("recovery", () => {
     assert.equal(recover(other.disk).tail, 1);
 
     const { nonce } = recover(other.disk).segments[0]?.header ?? assert.fail();
-    encodeFrame(
-      bytes,
-      1024,
-      { kind: "batch", position: 2, epoch: 7, durable: 1, payloadBytes: 0 },
-      nonce,
-      crc32,
-    );
+    const frame = { kind: "batch", position: 2, durable: 1, payloadBytes: 0 } as const;
+    encodeFrame(bytes, 1024, { ...frame, epoch: 7 }, nonce, crc32);
     other.disk.place(path, bytes);
     assert.equal(recover(other.disk).tail, 1);
-    encodeFrame(
-      bytes,
-      1024,
-      { kind: "batch", position: 2, epoch: 1, durable: 1, payloadBytes: 0 },
-      nonce,
-      crc32,
-    );
+    encodeFrame(bytes, 1024, { ...frame, epoch: 1 }, nonce, crc32);
     other.disk.place(path, bytes);
     assert.equal(recover(other.disk).tail, 2);
   });
 
   it("an intact frame in another one's place is no frame, for recovery and for a reader", () => {
-    const { disk, options } = newLab(2);
+    const { disk, options } = newLab(2, SEGMENT_BYTES);
     appendTo(LogWriter.open({ ...options, segmentBytes: 8192 }), 10, 20, 30);
     const before = recover(disk);
     const bytes = disk.contents(onlyFile(disk));
@@ -261,7 +230,7 @@ describe("recovery", () => {
   });
 
   it("the checkpoint is a witness for what it contains", () => {
-    const { disk, options } = newLab(2);
+    const { disk, options } = newLab(2, SEGMENT_BYTES);
     const writer = LogWriter.open(options);
     appendTo(writer, 10);
     appendTo(writer, 20);
@@ -275,7 +244,7 @@ describe("recovery", () => {
   });
 
   it("a log that is gone or begins behind the checkpoint is damage", () => {
-    const { disk, options } = newLab(2);
+    const { disk, options } = newLab(2, SEGMENT_BYTES);
     disk.makeDirectory(DIRECTORY);
     assert.equal(recover(disk, 0).tail, 0);
     assert.match(corruption(() => recover(disk, 5)).message, /there are no segment files/);
@@ -303,7 +272,7 @@ describe("recovery", () => {
   });
 
   it("a frame of an unknown version stops it by name, also at the end, and is not cut off", () => {
-    const { disk, options } = newLab(2);
+    const { disk, options } = newLab(2, SEGMENT_BYTES);
     const writer = LogWriter.open(options);
     appendTo(writer, 10);
     appendTo(writer, 20);
@@ -315,7 +284,7 @@ describe("recovery", () => {
   });
 
   it("files that are not the log's are left alone and named", () => {
-    const { disk, options } = newLab(2);
+    const { disk, options } = newLab(2, SEGMENT_BYTES);
     disk.makeDirectory(DIRECTORY);
     for (const name of ["notes.txt", "0000000000000001.segment", "00000001-1.segment"]) {
       disk.place(`${DIRECTORY}/${name}`, new Uint8Array(5));

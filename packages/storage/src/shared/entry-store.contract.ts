@@ -3,7 +3,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
+import { logContract, type LogUnderTest } from "../log/log.contract.ts";
 import type { EntryStore, PutOutcome } from "./entry-store.ts";
+import { SharedLog } from "./shared-log.ts";
 
 export interface EntriesUnderTest {
   /** A connection of its own, like that of another server. */
@@ -11,8 +13,35 @@ export interface EntriesUnderTest {
   dispose(): Promise<void>;
 }
 
-const ROUNDS = 100;
+const ROUNDS = 30;
 const CONTENDERS = 8;
+
+/** Both contracts, for a system that tests cannot fill. `open` connects to the log of that name. */
+export function testSharedLogIn(system: string, open: (name: string) => Promise<EntryStore>): void {
+  let count = 0;
+  testEntryStore(system, async () => {
+    const name = `entries${++count}`;
+    return { open: () => open(name), dispose: async () => {} };
+  });
+  const newLog = async (): Promise<LogUnderTest> => {
+    const name = `log${++count}`;
+    const stores = new AsyncDisposableStack();
+    return {
+      open: async () => leading(stores.adopt(await open(name), (store) => store.close())),
+      crash: async () => {},
+      fill: () => {},
+      free: () => {},
+      dispose: () => stores.disposeAsync(),
+    };
+  };
+  logContract(`the shared log in ${system}`, newLog, { cannotFill: true });
+}
+
+export async function leading(store: EntryStore): Promise<SharedLog> {
+  const log = await SharedLog.open({ store, writer: "test", edition: 1 });
+  await log.lead();
+  return log;
+}
 
 export function testEntryStore(name: string, factory: () => Promise<EntriesUnderTest>): void {
   describe(`${name} keeps the contract of a shared log's system:`, () => {

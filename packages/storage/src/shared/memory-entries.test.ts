@@ -1,7 +1,6 @@
 import { logContract } from "../log/log.contract.ts";
-import { testEntryStore } from "./entry-store.contract.ts";
+import { leading, testEntryStore } from "./entry-store.contract.ts";
 import { EntryMemory, MemoryEntries } from "./memory-entries.ts";
-import { SharedLog } from "./shared-log.ts";
 
 testEntryStore("the system in memory", () => {
   const memory = new EntryMemory();
@@ -11,11 +10,7 @@ testEntryStore("the system in memory", () => {
 logContract("the shared log", () => {
   const memory = new EntryMemory();
   return Promise.resolve({
-    open: async () => {
-      const log = await SharedLog.open({ store: new MemoryEntries(memory), writer: "test", edition: 1 });
-      await log.lead();
-      return log;
-    },
+    open: () => leading(new MemoryEntries(memory)),
     crash: () => Promise.resolve(),
     fill: () => {
       memory.capacityBytes = memory.usedBytes;

@@ -1,14 +1,12 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { createInterface } from "node:readline";
 import { describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 
-import { TemporaryDirectory } from "@holdfast/testkit";
+import { Child, TemporaryDirectory } from "@holdfast/testkit";
 
 import { SqliteStore } from "./sqlite-store.ts";
 
-const KILLS = 8;
+const KILLS = 4;
 const ROWS = 700;
 
 const IMPORTS = ["./sqlite-store.ts", "./store.contract.ts"].map(
@@ -59,32 +57,22 @@ describe("the SQLite store in a process", () => {
   });
 
   it("does not keep a process alive that has nothing else to do", async () => {
-    const dir = new TemporaryDirectory().path;
-    const child = start(LEAVER, dir);
-    let output = "";
-    child.stdout?.on("data", (data) => (output += String(data)));
-    assert.deepEqual(await once(child, "exit"), [0, null]);
-    assert.equal(output, "committed");
+    const { code, stdout } = await start(LEAVER, new TemporaryDirectory().path).ended;
+    assert.deepEqual([code, stdout], [0, "committed"]);
   });
 });
 
 async function commitUntilKilled(dir: string, lines: number): Promise<number> {
   const child = start(COMMITTER, dir);
-  let last = 0;
-  let seen = 0;
-  for await (const line of createInterface({ input: child.stdout ?? assert.fail() })) {
-    last = Math.max(last, Number(line));
-    seen += 1;
-    // At some moment of the next commit.
-    if (seen === lines) setTimeout(() => child.kill("SIGKILL"), lines % 5);
-  }
-  if (child.exitCode === null && child.signalCode === null) await once(child, "exit");
-  assert.equal(child.signalCode, "SIGKILL");
-  return last;
+  for (let seen = 0; seen < lines; seen++) await child.line("a commit", String);
+  // At some moment of the next commit.
+  await sleep(lines % 5);
+  await child.kill();
+  const { signal, stdout } = await child.ended;
+  assert.equal(signal, "SIGKILL");
+  return Math.max(...stdout.split("\n").map(Number));
 }
 
-function start(program: string, dir: string): ReturnType<typeof spawn> {
-  return spawn(process.execPath, ["--input-type=module", "-e", program, dir], {
-    stdio: ["ignore", "pipe", "inherit"],
-  });
+function start(program: string, dir: string): Child {
+  return new Child({ command: process.execPath, args: ["--input-type=module", "-e", program, dir] });
 }

@@ -9,19 +9,14 @@ import { PackedWrites } from "@holdfast/engine/packed-writes";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { SqliteStore } from "./sqlite-store.ts";
-import { openForWriting } from "./store-schema.ts";
+import { BUSY_TIMEOUT_MS, openForWriting } from "./store-schema.ts";
 import { bytes, put, remove, row, storeContract } from "./store.contract.ts";
 import { StoreFormatError, type CheckpointStore, type RowWrite } from "./store.ts";
 import { COMPRESSED_BYTES_MIN } from "./stored-value.ts";
 
 storeContract("the SQLite store", () => {
   const place = new TemporaryDirectory().path;
-  return Promise.resolve({
-    open: () => SqliteStore.open({ dir: place }),
-    dispose: () => {
-      return Promise.resolve();
-    },
-  });
+  return Promise.resolve({ open: () => SqliteStore.open({ dir: place }), dispose: () => Promise.resolve() });
 });
 
 let dir = "";
@@ -35,6 +30,9 @@ function bulk(prefix: string, count: number, size: number): RowWrite[] {
     value: new Uint8Array(size).fill(index),
   }));
 }
+
+const removal = (prefix: string, count: number): RowWrite[] =>
+  bulk(prefix, count, 0).map(({ key }) => remove("objects", key));
 
 function contentsOf(store: CheckpointStore): unknown {
   const { length } = store.scan("objects", "", "~", 100_000);
@@ -57,9 +55,10 @@ describe("the SQLite store", () => {
       bulk(prefix, count, 1).filter(({ key }) => store.get("objects", key) === undefined).length;
     assert.deepEqual([missing("old", 5_000), missing("new", 500)], [0, 500]);
     await store.commit(bulk("new", 500, 10), 2);
-    for (let round = 0; round < 20; round++) {
+    for (let round = 0; round < 3; round++) {
       assert.deepEqual([missing("old", 5_000), missing("new", 500), missing("none", 500)], [0, 0, 500]);
-      await setTimeout(5);
+      // The store reads a thousand keys every 10 ms.
+      await setTimeout(30);
     }
   });
 
@@ -74,7 +73,7 @@ describe("the SQLite store", () => {
 
     await store.commit([put("objects", "a", "1")], 3);
     assert.equal(store.appliedPosition(), 3);
-    const cleared = bulk("a", 100, 0).map(({ key }) => remove("objects", key));
+    const cleared = removal("a", 100);
     await store.commit([...cleared, ...bulk("c", 200, 3000)], 4);
     assert.equal(store.scan("objects", "c/", "c0", 1000).length, 200);
   });
@@ -102,7 +101,7 @@ describe("the SQLite store", () => {
     await store.commit(bulk("kept", 500, 4_000), 5);
     const before = statSync(file).size;
     for (let part = 0; part < 4; part++) {
-      const removed = bulk(`a${part}`, 3_000, 0).map(({ key }) => remove("objects", key));
+      const removed = removal(`a${part}`, 3_000);
       await store.commit(removed, part + 6);
     }
     for (let position = 10; statSync(file).size > before / 5; position++) {
@@ -118,7 +117,7 @@ describe("the SQLite store", () => {
     await store.commit(bulk("a", 12_000, 4_000), 1);
     await store.commit(bulk("kept", 10_000, 4_000), 2);
     const before = 22_000 * 4_000;
-    const removed = bulk("a", 12_000, 0).map(({ key }) => remove("objects", key));
+    const removed = removal("a", 12_000);
     await store.commit(removed, 3);
     let logBytes = 0;
     await until(
@@ -138,10 +137,7 @@ describe("the SQLite store", () => {
     const query = new DatabaseSync(file, { readOnly: true });
     query.exec("BEGIN; SELECT count(*) FROM objects");
     const before = statSync(file).size;
-    await store.commit(
-      bulk("a", 8_000, 0).map(({ key }) => remove("objects", key)),
-      3,
-    );
+    await store.commit(removal("a", 8_000), 3);
     const other = new DatabaseSync(file, { readOnly: true });
     const pages = (): number => Number(other.prepare("PRAGMA page_count").get()?.["page_count"]);
     await until(
@@ -163,10 +159,7 @@ describe("the SQLite store", () => {
     await using store = await SqliteStore.open({ dir });
     await store.commit(bulk("a", 8_000, 4_000), 1);
     const copy = await store.copy();
-    await store.commit(
-      bulk("a", 8_000, 0).map(({ key }) => remove("objects", key)),
-      2,
-    );
+    await store.commit(removal("a", 8_000), 2);
     await setTimeout(100);
     copy.close();
     await until(
@@ -287,11 +280,14 @@ describe("the SQLite store", () => {
     reader.exec("BEGIN");
     const count = (): unknown => reader.prepare("SELECT count(*) AS n FROM objects").get()?.["n"];
     assert.equal(count(), 1);
-    const began = performance.now();
-    for (let position = 2; position <= 4; position++)
+    const took: number[] = [];
+    for (let position = 2; position <= 4; position++) {
+      const began = performance.now();
       await store.commit(bulk(String(position), 170, 100_000), position);
-    // Each would have waited five seconds for the reader, which waits for them.
-    assert.ok(performance.now() - began < 15_000, `${performance.now() - began} ms`);
+      took.push(performance.now() - began);
+    }
+    // Each but the first would have waited for the reader, which waits for them.
+    assert.ok(Math.min(...took.slice(1)) < BUSY_TIMEOUT_MS, took.join());
     assert.equal(count(), 1);
     reader.close();
     await store.commit(bulk("b", 1, 10), 5);

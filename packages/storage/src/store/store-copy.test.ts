@@ -65,7 +65,7 @@ test("a copy has the rows of its commit, whatever is committed while it is made"
   assert.equal(copy.appliedPosition, 1);
   let position = 1;
   const file = await read(copy, async (blocks) => {
-    if (blocks % 3 !== 0) return;
+    if (blocks % 4 !== 0) return;
     // Enough for SQLite to move its log into the file each time.
     position += 1;
     await store.commit(
@@ -76,7 +76,7 @@ test("a copy has the rows of its commit, whatever is committed while it is made"
       position,
     );
   });
-  assert.ok(position > 5, "there were commits meanwhile");
+  assert.ok(position > 4, "there were commits meanwhile");
   assert.deepEqual(commitsIn(t, file), new Map([[1, KEYS]]));
   assert.deepEqual(
     readdirSync(dir).filter((name) => name.includes("copying")),

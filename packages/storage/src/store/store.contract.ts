@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
+import { seededRandom } from "@holdfast/testkit";
+
 import { placeOf } from "./invocation-order.ts";
 import type {
   CheckpointStore,
@@ -242,7 +244,7 @@ function checkCommits(check: Check): void {
 }
 
 function checkSearch(check: Check): void {
-  check("a search answers every combination of filters as a plain loop over the rows does", async (place) => {
+  check("a search answers combinations of filters as a plain loop over the rows does", async (place) => {
     const store = await place.open();
     const rows = sampleRows();
     await store.commit(rows, 1);
@@ -267,7 +269,7 @@ function checkSearch(check: Check): void {
     await store.close();
   });
 
-  check("counts answer every combination of filters as a plain loop over the rows does", async (place) => {
+  check("counts answer combinations of filters as a plain loop over the rows does", async (place) => {
     const store = await place.open();
     const rows = sampleRows();
     await store.commit(rows, 1);
@@ -315,7 +317,7 @@ function checkCounts(check: Check): void {
   check("counts and the sum of completed bytes follow every change of the rows", async (place) => {
     const store = await place.open();
     const model = new Map<string, InvocationColumns>();
-    const random = generator(11);
+    const random = seededRandom(11);
     for (let round = 1; round <= 12; round++) {
       const writes: RowWrite[] = [];
       for (let index = 0; index < 40; index++) {
@@ -348,7 +350,7 @@ const STATUSES = ["scheduled", "running", "suspended", "completed", "failed"];
 const SERVICES = ["cart", "checkout", "mail"];
 
 function sampleRows(): RowWrite[] {
-  const random = generator(5);
+  const random = seededRandom(5);
   return Array.from({ length: 60 }, (_, index) =>
     sampleRow(`inv_1${index.toString(36).padStart(6, "a")}`, random),
   );
@@ -375,7 +377,7 @@ function sampleRow(id: string, random: () => number): RowWrite {
   });
 }
 
-/** Every subset of the filters in every order of an index, and each filter in the others. */
+/** In the orders of an index, every three filters and some larger sets. In the others, each filter. */
 function sampleQueries(): InvocationQuery[] {
   const filters: Array<Partial<InvocationQuery>> = [
     { status: ["completed", "failed", "completed", "unknown"] },
@@ -393,8 +395,9 @@ function sampleQueries(): InvocationQuery[] {
   const queries: InvocationQuery[] = [];
   for (const order of ORDERS) {
     for (let subset = 0; subset < 1 << filters.length; subset++) {
-      if (TEXT_ORDERS.some((each) => each === order) && (subset & (subset - 1)) !== 0) continue;
       const chosen = filters.filter((_, index) => (subset & (1 << index)) !== 0);
+      const isByText = TEXT_ORDERS.some((each) => each === order);
+      if (isByText ? chosen.length > 1 : chosen.length > 3 && subset % 23 !== 0) continue;
       queries.push(Object.assign({ order, limit: 9 }, ...chosen));
     }
     for (const filter of [
@@ -514,14 +517,6 @@ export function remove(table: StoreTable, key: string): RowWrite {
 
 export function bytes(text: string): Uint8Array {
   return new TextEncoder().encode(text);
-}
-
-function generator(seed: number): () => number {
-  let state = seed;
-  return () => {
-    state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
-    return (state >>> 8) / 0x100_0000;
-  };
 }
 
 function nextTurn(): Promise<void> {

@@ -88,4 +88,24 @@ describe("while the synchronous standby is away", { skip }, () => {
     await standby.start();
     await until(async () => (await store.put(2, Buffer.from("b")).catch(() => undefined)) === "stored");
   });
+
+  it("an entry that only one of two databases has is not believed", async (t) => {
+    const { primary, standby } = await startPair(t);
+    const store = await openPostgresEntries(primary.url());
+    assert.equal(await store.put(1, Buffer.from("both")), "stored");
+    standby.signal("SIGSTOP");
+    const put = assert.rejects(store.put(2, Buffer.from("one")));
+    await until(
+      () => primary.query(`SELECT pid ${WAITING}`).length === 1,
+      "the entry to wait for the standby",
+    );
+    await primary.kill();
+    await put;
+    // Its own disk has the entry, and shows it from now on. If this machine is lost as well, the entry is, too.
+    await primary.start();
+    await assert.rejects(openPostgresEntries(primary.url()), /standby does not answer/);
+    standby.signal("SIGCONT");
+    assert.equal((await until(() => store.read(1).catch(() => undefined)))?.length, 2);
+    await store.close();
+  });
 });
