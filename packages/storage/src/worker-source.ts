@@ -5,5 +5,6 @@ import { Worker, type WorkerOptions } from "node:worker_threads";
  * expression by the program's text, so that the thread also starts from the bundle of an application (docs/packaging.md).
  */
 export function startWorker(code: URL | string, options: WorkerOptions): Worker {
-  return new Worker(code, { ...options, eval: typeof code === "string" });
+  // Flags of the main program ("--input-type", "--test") are not meant for the thread.
+  return new Worker(code, { ...options, execArgv: [], eval: typeof code === "string" });
 }

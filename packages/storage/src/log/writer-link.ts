@@ -51,8 +51,6 @@ export class ThreadLink implements WriterLink {
     this.#worker = startWorker(new URL("./log-worker.ts", import.meta.url), {
       workerData,
       name: "holdfast-log",
-      // Flags of the main program ("--input-type", "--test") are not meant for this one.
-      execArgv: [],
     });
     this.#exited = once(this.#worker, "exit").catch(() => undefined);
     this.#worker.on("message", (message: WorkerMessage) => {

@@ -23,6 +23,7 @@ import {
 } from "./invocation-order.ts";
 import { blobOf, columnsOf, SELECT_INVOCATIONS } from "./invocation-rows.ts";
 import { invocationChecksum } from "./row-checksum.ts";
+import { storeDamage } from "./store-damage.ts";
 import type { StoredGroup } from "./store-state.ts";
 import type { GroupOrder, InvocationHit, InvocationOrder, InvocationPlace, SearchQuery } from "./store.ts";
 import { IS_COMPRESSED } from "./stored-value.ts";
@@ -62,8 +63,8 @@ export type InvocationSearchOptions = {
   readonly prepare: (sql: string) => StatementSync;
   /** Groups as stored. */
   readonly groups: () => readonly StoredGroup[];
-  /** Creates the error for a damaged row, or for the table if `key` is undefined. */
-  readonly damage: (key: string | undefined, what: string) => Error;
+  /** Of the store's file, for errors. */
+  readonly path: string;
 };
 
 export class InvocationSearch {
@@ -196,12 +197,12 @@ export class InvocationSearch {
 
   #hit(query: IndexQuery, found: Candidate): InvocationHit {
     const row = this.#options.prepare(`${SELECT_INVOCATIONS} WHERE i.number = ?`).get(found.number);
-    if (row === undefined) throw this.#options.damage(found.id, "an index has it, and the table has not");
+    if (row === undefined) throw this.#damage(found.id, "an index has it, and the table has not");
     const hit = { id: found.id, columns: this.#checked(found.id, row).columns };
     const place = placeOf(query.order, hit.id, hit.columns);
     if (place !== undefined && comparePlaces(query.order, place, found) === 0 && matches(query, hit))
       return { ...hit, columns: present(hit.columns, query.reachable) };
-    throw this.#options.damage(found.id, "it is not what an index says");
+    throw this.#damage(found.id, "it is not what an index says");
   }
 
   #checked(
@@ -211,7 +212,11 @@ export class InvocationSearch {
     const columns = columnsOf(row);
     const value = blobOf(row["value"]);
     if (row["checksum"] === invocationChecksum(id, columns, value)) return { id, value, columns };
-    throw this.#options.damage(id, "it has changed since it was written");
+    throw this.#damage(id, "it has changed since it was written");
+  }
+
+  #damage(key: string, what: string): Error {
+    return storeDamage(this.#options.path, { table: "invocations", key }, what);
   }
 }
 

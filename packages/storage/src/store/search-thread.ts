@@ -67,8 +67,6 @@ export class SearchThread {
     const worker = startWorker(new URL("./search-worker.ts", import.meta.url), {
       workerData: this.#options,
       name: "holdfast-search",
-      // Flags of the main program ("--input-type", "--test") are not meant for this one.
-      execArgv: [],
     });
     const waiting: Waiting[] = [];
     const running = { worker, waiting };

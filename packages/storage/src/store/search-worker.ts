@@ -6,7 +6,8 @@ import { parentPort, workerData } from "node:worker_threads";
 import { FailureSearch } from "./failure-search.ts";
 import { countMatching } from "./invocation-count.ts";
 import { InvocationSearch } from "./invocation-search.ts";
-import { asDamage, messageOf, storeDamage, UnreadableValueError } from "./store-damage.ts";
+import { asDamage, messageOf, UnreadableValueError } from "./store-damage.ts";
+import { statementsOf } from "./store-file.ts";
 import { StoreRows } from "./store-rows.ts";
 import { openForReading } from "./store-schema.ts";
 import { SELECT_STATE, stateOf, type StoreState } from "./store-state.ts";
@@ -40,7 +41,7 @@ export type SearchWorkerOptions = { readonly path: string };
 class Searcher {
   readonly #path: string;
   readonly #database: DatabaseSync;
-  readonly #statements = new Map<string, StatementSync>();
+  readonly #statement: (sql: string) => StatementSync;
   readonly #search: InvocationSearch;
   readonly #failures: FailureSearch;
   #state: StoreState | undefined;
@@ -48,11 +49,11 @@ class Searcher {
   constructor(path: string) {
     this.#path = path;
     this.#database = openForReading(path);
+    this.#statement = statementsOf(this.#database);
     this.#search = new InvocationSearch({
-      prepare: (sql) => this.#statement(sql),
+      path,
+      prepare: this.#statement,
       groups: () => this.#currentState().groups,
-      damage: (key, what) =>
-        storeDamage(path, { table: "invocations", ...(key === undefined ? {} : { key }) }, what),
     });
     this.#failures = new FailureSearch(this.#database, new StoreRows(this.#database, path));
   }
@@ -66,10 +67,7 @@ class Searcher {
       const { groups } = this.#currentState();
       if (request.kind === "failures")
         return { kind: "failures", found: this.#failures.find(request.query, groups) };
-      return {
-        kind: "counted",
-        counts: countMatching((sql) => this.#statement(sql), groups, request.conditions),
-      };
+      return { kind: "counted", counts: countMatching(this.#statement, groups, request.conditions) };
     } catch (error) {
       throw asDamage(error, this.#path, { table: "invocations" });
     } finally {
@@ -86,14 +84,6 @@ class Searcher {
     if (this.#state === undefined)
       throw new UnreadableValueError("its counts have changed since they were written");
     return this.#state;
-  }
-
-  #statement(sql: string): StatementSync {
-    const known = this.#statements.get(sql);
-    if (known !== undefined) return known;
-    const statement = this.#database.prepare(sql);
-    this.#statements.set(sql, statement);
-    return statement;
   }
 }
 

@@ -5,13 +5,12 @@ import { setImmediate } from "node:timers";
 
 import { keysIn, PackedWrites } from "@holdfast/engine/packed-writes";
 
-import { blobOf } from "./invocation-rows.ts";
 import { InvocationSearch } from "./invocation-search.ts";
-import { chunkName, placeOf } from "./journal-place.ts";
 import { FILTERED_TABLES, KnownKeys, type FilteredTable } from "./known-keys.ts";
-import { chunkChecksum, rowChecksum } from "./row-checksum.ts";
 import { SearchThread } from "./search-thread.ts";
 import { asDamage, storeDamage, type DamagedPlace } from "./store-damage.ts";
+import { statementsOf } from "./store-file.ts";
+import { StoreRows } from "./store-rows.ts";
 import { openForReading, prepareStoreFile } from "./store-schema.ts";
 import { SELECT_STATE, stateOf, type StoreState } from "./store-state.ts";
 import { StoreThread } from "./store-thread.ts";
@@ -39,11 +38,6 @@ const DIRECTORY_MODE = 0o700;
 const COPY_PATIENCE_MS = 60_000;
 const COPY_RETRY_MS = 50;
 
-const SELECT_CHUNK = `
-  SELECT value, checksum FROM journal WHERE place = (SELECT ${placeOf("number", "?")} FROM invocations WHERE id = ?)`;
-
-type KeyValueTable = Exclude<StoreTable, "invocations" | "journal">;
-
 export type SqliteStoreOptions = {
   readonly dir: string;
   /** Largest size of the file. A commit that would exceed it fails. */
@@ -62,7 +56,8 @@ export class SqliteStore implements CheckpointStore {
   readonly #path: string;
   readonly #fileBytesMax: number | undefined;
   readonly #reader: DatabaseSync;
-  readonly #statements = new Map<string, StatementSync>();
+  readonly #statement: (sql: string) => StatementSync;
+  readonly #rows: StoreRows;
   readonly #search: InvocationSearch;
   readonly #searches: SearchThread;
   readonly #longSearches: SearchThread;
@@ -99,15 +94,16 @@ export class SqliteStore implements CheckpointStore {
     this.#path = path;
     this.#fileBytesMax = fileBytesMax;
     this.#reader = reader;
+    this.#statement = statementsOf(reader);
     this.#searches = new SearchThread({ path });
     this.#longSearches = new SearchThread({ path });
     this.#search = new InvocationSearch({
-      prepare: (sql) => this.#statement(sql),
+      path,
+      prepare: this.#statement,
       groups: () => this.#currentState().groups,
-      damage: (key, what) =>
-        storeDamage(path, { table: "invocations", ...(key === undefined ? {} : { key }) }, what),
     });
     this.#appliedPosition = this.#reading({ table: "store" }, () => this.#currentState().appliedPosition);
+    this.#rows = this.#reading({ table: "store" }, () => new StoreRows(reader, path));
     this.#known = new KnownKeys({ readKeys: (table, after, limit) => this.#keysBehind(table, after, limit) });
   }
 
@@ -121,21 +117,9 @@ export class SqliteStore implements CheckpointStore {
 
   get(table: StoreTable, key: string): Uint8Array | undefined {
     if (this.#known.lacks(table, key)) return undefined;
-    return this.#reading({ table, key }, () => {
-      if (table === "invocations") return this.#search.get(key);
-      if (table === "journal") return this.#chunk(key);
-      const row = this.#statement(`SELECT value, checksum FROM ${table} WHERE key = ?`).get(key);
-      return row === undefined ? undefined : this.#checked(table, key, row);
-    });
-  }
-
-  #chunk(key: string): Uint8Array | undefined {
-    const { id, first } = chunkName(key);
-    const row = this.#statement(SELECT_CHUNK).get(first, id);
-    if (row === undefined) return undefined;
-    const value = blobOf(row["value"]);
-    if (row["checksum"] !== chunkChecksum(id, first, value)) throw this.#changed("journal", key);
-    return value;
+    return this.#reading({ table, key }, () =>
+      table === "invocations" ? this.#search.get(key) : this.#rows.get(table, key),
+    );
   }
 
   scan(
@@ -144,16 +128,11 @@ export class SqliteStore implements CheckpointStore {
     to: string,
     limit: number,
   ): Array<readonly [key: string, value: Uint8Array]> {
-    return this.#reading({ table }, () => {
-      if (table === "invocations") return this.#scanInvocations(from, to, limit);
-      const rows = this.#statement(
-        `SELECT key, value, checksum FROM ${table} WHERE key >= ? AND key < ? ORDER BY key LIMIT ?`,
-      ).all(from, to, Math.max(0, limit));
-      return rows.map((row) => {
-        const key = String(row["key"]);
-        return [key, this.#checked(table, key, row)] as const;
-      });
-    });
+    return this.#reading({ table }, () =>
+      table === "invocations"
+        ? this.#scanInvocations(from, to, limit)
+        : this.#rows.scan(table, from, to, limit),
+    );
   }
 
   #scanInvocations(from: string, to: string, limit: number): Array<readonly [string, Uint8Array]> {
@@ -352,15 +331,10 @@ export class SqliteStore implements CheckpointStore {
     }
   }
 
-  #checked(table: KeyValueTable, key: string, row: Readonly<Record<string, unknown>>): Uint8Array {
-    const value = blobOf(row["value"]);
-    if (row["checksum"] !== rowChecksum(table, key, value)) throw this.#changed(table, key);
-    return value;
-  }
-
   #currentState(): StoreState {
     this.#state ??= stateOf(this.#statement(SELECT_STATE).all());
-    if (this.#state === undefined) throw this.#changed("store", undefined);
+    if (this.#state === undefined)
+      throw storeDamage(this.#path, { table: "store" }, "it has changed since it was written");
     return this.#state;
   }
 
@@ -371,14 +345,6 @@ export class SqliteStore implements CheckpointStore {
       this.#statement(sql)
         .all(after, limit)
         .map((row) => String(row["key"])),
-    );
-  }
-
-  #changed(table: string, key: string | undefined): StoreCorruptError {
-    return storeDamage(
-      this.#path,
-      { table, ...(key === undefined ? {} : { key }) },
-      "it has changed since it was written",
     );
   }
 
@@ -397,14 +363,6 @@ export class SqliteStore implements CheckpointStore {
       this.#onDamaged?.(error);
     }
     return error;
-  }
-
-  #statement(sql: string): StatementSync {
-    const known = this.#statements.get(sql);
-    if (known !== undefined) return known;
-    const statement = this.#reader.prepare(sql);
-    this.#statements.set(sql, statement);
-    return statement;
   }
 }
 

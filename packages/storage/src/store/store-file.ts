@@ -1,7 +1,7 @@
 /** What several parts do with the store's file. */
 
 import { closeSync, fsyncSync, openSync, statSync } from "node:fs";
-import type { DatabaseSync } from "node:sqlite";
+import type { DatabaseSync, StatementSync } from "node:sqlite";
 
 /** Also syncs a directory: SQLite does that for the files it makes later, not for the database itself. */
 export function syncFile(path: string): void {
@@ -20,4 +20,16 @@ export function syncFile(path: string): void {
 export function limitSize(database: DatabaseSync, bytesMax: number): void {
   const pageBytes = Number(database.prepare("PRAGMA page_size").get()?.["page_size"]);
   database.exec(`PRAGMA max_page_count = ${Math.max(1, Math.floor(bytesMax / pageBytes))}`);
+}
+
+/** Returns a function that prepares each statement of a connection once. */
+export function statementsOf(database: DatabaseSync): (sql: string) => StatementSync {
+  const statements = new Map<string, StatementSync>();
+  return (sql) => {
+    const known = statements.get(sql);
+    if (known !== undefined) return known;
+    const statement = database.prepare(sql);
+    statements.set(sql, statement);
+    return statement;
+  };
 }

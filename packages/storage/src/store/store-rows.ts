@@ -1,4 +1,4 @@
-/** Reads rows of a store for the engine's tables over an existing connection. Verifies them like the store's own reader. */
+/** Reads rows of a store over an existing connection, and verifies their checksums. */
 
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 
@@ -8,6 +8,7 @@ import { blobOf, columnsOf, SELECT_INVOCATIONS } from "./invocation-rows.ts";
 import { chunkName, placeOf } from "./journal-place.ts";
 import { chunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
 import { storeDamage } from "./store-damage.ts";
+import { statementsOf } from "./store-file.ts";
 import { KEY_VALUE_TABLES } from "./store-tables.ts";
 
 type Row = Readonly<Record<string, unknown>>;
@@ -19,7 +20,7 @@ type KeyValueTable = (typeof KEY_VALUE_TABLES)[number];
  */
 export class StoreRows implements RowSource {
   readonly #path: string;
-  readonly #database: DatabaseSync;
+  readonly #statement: (sql: string) => StatementSync;
   readonly #selectInvocations: string;
   readonly #byNumber: StatementSync;
   readonly #byId: StatementSync;
@@ -28,7 +29,7 @@ export class StoreRows implements RowSource {
 
   /** `selectInvocations` is that of the store's format. */
   constructor(database: DatabaseSync, path: string, selectInvocations = SELECT_INVOCATIONS) {
-    this.#database = database;
+    this.#statement = statementsOf(database);
     this.#path = path;
     this.#selectInvocations = selectInvocations;
     this.#byNumber = database.prepare(`${selectInvocations} WHERE i.number = ?`);
@@ -75,7 +76,7 @@ export class StoreRows implements RowSource {
   }
 
   #scanned(sql: string, from: string, to: string, limit: number): Row[] {
-    return this.#database.prepare(sql).all(from, to, limit);
+    return this.#statement(sql).all(from, to, Math.max(0, limit));
   }
 
   #invocation(row: Row | undefined): Uint8Array | undefined {

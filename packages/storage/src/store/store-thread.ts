@@ -29,8 +29,6 @@ export class StoreThread {
     this.#worker = startWorker(new URL("./store-worker.ts", import.meta.url), {
       workerData: options,
       name: "holdfast-store",
-      // Flags of the main program ("--input-type", "--test") are not meant for this one.
-      execArgv: [],
     });
     this.#worker.on("message", (reply: StoreReply) => this.#onReply(reply));
     this.#worker.on("error", (error) => this.#onEnded(`its thread failed: ${String(error)}`));

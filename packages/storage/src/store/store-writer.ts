@@ -7,7 +7,7 @@ import { unpackWrites } from "./packed-writes.ts";
 import { chunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
 import { StoreCopy } from "./store-copy.ts";
 import { storeDamage } from "./store-damage.ts";
-import { limitSize } from "./store-file.ts";
+import { limitSize, statementsOf } from "./store-file.ts";
 import { BUSY_TIMEOUT_MS, openForWriting } from "./store-schema.ts";
 import { SELECT_STATE, stateChecksum, stateOf, type StoredGroup } from "./store-state.ts";
 import type { InvocationGroup, RowWrite, StoreTable } from "./store.ts";
@@ -99,7 +99,7 @@ function newGroup(id: number, columns: InvocationGroup): Group {
 export class StoreWriter {
   readonly #path: string;
   readonly #database: DatabaseSync;
-  readonly #statements = new Map<string, StatementSync>();
+  readonly #statement: (sql: string) => StatementSync;
   /** Undefined between two transactions. */
   #groups: Groups | undefined;
   #completedBytes = 0;
@@ -114,6 +114,7 @@ export class StoreWriter {
   constructor(path: string, fileBytesMax: number | undefined) {
     this.#path = path;
     this.#database = openForWriting(path);
+    this.#statement = statementsOf(this.#database);
     if (fileBytesMax !== undefined) limitSize(this.#database, fileBytesMax);
   }
 
@@ -371,14 +372,6 @@ export class StoreWriter {
 
   #run(sql: string, ...parameters: Array<string | number | null | Uint8Array>): number {
     return Number(this.#statement(sql).run(...parameters).changes);
-  }
-
-  #statement(sql: string): StatementSync {
-    const known = this.#statements.get(sql);
-    if (known !== undefined) return known;
-    const statement = this.#database.prepare(sql);
-    this.#statements.set(sql, statement);
-    return statement;
   }
 }
 
