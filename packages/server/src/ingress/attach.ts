@@ -14,15 +14,8 @@ import type { Sought } from "./targets.ts";
 /** Answers when the invocation has completed. */
 export function attach(context: IngressContext, res: HttpResponse, sought: Sought): void {
   const { id } = sought;
-  const row = readable(context, id);
-  if (row === undefined) {
-    sendNotFound(context, res, sought);
-    return;
-  }
-  if (row.status === "completed") {
-    sendStored(context, res, row, sought);
-    return;
-  }
+  const row = unfinished(context, res, sought);
+  if (row === undefined) return;
   context.waiting.requirePlace();
   const type = outputOf(context, row);
   context.waiting.wait(res, id, (result) => {
@@ -33,15 +26,8 @@ export function attach(context: IngressContext, res: HttpResponse, sought: Sough
 /** Answers at once with the outcome, or says that there is none yet. */
 export function output(context: IngressContext, res: HttpResponse, sought: Sought): void {
   const { id } = sought;
-  const row = readable(context, id);
-  if (row === undefined) {
-    sendNotFound(context, res, sought);
-    return;
-  }
-  if (row.status === "completed") {
-    sendStored(context, res, row, sought);
-    return;
-  }
+  const row = unfinished(context, res, sought);
+  if (row === undefined) return;
   const notReady = new HoldfastError("output-not-ready", { invocationId: id, status: row.status });
   const refuse = (error: HoldfastError): void =>
     sendError(res, error, "ingress", context.onDefect, [IngressHeader.invocationId, id]);
@@ -63,6 +49,19 @@ export function status(context: IngressContext, res: HttpResponse, sought: Sough
     () => sendJson(res, 200, body, [IngressHeader.invocationId, id]),
     (error) => sendError(res, error, "ingress", context.onDefect),
   );
+}
+
+/** Returns the invocation if it has not completed. Otherwise answers with its outcome, or that there is no such invocation. */
+function unfinished(
+  context: IngressContext,
+  res: HttpResponse,
+  sought: Sought,
+): Readonly<Invocation> | undefined {
+  const row = readable(context, sought.id);
+  if (row === undefined) sendNotFound(context, res, sought);
+  else if (row.status === "completed") sendStored(context, res, row, sought);
+  else return row;
+  return undefined;
 }
 
 function sendStored(

@@ -16,10 +16,6 @@ export class WaitingRequests {
     this.#max = max;
   }
 
-  get waiting(): number {
-    return this.#waiting;
-  }
-
   /** Throws `overloaded` if too many requests wait. Call it before starting anything. */
   requirePlace(): void {
     if (this.#waiting < this.#max) return;

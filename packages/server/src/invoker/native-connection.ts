@@ -17,17 +17,17 @@ import {
   FrameWriter,
   INITIAL_SESSION_CREDIT_BYTES,
   MessageType,
-  ProtocolError,
   type Frame,
   type SdkMessage,
   type StartMessage,
   endsAttempt,
 } from "@holdfast/protocol";
+import { messageOf } from "@holdfast/storage";
 
 import type { ByteSocket } from "../base/byte-socket.ts";
 import type { Clock } from "../base/clock.ts";
 import { sendableStart } from "./sendable-start.ts";
-import type { Session, SessionListener } from "./wire.ts";
+import { lossCodeOf, type Session, type SessionListener } from "./wire.ts";
 
 const PING_INTERVAL_MS = 10_000;
 /** Silence after which the peer counts as dead, ms: three unanswered pings. */
@@ -190,15 +190,13 @@ export class NativeConnection {
    * fail, too.
    */
   #refuse(session: OpenSession, error: unknown): void {
-    const reason = reasonOf(error);
-    const isTooLarge = error instanceof ProtocolError && error.reason === "frame-too-large";
+    const reason = messageOf(error);
     this.#options.onBrokenOff(session.invocationId);
     this.#end(session);
     this.#writer.appendCloseSession(session.number, reason);
     this.#scheduleWrite();
-    const code = isTooLarge ? "message-too-large" : "protocol-violation";
     // The listener must not be called synchronously.
-    queueMicrotask(() => session.listener.onLost(code, reason, true));
+    queueMicrotask(() => session.listener.onLost(lossCodeOf(error), reason, true));
   }
 
   #sendAck(session: OpenSession, completionId: number): void {
@@ -251,7 +249,7 @@ export class NativeConnection {
       frames = this.#decoder.push(chunk);
     } catch (error) {
       // The position in the stream is lost, so all sessions on this connection are.
-      this.#lost(reasonOf(error));
+      this.#lost(messageOf(error));
       return;
     }
     for (const frame of frames) this.#dispatch(frame);
@@ -353,7 +351,7 @@ export class NativeConnection {
   }
 
   #violate(session: OpenSession, error: unknown): void {
-    this.#abandon(session, "protocol-violation", reasonOf(error));
+    this.#abandon(session, "protocol-violation", messageOf(error));
   }
 
   #abandon(session: OpenSession, code: "protocol-violation" | "message-too-large", reason: string): void {
@@ -430,8 +428,4 @@ export class NativeConnection {
 /** A journal entry keeps the buffer of its bytes in memory, so a small part of a received chunk is copied. */
 function ownBytes(bytes: Uint8Array): Uint8Array {
   return bytes.length * 2 < bytes.buffer.byteLength ? bytes.slice() : bytes;
-}
-
-function reasonOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

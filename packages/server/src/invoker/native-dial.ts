@@ -14,6 +14,7 @@ import {
   NATIVE_WIRE_PROTOCOL,
   tlsFault,
 } from "@holdfast/protocol";
+import { messageOf } from "@holdfast/storage";
 
 import type { ByteSocket } from "../base/byte-socket.ts";
 import type { ChannelSealer } from "./channel-sealer.ts";
@@ -68,7 +69,7 @@ export function dialOverHttp(addresses: EndpointAddresses, identity?: DialIdenti
       request = upgradeRequest(target, addresses, signed?.headers ?? {});
     } catch (error) {
       // A header or an address that cannot be sent.
-      queueMicrotask(() => listener.failed(`${url} cannot be reached: ${reasonOf(error)}`));
+      queueMicrotask(() => listener.failed(`${url} cannot be reached: ${messageOf(error)}`));
       return () => {};
     }
     const fail = (reason: string, isRefusal = false): void => {
@@ -81,7 +82,7 @@ export function dialOverHttp(addresses: EndpointAddresses, identity?: DialIdenti
         sealer = sealerFor(signed, response);
       } catch (error) {
         socket.destroy();
-        fail(`${url} opened the native wire wrongly: ${reasonOf(error)}`);
+        fail(`${url} opened the native wire wrongly: ${messageOf(error)}`);
         return;
       }
       // With HTTP/1.1, with or without TLS, this is always a socket.
@@ -153,8 +154,4 @@ function connectionFault(error: NodeJS.ErrnoException): string {
   const { code = error.message } = error;
   const fault = tlsFault(code);
   return fault === undefined ? code : `${fault.reason} (${code}). ${fault.hint}`;
-}
-
-function reasonOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -4,13 +4,8 @@
  */
 
 import type { JournalEntry } from "@holdfast/engine";
-import {
-  FRAME_BODY_BYTES_MAX,
-  FRAMES_MEDIA_TYPE,
-  FrameWriter,
-  ProtocolError,
-  type StartMessage,
-} from "@holdfast/protocol";
+import { FRAME_BODY_BYTES_MAX, FRAMES_MEDIA_TYPE, FrameWriter, type StartMessage } from "@holdfast/protocol";
+import { messageOf } from "@holdfast/storage";
 
 import type { Clock } from "../base/clock.ts";
 import { lowerCased } from "../base/header-names.ts";
@@ -19,11 +14,17 @@ import type { DialIdentity } from "./native-dial.ts";
 import { RequestSession } from "./request-session.ts";
 import { authorityOf } from "./request-signer.ts";
 import type { ExchangeRequest, Transport } from "./restate/exchange.ts";
-import { Http1Transport } from "./restate/http1-transport.ts";
-import { Http2Transport } from "./restate/http2-transport.ts";
-import { whileLeading } from "./restate/leading-transport.ts";
+import { transportOver } from "./restate/leading-transport.ts";
 import { sendableStart } from "./sendable-start.ts";
-import type { RestateAttempt, Session, SessionListener, WhenLeading, Wire } from "./wire.ts";
+import {
+  lossCodeOf,
+  unsendableSession,
+  type RestateAttempt,
+  type Session,
+  type SessionListener,
+  type WhenLeading,
+  type Wire,
+} from "./wire.ts";
 
 export type RequestWireOptions = {
   readonly clock: Clock;
@@ -50,9 +51,7 @@ export class RequestWire implements Wire {
     const { clock, url, addresses, http, whenLeading } = options;
     this.#options = options;
     this.#base = new URL(url);
-    const to = { clock, addresses, base: this.#base, whenLeading };
-    const transport = http === "2" ? new Http2Transport(to) : new Http1Transport(to);
-    this.#transport = whileLeading(transport, whenLeading);
+    this.#transport = transportOver(http, { clock, addresses, base: this.#base, whenLeading });
   }
 
   get isReachable(): boolean {
@@ -73,13 +72,8 @@ export class RequestWire implements Wire {
     try {
       body = this.#bodyOf(start, journal);
     } catch (error) {
-      // An entry is larger than today's limits allow. Every further attempt would fail in the same way.
-      const isTooLarge = error instanceof ProtocolError && error.reason === "frame-too-large";
-      const reason = error instanceof Error ? error.message : String(error);
-      queueMicrotask(() =>
-        listener.onLost(isTooLarge ? "message-too-large" : "protocol-violation", reason, true),
-      );
-      return NOTHING;
+      // An entry is larger than today's limits allow.
+      return unsendableSession(listener, lossCodeOf(error), messageOf(error));
     }
     const request = this.#request(start, body, trace());
     return new RequestSession(
@@ -124,12 +118,3 @@ export class RequestWire implements Wire {
     this.#transport.close();
   }
 }
-
-const NOTHING: Session = {
-  deliver: () => {},
-  ackRun: () => {},
-  requestSuspend: () => {},
-  askAwaited: () => false,
-  abort: () => {},
-  consumed: () => {},
-};

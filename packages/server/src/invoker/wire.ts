@@ -1,8 +1,7 @@
 /** The interface between the invoker and the wires: how an attempt is driven, whatever transports its messages. */
 
 import type { JournalEntry } from "@holdfast/engine";
-import type { StartMessage } from "@holdfast/protocol";
-import type { SdkMessage } from "@holdfast/protocol";
+import { ProtocolError, type SdkMessage, type StartMessage } from "@holdfast/protocol";
 
 import type { TraceHeaders } from "../tracing/trace-contexts.ts";
 
@@ -47,6 +46,26 @@ export interface Session {
   abort(reason: string): void;
   /** Call when messages were processed. Lets the sender continue. */
   consumed(bytes: number): void;
+}
+
+/** What an error in writing or reading a message counts as. */
+export function lossCodeOf(error: unknown): LossCode {
+  const isTooLarge = error instanceof ProtocolError && error.reason === "frame-too-large";
+  return isTooLarge ? "message-too-large" : "protocol-violation";
+}
+
+/** The session of an attempt whose journal cannot be sent. Every further attempt would fail in the same way. */
+export function unsendableSession(listener: SessionListener, code: LossCode, reason: string): Session {
+  queueMicrotask(() => listener.onLost(code, reason, true));
+  const ignore = (): void => {};
+  return {
+    deliver: ignore,
+    ackRun: ignore,
+    requestSuspend: ignore,
+    askAwaited: () => false,
+    abort: ignore,
+    consumed: ignore,
+  };
 }
 
 /** Data of an attempt that Restate's SDKs get besides the messages. */

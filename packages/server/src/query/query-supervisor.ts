@@ -57,7 +57,6 @@ class Supervisor {
   #startWorker({ memoryBytesMax }: QueryLimits): Worker {
     const worker = startWorker(new URL("./query-worker.ts", import.meta.url), {
       name: "holdfast-query",
-      execArgv: [],
       // Limits the heap so that garbage is collected before the process exceeds its memory.
       resourceLimits: { maxOldGenerationSizeMb: Math.floor((memoryBytesMax * HEAP_SHARE) / MIB) },
     });

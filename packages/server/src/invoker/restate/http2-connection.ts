@@ -112,10 +112,6 @@ export class Http2Connection {
     );
   }
 
-  get isConnecting(): boolean {
-    return this.#state === "connecting";
-  }
-
   get streams(): number {
     return this.#streams;
   }

@@ -5,16 +5,18 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 
+import { messageOf } from "@holdfast/storage";
+
 import { connectionTrouble } from "./connection-trouble.ts";
 import type { Exchange, ExchangeListener, ExchangeRequest, Transport } from "./exchange.ts";
-import { Http1Transport, type TransportOptions } from "./http1-transport.ts";
+import type { TransportOptions } from "./http1-transport.ts";
 import {
   LAMBDA_ANSWER_BYTES_MAX,
   LAMBDA_REQUEST_BYTES_MAX,
   unwrapAnswer,
   wrapRequest,
 } from "./lambda-envelope.ts";
-import { whileLeading } from "./leading-transport.ts";
+import { transportOver } from "./leading-transport.ts";
 
 export type LambdaOptions = TransportOptions & {
   /** Headers of the POST itself, including `host`, for the gateway in front of the function. */
@@ -30,7 +32,7 @@ export class LambdaTransport implements Transport {
 
   constructor(options: LambdaOptions) {
     const { base, headers } = options;
-    this.#carrier = whileLeading(new Http1Transport(options), options.whenLeading);
+    this.#carrier = transportOver("1.1", options);
     this.#post = {
       method: "POST",
       path: base.pathname + base.search,
@@ -152,8 +154,7 @@ class LambdaExchange implements Exchange, ExchangeListener {
     this.#answer = [];
     if (this.#status === 200) {
       this.#unwrap(answer).catch((error: unknown) => {
-        const reason = error instanceof Error ? error.message : String(error);
-        this.#fail(`what it answered is no function's answer: ${reason}`, true);
+        this.#fail(`what it answered is no function's answer: ${messageOf(error)}`, true);
       });
       return;
     }

@@ -6,12 +6,15 @@
 
 import type { WhenLeading } from "../wire.ts";
 import type { Exchange, ExchangeListener, ExchangeRequest, Transport } from "./exchange.ts";
+import { Http1Transport, type TransportOptions } from "./http1-transport.ts";
+import { Http2Transport } from "./http2-transport.ts";
 
 /** Node keeps what a connection cannot take yet, and sends it without asking. Of a longer write, the last byte waits here instead. */
 const UNBUFFERED_BYTES_MAX = 16 * 1024;
 
-/** Without `whenLeading`, no other server can take over, and the result is `transport` itself. */
-export function whileLeading(transport: Transport, whenLeading: WhenLeading | undefined): Transport {
+export function transportOver(http: "1.1" | "2", options: TransportOptions): Transport {
+  const transport = http === "2" ? new Http2Transport(options) : new Http1Transport(options);
+  const { whenLeading } = options;
   if (whenLeading === undefined) return transport;
   return {
     open: (request, listener) => openWhileLeading(transport, whenLeading, request, listener),

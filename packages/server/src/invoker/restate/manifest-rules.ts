@@ -49,7 +49,7 @@ export function outputRuleOf(owner: string, output: unknown): { readonly outputR
   };
 }
 
-function isGiven(value: unknown): boolean {
+export function isGiven(value: unknown): boolean {
   return value !== undefined && value !== null;
 }
 

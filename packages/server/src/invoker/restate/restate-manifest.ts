@@ -7,7 +7,7 @@ import type { EndpointManifest, HandlerKind, RestateEndpoint, ServiceKind } from
 
 import { incompatible, incompatibleWithRestate } from "../discovery-errors.ts";
 import { isObject, shown, type Json } from "../manifest-check.ts";
-import { inputRuleOf, outputRuleOf, RuleProblem } from "./manifest-rules.ts";
+import { inputRuleOf, isGiven, outputRuleOf, RuleProblem } from "./manifest-rules.ts";
 import { PROTOCOL_VERSION_MIN } from "./protocol-versions.ts";
 
 export const RESTATE_MANIFEST_TYPES: readonly string[] = [1, 2, 3, 4].map(
@@ -194,10 +194,6 @@ function handlerOf(service: Json, handler: unknown): Json {
     ...inputRuleOf(owner, handler["input"]),
     ...outputRuleOf(owner, handler["output"]),
   };
-}
-
-function isGiven(value: unknown): boolean {
-  return value !== undefined && value !== null;
 }
 
 /** One SDK sends an empty text if there is no documentation. */

@@ -9,14 +9,20 @@ import { unreachable } from "../discovery-errors.ts";
 import type { EndpointAddresses } from "../endpoint-address.ts";
 import { authorityOf } from "../request-signer.ts";
 import { sendableStart } from "../sendable-start.ts";
-import type { NoWire, RestateAttempt, Session, SessionListener, WhenLeading, Wire } from "../wire.ts";
+import {
+  unsendableSession,
+  type NoWire,
+  type RestateAttempt,
+  type Session,
+  type SessionListener,
+  type WhenLeading,
+  type Wire,
+} from "../wire.ts";
 import { CLUSTER_HEADERS } from "./cluster-name.ts";
 import type { ExchangeRequest, Transport } from "./exchange.ts";
-import { Http1Transport } from "./http1-transport.ts";
-import { Http2Transport } from "./http2-transport.ts";
 import type { IdentitySigner } from "./identity-signer.ts";
 import { LambdaTransport } from "./lambda-transport.ts";
-import { whileLeading } from "./leading-transport.ts";
+import { transportOver } from "./leading-transport.ts";
 import { unsendableReason } from "./outgoing-journal.ts";
 import { sessionMediaType } from "./protocol-versions.ts";
 import { RestateSession } from "./restate-session.ts";
@@ -37,15 +43,6 @@ export type RestateWireOptions = {
 
 /** Time limit for requests that are no attempt, ms. A client is waiting for them. */
 const ASK_TIMEOUT_MS = 10_000;
-
-const NOTHING: Session = {
-  deliver: () => {},
-  ackRun: () => {},
-  requestSuspend: () => {},
-  askAwaited: () => false,
-  abort: () => {},
-  consumed: () => {},
-};
 
 export class RestateWire implements Wire {
   readonly #options: RestateWireOptions;
@@ -70,8 +67,7 @@ export class RestateWire implements Wire {
         compresses,
       });
     }
-    const transport = endpoint.http === "2" ? new Http2Transport(options) : new Http1Transport(options);
-    return whileLeading(transport, whenLeading);
+    return transportOver(endpoint.http, options);
   }
 
   get isReachable(): boolean {
@@ -88,11 +84,7 @@ export class RestateWire implements Wire {
     attempt: RestateAttempt,
   ): Session {
     const unsendable = unsendableReason(journal);
-    if (unsendable !== undefined) {
-      // A further attempt would fail, too.
-      queueMicrotask(() => listener.onLost("protocol-violation", unsendable, true));
-      return NOTHING;
-    }
+    if (unsendable !== undefined) return unsendableSession(listener, "protocol-violation", unsendable);
     const { clock, endpoint, messageBytesMax } = this.#options;
     const { version } = attempt;
     return new RestateSession(
