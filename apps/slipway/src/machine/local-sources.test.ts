@@ -17,7 +17,7 @@ it("the source of a folder is without what is installed in it, and without Slipw
   writeFileSync(join(directory, "server.js"), "");
   writeFileSync(join(directory, "node_modules/x/index.js"), "");
   const store = await DirectoryStore.open(join(dataDirectory, "store"));
-  const { database, recorder } = world.ports;
+  const { database, recorder } = world.machine;
   const sources = new LocalSources({ database, recorder, store, dataDirectory });
 
   const { id } = await world.deployments.create({
