@@ -119,6 +119,31 @@ test("a leader that was frozen while it sent an entry again learns that another 
   assert.equal(await append(frozen), "fenced");
 });
 
+for (const isUnderWay of [false, true]) {
+  const when = isUnderWay ? "during an append" : "between two appends";
+  test(`a leader that was frozen ${when} does not go on behind what took the place of its entries`, async () => {
+    const memory = new EntryMemory();
+    let now = 0;
+    let thawed = Promise.resolve();
+    const store = new MemoryEntries(memory, (request) => thawed.then(request));
+    const frozen = await SharedLog.open({ store, writer: "one", edition: 1, now: () => now });
+    await frozen.lead();
+    const { promise, resolve } = Promise.withResolvers<void>();
+    thawed = promise;
+    const early = isUnderWay ? append(frozen) : undefined;
+    memory.entries.set(1, (await memoryLedBy("two")).entries.get(1));
+    now += 5_000;
+    resolve();
+    await assert.rejects(early ?? append(frozen), LogCorruptError);
+  });
+}
+
+async function memoryLedBy(writer: string): Promise<EntryMemory> {
+  const memory = new EntryMemory();
+  await leading(memory, writer);
+  return memory;
+}
+
 test("who resigns says so, and a moved log is led by nobody", async () => {
   const memory = new EntryMemory();
   const one = await leading(memory);

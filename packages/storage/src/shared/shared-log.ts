@@ -45,7 +45,7 @@ const RETRY_MS_MAX = 500;
  * reports the append, ms.
  */
 const LATE_MS = 1_000;
-/** The same for a look, which takes three requests, ms. */
+/** The same for a look, which takes several requests, ms. */
 const LOOKED_LATE_MS = 3 * LATE_MS;
 /** How often other copies are asked for an entry that is damaged or missing in one. */
 const ELSEWHERE_MAX = 10;
@@ -98,6 +98,8 @@ export class SharedLog implements PartitionLog {
   #isFenced = false;
   /** Behind this position, it has stored a `begin` of which it is not known whether it continues the entry before. */
   #unproved: number | undefined;
+  /** When it last began to store an entry, ms. A leader does so twice a second, unless it is frozen. */
+  #putAt = 0;
   /** Appends that have not resolved, oldest first. */
   #appends: Append[] = [];
   /** What the next append has to follow. */
@@ -271,6 +273,7 @@ export class SharedLog implements PartitionLog {
   async lead(): Promise<boolean> {
     this.#requireHere();
     const begin = this.#entry("begin", this.#nonce(), this.#end.epoch + 1, this.#end);
+    this.#putAt = this.#now();
     const outcome = await this.#store.put(begin.end.position, begin.bytes);
     if (outcome !== "stored") {
       if (outcome === "full") throw new Error("It is full");
@@ -380,9 +383,12 @@ export class SharedLog implements PartitionLog {
 
   async #settle(append: Append): Promise<AppendOutcome> {
     let asked = this.#now();
+    // While it was silent, the system may have forgotten entries, and got as many from another leader.
+    const wasSilent = asked - this.#putAt >= LATE_MS;
+    this.#putAt = asked;
     const isLate = (ms: number): boolean => this.#now() - asked >= ms;
     let outcome = await this.#store.put(append.position, append.bytes).catch(() => "unknown" as const);
-    if (outcome === "stored" && !isLate(LATE_MS)) return "ok";
+    if (outcome === "stored" && !isLate(LATE_MS) && !wasSilent) return "ok";
     for (let pauseMs = RETRY_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, RETRY_MS_MAX)) {
       try {
         asked = this.#now();
@@ -419,6 +425,9 @@ export class SharedLog implements PartitionLog {
     const [stored] = await readWhole(this.#store, position);
     if (stored?.mark !== end.mark)
       throw damaged(position, "it has an entry of this server that it did not write");
+    const [before] = position > first ? await readWhole(this.#store, position - 1) : [];
+    if (before !== undefined && before.mark !== stored.previous)
+      throw damaged(position, "it does not continue the entry before");
     return "ok";
   }
 
