@@ -117,6 +117,7 @@ export class World {
     this.#log.push(logged);
     this.#history?.push(logged);
     this.#forgetCompletionIds(record);
+    if (body.kind === "timers-fired") for (const key of body.keys) this.#timers.delete(key);
     for (const effect of applied.effects) this.#followTimers(effect);
     if (this.#isMonitored) this.#check();
     this.#watcher?.applied(record, applied, this.tables);
@@ -275,7 +276,6 @@ export class World {
 
   fireDue(): void {
     const keys = [...this.#timers].filter((key) => timerDue(key) <= this.now).sort();
-    for (const key of keys) this.#timers.delete(key);
     if (keys.length > 0) this.apply({ kind: "timers-fired", keys });
   }
 

@@ -15,7 +15,7 @@ import {
 } from "@holdfast/protocol";
 import fc from "fast-check";
 
-import { playHistory } from "../../../engine/src/testing/random-history.ts";
+import { playHistory } from "../../../engine/src/testing/any-history.ts";
 import { FakeEngine, manifestOf } from "../engine/testing/fake-engine.ts";
 import { readAction } from "./action-request.ts";
 import { AuditLog } from "./audit-log.ts";

@@ -1,19 +1,9 @@
 /**
- * Histories with more variety than a correct world produces: every record kind and message type, with anything that a broken
- * handler, an unusual setting or an operator may send. They are made from a list of numbers, so that a property test can repeat
- * and shrink them.
+ * Random histories: every record kind and message type, with anything that a broken handler, an unusual setting or an operator may
+ * send, and checkpoints and restarts in between. They are made from a list of numbers, so that a property test can repeat and
+ * shrink them.
  */
 
-import {
-  ACTION_KINDS,
-  ACTION_RECORDS,
-  actionRecord,
-  defaultFoldSettings,
-  type ActionRecord,
-  type DocumentChange,
-  type LimitRuleChange,
-  type RecordBody,
-} from "@holdfast/engine";
 import {
   actionInfo,
   encodeMessage,
@@ -30,9 +20,20 @@ import {
   type ServiceManifest,
 } from "@holdfast/protocol";
 
-import { sessionMessage } from "../../../engine/src/testing/attempt.ts";
-import { object, service, workflow } from "../../../engine/src/testing/handlers.ts";
-import { World, type WorldWatcher } from "../../../engine/src/testing/world.ts";
+import { assert } from "../assert.ts";
+import { defaultFoldSettings } from "../limits.ts";
+import {
+  ACTION_KINDS,
+  ACTION_RECORDS,
+  actionRecord,
+  type ActionRecord,
+  type DocumentChange,
+  type LimitRuleChange,
+  type RecordBody,
+} from "../record.ts";
+import { sessionMessage } from "./attempt.ts";
+import { object, service, workflow } from "./handlers.ts";
+import { World, type WorldOptions } from "./world.ts";
 
 const KEYS = ["ada", "bob"];
 const NAMES = ["x", "y"];
@@ -60,28 +61,41 @@ const OTHER_SERVICES: readonly ServiceManifest[] = [
   object("flow", ["run", "ask"]),
 ];
 
-export function playWideHistory(numbers: readonly number[], applied?: WorldWatcher["applied"]): World {
-  const history = new WideHistory(numbers, applied);
+/** Plays a history of about one step for a few numbers, and then ends every invocation. */
+export function playHistory(numbers: readonly number[], options: WorldOptions = {}): void {
+  const history = new History(numbers, options);
   while (!history.isOver) history.step();
-  return history.world;
+  finish(history.world);
 }
 
-class WideHistory {
+/** Kills whatever has its turn. Who waits for a lock or a slot has to get it by that, and nothing may be left behind. */
+function finish(world: World): void {
+  world.restart();
+  const patterns = [...world.tables.limitRules.keys()];
+  const changes = patterns.map((pattern) => ({ pattern, rule: undefined, expectedVersion: -1 }));
+  world.must({ kind: "change-limit-rules", changes });
+  for (;;) {
+    const live = [...world.tables.invocations.all()].filter(([, { status }]) => status !== "completed");
+    if (live.length === 0) break;
+    const [id] = live.find(([, { status }]) => status !== "queued" && status !== "ready") ?? [];
+    assert(id !== undefined, `these never get their turn: ${live.map(([each]) => each).join(", ")}`);
+    world.must({ kind: "kill", id });
+  }
+  assert([...world.tables.inbox.all()].length === 0, "an inbox is not empty");
+  world.replayAll();
+  world.checkStore();
+}
+
+class History {
   readonly world: World;
   readonly #numbers: readonly number[];
   #at = 0;
   /** Number of records applied. New ids contain it, so that they differ. */
   #made = 0;
 
-  constructor(numbers: readonly number[], applied?: WorldWatcher["applied"]) {
+  constructor(numbers: readonly number[], options: WorldOptions) {
     this.#numbers = numbers;
-    const settings = this.#settings();
-    this.world = new World({
-      monitored: false,
-      settings,
-      services: SERVICES,
-      ...(applied === undefined ? {} : { watcher: { applied } }),
-    });
+    this.world = new World({ ...options, historic: true, settings: this.#settings(), services: SERVICES });
     // Without a limit rule from the beginning, few histories have invocations that wait for a slot.
     if (this.#below(3) < 2) {
       const rule = { concurrency: 1 + this.#below(2), description: "", disabled: false };
@@ -237,8 +251,9 @@ class WideHistory {
   // -- records ---------------------------------------------------------------------------------------------------------
 
   step(): void {
-    const kind = this.#below(66);
-    if (kind > 63) this.#limit();
+    const kind = this.#below(72);
+    if (kind > 65) this.#store();
+    else if (kind > 63) this.#limit();
     else if (kind < 36) this.#attempt();
     else if (kind < 43) this.#invoke();
     else if (kind < 47) this.world.advance(this.#oneOf([10, 0, 200, 3_000, 10, 200, 100_000]));
@@ -248,9 +263,25 @@ class WideHistory {
     else this.#odd();
   }
 
+  /** The next stage of a checkpoint, or a crash at whatever stage it is. */
+  #store(): void {
+    const { world } = this;
+    const kind = this.#below(6);
+    if (kind === 5) world.restart();
+    else if (!world.isCheckpointing) world.beginCheckpoint();
+    else if (kind < 2) world.encodeSlice(1 + this.#below(4));
+    else {
+      world.commitCheckpoint();
+      if (kind === 4) world.restart();
+      else world.thaw();
+    }
+  }
+
   #invoke(): void {
     if (this.#ids().length >= INVOCATIONS_MAX) return;
     const address = { ...this.#address(), ...this.#flow() };
+    // The server refuses that before it proposes a record, which could not store it.
+    if (address.limitKey !== undefined && address.scope === undefined) return;
     const { idempotencyKey } = this.#idempotencyKey();
     const served = this.world.tables.service(address.service)?.handlers.get(address.handler)?.kind;
     const kind = this.#below(20) === 19 ? "shared" : (served ?? "plain");
