@@ -14,12 +14,12 @@ const PLANS = readdirSync(REGRESSIONS).filter((file) => file.endsWith(".json"));
 
 describe("the simulator", () => {
   it("comes to the same with the same seed, event by event", async () => {
-    const first = await runTrapped("twice");
-    const second = await runTrapped("twice");
+    const first = await runTrapped("twice-13");
+    const second = await runTrapped("twice-13");
     assert.equal(first.failure, undefined, first.failure?.message);
     assert.ok(first.events > 100);
     assert.equal(second.traceHash, first.traceHash);
-    assert.notEqual((await runTrapped("another")).traceHash, first.traceHash);
+    assert.notEqual((await runTrapped("twice-8")).traceHash, first.traceHash);
   });
 
   it("shrinks a plan to what its failure needs", async () => {

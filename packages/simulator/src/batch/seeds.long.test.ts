@@ -4,7 +4,7 @@ import { it } from "node:test";
 import { TURN, TURNS } from "../testing/turn.ts";
 import { simulate } from "./simulate.ts";
 
-/** Enough for the batch to judge as well whether everything was reached that there is. The share of a turn is too small for that. */
+/** Enough for the batch to judge as well whether everything was reached that there is. In a turn it judges only the verbs. */
 const SEEDS = 500;
 
 /** The same in every run, so that nothing but a change of the code decides how it ends. `npm run sim` draws fresh ones. */

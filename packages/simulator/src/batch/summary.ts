@@ -5,6 +5,8 @@ import type { BatchReport } from "./seed-report.ts";
 
 /** From so many seeds on, every marker must have been reached, every invariant checked, and the pairs covered. */
 export const SEEDS_FOR_COVERAGE = 250;
+/** From so many on, every verb must have been used. */
+const SEEDS_FOR_VERBS = 100;
 const PAIR_PERCENT_MIN = 95;
 const SPEED_MIN = 100;
 const HOUR_MS = 3_600_000;
@@ -43,24 +45,24 @@ export function problemsOf(report: BatchReport): string[] {
   if (report.seeds === 0) problems.push("no seed was run");
   if (speedOf(report) < SPEED_MIN)
     problems.push(`${Math.round(speedOf(report))} simulated hours per CPU hour are less than ${SPEED_MIN}`);
+  const coverage = report.coverage.report();
+  if (report.seeds >= SEEDS_FOR_VERBS && coverage.verbsMissing.length > 0)
+    problems.push(`verbs never used: ${coverage.verbsMissing.join(", ")}`);
   if (report.seeds < SEEDS_FOR_COVERAGE) return problems;
   const missed = missing(report);
   if (missed.length > 0) problems.push(`markers that no run reached: ${missed.join("; ")}`);
   const unchecked = Object.entries(report.checks).filter(([, count]) => count === 0);
   if (unchecked.length > 0)
     problems.push(`invariants that were never checked: ${unchecked.map(([id]) => id).join(", ")}`);
-  const coverage = report.coverage.report();
   if (coverage.percent < PAIR_PERCENT_MIN)
     problems.push(`only ${coverage.percent.toFixed(1)} % of the pairs of verbs were covered`);
-  if (coverage.verbsMissing.length > 0)
-    problems.push(`verbs never used: ${coverage.verbsMissing.join(", ")}`);
   if (coverage.messagesMissing.length > 0)
     problems.push(`journal messages never recorded: ${coverage.messagesMissing.join(", ")}`);
   return problems;
 }
 
 function unjudged({ seeds }: BatchReport): string {
-  return `coverage, because ${seeds} seeds are less than ${SEEDS_FOR_COVERAGE}`;
+  return `markers and pairs, because ${seeds} seeds are less than ${SEEDS_FOR_COVERAGE}`;
 }
 
 function missing({ markers }: BatchReport): string[] {

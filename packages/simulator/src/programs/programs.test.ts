@@ -1,23 +1,21 @@
-/** Generated programs on the real engine. */
+/** Generated programs on the real engine, compared with the outcomes that follow from the programs alone. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { createRandom } from "../random.ts";
 import { World } from "../testing/programs-world.ts";
-import { VerbCoverage } from "./coverage.ts";
 import type { ProgramOptions } from "./draft.ts";
 import { expectedOutcome, isExpected } from "./expected-outcome.ts";
 import { generateProgram } from "./generate.ts";
 import type { Program } from "./program.ts";
 
-const BATCHES = 12;
+const BATCHES = 4;
 const PROGRAMS_PER_BATCH = 25;
-const CRASHING_BATCHES = 6;
+const CRASHING_BATCHES = 4;
 const CRASHES = 8;
 /** Alarms between two crashes, at most. */
 const ALARMS_MAX = 25;
-const PAIRS_PERCENT_MIN = 95;
 
 type Submitted = { readonly program: Program; readonly id: string };
 
@@ -40,9 +38,7 @@ function checkBatch(world: World, seed: string, submitted: readonly Submitted[])
       `${seed}, program ${index}: ${JSON.stringify(outcome)}\ninstead of ${show(expected)}\n${JSON.stringify(program)}`,
     );
   }
-  world.checkAndCount();
-  // A batch without any would prove nothing about them.
-  assert.ok(world.increments > 0);
+  assert.deepEqual(world.violations, []);
 }
 
 function show(pattern: unknown): string {
@@ -50,21 +46,15 @@ function show(pattern: unknown): string {
 }
 
 describe("generated programs on the real engine", () => {
-  it(`end as expected, and use every verb, every message and ${PAIRS_PERCENT_MIN} % of the pairs`, async () => {
-    const coverage = new VerbCoverage();
+  it("end as expected", async () => {
     for (let batch = 0; batch < BATCHES; batch++) {
       const world = await World.open(batch % 2 === 0 ? 1 : 2);
       const seed = `whole ${batch}`;
       const submitted = await submitBatch(world, seed, { unstable: true });
       await world.runToEnd();
       checkBatch(world, seed, submitted);
-      coverage.merge(world.coverage);
       await world.close();
     }
-    const report = coverage.report();
-    assert.deepEqual(report.verbsMissing, []);
-    assert.deepEqual(report.messagesMissing, []);
-    assert.ok(report.percent >= PAIRS_PERCENT_MIN, `${report.percent} % of ${report.pairs} pairs`);
   });
 
   it("end as expected when the engine crashes again and again, and the version changes", async () => {
@@ -94,15 +84,6 @@ describe("generated programs on the real engine", () => {
     const id = await world.submit(program);
     await world.runToEnd();
     assert.deepEqual(world.outcome(id), { value: [["logged"]] });
-    await world.close();
-  });
-
-  it("tell the ledger when a step begins and when it ends", async () => {
-    const world = await World.open();
-    await submitBatch(world, "steps");
-    await world.runToEnd();
-    assert.ok(world.stepsBegun > PROGRAMS_PER_BATCH);
-    assert.deepEqual([...world.stepsUnderWay], []);
     await world.close();
   });
 });

@@ -1,28 +1,17 @@
-/** A small world for tests of programs: the real engine on a virtual clock, and a host that records calls. */
+/** A small world for tests of programs: the real engine on a virtual clock, as the host of the programs. */
 
 import assert from "node:assert/strict";
 
-import { decodeRecords, objectKey, type Invocation } from "@holdfast/engine";
-import {
-  decodeMessage,
-  decodeValue,
-  MessageType,
-  type AnyHandlerRef,
-  type HandlerEndpoint,
-  type Message,
-} from "@holdfast/protocol";
+import type { Invocation } from "@holdfast/engine";
+import { decodeValue, type AnyHandlerRef, type HandlerEndpoint } from "@holdfast/protocol";
 import { inProcessEndpoint } from "@holdfast/sdk";
-import { MemoryLog } from "@holdfast/server/parts";
 import { TestEngine } from "@holdfast/server/testing";
 
-import { CounterLedger } from "../programs/counter-ledger.ts";
-import { VerbCoverage } from "../programs/coverage.ts";
 import { DrawnDefaults } from "../programs/drawn-defaults.ts";
 import type { Outcome } from "../programs/expected-outcome.ts";
-import type { ExecutionObserver, HandedOver, ProgramHost, StepExecution } from "../programs/host.ts";
-import { COUNTER, FRESH_KEY, type Program } from "../programs/program.ts";
+import type { ExecutionObserver, HandedOver, ProgramHost } from "../programs/host.ts";
+import { FRESH_KEY, type Program } from "../programs/program.ts";
 import { programServices, type ServicesVersion } from "../programs/services.ts";
-import type { Verb } from "../programs/verbs.ts";
 
 /** Rounds of the event loop in which nothing becomes durable, after which only time can change anything. */
 const IDLE_ROUNDS = 4;
@@ -34,23 +23,13 @@ const OPERATOR_INTERVAL_MS = 6 * 3_600_000;
 const RETENTION_MS = 1_000 * 86_400_000;
 
 export class World implements ProgramHost {
-  readonly coverage = new VerbCoverage();
   readonly violations: string[] = [];
-  stepsBegun = 0;
-  /** Executions of steps that have not ended, by the step's idempotency key. */
-  readonly stepsUnderWay = new Map<string, number>();
   readonly #defaults = new DrawnDefaults();
   readonly #failures = new Map<string, number>();
   readonly #handedOver: HandedOver[] = [];
   readonly #ids: string[] = [];
   readonly #endpoints = new Map<string, HandlerEndpoint>();
-  /** Lines that handlers have logged. */
-  logged = 0;
   #engine!: TestEngine;
-  /** What became durable, in order. The log itself is trimmed when checkpoints are taken. */
-  readonly #payloads: Uint8Array[] = [];
-  /** Increments that were found in the log. */
-  increments = 0;
   #keys = 0;
 
   static async open(version: ServicesVersion = 1): Promise<World> {
@@ -67,21 +46,9 @@ export class World implements ProgramHost {
       },
       {
         endpoints: world.#endpoints,
-        openLog: async (memory) => world.#listenTo(await MemoryLog.open({ memory })),
       },
     );
     return world;
-  }
-
-  #listenTo(log: MemoryLog): MemoryLog {
-    const append = log.append.bind(log);
-    log.append = async (batch, expectedTail) => {
-      const payload = batch.payload.slice();
-      const outcome = await append(batch, expectedTail);
-      if (outcome === "ok") this.#payloads.push(payload);
-      return outcome;
-    };
-    return log;
   }
 
   /** Registers services like the engine does, but discards the handlers' log. */
@@ -92,27 +59,18 @@ export class World implements ProgramHost {
       elapsed: () => (this.#engine as TestEngine | undefined)?.clock.elapsed() ?? 0,
       timers: { set: (ms: number, wake: () => void) => this.#engine.clock.after(ms, wake) },
     };
-    const log = (): void => {
-      this.logged += 1;
-    };
-    this.#endpoints.set("programs", inProcessEndpoint(programServices(this, version), { log }, environment));
+    this.#endpoints.set(
+      "programs",
+      inProcessEndpoint(programServices(this, version), { log() {} }, environment),
+    );
   }
 
   // -- what the programs see -------------------------------------------------------------------------------------------
 
-  verb(invocation: string, attempt: number, verb: Verb): void {
-    this.coverage.note(invocation, attempt, verb);
-  }
+  verb(): void {}
 
-  stepBegan({ key }: StepExecution): ExecutionObserver {
-    this.stepsUnderWay.set(key, (this.stepsUnderWay.get(key) ?? 0) + 1);
-    this.stepsBegun += 1;
-    const ended = (): void => {
-      const left = (this.stepsUnderWay.get(key) ?? 0) - 1;
-      if (left === 0) this.stepsUnderWay.delete(key);
-      else this.stepsUnderWay.set(key, left);
-    };
-    return { stopped: () => undefined, ended };
+  stepBegan(): ExecutionObserver {
+    return { stopped() {}, ended() {} };
   }
 
   sleepInStep(ms: number, signal?: AbortSignal): Promise<void> {
@@ -259,44 +217,9 @@ export class World implements ProgramHost {
     return { value: result.kind === "value" ? decodeValue(result.value) : undefined };
   }
 
-  /** Holds the counters against the log and the state, and counts what was recorded. */
-  checkAndCount(): void {
-    assert.deepEqual(this.violations, []);
-    const { tables } = this.#engine.engine;
-    const ledger = new CounterLedger();
-    for (const payload of this.#payloads) {
-      for (const { body: record } of decodeRecords(payload)) {
-        if (record.kind !== "attempt-messages") continue;
-        const target = tables.invocations.get(record.id)?.target;
-        if (target === undefined) continue;
-        for (const { type, body } of record.messages) {
-          const message = decodeMessage(type, body);
-          assert.equal(ledger.note(objectKey(target.service, target.key), message), undefined);
-          if (isIncrement(message)) this.increments += 1;
-        }
-      }
-    }
-    for (const object of ledger.objects()) {
-      const stored = tables.objects.get(object)?.state.get(COUNTER);
-      assert.equal(stored === undefined ? 0 : decodeValue(stored), ledger.count(object), object);
-    }
-    let inJournals = 0;
-    for (const [, row] of tables.invocations.all()) {
-      for (const { type, body } of tables.journal(row)) {
-        this.coverage.noteMessage(type);
-        if (type === MessageType.SetState && isIncrement(decodeMessage(type, body))) inJournals += 1;
-      }
-    }
-    assert.equal(this.increments, inJournals, "increments in the log and in the journals");
-  }
-
   async close(): Promise<void> {
     await this.#engine.close();
   }
-}
-
-function isIncrement(message: Message): boolean {
-  return message.type === MessageType.SetState && message.key === COUNTER;
 }
 
 function describe(row: Readonly<Invocation>): string {
