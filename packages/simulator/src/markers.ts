@@ -8,9 +8,8 @@ import type { Tables } from "@holdfast/engine";
 import type { Step } from "./invariants/durable-fold.ts";
 import type { Monitor } from "./invariants/monitor.ts";
 import type { EventOf, WorldEvent } from "./invariants/world-event.ts";
-import { BUCKET_MARKERS, BucketMarkers, type BucketMarker } from "./markers-buckets.ts";
 import { LOG_MARKERS, LogMarkers, type LogMarker } from "./markers-log.ts";
-import { RECORD_MARKERS, RecordMarkers, type RecordMarker } from "./markers-records.ts";
+import { RECORD_MARKERS } from "./markers-records.ts";
 import type { VerbCoverage } from "./programs/coverage.ts";
 import type { RunResult } from "./run.ts";
 import { WORLD_MARKERS, type WorldMarker } from "./world/world-markers.ts";
@@ -34,13 +33,12 @@ const CLIENT_MARKERS = [
 /** How far a record is ahead of the machine's clock when that was set back, at least, ms. */
 const AHEAD_MS = 1_000;
 
-export type Marker = WorldMarker | LogMarker | RecordMarker | BucketMarker | (typeof CLIENT_MARKERS)[number];
+type Marker = WorldMarker | LogMarker | (typeof CLIENT_MARKERS)[number];
 
-export const MARKERS: readonly Marker[] = [
+export const MARKERS: readonly string[] = [
   ...WORLD_MARKERS,
   ...LOG_MARKERS,
-  ...RECORD_MARKERS,
-  ...BUCKET_MARKERS,
+  ...Object.keys(RECORD_MARKERS),
   ...CLIENT_MARKERS,
 ];
 
@@ -49,8 +47,7 @@ export class Markers implements Monitor {
   readonly counts = new Map<string, number>();
   readonly #coverage: VerbCoverage;
   readonly #log: LogMarkers;
-  readonly #records: RecordMarkers;
-  readonly #buckets: BucketMarkers;
+  readonly #tables: Tables;
   /** Newest attempt of each invocation that was sent to a handler. */
   readonly #attempts = new Map<string, number>();
   /** Steps that began and did not end, by key. */
@@ -63,20 +60,22 @@ export class Markers implements Monitor {
 
   /** `tables`: of the fold whose steps are followed. */
   constructor(coverage: VerbCoverage, tables: Tables) {
-    const reach = (marker: Marker): void => this.#reach(marker);
     this.#coverage = coverage;
-    this.#log = new LogMarkers(reach);
-    this.#records = new RecordMarkers(reach, tables);
-    this.#buckets = new BucketMarkers(reach, tables);
+    this.#log = new LogMarkers((marker) => this.#reach(marker));
+    this.#tables = tables;
   }
 
   #reach(marker: Marker): void {
+    this.#count(marker);
+  }
+
+  #count(marker: string): void {
     this.counts.set(marker, (this.counts.get(marker) ?? 0) + 1);
   }
 
   follow(step: Step): void {
-    this.#records.follow(step);
-    this.#buckets.follow(step);
+    for (const [marker, shows] of Object.entries(RECORD_MARKERS))
+      if (shows(step, this.#tables)) this.#count(marker);
     for (const { entry } of step.appended) this.#coverage.noteMessage(entry.type);
   }
 
@@ -89,7 +88,6 @@ export class Markers implements Monitor {
         return;
       case "crashed":
         this.#hasEngineDied = true;
-        this.#buckets.engineDied();
         return;
       case "attempt-started":
         this.#attempts.set(event.invocation, event.attempt);

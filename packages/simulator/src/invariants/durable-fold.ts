@@ -36,15 +36,11 @@ export type Account = {
 export type Step = {
   readonly position: number;
   readonly record: LogRecord;
-  /** The partition's clock: never goes back. Epoch milliseconds. */
-  readonly now: number;
   readonly outcome: Outcome;
   readonly effects: readonly Effect[];
-  /** Invocations that the record names or has effects on, in the order in which it does. May name some that do not exist. */
-  readonly touched: readonly string[];
   readonly created: readonly Account[];
   readonly removed: readonly Account[];
-  /** Entries that were appended to the journals of those touched, since they were last looked at. */
+  /** Entries that were appended to the journals of the invocations that the record concerns, since they were last looked at. */
   readonly appended: ReadonlyArray<{ readonly account: Account; readonly entry: JournalEntry }>;
   /** The batch became durable while its engine ran, which therefore acts on it. Found by a recovery otherwise. */
   readonly isLive: boolean;
@@ -96,7 +92,7 @@ export class DurableFold {
       this.#followEffect(effect, position, now);
       if (effect.kind === "completed") this.#readUnkept(record, effect.id, deployment ?? "", appended);
     }
-    return { position, record, now, outcome, effects, touched, created, removed, appended, isLive };
+    return { position, record, outcome, effects, created, removed, appended, isLive };
   }
 
   /** Ids of invocations that the record concerns, as far as they are known only before it is applied. */

@@ -11,7 +11,7 @@ import { Refused, type ModelInvocation, type ModelState } from "./model-state.ts
 
 type Flow = { readonly scope?: string; readonly limitKey?: string };
 /** By pattern. `concurrency`: any number, where there is none. */
-export type LimitRules = ReadonlyMap<string, Pick<LimitRule, "concurrency" | "disabled">>;
+type LimitRules = ReadonlyMap<string, Pick<LimitRule, "concurrency" | "disabled">>;
 type ChangeLimitRules = Extract<RecordBody, { readonly kind: "change-limit-rules" }>;
 
 /** "s", "s/a" and "s/a/b", for the limit key "a/b" in the scope "s". None without a scope. */
@@ -40,7 +40,7 @@ export function countIn(
 }
 
 /** Returns the limit of a bucket. If several rules match, they are compared part by part, and a name wins over "*". */
-export function limitOf(rules: LimitRules, bucket: string): number {
+function limitOf(rules: LimitRules, bucket: string): number {
   const parts = bucket.split("/");
   const matching = [...rules].filter(([pattern, { disabled }]) => {
     const wanted = pattern.split("/");
