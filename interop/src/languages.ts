@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 
 const FOLDER = fileURLToPath(new URL("../languages/", import.meta.url));
 /** What is built lies here, out of git. */
-export const BUILT: string = join(FOLDER, ".built");
+const BUILT: string = join(FOLDER, ".built");
 
 /** A program that is tried when it has been built. */
 export type Program = {
@@ -27,16 +27,11 @@ export type Language = Program & {
   readonly run: readonly [command: string, ...args: string[]];
   /** Cases of Restate's conformance suite that need features that the SDK does not have: beginnings of their names. */
   readonly lacks: readonly string[];
-  /** How the program calls a handler that is named like this elsewhere. */
-  readonly handlerName: (name: string) => string;
 };
-
-const same = (name: string): string => name;
-const capital = (name: string): string => name.charAt(0).toUpperCase() + name.slice(1);
 
 const rustFolder = join(BUILT, "rust");
 const rustProgram = join(rustFolder, "debug", "program");
-const typescriptProgram = fileURLToPath(new URL("sample-program.ts", import.meta.url));
+const typescriptProgram = fileURLToPath(new URL("conformance/program.ts", import.meta.url));
 
 const python = join(BUILT, "python");
 const pythonFolder = join(FOLDER, "python");
@@ -53,7 +48,7 @@ function onJvm(folder: string, main: string): Omit<Language, "name" | "sdk"> {
     // Anew: a library of an earlier build would hide that one is missing.
     build: [["mvn", "--batch-mode", "--quiet", "clean", "package"]],
     product,
-    // It is killed again and again: to start quickly is worth more than to run quickly.
+    // It runs for seconds: to start quickly is worth more than to run quickly.
     run: ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", classPath, main],
     lacks: [
       "UserErrors.withMetadata",
@@ -62,7 +57,6 @@ function onJvm(folder: string, main: string): Omit<Language, "name" | "sdk"> {
       "Combinators.mixed",
       "ServiceToServiceScopeConcurrency.",
     ],
-    handlerName: same,
   };
 }
 
@@ -76,7 +70,6 @@ export const LANGUAGES: readonly Language[] = [
     product: typescriptProgram,
     run: [process.execPath, typescriptProgram],
     lacks: [],
-    handlerName: same,
   },
   {
     name: "Go",
@@ -87,7 +80,6 @@ export const LANGUAGES: readonly Language[] = [
     product: goProgram,
     run: [goProgram],
     lacks: [],
-    handlerName: capital,
   },
   {
     name: "Python",
@@ -102,7 +94,6 @@ export const LANGUAGES: readonly Language[] = [
     // What Python compiles would lie beside its sources, and count as one of them.
     run: [join(python, "bin", "python"), "-B", join(pythonFolder, "program.py")],
     lacks: [],
-    handlerName: same,
   },
   {
     name: "Java",
@@ -123,7 +114,6 @@ export const LANGUAGES: readonly Language[] = [
     product: rustProgram,
     run: [rustProgram],
     lacks: ["UserErrors.withMetadata", "Combinators.firstSuccessfulCompletedAwakeable", "Combinators.mixed"],
-    handlerName: same,
   },
 ];
 
@@ -136,20 +126,6 @@ export const TYPESCRIPT_HARNESS: Program = {
   folder: harnessFolder,
   build: [["npm", "ci", "--ignore-scripts"]],
   product: join(harnessFolder, "node_modules", "testcontainers"),
-};
-
-const peersFolder = fileURLToPath(new URL("../../bench/peers/", import.meta.url));
-
-/** Restate's own server, to hold Holdfast against. The benchmarks install it too, at the same place. */
-export const RESTATE_SERVER: Program = {
-  name: "Restate's server",
-  tool: "npm, and a system that it is made for",
-  folder: peersFolder,
-  build: [["npm", "ci", "--ignore-scripts"]],
-  product: join(
-    peersFolder,
-    `node_modules/@restatedev/restate-server-${process.platform}-${process.arch}/bin/restate-server`,
-  ),
 };
 
 export function languageNamed(name: string): Language {
@@ -191,4 +167,9 @@ function hashOf({ folder }: Program): string {
 /** True if the language's SDK has what the case needs. */
 export function canTry({ lacks }: Language, name: string): boolean {
   return !lacks.some((beginning) => name.startsWith(beginning));
+}
+
+/** How the names of a language's conformance tests begin. The table of docs/compatibility.md finds its column by that. */
+export function suiteTitle({ name }: Language): string {
+  return `Restate's SDK for ${name}, `;
 }

@@ -1,7 +1,7 @@
 /**
  * `npm run test:interop`: builds the programs in other languages, as far as the machine has what they need, and runs all tests of
- * this workspace. `-- --write` writes what came of it into docs/compatibility.md. `-- --from FILE`, once for each, writes what came of
- * parts that were run before (`npm run test:long -- --only interop/src/conformance/go --results FILE`), and runs nothing.
+ * this workspace, with every kill. `-- --write` writes what came of it into docs/compatibility.md. `-- --from FILE`, once for each, writes what came of
+ * parts that were run before (`npm run test:long -- --only interop/src/go/ --results FILE`), and runs nothing.
  */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -10,9 +10,7 @@ import { parseArgs } from "node:util";
 
 import { TemporaryDirectory, writeSection } from "@holdfast/testkit";
 
-import { readFinished } from "./compatibility/finished-tests.ts";
-import { compatibilityTable } from "./compatibility/table.ts";
-import { EVERY_KILL } from "./every-kill.ts";
+import { compatibilityTable, type FinishedTest } from "./table.ts";
 
 const TESTS = fileURLToPath(new URL("../../tools/test/main.ts", import.meta.url));
 const DOCUMENT = fileURLToPath(new URL("../../docs/compatibility.md", import.meta.url));
@@ -28,7 +26,8 @@ if (values.from.length > 0) writeTable(values.from);
 else runEverything();
 
 function writeTable(files: readonly string[]): void {
-  const finished = files.flatMap((file) => readFinished(readFileSync(file, "utf8")));
+  const lines = files.flatMap((file) => readFileSync(file, "utf8").split("\n").filter(Boolean));
+  const finished = lines.map((line) => JSON.parse(line) as FinishedTest);
   writeSection("compatibility", compatibilityTable(finished, new Date()), DOCUMENT);
 }
 
@@ -38,7 +37,7 @@ function runEverything(): void {
   const phases = ["build", "unit", "process", "long"].flatMap((phase) => ["--phase", phase]);
   const tests = spawnSync(process.execPath, [TESTS, "--only", "interop/", "--results", results, ...phases], {
     stdio: "inherit",
-    env: { ...process.env, [EVERY_KILL]: "1" },
+    env: { ...process.env, INTEROP_EVERY_KILL: "1" },
   });
   if (tests.status !== 0) process.exitCode = 1;
   if (values.write) writeTable([results]);

@@ -57,16 +57,18 @@ func useClient(ingressURL string) error {
 }
 
 func callService(ctx context.Context, client *ingress.Client) (any, error) {
-	return ingress.Service[string, string](client, "sample", "Echo").Request(ctx, "there")
+	return ingress.Service[string, string](client, "TestUtilsService", "echo").Request(ctx, "there")
 }
 
 func callWithHeaders(ctx context.Context, client *ingress.Client) (any, error) {
 	headers := restate.WithHeaders(map[string]string{"x-test": "seen"})
-	return ingress.Service[restate.Void, string](client, "sample", "Headers").Request(ctx, restate.Void{}, headers)
+	echo := ingress.Service[restate.Void, map[string]string](client, "TestUtilsService", "echoHeaders")
+	seen, err := echo.Request(ctx, restate.Void{}, headers)
+	return seen["x-test"], err
 }
 
 func callObject(ctx context.Context, client *ingress.Client) (any, error) {
-	add := ingress.Object[int, int](client, "tally", "one é", "Add")
+	add := ingress.Object[int, counterUpdate](client, "Counter", "one é", "add")
 	if _, err := add.Request(ctx, 2); err != nil {
 		return nil, err
 	}
@@ -74,7 +76,7 @@ func callObject(ctx context.Context, client *ingress.Client) (any, error) {
 }
 
 func sendAndAttach(ctx context.Context, client *ingress.Client) (any, error) {
-	sent, err := ingress.Service[string, string](client, "sample", "Echo").Send(ctx, "sent")
+	sent, err := ingress.Service[string, string](client, "TestUtilsService", "echo").Send(ctx, "sent")
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +86,7 @@ func sendAndAttach(ctx context.Context, client *ingress.Client) (any, error) {
 
 // What is for tomorrow has not ended when it is looked at.
 func sendLater(ctx context.Context, client *ingress.Client) (any, error) {
-	echo := ingress.Service[string, string](client, "sample", "Echo")
+	echo := ingress.Service[string, string](client, "TestUtilsService", "echo")
 	tomorrow, err := echo.Send(ctx, "tomorrow", restate.WithDelay(24*time.Hour))
 	if err != nil {
 		return nil, err
@@ -99,21 +101,21 @@ func sendLater(ctx context.Context, client *ingress.Client) (any, error) {
 }
 
 func callTwice(ctx context.Context, client *ingress.Client) (any, error) {
-	add := ingress.Object[int, int](client, "tally", "called twice", "Add")
-	totals := []int{}
+	add := ingress.Object[int, counterUpdate](client, "Counter", "called twice", "add")
+	totals := []int64{}
 	for range 2 {
-		total, err := add.Request(ctx, 1, restate.WithIdempotencyKey("call"))
+		update, err := add.Request(ctx, 1, restate.WithIdempotencyKey("call"))
 		if err != nil {
 			return nil, err
 		}
-		totals = append(totals, total)
+		totals = append(totals, update.NewValue)
 	}
 	without, err := add.Request(ctx, 1)
-	return append(totals, without), err
+	return append(totals, without.NewValue), err
 }
 
 func sendTwice(ctx context.Context, client *ingress.Client) (any, error) {
-	add := ingress.ObjectSend[int](client, "tally", "sent twice", "Add")
+	add := ingress.ObjectSend[int](client, "Counter", "sent twice", "add")
 	first, err := add.Send(ctx, 1, restate.WithIdempotencyKey("send"))
 	if err != nil {
 		return nil, err
@@ -127,25 +129,25 @@ func sendTwice(ctx context.Context, client *ingress.Client) (any, error) {
 
 func attachByKey(ctx context.Context, client *ingress.Client) (any, error) {
 	key := restate.WithIdempotencyKey("attached")
-	if _, err := ingress.ServiceSend[string](client, "sample", "Echo").Send(ctx, "of a service", key); err != nil {
+	if _, err := ingress.ServiceSend[string](client, "TestUtilsService", "echo").Send(ctx, "of a service", key); err != nil {
 		return nil, err
 	}
-	if _, err := ingress.ObjectSend[int](client, "tally", "attached", "Add").Send(ctx, 7, key); err != nil {
+	if _, err := ingress.ObjectSend[int](client, "Counter", "attached", "add").Send(ctx, 7, key); err != nil {
 		return nil, err
 	}
 	ofService, err := attachThenOutput(ctx,
-		ingress.ServiceInvocationByIdempotencyKey[string](client, "sample", "Echo", "attached"))
+		ingress.ServiceInvocationByIdempotencyKey[string](client, "TestUtilsService", "echo", "attached"))
 	if err != nil {
 		return nil, err
 	}
 	ofObject, err := attachThenOutput(ctx,
-		ingress.ObjectInvocationByIdempotencyKey[int](client, "tally", "attached", "Add", "attached"))
+		ingress.ObjectInvocationByIdempotencyKey[counterUpdate](client, "Counter", "attached", "add", "attached"))
 	return []any{ofService, ofObject}, err
 }
 
 func runWorkflow(ctx context.Context, client *ingress.Client) (any, error) {
-	run := ingress.Workflow[string, string](client, "flow", "client", "Run")
-	handle := ingress.WorkflowHandle[string](client, "flow", "client")
+	run := ingress.Workflow[string, string](client, "BlockAndWaitWorkflow", "client", "run")
+	handle := ingress.WorkflowHandle[string](client, "BlockAndWaitWorkflow", "client")
 	submitted, err := run.Send(ctx, "started")
 	if err != nil {
 		return nil, err
@@ -155,8 +157,8 @@ func runWorkflow(ctx context.Context, client *ingress.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	approve := ingress.Workflow[string, restate.Void](client, "flow", "client", "Approve")
-	if _, err := approve.Request(ctx, "alice"); err != nil {
+	unblock := ingress.Workflow[string, restate.Void](client, "BlockAndWaitWorkflow", "client", "unblock")
+	if _, err := unblock.Request(ctx, "alice"); err != nil {
 		return nil, err
 	}
 	results, err := attachThenOutput(ctx, handle)
@@ -164,12 +166,14 @@ func runWorkflow(ctx context.Context, client *ingress.Client) (any, error) {
 }
 
 func callWhatFails(ctx context.Context, client *ingress.Client) (any, error) {
-	_, err := ingress.Service[restate.Void, restate.Void](client, "sample", "Terminal").Request(ctx, restate.Void{})
+	fail := ingress.Object[failure, restate.Void](client, "Failing", "called", "terminallyFailingCall")
+	_, err := fail.Request(ctx, failure{ErrorMessage: "that was it"})
 	return failureOf(err), nil
 }
 
 func attachToWhatFailed(ctx context.Context, client *ingress.Client) (any, error) {
-	sent, err := ingress.Service[restate.Void, restate.Void](client, "sample", "Terminal").Send(ctx, restate.Void{})
+	fail := ingress.Object[failure, restate.Void](client, "Failing", "sent", "terminallyFailingCall")
+	sent, err := fail.Send(ctx, failure{ErrorMessage: "that was it"})
 	if err != nil {
 		return nil, err
 	}
@@ -179,10 +183,10 @@ func attachToWhatFailed(ctx context.Context, client *ingress.Client) (any, error
 }
 
 func lookForWhatIsNot(ctx context.Context, client *ingress.Client) (any, error) {
-	_, service := ingress.Service[string, string](client, "nowhere", "Echo").Request(ctx, "anybody")
-	_, handler := ingress.Service[string, string](client, "sample", "Nowhere").Request(ctx, "anybody")
-	_, key := ingress.ServiceInvocationByIdempotencyKey[string](client, "sample", "Echo", "never").Attach(ctx)
-	_, workflow := ingress.WorkflowHandle[string](client, "flow", "never").Output(ctx)
+	_, service := ingress.Service[string, string](client, "nowhere", "echo").Request(ctx, "anybody")
+	_, handler := ingress.Service[string, string](client, "TestUtilsService", "nowhere").Request(ctx, "anybody")
+	_, key := ingress.ServiceInvocationByIdempotencyKey[string](client, "TestUtilsService", "echo", "never").Attach(ctx)
+	_, workflow := ingress.WorkflowHandle[string](client, "BlockAndWaitWorkflow", "never").Output(ctx)
 	failures := []clientFailure{}
 	for _, err := range []error{service, handler, key, workflow} {
 		failures = append(failures, failureOf(err))
@@ -191,12 +195,12 @@ func lookForWhatIsNot(ctx context.Context, client *ingress.Client) (any, error) 
 }
 
 func callInScope(ctx context.Context, client *ingress.Client) (any, error) {
-	scoped := ingress.Service[string, string](client, "sample", "Echo", restate.WithScope("tenant"))
+	scoped := ingress.Service[string, string](client, "TestUtilsService", "echo", restate.WithScope("tenant"))
 	answer, err := scoped.Request(ctx, "mine", restate.WithLimitKey("api"))
 	if err != nil {
 		return nil, err
 	}
-	_, withoutScope := ingress.Service[string, string](client, "sample", "Echo").Request(ctx, "mine", restate.WithLimitKey("api"))
+	_, withoutScope := ingress.Service[string, string](client, "TestUtilsService", "echo").Request(ctx, "mine", restate.WithLimitKey("api"))
 	return []any{answer, failureOf(withoutScope)}, nil
 }
 

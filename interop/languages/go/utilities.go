@@ -1,8 +1,6 @@
 package main
 
 import (
-	"strings"
-
 	restate "github.com/restatedev/sdk-go"
 )
 
@@ -24,8 +22,6 @@ func testUtilsService() restate.ServiceDefinition {
 	return restate.NewService("TestUtilsService").
 		Handler("echo", restate.NewServiceHandler(
 			func(_ restate.Context, input string) (string, error) { return input, nil })).
-		Handler("uppercaseEcho", restate.NewServiceHandler(
-			func(_ restate.Context, input string) (string, error) { return strings.ToUpper(input), nil })).
 		Handler("echoHeaders", restate.NewServiceHandler(
 			func(ctx restate.Context, _ restate.Void) (map[string]string, error) {
 				return ctx.Request().Headers.ToMap(), nil
@@ -33,6 +29,7 @@ func testUtilsService() restate.ServiceDefinition {
 		Handler("rawEcho", restate.NewServiceHandler(
 			func(_ restate.Context, input []byte) ([]byte, error) { return input, nil }, restate.WithBinary)).
 		Handler("countExecutedSideEffects", restate.NewServiceHandler(countSteps)).
+		Handler("gatedSteps", restate.NewServiceHandler(gatedSteps)).
 		Handler("cancelInvocation", restate.NewServiceHandler(
 			func(ctx restate.Context, id string) (restate.Void, error) {
 				restate.CancelInvocation(ctx, id)
@@ -64,4 +61,21 @@ func countSteps(ctx restate.Context, steps int) (int, error) {
 		}
 	}
 	return ran, nil
+}
+
+// Each step notes its name in the ledger, and waits for the gate of that name.
+func gatedSteps(ctx restate.Context, steps []string) (restate.Void, error) {
+	for _, step := range steps {
+		err := restate.RunVoid(ctx, func(restate.RunContext) error {
+			if err := note(step); err != nil {
+				return err
+			}
+			pass(step)
+			return nil
+		})
+		if err != nil {
+			return restate.Void{}, err
+		}
+	}
+	return restate.Void{}, nil
 }

@@ -1,110 +1,71 @@
 /** The real server, the program of a language in a process of its own, and the relay between the two. */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 
-import { TemporaryDirectory } from "@holdfast/testkit";
-import { SpanCollector } from "@holdfast/testkit/span-collector";
+import { EngineProcess, TemporaryDirectory, type EngineOptions } from "@holdfast/testkit";
 
-import { EngineUnderTest } from "../engine-under-test.ts";
 import type { Language } from "../languages.ts";
-import { ServedProgram } from "../served-program.ts";
-import type { Mode } from "../suite-titles.ts";
-import { protocolVersionMax } from "../world.ts";
+import type { Mode } from "../modes.ts";
 import { Relay, type Strike } from "./relay.ts";
-import { REQUEST_SIGNING_KEY, REQUEST_SIGNING_PEM } from "./request-signing.ts";
+import { REQUEST_SIGNING_PEM } from "./request-signing.ts";
+import { ServedProgram } from "./served-program.ts";
 import { Tester } from "./tester.ts";
 
-/** Of one run of a case, which takes a second where there is nothing else to do. */
+/** Of one run of a case, which takes less than a second on an idle machine. */
 const PART_MAX_MS = 300_000;
-const QUIET_MAX_MS = 500;
-const LOOK_AGAIN_MS = 10;
+
+/** A process that is being started again is soon found, however often it was not. */
+const RETRIES = { "retry.initialInterval": "10ms", "retry.maxInterval": "50ms", "retry.maxAttempts": 10_000 };
 
 /** The process that is killed. */
 export type Victim = "handler" | "server";
 
-export type Blow = {
-  readonly victim: Victim;
-  /** At which of the handlers' messages, from 1. */
-  readonly message: number;
-  readonly moment: Strike["moment"];
-};
+export type Blow = Omit<Strike, "kill"> & { readonly victim: Victim };
 
-export type RigOptions = {
-  readonly isHttp1?: boolean;
-  /** One request, one response, over HTTP/2 as well. */
-  readonly isRequestResponse?: boolean;
-  /** Highest version of Restate's service protocol that the server may use. */
-  readonly versionMax?: number;
-};
-
-type Parts = {
-  readonly folder: string;
-  readonly engine: EngineUnderTest;
+export class Rig implements AsyncDisposable {
+  readonly #directory = new TemporaryDirectory();
+  readonly #options: EngineOptions;
   readonly program: ServedProgram;
+  #engine!: EngineProcess;
   /** In front of the handlers, of the ingress and of the admin API: addresses that outlive a process. */
-  readonly handlers: Relay;
-  readonly ingress: Relay;
-  readonly admin: Relay;
-  readonly collector: SpanCollector;
-};
+  #relays!: Readonly<Record<"handlers" | "ingress" | "admin", Relay>>;
 
-export class Rig {
-  readonly mode: Mode;
-  readonly #parts: Parts;
-
-  private constructor(mode: Mode, parts: Parts) {
-    this.mode = mode;
-    this.#parts = parts;
+  private constructor(language: Language, { inactivityTimeoutMs }: Mode) {
+    const keyFile = this.#directory.file("identity.pem");
+    writeFileSync(keyFile, REQUEST_SIGNING_PEM, { mode: 0o600 });
+    const settings = {
+      ...RETRIES,
+      "session.inactivityTimeout": `${inactivityTimeoutMs}ms`,
+      "identity.keyFile": keyFile,
+    };
+    this.#options = { data: this.#directory.file("data"), settings };
+    this.program = new ServedProgram(language, this.#directory.make("program"));
   }
 
-  /** The handlers refuse whatever the server has not signed. Over HTTP/1.1 only the program in TypeScript serves them. */
-  static async start(language: Language, mode: Mode, options: RigOptions = {}): Promise<Rig> {
-    const { isHttp1 = false, isRequestResponse = isHttp1, versionMax = protocolVersionMax } = options;
-    const folder = new TemporaryDirectory().path;
-    const keyFile = join(folder, "identity.pem");
-    writeFileSync(keyFile, REQUEST_SIGNING_PEM, { mode: 0o600 });
-    const collector = await SpanCollector.listen("grpc");
-    const settings = {
-      "tracing.endpoint": collector.endpoint,
-      "session.inactivityTimeout": `${mode.inactivityTimeoutMs}ms`,
-      "identity.keyFile": keyFile,
-      "restate.protocolVersionMax": versionMax,
+  /** Resolves when the server has registered the program. */
+  static async start(language: Language, mode: Mode): Promise<Rig> {
+    const rig = new Rig(language, mode);
+    await rig.program.start();
+    rig.#engine = await EngineProcess.start(rig.#options);
+    rig.#relays = {
+      handlers: await Relay.to(() => rig.program.port),
+      ingress: await Relay.to(() => portOf(rig.#engine.ingressUrl)),
+      admin: await Relay.to(() => portOf(rig.#engine.adminUrl)),
     };
-    const engine = await EngineUnderTest.start(join(folder, "data"), settings);
-    const program = await ServedProgram.start(language, {
-      E2E_REQUEST_SIGNING: REQUEST_SIGNING_KEY,
-      ...(isHttp1 ? { INTEROP_HTTP_1: "1" } : {}),
-      ...(isRequestResponse ? { INTEROP_REQUEST_RESPONSE: "1" } : {}),
-    });
-    const [handlers, ingress, admin] = [
-      await Relay.to(() => program.port),
-      await Relay.to(() => portOf(engine.ingressUrl)),
-      await Relay.to(() => portOf(engine.adminUrl)),
-    ];
-    const rig = new Rig(mode, { folder, engine, program, handlers, ingress, admin, collector });
     try {
-      await program.whenReady(() => engine.registerAsRestate(handlers.url, isHttp1));
+      await rig.program.whenReady(async () => (await rig.tester(false).register("")) !== undefined);
       return rig;
     } catch (error) {
-      await rig.close();
+      await rig[Symbol.asyncDispose]();
       throw error;
     }
   }
 
   tester(isKilled: boolean): Tester {
-    const { folder, handlers, ingress, admin, program, collector } = this.#parts;
-    const addresses = {
-      ingressUrl: ingress.url,
-      adminUrl: admin.url,
-      handlersUrl: () => program.url,
-      deploymentUrl: handlers.url,
-      openGate: (name: string, step: string) => program.openGate(name, step),
-      ledger: join(folder, "noted"),
-      spans: collector.spans,
-    };
-    return new Tester(addresses, this.mode, isKilled);
+    const { handlers, ingress, admin } = this.#relays;
+    const addresses = { ingressUrl: ingress.url, adminUrl: admin.url, handlersUrl: handlers.url };
+    return new Tester(addresses, this.program, isKilled);
   }
 
   /** Runs a part of a case. If it hangs, it fails with the output of all processes and the server's tables. */
@@ -121,19 +82,10 @@ export class Rig {
     }
   }
 
-  /**
-   * Waits until no handler has anything to say: what one case leaves would be counted as the next one's. Not for long: some leave
-   * handlers that wait without a word.
-   */
-  async quiet(): Promise<void> {
-    const deadline = performance.now() + QUIET_MAX_MS;
-    while (performance.now() < deadline && (await this.#parts.engine.isBusy()))
-      await setTimeout(LOOK_AGAIN_MS);
-  }
-
-  /** Returns how often the handlers had something to say. */
+  /** Returns how many messages the handlers sent meanwhile. */
   async count(what: () => Promise<void>): Promise<number> {
-    const { handlers } = this.#parts;
+    const { handlers } = this.#relays;
+    await this.#clear();
     handlers.count();
     await what();
     return handlers.messages;
@@ -141,13 +93,14 @@ export class Rig {
 
   /** Returns whether it came to the blow. When it did, everything runs again. */
   async withBlow({ victim, ...when }: Blow, what: () => Promise<void>): Promise<boolean> {
-    const { handlers } = this.#parts;
+    const { handlers } = this.#relays;
     let struck: Promise<void> | undefined;
     const kill = (): void => {
-      struck = this.#killAndRestart(victim);
+      struck = this.killAndRestart(victim);
       // Awaited below. Until then, its rejection must not count as unhandled.
       struck.catch(() => {});
     };
+    await this.#clear();
     handlers.count({ ...when, kill });
     try {
       await what();
@@ -158,16 +111,34 @@ export class Rig {
     return struck !== undefined;
   }
 
-  async close(): Promise<void> {
-    const { engine, program, handlers, ingress, admin, collector } = this.#parts;
-    await engine.kill();
-    await program.close();
-    for (const listener of [handlers, ingress, admin, collector]) await listener.close();
+  async killAndRestart(victim: Victim): Promise<void> {
+    if (victim === "server") {
+      await this.#engine.kill();
+      this.#engine = await EngineProcess.start(this.#options);
+    } else {
+      await this.program.kill();
+      await this.program.start();
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#engine.kill();
+    await this.program.kill();
+    for (const relay of Object.values(this.#relays)) await relay.close();
+    this.#directory[Symbol.dispose]();
+  }
+
+  /** Kills what earlier cases have left unfinished: its messages would be counted as the next case's. */
+  async #clear(): Promise<void> {
+    const tester = this.tester(true);
+    const left = await tester.query<{ id: string }>(
+      "SELECT id FROM sys_invocation WHERE status <> 'completed'",
+    );
+    for (const { id } of left) await tester.end(id, "kill");
   }
 
   /** What is left to do, and what the processes said last. */
   async #state(): Promise<string> {
-    const { engine, program, handlers } = this.#parts;
     const query = `SELECT id, target, status, retry_count, last_failure, next_retry_at, pinned_deployment_id
       FROM sys_invocation WHERE status <> 'completed'`;
     let rows: string;
@@ -176,18 +147,8 @@ export class Rig {
     } catch (error) {
       rows = `${String(error)} ${String((error as Error).cause)}`;
     }
-    return `invocations: ${rows}\nrelay: ${handlers.state}\nserver: ${engine.output}\nhandlers: ${program.output}`;
-  }
-
-  async #killAndRestart(victim: Victim): Promise<void> {
-    const { engine, program } = this.#parts;
-    if (victim === "server") {
-      await engine.kill();
-      await engine.restart();
-    } else {
-      await program.kill();
-      await program.move();
-    }
+    const relay = this.#relays.handlers.state;
+    return `invocations: ${rows}\nrelay: ${relay}\nserver: ${this.#engine.output}\nhandlers: ${this.program.output}`;
   }
 }
 

@@ -1,23 +1,12 @@
 /** What a case does with a server: over Restate's client for TypeScript, and over Restate's admin API. */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import { connect } from "node:http2";
 import { setTimeout } from "node:timers/promises";
 
-import type { CollectedSpan } from "@holdfast/testkit/span-collector";
-import {
-  connect as connectIngress,
-  HttpCallError,
-  Opts,
-  SendOpts,
-  type ConnectionOpts,
-  type Ingress,
-} from "@restatedev/restate-sdk-clients";
+import { connect, HttpCallError, Opts, SendOpts, type Ingress } from "@restatedev/restate-sdk-clients";
 
-import { REQUEST_BY_REQUEST, type Mode } from "../suite-titles.ts";
-import { fresh } from "../world.ts";
+import type { ServedProgram } from "./served-program.ts";
 
-const INVOCATION = "application/vnd.restate.invocation.v6";
 const OUTPUT_NOT_READY = 470;
 /** Of `sys_invocation`. */
 const NOT_BEGUN: ReadonlySet<string> = new Set(["pending", "scheduled", "ready"]);
@@ -31,22 +20,16 @@ const RETRY = {
   maxInterval: 200,
 } as const;
 
-export type Addresses = {
+type Addresses = {
   readonly ingressUrl: string;
   readonly adminUrl: string;
-  /** Of the handlers themselves, past the server. */
-  readonly handlersUrl: () => string;
-  /** Of the handlers, as the server reaches them. */
-  readonly deploymentUrl: string;
-  readonly openGate: (name: string, step: string) => void;
-  /** A file for what handlers note that is not recorded. */
-  readonly ledger: string;
-  /** Spans that the server has exported to a collector so far. */
-  readonly spans: readonly CollectedSpan[];
+  readonly handlersUrl: string;
 };
 
+let keys = 0;
+
 /** A failure, as a caller gets it over HTTP. */
-export type Refusal = {
+type Refusal = {
   readonly status: number;
   readonly message: string;
   readonly metadata?: Readonly<Record<string, string>>;
@@ -55,41 +38,24 @@ export type Refusal = {
 type Answer = { readonly status: number; readonly text: string; readonly headers: Headers };
 
 export class Tester {
-  readonly mode: Mode;
   /** Whether a process is killed while the case runs: what it counts in memory begins anew then. */
   readonly isKilled: boolean;
   /** While a process is killed it tries again what the network fails, where that is safe: where a call has an idempotency key. */
   readonly ingress: Ingress;
-  readonly #addresses: Addresses;
+  readonly addresses: Addresses;
+  readonly program: ServedProgram;
 
-  constructor(addresses: Addresses, mode: Mode, isKilled: boolean) {
-    this.mode = mode;
+  constructor(addresses: Addresses, program: ServedProgram, isKilled: boolean) {
+    this.addresses = addresses;
+    this.program = program;
     this.isKilled = isKilled;
-    this.#addresses = addresses;
-    this.ingress = this.connect();
-  }
-
-  get adminUrl(): string {
-    return this.#addresses.adminUrl;
-  }
-
-  get ledger(): string {
-    return this.#addresses.ledger;
-  }
-
-  get spans(): readonly CollectedSpan[] {
-    return this.#addresses.spans;
-  }
-
-  /** As `ingress`, for values in another format than JSON. */
-  connect(options: Pick<ConnectionOpts, "serde"> = {}): Ingress {
-    const retry = this.isKilled ? RETRY : false;
-    return connectIngress({ url: this.#addresses.ingressUrl, retry, ...options });
+    this.ingress = connect({ url: addresses.ingressUrl, retry: isKilled ? RETRY : false });
   }
 
   /** A key that no other case has, nor this one when it runs again. */
   key(what: string): string {
-    return fresh(what);
+    keys += 1;
+    return `${what}-${keys}`;
   }
 
   /** Options of a call that is carried out once, however often it is sent. */
@@ -157,22 +123,17 @@ export class Tester {
 
   /** What the ingress answers a GET. Asks again when the network fails. */
   async get(path: string): Promise<Answer> {
-    return this.insist(() => ask(`${this.#addresses.ingressUrl}${path}`));
+    return this.insist(() => ask(`${this.addresses.ingressUrl}${path}`));
   }
 
   /** Asked for again and again, as an operator would, until the invocation has ended. */
   async end(invocationId: string, how: "cancel" | "kill"): Promise<void> {
     await this.until(`the ${how} of ${invocationId}`, async () => {
-      await this.change(invocationId, how);
+      const { status, text } = await this.#askAdmin("PATCH", `/invocations/${invocationId}/${how}`);
+      // The server refuses one that has ended.
+      assert.ok(status < 300 || status === 404 || status === 409, `${status}: ${text}`);
       return this.hasEnded(invocationId);
     });
-  }
-
-  /** Nothing is said about one that has ended, or has not begun. */
-  async change(invocationId: string, how: "cancel" | "kill" | "pause" | "resume"): Promise<void> {
-    const path = `/invocations/${invocationId}/${how}`;
-    const { status, text } = await this.insist(() => this.#askAdmin("PATCH", path));
-    assert.ok(status < 300 || status === 404 || status === 409, `${status}: ${text}`);
   }
 
   /** What Restate's admin API answers. Asks again when the network fails. */
@@ -189,24 +150,13 @@ export class Tester {
     return status < 300;
   }
 
-  /** Registers what the handlers' process serves under a path. Returns the deployment's id. */
-  async deploy(path: string): Promise<string> {
-    let id = "";
-    await this.until(`the deployment of ${path}`, async () => {
-      const body = { uri: `${this.#addresses.deploymentUrl}${path}`, use_http_11: this.#isHttp1 };
-      const answer = await this.#askAdmin("POST", "/deployments", body);
-      // The server cannot discover handlers whose process is being restarted.
-      if (answer.status >= 500) return false;
-      assert.ok(answer.status < 300, answer.text);
-      ({ id } = JSON.parse(answer.text) as { id: string });
-      return true;
-    });
-    return id;
-  }
-
-  /** Lets handlers go on that wait for it, or fail without it. */
-  openGate(name: string, step: string): void {
-    this.#addresses.openGate(name, step);
+  /** Registers what the program serves under a path. Returns the deployment's id, or nothing while the program is starting. */
+  async register(path: string): Promise<string | undefined> {
+    const uri = `${this.addresses.handlersUrl}${path}`;
+    const { status, text } = await this.#askAdmin("POST", "/deployments", { uri });
+    if (status >= 500) return undefined;
+    assert.ok(status < 300, text);
+    return (JSON.parse(text) as { id: string }).id;
   }
 
   /** As in `sys_invocation`. */
@@ -220,12 +170,6 @@ export class Tester {
   /** Rows of what SQL asks. */
   async query<Row>(query: string): Promise<Row[]> {
     return (await this.admin<{ rows: Row[] }>("POST", "/query", { query })).rows;
-  }
-
-  /** Sends the handlers a request that does not come from the server. Returns the status of the response. */
-  async askHandlers(path: string): Promise<number> {
-    const url = this.#addresses.handlersUrl;
-    return this.insist(() => (this.#isHttp1 ? statusOverHttp1(url(), path) : statusOverHttp2(url(), path)));
   }
 
   /** Waits until a query shows this status. */
@@ -249,22 +193,10 @@ export class Tester {
     return rows.map((row) => row.entry_type);
   }
 
-  /** Waits until the journal has so many entries of a kind. */
-  async untilJournal(invocationId: string, type: string, times: number): Promise<void> {
-    await this.until(`${type}, ${times} times`, async () => {
-      const entries = await this.journal(invocationId);
-      return entries.filter((one) => one === type).length >= times;
-    });
-  }
-
-  get #isHttp1(): boolean {
-    return this.mode === REQUEST_BY_REQUEST;
-  }
-
   async #askAdmin(method: string, path: string, body?: object): Promise<Answer> {
     const json = { "content-type": "application/json", accept: "application/json" };
     const sent = body === undefined ? {} : { headers: json, body: JSON.stringify(body) };
-    return ask(`${this.#addresses.adminUrl}/v3${path}`, { method, ...sent });
+    return ask(`${this.addresses.adminUrl}/v3${path}`, { method, ...sent });
   }
 }
 
@@ -273,33 +205,7 @@ async function ask(url: string, init?: RequestInit): Promise<Answer> {
   return { status: answer.status, text: await answer.text(), headers: answer.headers };
 }
 
-async function statusOverHttp1(url: string, path: string): Promise<number> {
-  const answer = await fetch(`${url}${path}`, { method: "POST", headers: { "content-type": INVOCATION } });
-  await answer.body?.cancel();
-  return answer.status;
-}
-
-async function statusOverHttp2(url: string, path: string): Promise<number> {
-  const session = connect(url);
-  // What is lost with the session fails the request as well.
-  session.on("error", () => {});
-  const { promise, resolve, reject } = Promise.withResolvers<number>();
-  try {
-    const request = session.request({ ":method": "POST", ":path": path, "content-type": INVOCATION });
-    request.on("response", (headers) => resolve(Number(headers[":status"])));
-    request.on("error", reject);
-    // The connections of a process that is killed can end in order. Node then closes the request, without an error.
-    request.on("close", () => reject(new TypeError("the connection ended before the response")));
-    request.end();
-    return await promise;
-  } finally {
-    session.destroy();
-  }
-}
-
-/** True if the connection failed before the end of the response: a TypeError, as of `fetch`, or an error of HTTP/2 with a code. */
+/** True if the connection failed before the end of the response, for which `fetch` throws a TypeError. */
 function isOfTheNetwork(error: unknown): boolean {
-  if (error instanceof TypeError) return true;
-  const { code = "" } = error as NodeJS.ErrnoException;
-  return code.startsWith("ECONN") || code.startsWith("ERR_HTTP2");
+  return error instanceof TypeError;
 }

@@ -42,7 +42,6 @@ const TEST_ARROWS: Readonly<Record<string, readonly string[]>> = {
   "packages/cli": ["simulator"],
   "packages/console": ["sdk"],
   apps: ["simulator"],
-  interop: ["simulator"],
   tools: ["sdk"],
 };
 

@@ -6,9 +6,6 @@ from .interpreter import interpreter
 from .nondeterministic import non_deterministic
 from .objects import counter, list_object, map_object
 from .proxy import proxy
-from .upkeep import VERSIONS as VERSIONS
-from .upkeep import versioned as versioned
-from .upkeep import workshop
 from .utilities import utilities
 from .workflow import workflow
 
@@ -27,5 +24,4 @@ SERVICES = [
     non_deterministic,
     utilities,
     interpreter,
-    workshop,
 ]

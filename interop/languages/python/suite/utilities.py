@@ -1,7 +1,11 @@
 """What the suite needs besides."""
 
+import asyncio
+
 from restate import Context, Service
 from restate.serde import BytesSerde
+
+from ledger import FOLDER, note
 
 BYTES = "application/octet-stream"
 
@@ -11,11 +15,6 @@ utilities = Service("TestUtilsService")
 @utilities.handler()
 async def echo(ctx: Context, value: str) -> str:
     return value
-
-
-@utilities.handler("uppercaseEcho")
-async def uppercase_echo(ctx: Context, value: str) -> str:
-    return value.upper()
 
 
 @utilities.handler("echoHeaders")
@@ -42,6 +41,19 @@ async def count_executed_side_effects(ctx: Context, steps: int) -> int:
     for _ in range(steps):
         await ctx.run_typed("count", count)
     return ran
+
+
+@utilities.handler("gatedSteps")
+async def gated_steps(ctx: Context, steps: list) -> None:
+    """Each step notes its name in the ledger, and waits for the gate of that name."""
+
+    async def gated(step: str) -> None:
+        note(step)
+        while not (FOLDER / step).exists():
+            await asyncio.sleep(0.005)
+
+    for step in steps:
+        await ctx.run_typed("gated", gated, step=step)
 
 
 @utilities.handler("cancelInvocation")

@@ -8,7 +8,7 @@ import type { Tester } from "../tester.ts";
 import { conformanceCase, type ConformanceCase } from "./case.ts";
 
 const DELAYED = 10;
-const DELAY_MS = 500;
+const DELAY_MS = 100;
 
 /** The bytes of a value, as `Proxy` passes them on. */
 function message(value: unknown): number[] {

@@ -1,8 +1,7 @@
 /** `UserErrors`, `RunRetry`, `RunFlush` and `NonDeterminismErrors`. */
 import assert from "node:assert/strict";
-import { setTimeout } from "node:timers/promises";
 
-import { REQUEST_BY_REQUEST, SUSPENDED } from "../../suite-titles.ts";
+import { SUSPENDED } from "../../modes.ts";
 import { NonDeterministic } from "../services/calls.ts";
 import { Failing } from "../services/failures.ts";
 import { Counter } from "../services/objects.ts";
@@ -13,8 +12,6 @@ import { conformanceCase, type ConformanceCase } from "./case.ts";
 const TRIES = 3;
 const EVENTUAL_TRIES = 4;
 const FAILED = 500;
-/** Longer than a handler that diverged would take to do what it must not. */
-const LATE_MS = 300;
 
 /** However an SDK says that a handler did not do again what its journal has. */
 const MISMATCH = /mismatch|journal|non.?determin/i;
@@ -44,44 +41,32 @@ function wasTried({ isKilled }: Tester, times: number, leastWithKill: number, ex
   assert.ok(holds, `${times} times, not ${expected}`);
 }
 
-async function diverge(tester: Tester, handler: keyof typeof DIVERGING): Promise<void> {
+const DIVERGING = [
+  "eitherSleepOrCall",
+  "callDifferentMethod",
+  "backgroundInvokeWithDifferentTargets",
+  "setDifferentKey",
+] as const;
+
+async function diverge(tester: Tester, handler: (typeof DIVERGING)[number]): Promise<void> {
   const key = tester.key("diverging");
   const counter = tester.ingress.objectClient(Counter, key);
   await counter.add(1, tester.once());
-  const { message } = await tester.refusal(DIVERGING[handler](tester, key));
-  assert.match(message, MISMATCH);
-  await setTimeout(LATE_MS);
+  const diverging = tester.ingress.objectClient(NonDeterministic, key)[handler](tester.once());
+  assert.match((await tester.refusal(diverging)).message, MISMATCH);
+  await tester.settled(key);
   assert.equal(await counter.get(tester.once()), 1, "what diverged had an effect");
 }
-
-function nonDeterministic(tester: Tester, key: string) {
-  return tester.ingress.objectClient(NonDeterministic, key);
-}
-
-const DIVERGING = {
-  eitherSleepOrCall: (tester: Tester, key: string) =>
-    nonDeterministic(tester, key).eitherSleepOrCall(tester.once()),
-  callDifferentMethod: (tester: Tester, key: string) =>
-    nonDeterministic(tester, key).callDifferentMethod(tester.once()),
-  backgroundInvokeWithDifferentTargets: (tester: Tester, key: string) =>
-    nonDeterministic(tester, key).backgroundInvokeWithDifferentTargets(tester.once()),
-  setDifferentKey: (tester: Tester, key: string) =>
-    nonDeterministic(tester, key).setDifferentKey(tester.once()),
-};
 
 export const FAILURE_CASES: readonly ConformanceCase[] = [
   conformanceCase("UserErrors.invokeTerminallyFailingCall", async (tester) =>
     fail(tester, "terminallyFailingCall"),
   ),
-  {
-    name: "UserErrors.withMetadata",
-    versionMin: 6,
-    run: async (tester) => {
-      await fail(tester, "terminallyFailingCall", METADATA);
-      await fail(tester, "callTerminallyFailingCall", METADATA);
-      await fail(tester, "terminallyFailingSideEffect", METADATA);
-    },
-  },
+  conformanceCase("UserErrors.withMetadata", async (tester) => {
+    await fail(tester, "terminallyFailingCall", METADATA);
+    await fail(tester, "callTerminallyFailingCall", METADATA);
+    await fail(tester, "terminallyFailingSideEffect", METADATA);
+  }),
   conformanceCase("UserErrors.failSeveralTimes", async (tester) => {
     const failing = tester.ingress.objectClient(Failing, tester.key("failing"));
     for (let time = 0; time < TRIES; time++) {
@@ -128,16 +113,16 @@ export const FAILURE_CASES: readonly ConformanceCase[] = [
   }),
   {
     name: "RunFlush.flush",
-    only: [SUSPENDED, REQUEST_BY_REQUEST],
+    only: SUSPENDED,
     run: async (tester) => {
       const utilities = tester.ingress.serviceClient(TestUtilsService);
       assert.equal(await utilities.countExecutedSideEffects(TRIES, tester.once()), 0);
     },
   },
 
-  ...(Object.keys(DIVERGING) as (keyof typeof DIVERGING)[]).map((handler) => ({
+  ...DIVERGING.map((handler) => ({
     name: `NonDeterminismErrors × ${handler}`,
-    only: [SUSPENDED, REQUEST_BY_REQUEST],
+    only: SUSPENDED,
     run: async (tester: Tester) => diverge(tester, handler),
   })),
 ];

@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 
 import { SendOpts } from "@restatedev/restate-sdk-clients";
 
-import { KILLS, OPEN, type Mode } from "../../suite-titles.ts";
+import { OPEN } from "../../modes.ts";
 import { Proxy } from "../services/calls.ts";
 import { BlockAndWaitWorkflow, TestUtilsService } from "../services/utilities.ts";
 import type { Tester } from "../tester.ts";
@@ -12,8 +12,8 @@ import type { ConformanceCase } from "./case.ts";
 
 const SENT = 4;
 const ROOM = 2;
-/** Not the modes that suspend at every wait: a suspended invocation takes no concurrency slot. */
-const only: readonly Mode[] = [OPEN, ...KILLS];
+/** A suspended invocation takes no concurrency slot. */
+const only = OPEN;
 
 async function limit(tester: Tester, pattern: string): Promise<void> {
   await tester.admin("PUT", "/limits/rules", [{ pattern, limits: { concurrency: ROOM } }]);
@@ -41,12 +41,10 @@ async function endOneByOne(tester: Tester, sent: readonly string[]): Promise<voi
   }
 }
 
-export const SCOPE_CASES: readonly ConformanceCase[] = [
+export const SCOPED_SEND_CASES: readonly ConformanceCase[] = [
   {
     name: "ServiceToServiceScopeConcurrency.scopeAndLimitKeyArePropagatedOnServiceToServiceCalls",
     only,
-    // Before, handlers could not name a scope.
-    versionMin: 7,
     run: async (tester) => {
       const scope = tester.key("tenant").slice(-30);
       await limit(tester, `${scope}/builds`);
@@ -63,6 +61,9 @@ export const SCOPE_CASES: readonly ConformanceCase[] = [
       await endOneByOne(tester, await Promise.all(sent));
     },
   },
+];
+
+export const SCOPE_CASES: readonly ConformanceCase[] = [
   {
     name: "ConcurrencyLimitTest.concurrencyLimitIsRespected",
     only,

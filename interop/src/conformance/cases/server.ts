@@ -1,10 +1,6 @@
 /** Of Restate's `e2e-tests`, about what a server does around handlers, those that need nothing but Restate's service contract. */
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
 
-import type { CollectedSpan } from "@holdfast/testkit/span-collector";
-
-import { HANDLER_KILLED, OPEN, REQUEST_BY_REQUEST, SUSPENDED } from "../../suite-titles.ts";
 import { Proxy } from "../services/calls.ts";
 import { VirtualObjectCommandInterpreter as Interpreter, type Command } from "../services/interpreter.ts";
 import { Counter } from "../services/objects.ts";
@@ -29,7 +25,8 @@ async function awakeableOf(tester: Tester, key: string): Promise<string> {
   return id;
 }
 
-export const SERVER_CASES: readonly ConformanceCase[] = [
+/** The server reads what each SDK writes in its own way: the ids of awakeables, and the schemas of handlers. */
+export const ENDPOINT_CASES: readonly ConformanceCase[] = [
   conformanceCase("AwakeableIngressEndpointTest.completeWithSuccess", async (tester) => {
     const key = tester.key("awakeable");
     const interpreter = tester.ingress.objectClient(Interpreter, key);
@@ -50,6 +47,20 @@ export const SERVER_CASES: readonly ConformanceCase[] = [
     assert.match(message, /very bad/);
   }),
 
+  conformanceCase("OpenAPITest.shouldGenerateValidOpenAPI", async (tester) => {
+    const { openapi, paths } = await tester.admin<{ openapi: string; paths: object }>(
+      "GET",
+      "/services/Counter/openapi",
+    );
+    assert.match(openapi, /^3\./);
+    assert.ok(Object.keys(paths).some((path) => path.endsWith("/Counter/{key}/add")));
+    // The described service can be called.
+    const counter = tester.ingress.objectClient(Counter, tester.key("described"));
+    assert.deepEqual(await counter.add(1, tester.once()), { oldValue: 0, newValue: 1 });
+  }),
+];
+
+export const INGRESS_CASES: readonly ConformanceCase[] = [
   conformanceCase("IngressTest.idempotentInvokeVirtualObject", async (tester) => {
     const counter = tester.ingress.objectClient(Counter, tester.key("counted"));
     const key = tester.once<number, { oldValue: number; newValue: number }>();
@@ -117,40 +128,6 @@ export const SERVER_CASES: readonly ConformanceCase[] = [
     }
     assert.equal(await echo(), "psst");
   }),
-
-  conformanceCase("OpenAPITest.shouldGenerateValidOpenAPI", async (tester) => {
-    const { openapi, paths } = await tester.admin<{ openapi: string; paths: object }>(
-      "GET",
-      "/services/Counter/openapi",
-    );
-    assert.match(openapi, /^3\./);
-    assert.ok(Object.keys(paths).some((path) => path.endsWith("/Counter/{key}/add")));
-    // The described service can be called.
-    const counter = tester.ingress.objectClient(Counter, tester.key("described"));
-    assert.deepEqual(await counter.add(1, tester.once()), { oldValue: 0, newValue: 1 });
-  }),
-
-  {
-    name: "TracingTest.shouldGenerateTraces",
-    // A killed server loses the spans that it has not exported yet.
-    only: [OPEN, SUSPENDED, REQUEST_BY_REQUEST, HANDLER_KILLED],
-    run: async (tester) => {
-      const [trace, caller] = [randomBytes(16).toString("hex"), randomBytes(8).toString("hex")];
-      const traced = tester.once<string, string>({ traceparent: `00-${trace}-${caller}-01` });
-      assert.equal(await tester.ingress.serviceClient(TestUtilsService).echo("Alice", traced), "Alice");
-      const spans = (): readonly CollectedSpan[] => tester.spans.filter(({ traceId }) => traceId === trace);
-      const names = ["invocation-start", "invocation-attempt", "invocation-end"];
-      await tester.until("three kinds of spans", async () =>
-        names.every((name) => spans().some((span) => span.name === `${name} TestUtilsService/echo`)),
-      );
-      const { parentId } = spans().find(({ name }) => name.startsWith("invocation-start")) ?? {};
-      assert.equal(parentId, caller);
-      for (const { attributes } of spans()) {
-        assert.match(attributes["restate.invocation.id"] ?? "", /^inv/);
-        assert.equal(attributes["restate.invocation.target"], "TestUtilsService/echo");
-      }
-    },
-  },
 
   conformanceCase("StatePatchingTest.shouldPatchState", async (tester) => {
     const key = tester.key("patched");

@@ -1,9 +1,12 @@
 /** `State`, `WorkflowAPI`, `Ingress` and `ProxyRequestSigning`. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { connect } from "node:http2";
 
 import { rpc, serde } from "@restatedev/restate-sdk-clients";
 
+import { SUSPENDED } from "../../modes.ts";
 import { Proxy } from "../services/calls.ts";
 import { Counter, MapObject } from "../services/objects.ts";
 import { BlockAndWaitWorkflow, TestUtilsService } from "../services/utilities.ts";
@@ -11,6 +14,21 @@ import { conformanceCase, type ConformanceCase } from "./case.ts";
 
 const UNAUTHORIZED = 401;
 const RAW_BYTES = 100;
+
+/** Returns the status with which handlers answer a request that does not come from the server. */
+async function askUnsigned(url: string, path: string): Promise<unknown> {
+  const session = connect(url);
+  // What is lost with the session fails the request as well.
+  session.on("error", () => {});
+  try {
+    const type = "application/vnd.restate.invocation.v6";
+    const request = session.request({ ":method": "POST", ":path": path, "content-type": type }).end();
+    const [headers] = await once(request, "response");
+    return headers[":status"];
+  } finally {
+    session.destroy();
+  }
+}
 
 export const STATE_CASES: readonly ConformanceCase[] = [
   conformanceCase("State.add", async (tester) => {
@@ -74,11 +92,14 @@ export const STATE_CASES: readonly ConformanceCase[] = [
     assert.deepEqual([...echoed], [...bytes]);
   }),
 
-  // All handlers verify what they are asked, whatever the case.
-  conformanceCase("ProxyRequestSigning.requestSigningPass", async (tester) => {
-    const counter = tester.ingress.objectClient(Counter, tester.key("signed"));
-    await counter.add(1, tester.once());
-    assert.equal(await counter.get(tester.once()), 1);
-    assert.equal(await tester.askHandlers("/invoke/Counter/get"), UNAUTHORIZED);
-  }),
+  // The handlers verify the signature in every case. This one shows that they would refuse a request without.
+  {
+    name: "ProxyRequestSigning.requestSigningPass",
+    // The mode makes no difference here, and no process is killed in this one.
+    only: SUSPENDED,
+    run: async (tester) => {
+      assert.equal(await tester.ingress.objectClient(Counter, tester.key("signed")).get(tester.once()), 0);
+      assert.equal(await askUnsigned(tester.addresses.handlersUrl, "/invoke/Counter/get"), UNAUTHORIZED);
+    },
+  },
 ];

@@ -1,8 +1,10 @@
 /** Of Restate's `e2e-tests`, what operators do. */
 import assert from "node:assert/strict";
 
+import { until } from "@holdfast/testkit";
+
 import { AwakeableHolder } from "../services/objects.ts";
-import { BROKEN_VERSION, MENDED, Workshop, type Office, type Repaired } from "../services/upkeep.ts";
+import { BROKEN_VERSION, Workshop, type Office, type Repaired } from "../services/upkeep.ts";
 import type { Tester } from "../tester.ts";
 import { conformanceCase, type ConformanceCase } from "./case.ts";
 
@@ -18,7 +20,7 @@ async function mendedLater(tester: Tester): Promise<{ id: string; first: string 
     .twice(name, tester.sendOnce());
   await endWell(tester, id);
   const { message: first } = await tester.refusal(tester.result(id));
-  tester.openGate(name, MENDED);
+  tester.program.openGate(name);
   return { id, first };
 }
 
@@ -48,7 +50,8 @@ async function restart(tester: Tester, id: string, from: number): Promise<unknow
 
 /** A deployment of its own, at an address that no other has. */
 async function deploy(tester: Tester, version: string): Promise<string> {
-  return tester.deploy(`/${version}/${tester.key("deployed")}`);
+  const path = `/${version}/${tester.key("deployed")}`;
+  return until(() => tester.insist(() => tester.register(path)), `the deployment of ${path}`);
 }
 
 export const UPKEEP_CASES: readonly ConformanceCase[] = [
@@ -68,7 +71,7 @@ export const UPKEEP_CASES: readonly ConformanceCase[] = [
     const name = tester.key("broken");
     const { invocationId } = await tester.ingress.serviceSendClient(Workshop).broken(name, tester.sendOnce());
     await tester.becomes(invocationId, "paused");
-    tester.openGate(name, MENDED);
+    tester.program.openGate(name);
     assert.equal(await resume(tester, invocationId), "whole");
     assert.equal(await tester.status(invocationId), "completed");
   }),
@@ -80,15 +83,10 @@ export const UPKEEP_CASES: readonly ConformanceCase[] = [
     assert.equal(await tester.status(id), "completed");
   }),
 
-  {
-    name: "RestartAsNewInvocationTest.restartFromPrefix",
-    // Before, random numbers followed from the id, and the new one has another.
-    versionMin: 6,
-    run: async (tester) => {
-      const { id, first } = await mendedLater(tester);
-      assert.equal(await restart(tester, id, FIRST_STEP), first);
-    },
-  },
+  conformanceCase("RestartAsNewInvocationTest.restartFromPrefix", async (tester) => {
+    const { id, first } = await mendedLater(tester);
+    assert.equal(await restart(tester, id, FIRST_STEP), first);
+  }),
 
   conformanceCase("PauseResumeChangingDeploymentTest", async (tester) => {
     await deploy(tester, BROKEN_VERSION);

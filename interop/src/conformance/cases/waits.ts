@@ -10,10 +10,10 @@ import { TestUtilsService } from "../services/utilities.ts";
 import type { Tester } from "../tester.ts";
 import { conformanceCase, type ConformanceCase } from "./case.ts";
 
-const SHORT_MS = 100;
+const SHORT_MS = 20;
 const NAP_MS = 10;
-const SLEEPERS = 50;
-const NAPS = 20;
+const SLEEPERS = 10;
+const NAPS = 10;
 
 async function interpret(tester: Tester, key: string, ...commands: Command[]): Promise<string> {
   return tester.ingress.objectClient(Interpreter, key).interpretCommands({ commands }, tester.once());

@@ -141,7 +141,7 @@ async function finish(ctx: restate.ObjectContext): Promise<void> {
   ctx.objectSendClient(Counter, ctx.key).add(1);
 }
 
-const SHORT_MS = 100;
+const SHORT_MS = 10;
 /** Key of an object whose state no case reads. */
 const OTHER = "abc";
 

@@ -1,23 +1,14 @@
 /** Handlers that operators have something to do with: they fail until they are mended, and are deployed again. */
-import { existsSync } from "node:fs";
-import { join } from "node:path";
-
 import * as restate from "@restatedev/restate-sdk";
 
+import { isOpen } from "./ledger.ts";
 import { AwakeableHolder } from "./objects.ts";
 
 const QUICK_PAUSE = {
   retryPolicy: { initialInterval: 5, maxInterval: 5, maxAttempts: 5, onMaxAttempts: "pause" },
 } as const;
 
-/** The file that says so is made by the test. */
-export const MENDED = "mended";
-
-function isMended(name: string): boolean {
-  const [, , , folder = ""] = process.argv;
-  return existsSync(join(folder, `${name}.${MENDED}`));
-}
-
+/** The input of `broken` and `twice` names a gate. They fail until the test opens it. */
 export const Workshop = restate.service({
   name: "Workshop",
   options: QUICK_PAUSE,
@@ -27,13 +18,13 @@ export const Workshop = restate.service({
       return "rested";
     },
     broken: async (ctx: restate.Context, name: string) => {
-      if (!isMended(name)) throw new Error("broken");
+      if (!isOpen(name)) throw new Error("broken");
       return ctx.run("work", () => "whole");
     },
     /** Returns what its first step said, unless it fails: until it is mended. */
     twice: async (ctx: restate.Context, name: string) => {
       const first = await ctx.run("first", () => crypto.randomUUID());
-      if (!isMended(name)) throw new restate.TerminalError(first);
+      if (!isOpen(name)) throw new restate.TerminalError(first);
       return first;
     },
   },

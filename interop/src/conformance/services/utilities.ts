@@ -1,5 +1,9 @@
 /** What else Restate's service contract has: `TestUtilsService` and `BlockAndWaitWorkflow`. */
+import { setTimeout } from "node:timers/promises";
+
 import * as restate from "@restatedev/restate-sdk";
+
+import { isOpen, note } from "./ledger.ts";
 
 type SignalOf = { readonly invocationId: string; readonly signalName: string };
 
@@ -15,7 +19,6 @@ export const TestUtilsService = restate.service({
   name: "TestUtilsService",
   handlers: {
     echo: async (_ctx: restate.Context, input: string) => input,
-    uppercaseEcho: async (_ctx: restate.Context, input: string) => input.toUpperCase(),
     echoHeaders: async (ctx: restate.Context) => Object.fromEntries(ctx.request().headers),
     rawEcho: restate.createServiceHandler(
       { input: restate.serde.binary, output: restate.serde.binary },
@@ -30,6 +33,15 @@ export const TestUtilsService = restate.service({
         });
       }
       return executed;
+    },
+    /** Each step notes its name in the ledger, and waits for the gate of that name. */
+    gatedSteps: async (ctx: restate.Context, steps: readonly string[]) => {
+      for (const step of steps) {
+        await ctx.run("gated", async () => {
+          note(step);
+          while (!isOpen(step)) await setTimeout(5);
+        });
+      }
     },
     cancelInvocation: async (ctx: restate.Context, invocationId: string) => {
       ctx.cancel(restate.InvocationIdParser.fromString(invocationId));

@@ -7,14 +7,10 @@ mod interpreter;
 mod nondeterministic;
 mod objects;
 mod proxy;
-mod upkeep;
 mod utilities;
 mod workflow;
 
 use restate_sdk::endpoint::Builder;
-use restate_sdk::prelude::*;
-
-pub use upkeep::VERSIONS;
 
 pub fn bind(endpoint: Builder) -> Builder {
     endpoint
@@ -32,11 +28,4 @@ pub fn bind(endpoint: Builder) -> Builder {
         .bind(nondeterministic::NonDeterministic)
         .bind(utilities::TestUtilsService)
         .bind(interpreter::VirtualObjectCommandInterpreter)
-        .bind(upkeep::Workshop.into_service_definition().options(upkeep::quick_pause()))
-}
-
-/// What is deployed in several versions.
-pub fn bind_version(endpoint: Builder, version: &'static str) -> Builder {
-    let repaired = upkeep::Repaired { version }.into_service_definition();
-    endpoint.bind(upkeep::Office { version }).bind(repaired.options(upkeep::quick_pause()))
 }

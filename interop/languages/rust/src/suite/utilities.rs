@@ -2,9 +2,12 @@
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
 
 use restate_sdk::prelude::*;
 use serde::Deserialize;
+
+use crate::ledger::{file, note};
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -31,11 +34,6 @@ impl TestUtilsService {
         Ok(input)
     }
 
-    #[handler(name = "uppercaseEcho")]
-    async fn uppercase_echo(&self, _ctx: Context<'_>, input: String) -> HandlerResult<String> {
-        Ok(input.to_uppercase())
-    }
-
     #[handler(name = "echoHeaders")]
     async fn echo_headers(&self, ctx: Context<'_>) -> HandlerResult<Json<HashMap<String, String>>> {
         let headers = ctx.headers();
@@ -60,6 +58,22 @@ impl TestUtilsService {
             ctx.run(count).await?;
         }
         Ok(ran.into_inner())
+    }
+
+    /// Each step notes its name in the ledger, and waits for the gate of that name.
+    #[handler(name = "gatedSteps")]
+    async fn gated_steps(&self, ctx: Context<'_>, steps: Json<Vec<String>>) -> HandlerResult<()> {
+        for step in steps.into_inner() {
+            let gated = || async move {
+                note(&step)?;
+                while !file(&step).exists() {
+                    tokio::time::sleep(Duration::from_millis(5)).await;
+                }
+                Ok(())
+            };
+            ctx.run(gated).await?;
+        }
+        Ok(())
     }
 
     #[handler(name = "cancelInvocation")]

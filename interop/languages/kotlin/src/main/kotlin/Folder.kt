@@ -20,7 +20,7 @@ private val ledger
 /** Writes what a step did to the ledger, in one write to the system. */
 fun note(what: String) = ledger.writeText("$what\n", Charsets.UTF_8, CREATE, APPEND)
 
-/** Waits until somebody makes the file. */
+/** Waits until the test makes the file. */
 suspend fun pass(gate: String) {
   while ((folder / gate).notExists()) delay(5)
 }

@@ -12,7 +12,7 @@ public final class Folder {
   static Path path;
 
   /** Writes what a step did to the ledger, in one write to the system. */
-  static void note(String what) throws IOException {
+  public static void note(String what) throws IOException {
     Files.writeString(ledger(), what + "\n", StandardOpenOption.CREATE, StandardOpenOption.APPEND);
   }
 
@@ -30,14 +30,9 @@ public final class Folder {
         Files.readAllLines(ledger()), ctx.request().invocationId() + ":" + what);
   }
 
-  /** Waits until somebody makes the file. */
-  static void pass(String gate) throws InterruptedException {
-    while (!has(gate)) Thread.sleep(5);
-  }
-
-  /** Whether somebody made the file. */
-  public static boolean has(String file) {
-    return Files.exists(path.resolve(file));
+  /** Waits until the test makes the file. */
+  public static void pass(String gate) throws InterruptedException {
+    while (!Files.exists(path.resolve(gate))) Thread.sleep(5);
   }
 
   private static Path ledger() {

@@ -4,7 +4,8 @@ import dev.restate.sdk.Context;
 import dev.restate.sdk.annotation.Handler;
 import dev.restate.sdk.annotation.Raw;
 import dev.restate.sdk.annotation.Service;
-import java.util.Locale;
+import interop.Folder;
+import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -15,11 +16,6 @@ public class TestUtilsService {
   @Handler
   public String echo(Context ctx, String input) {
     return input;
-  }
-
-  @Handler
-  public String uppercaseEcho(Context ctx, String input) {
-    return input.toUpperCase(Locale.ROOT);
   }
 
   /** Sorted: they are in another order in every process, and what is returned is compared. */
@@ -40,6 +36,19 @@ public class TestUtilsService {
     var ran = new AtomicInteger();
     for (var step = 0; step < steps; step++) ctx.run("count", ran::incrementAndGet);
     return ran.get();
+  }
+
+  /** Each step notes its name in the ledger, and waits for the gate of that name. */
+  @Handler
+  public void gatedSteps(Context ctx, List<String> steps) {
+    for (var step : steps) {
+      ctx.run(
+          "gated",
+          () -> {
+            Folder.note(step);
+            Folder.pass(step);
+          });
+    }
   }
 
   @Handler

@@ -1,3 +1,0 @@
-import { conformanceSuite, CONTRACT_CASES, UNDISTURBED } from "./suite.contract.ts";
-
-conformanceSuite("Java", CONTRACT_CASES, UNDISTURBED);

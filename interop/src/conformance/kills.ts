@@ -1,0 +1,109 @@
+/** Kills of the handlers' process and of the server, with `kill -9`. */
+import assert from "node:assert/strict";
+
+import type { ConformanceCase } from "./cases/case.ts";
+import type { Blow, Rig, Victim } from "./rig.ts";
+import { Proxy } from "./services/calls.ts";
+import { VirtualObjectCommandInterpreter as Interpreter } from "./services/interpreter.ts";
+import { Counter } from "./services/objects.ts";
+import { TestUtilsService } from "./services/utilities.ts";
+
+const AWAKEABLE_OR_DAY = {
+  type: "awaitAny",
+  commands: [
+    { type: "createAwakeable", awakeableKey: "woken" },
+    { type: "sleep", timeoutMillis: 86_400_000 },
+  ],
+};
+
+/**
+ * Kills the handlers' process in a handler's second step, and the server in its third. Through both kills an object has state, and
+ * a caller waits for a callee that waits for an awakeable or a sleep.
+ */
+export async function killInSteps(rig: Rig): Promise<void> {
+  const tester = rig.tester(true);
+  const { ingress, program } = tester;
+  const key = tester.key("survivor");
+  await ingress.objectClient(Counter, key).add(1, tester.once());
+
+  const callee = ingress.objectClient(Interpreter, key);
+  const message = [...Buffer.from(JSON.stringify({ commands: [AWAKEABLE_OR_DAY] }))];
+  const call = {
+    serviceName: Interpreter.name,
+    virtualObjectKey: key,
+    handlerName: "interpretCommands",
+    message,
+  };
+  const caller = await ingress.serviceSendClient(Proxy).call(call, tester.sendOnce());
+  await tester.until("the awakeable", async () => callee.hasAwakeable("woken", tester.once()));
+
+  const [first, second, third] = [`${key}.first`, `${key}.second`, `${key}.third`];
+  const executions = (): string[] => program.ledger().filter((line) => line.startsWith(`${key}.`));
+  const killIn = async (step: string, victim: Victim): Promise<void> => {
+    await tester.until(step, async () => executions().includes(step));
+    await rig.killAndRestart(victim);
+    await tester.until(`${step} again`, async () => executions().filter((one) => one === step).length > 1);
+    program.openGate(step);
+  };
+  program.openGate(first);
+  const steps = await ingress
+    .serviceSendClient(TestUtilsService)
+    .gatedSteps([first, second, third], tester.sendOnce());
+  await killIn(second, "handler");
+  await killIn(third, "server");
+  await ingress.result(steps);
+  assert.deepEqual(
+    executions(),
+    [first, second, second, third, third],
+    "only an interrupted step runs again",
+  );
+
+  await callee.resolveAwakeable({ awakeableKey: "woken", value: "at last" }, tester.once());
+  assert.equal(Buffer.from(await ingress.result(caller)).toString(), '"at last"');
+  assert.deepEqual(await ingress.objectClient(Counter, key).add(1, tester.once()), {
+    oldValue: 1,
+    newValue: 2,
+  });
+}
+
+/** Which process is killed, and at which of the handlers' messages in a case. */
+export type Kill = { readonly victim: Victim; readonly part: "first" | "middle" | "last" };
+
+export const KILLS: readonly Kill[] = (["first", "middle", "last"] as const).flatMap((part) => [
+  { victim: "handler", part },
+  { victim: "server", part },
+]);
+
+/** Runs a case undisturbed to count its messages, and then again with each of the kills. */
+export async function killAtMessages(rig: Rig, one: ConformanceCase, kills: readonly Kill[]): Promise<void> {
+  const messages = await rig.part("nobody killed", () => rig.count(() => one.run(rig.tester(false))));
+  assert.ok(messages > 0, "the handlers said nothing");
+  for (const kill of kills) await strike(rig, one, blowAt(kill, messages));
+}
+
+/**
+ * At the first message of the handlers, which is lost; at one in the middle, of which the server has recorded what it says;
+ * and at the last, which the server's death finds recorded and the handlers' death loses. Of one message and of two, that is
+ * the first and the last.
+ */
+function blowAt({ victim, part }: Kill, messages: number): Blow {
+  if (part === "first") return { victim, message: 1, moment: "lost" };
+  if (part === "middle") return { victim, message: Math.ceil(messages / 2), moment: "answered" };
+  return { victim, message: messages, moment: victim === "server" ? "answered" : "lost" };
+}
+
+/**
+ * Where the case ends before the server has said anything more, the message is lost instead; and one that gets by with fewer
+ * messages than before is struck at the one before, and so on: each has a first.
+ */
+async function strike(rig: Rig, one: ConformanceCase, { victim, message, moment }: Blow): Promise<void> {
+  const moments = moment === "lost" ? (["lost"] as const) : (["answered", "lost"] as const);
+  for (let at = message; at > 0; at--) {
+    for (const when of moments) {
+      const blow = { victim, message: at, moment: when };
+      const part = `the ${victim} killed at message ${at}, ${when}`;
+      if (await rig.part(part, () => rig.withBlow(blow, () => one.run(rig.tester(true))))) return;
+    }
+  }
+  assert.fail(`the ${victim} was never killed`);
+}

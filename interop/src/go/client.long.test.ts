@@ -1,0 +1,75 @@
+/** The client of the ingress in Restate's SDK for Go, against the services of the program in Go: one run of all it does. */
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { before, describe, it } from "node:test";
+import { promisify } from "node:util";
+
+import { notTried } from "../build-program.ts";
+import { Rig } from "../conformance/rig.ts";
+import { isBuilt, languageNamed } from "../languages.ts";
+import { OPEN } from "../modes.ts";
+
+/** Of the whole run. It takes a second. */
+const CLIENT_TIMEOUT_MS = 300_000;
+
+const notReady = { kind: "not ready", code: 470, isTerminal: false };
+const notFound = { kind: "not found", code: 404, isTerminal: false };
+const refused = { kind: "failed", code: 400, isTerminal: false };
+const thatWasIt = { kind: "failed", code: 500, message: "that was it", isTerminal: true };
+const added = { oldValue: 0, newValue: 7 };
+
+/** What it prints, by the name of its line. */
+const EXPECTED: ReadonlyArray<readonly [name: string, title: string, result: unknown]> = [
+  ["call", "calls a service", "there"],
+  ["headers", "calls with headers", "seen"],
+  ["object", "calls an object, whose key has a space and an accent", { oldValue: 2, newValue: 5 }],
+  ["send", "sends, waits for the result and looks at it", ["Accepted", ["sent", "sent"]]],
+  ["delay", "sends with a delay, and learns that the invocation has not ended", [notReady, "soon"]],
+  ["idempotentCall", "calls once with one key", [1, 1, 2]],
+  ["idempotentSend", "sends once with one key", ["Accepted", "PreviouslyAccepted", true]],
+  [
+    "attachByKey",
+    "finds by the key what was sent to services and objects",
+    [
+      ["of a service", "of a service"],
+      [added, added],
+    ],
+  ],
+  [
+    "workflow",
+    "submits a workflow once, and waits for it",
+    ["Accepted", notReady, "PreviouslyAccepted", ["alice", "alice"]],
+  ],
+  ["failure", "gets the failure of a handler that it calls", thatWasIt],
+  ["attachToFailure", "gets the failure of an invocation that it attaches to", [thatWasIt, thatWasIt]],
+  ["notFound", "gets an error for what does not exist", [notFound, notFound, notFound, notFound]],
+  ["scope", "calls under a scope and a limit key, which is refused without a scope", ["mine", refused]],
+];
+
+const go = languageNamed("Go");
+if (isBuilt(go)) {
+  describe("The client of the ingress in Restate's SDK for Go", () => {
+    let results: ReadonlyMap<string, unknown>;
+    before(async () => {
+      await using rig = await Rig.start(go, OPEN);
+      results = await runClient(rig.tester(false).addresses.ingressUrl);
+    });
+
+    for (const [name, title, result] of EXPECTED)
+      it(title, () => assert.deepEqual(results.get(name), result));
+
+    it("says nothing else", () => assert.equal(results.size, EXPECTED.length));
+  });
+} else {
+  notTried(go, "its client of the ingress");
+}
+
+async function runClient(ingressUrl: string): Promise<ReadonlyMap<string, unknown>> {
+  const options = { timeout: CLIENT_TIMEOUT_MS, killSignal: "SIGKILL" } as const;
+  const { stdout } = await promisify(execFile)(go.product, ["client", ingressUrl], options);
+  const lines = stdout.trimEnd().split("\n");
+  const results = lines.map(
+    (line) => JSON.parse(line) as { readonly name: string; readonly result: unknown },
+  );
+  return new Map(results.map(({ name, result }) => [name, result]));
+}

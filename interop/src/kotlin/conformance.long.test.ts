@@ -1,0 +1,3 @@
+import { languageSuite } from "../conformance/suite.contract.ts";
+
+languageSuite("Kotlin");

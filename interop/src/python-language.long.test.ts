@@ -1,3 +1,0 @@
-import { languageSuite } from "./language-suite.contract.ts";
-
-languageSuite("Python");

@@ -1,0 +1,17 @@
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { it } from "node:test";
+
+import { harnessSuite } from "../harness/suite.contract.ts";
+import { TYPESCRIPT_HARNESS as program } from "../languages.ts";
+
+harnessSuite(program, [process.execPath, join(program.folder, "harness.mjs")], (results) => {
+  it("reads and writes the state of objects", () => {
+    // By turns: what the test found in an object, and what a handler made of what the test had set there.
+    assert.deepEqual(results()["state"], [null, 42, 42, 2, { total: 2, note: "changed" }]);
+  });
+
+  it("starts a container of the user's own, configured with Restate's settings", () => {
+    assert.equal(results()["attemptOfOwnContainer"], 3);
+  });
+});
