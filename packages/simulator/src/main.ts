@@ -16,6 +16,8 @@ const HELP = `Runs Holdfast in simulated worlds and says which promise was broke
   --plan FILE     runs the plan in FILE, one of packages/simulator/regressions for instance
   --trace         prints everything that happened, and leaves nothing out
 
+  --histories N   compares the fold alone with the model, over N random histories of records
+
   --mutants       looks whether each seeded bug is found (npm run sim:mutants)
   --only NAME     those whose name contains NAME
   --write         notes which seed found each, so that the next hunt begins with it
@@ -50,6 +52,17 @@ async function carryOut(values: ReturnType<typeof readOptions>): Promise<number>
     print({ report: await runShare(share, (failure) => print({ failure })) });
     return 0;
   }
+  if (values.histories !== undefined) {
+    const { failureOfHistory } = await import("./model/histories.ts");
+    for (let number = 0; number < Number(values.histories); number++) {
+      const failure = failureOfHistory(number);
+      if (failure === undefined) continue;
+      console.log(`FAILED history ${number}: ${failure}`);
+      return 1;
+    }
+    console.log("all invariants held");
+    return 0;
+  }
   if (values.mutants) {
     const { huntMutants } = await import("./mutants/hunt.ts");
     return huntMutants(values);
@@ -76,6 +89,7 @@ function readOptions() {
     seed: { type: "string" },
     plan: { type: "string" },
     trace: { type: "boolean", default: false },
+    histories: { type: "string" },
     mutants: { type: "boolean", default: false },
     only: { type: "string" },
     mutant: { type: "string" },

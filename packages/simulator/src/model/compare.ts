@@ -1,12 +1,22 @@
 /** Describes differences between the model and the product in readable names. */
 
-import type { Effect, Outcome, Tables } from "@holdfast/engine";
+import { objectKeyOf, type Effect, type ObjectName, type Outcome, type Tables } from "@holdfast/engine";
 
+import { objectName } from "../object-name.ts";
 import { startedText } from "./lifecycle.ts";
 import type { ModelEffect } from "./model-state.ts";
 import type { Model, ModelOutcome } from "./model.ts";
 import { ANY_WORDS, resultText, textOf } from "./texts.ts";
-import { entryText, viewInvocation, viewModel, viewRow, viewTables, type Fields } from "./view.ts";
+import {
+  entryText,
+  viewInvocation,
+  viewModel,
+  viewObject,
+  viewObjectRow,
+  viewRow,
+  viewTables,
+  type Fields,
+} from "./view.ts";
 
 export type Difference = {
   /** E.g. "invocation inv_1…", "object cart/ada", "outcome of cancel". */
@@ -39,6 +49,17 @@ export function compareInvocation(model: Model, tables: Tables, id: string): Dif
     `invocation ${id}`,
     expected === undefined ? undefined : viewInvocation(model.state, expected),
     row === undefined ? undefined : viewRow(tables, row),
+  );
+}
+
+export function compareObject(model: Model, tables: Tables, address: ObjectName): Difference[] {
+  const [name, key] = [objectName(address), objectKeyOf(address)];
+  const expected = model.state.objects.get(name);
+  const row = tables.objects.get(key);
+  return compareFields(
+    `object ${name}`,
+    expected === undefined ? undefined : viewObject(expected),
+    row === undefined ? undefined : viewObjectRow(tables, key, row),
   );
 }
 

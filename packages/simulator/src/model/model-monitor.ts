@@ -24,7 +24,7 @@ export class ModelMonitor implements Monitor {
     this.#tables = tables;
   }
 
-  /** A record is compared in the invocations that it concerns. Everything else is compared after each start, and at rest. */
+  /** A record is compared in what it concerns. Everything is compared after each start, and at rest. */
   observe({ kind }: WorldEvent): void {
     if (kind === "recovered") this.#mustAgree(this.#differential.compareAll(this.#tables), "a start");
   }

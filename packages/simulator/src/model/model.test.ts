@@ -8,44 +8,23 @@ import fc from "fast-check";
 import { playHistory } from "../../../engine/src/testing/any-history.ts";
 import { RESTATE, service, workflow } from "../../../engine/src/testing/handlers.ts";
 import { World, type WorldWatcher } from "../../../engine/src/testing/world.ts";
-import { describeDifference, type Difference } from "./compare.ts";
-import { ModelDifferential } from "./model-differential.ts";
+import { modelWatcher } from "./histories.ts";
 
 /** HOLDFAST_HISTORIES=1000 npm test -- --only model looks longer. */
 const RUNS = Number(process.env["HOLDFAST_HISTORIES"] ?? 60);
-/** All of the tables are compared once in so many records; what a record touches, with each. */
-const COMPARE_ALL_EVERY = 16;
-
-type Observe = WorldWatcher["applied"];
-
-function mustAgree(differences: readonly Difference[], after: string): void {
-  assert.equal(differences.length, 0, `after ${after}:\n${differences.map(describeDifference).join("\n")}`);
-}
-
-/** Fails with the first record after which model and product differ. */
-function differential(): Observe {
-  const beside = new ModelDifferential();
-  let records = 0;
-  return (record, { outcome, effects }, tables) => {
-    const name = `record ${records} (${record.body.kind})`;
-    mustAgree(beside.apply(record, outcome, effects, tables), name);
-    if (records % COMPARE_ALL_EVERY === 0) mustAgree(beside.compareAll(tables), name);
-    records += 1;
-  };
-}
 
 const histories = fc.array(fc.nat(100_000), { minLength: 400, maxLength: 1_500, size: "max" });
 
 test("in random histories model and product agree, a restart changes nothing, and nothing is left behind", () => {
   fc.assert(
-    fc.property(histories, (numbers) => playHistory(numbers, { watcher: { applied: differential() } })),
+    fc.property(histories, (numbers) => playHistory(numbers, { watcher: modelWatcher() })),
     { numRuns: RUNS },
   );
 });
 
 test("those histories hold every kind of record and every message of a handler, accepted and refused", () => {
   const seen = new Set<string>();
-  const note: Observe = ({ body }, { outcome }) => {
+  const note: WorldWatcher["applied"] = ({ body }, { outcome }) => {
     seen.add(`${body.kind} ${outcome.ok ? "ok" : "refused"}`);
     if (body.kind !== "attempt-messages" || !outcome.ok) return;
     for (const { type } of body.messages) seen.add(messageTypeName(type));
@@ -92,7 +71,7 @@ test("they agree on what histories seldom reach: long outages, a cancel passed o
   const w = new World({
     settings,
     services: [service("mail", ["send"]), workflow("flow", [])],
-    watcher: { applied: differential() },
+    watcher: modelWatcher(),
   });
   const away = w.invoke("mail/send");
   for (let lost = 0; lost < 4; lost++) {

@@ -3,6 +3,7 @@
  *
  * A bug's hunt begins with its plan in `regressions/`, or else with the seed that found it last time (`first-seeds.json`). So it
  * usually takes one run. When the product or the generators have changed and that run passes, the hunt goes on with the next seeds.
+ * A bug of the fold that has neither is first looked for in random histories, which cost far less than seeds.
  */
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
@@ -13,6 +14,7 @@ import { Child, OptionError } from "@holdfast/testkit";
 import { runBatch } from "../batch/batch.ts";
 import { MAIN } from "../batch/simulate.ts";
 import { runTrapped } from "../batch/worker.ts";
+import { failureOfHistory } from "../model/histories.ts";
 import { CLUSTER } from "../world/cluster/cluster-plan.ts";
 import type { Mutant } from "./mutant.ts";
 import { clusterMutants } from "./mutants-cluster.ts";
@@ -20,6 +22,8 @@ import { mutants } from "./mutants.ts";
 
 /** A bug that passes so many seeds has escaped. */
 const SEEDS_MAX = 500;
+const HISTORIES_MAX = 200;
+const FOLD = /^packages\/engine\/src\/(rules|records)\//;
 const VERDICT = /^(?:all invariants held|FAILED (.*))$/;
 const FIRST_SEEDS = new URL("first-seeds.json", import.meta.url);
 const REGRESSIONS = new URL("../../regressions/", import.meta.url);
@@ -32,7 +36,7 @@ export type HuntOptions = {
 };
 
 export type Found = {
-  /** Number of the seed; `undefined` if it was the bug's plan. */
+  /** Number of the seed; `undefined` if it was a plan or a history. */
   readonly number: number | undefined;
   /** The run that failed, and the first line of its message. */
   readonly text: string;
@@ -53,17 +57,32 @@ export async function huntMutants({ only = "", write = false }: HuntOptions): Pr
 }
 
 export async function hunt(mutant: Mutant): Promise<Found | undefined> {
-  return (await byPlan(mutant)) ?? (await bySeeds(mutant));
+  return (await byPlan(mutant)) ?? (await byHistories(mutant)) ?? (await bySeeds(mutant));
 }
 
 /** `simulator.process.test.ts` checks that these plans pass without their bugs. */
 async function byPlan({ name }: Mutant): Promise<Found | undefined> {
   const file = fileURLToPath(new URL(`${name}.json`, REGRESSIONS));
   if (!existsSync(file)) return undefined;
-  const args = [MAIN, "--plan", file, "--mutant", name, "--trace"];
-  await using run = new Child({ command: process.execPath, args });
-  const [, message] = await run.line("its verdict", (line) => VERDICT.exec(line) ?? undefined, Infinity);
+  const message = await failureWith(name, ["--plan", file, "--trace"]);
   return message === undefined ? undefined : { number: undefined, text: `its plan: ${message}` };
+}
+
+async function byHistories({ name, file }: Mutant): Promise<Found | undefined> {
+  if (!FOLD.test(file) || name in firstSeeds()) return undefined;
+  const text = await failureWith(name, ["--histories", String(HISTORIES_MAX)]);
+  if (text === undefined) return undefined;
+  const number = Number(/\d+/.exec(text)?.[0]);
+  const without = failureOfHistory(number);
+  if (without !== undefined) throw new Error(`History ${number} fails without a seeded bug: ${without}`);
+  return { number: undefined, text };
+}
+
+/** Runs the simulator's command with a bug. Returns the first line of its failure, if it fails. */
+async function failureWith(name: string, options: readonly string[]): Promise<string | undefined> {
+  await using run = new Child({ command: process.execPath, args: [MAIN, "--mutant", name, ...options] });
+  const [, message] = await run.line("its verdict", (line) => VERDICT.exec(line) ?? undefined, Infinity);
+  return message;
 }
 
 async function bySeeds(mutant: Mutant): Promise<Found | undefined> {
