@@ -23,7 +23,7 @@ import { ADMIN, INGRESS } from "./engine-process.ts";
 import { callHttp, type HttpAnswer, type HttpCall } from "./http-caller.ts";
 import type { Lifetime } from "./lifetime.ts";
 import type { Network } from "./network.ts";
-import { keyFor, type Operation, type RestartHow } from "./plan.ts";
+import { keyFor, type Operation, type ActionHow } from "./plan.ts";
 
 const TIMEOUT_MS = 120_000;
 /** Wait before something is asked again, ms, and how often that is done. */
@@ -31,9 +31,10 @@ const AGAIN_MS = 700;
 const AGAIN_MAX = 200;
 
 /** Options of restarts. Many programs begin with a step, which is command 1. */
-const RESTARTS: Readonly<Record<RestartHow, string>> = {
+const BODIES: Readonly<Record<ActionHow, string>> = {
   "from the failed step": '{"fromCommand":"failed"}',
   "with another result": '{"result":{"command":1,"value":"another"}}',
+  "on the latest deployment": '{"deployment":"latest"}',
 };
 
 type Submit = Operation & { readonly kind: "submit" };
@@ -151,8 +152,8 @@ export class Clients {
   }
 
   /** An operator's action on an invocation. */
-  act(id: string, verb: InvocationAction, how?: RestartHow): void {
-    const body = how === undefined ? JSON.stringify(actionInfo(verb).sample) : RESTARTS[how];
+  act(id: string, verb: InvocationAction, how?: ActionHow): void {
+    const body = how === undefined ? JSON.stringify(actionInfo(verb).sample) : BODIES[how];
     this.#ask({
       verb,
       to: ADMIN,

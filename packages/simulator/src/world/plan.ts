@@ -31,7 +31,7 @@ export type OperationBody =
   | {
       readonly kind: InvocationAction;
       readonly of: number;
-      readonly how?: RestartHow;
+      readonly how?: ActionHow;
     }
   | { readonly kind: "patch-state"; readonly key: string }
   /** How many may run at once from now on, in each bucket that the pattern matches. 0: as many as like. */
@@ -52,8 +52,8 @@ export type OperationBody =
   /** Settles an awakeable of an invocation that never was. `bytes`: of its id. */
   | { readonly kind: "stray"; readonly bytes: readonly number[] };
 
-/** Which part of an invocation a restart does again. Absent: all of it. */
-export type RestartHow = "from the failed step" | "with another result";
+/** Which part of an invocation a restart does again (absent: all of it), or where a resume goes on. */
+export type ActionHow = "from the failed step" | "with another result" | "on the latest deployment";
 
 export type Fault = { readonly id: number; readonly at: number } & FaultBody;
 
