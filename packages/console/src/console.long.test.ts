@@ -1,34 +1,29 @@
 /** The console in a browser, against a real server with real handlers. */
 import assert from "node:assert/strict";
-import { after, before, describe, test } from "node:test";
+import { before, describe, test } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
 import { IN_BROWSER } from "./testing/browser.ts";
-import { ConsoleRig, TOKEN } from "./testing/console-rig.ts";
+import { ConsoleRig, TOKEN, TOKENS } from "./testing/console-rig.ts";
 import { HOSTILE, sampleServices } from "./testing/sample-services.ts";
-import { heading } from "./testing/tabs.ts";
+import { heading, press } from "./testing/tabs.ts";
 
 describe("the console", IN_BROWSER, () => {
-  let rig: ConsoleRig;
+  const rig = new ConsoleRig(sampleServices);
 
   before(async () => {
-    rig = await ConsoleRig.start(sampleServices);
     await rig.send(["deploy", "shop@42", "run"], "shop");
     for (const handler of ["charge", "refuse", "statement"]) await rig.send(["bank", handler]);
     await rig.send(["shop", HOSTILE, "open"]);
     await rig.send(["shop", HOSTILE, "sell"]);
-    await until(async () => (await rig.find("bank", "statement")).status === "completed", "the statement");
-    await until(async () => (await rig.find("bank", "charge")).retryCount > 0, "a failed charge");
-    await until(
-      async () => (await rig.find("deploy", "run")).waitingFor?.[0]?.kind === "promise",
-      "the promise",
-    );
+    await rig.reaches("bank", "statement", ({ status }) => status === "completed");
+    await rig.reaches("bank", "charge", ({ retryCount }) => retryCount > 0);
+    await rig.reaches("deploy", "run", ({ waitingFor }) => waitingFor?.[0]?.kind === "promise");
   });
-  after(() => rig[Symbol.asyncDispose]());
 
   test("asks for the admin token, keeps it out of the address, and forgets it when asked to", async () => {
-    const page = await rig.browser.newPage();
+    const page = await rig.newTab();
     await page.goto(rig.server.adminUrl);
     await page.getByLabel("Admin token").fill("wrong");
     await page.keyboard.press("Enter");
@@ -39,7 +34,7 @@ describe("the console", IN_BROWSER, () => {
     await page.reload();
     await heading(page, /without someone/);
     assert.equal(page.url(), `${rig.server.adminUrl}/`);
-    await page.getByRole("button", { name: "Sign out" }).click();
+    await press(page, "Sign out");
     await page.reload();
     await page.getByLabel("Admin token").waitFor();
     await page.close();
@@ -52,13 +47,9 @@ describe("the console", IN_BROWSER, () => {
       rig.find("shop", "sell"),
     ]);
     const paths = ["/", "/invocations", "/invocations?status=paused", "/services", "/nowhere"];
-    const found = await rig.hardToUse(
-      [...paths, ...ids.map(({ id }) => `/invocations/${id}`)],
-      async (page, path) => {
-        if (path.includes("inv_")) await page.locator(".journal summary").first().click();
-      },
-    );
-    assert.deepEqual(found, []);
+    await rig.checkUse([...paths, ...ids.map(({ id }) => `/invocations/${id}`)], async (page, path) => {
+      if (path.includes("inv_")) await page.locator(".journal summary").first().click();
+    });
   });
 
   test("the overview counts what does not run, and a click shows it", async () => {
@@ -68,7 +59,6 @@ describe("the console", IN_BROWSER, () => {
     await page.getByRole("link", { name: /^1 Wait for a key that another invocation holds/ }).click();
     await heading(page, "1 invocation");
     await page.getByRole("row", { name: /Key shop\// }).waitFor();
-    await page.context().close();
   });
 
   test("the list filters and sorts, and its address shows others the same", async () => {
@@ -77,7 +67,7 @@ describe("the console", IN_BROWSER, () => {
     await page.getByLabel("Service", { exact: true }).fill("bank");
     await page.keyboard.press("Enter");
     await heading(page, "4 invocations");
-    await page.getByRole("button", { name: "How long" }).click();
+    await press(page, "How long");
     await heading(page, "3 invocations");
     assert.equal(
       await page.getByRole("columnheader", { name: "How long" }).getAttribute("aria-sort"),
@@ -93,21 +83,20 @@ describe("the console", IN_BROWSER, () => {
 
     const other = await rig.open(new URL(page.url()).hash.slice(1));
     await heading(other, "3 invocations");
-    await other.getByRole("button", { name: "Remove the filter Service" }).click();
+    await press(other, "Remove the filter Service");
     await heading(other, "3 invocations");
     await other.getByLabel("Filter by").selectOption("Created after");
     await other.getByLabel("Created after").last().fill("yesterday");
     await other.keyboard.press("Enter");
     await other.getByText('"yesterday" is no time').waitFor();
     await other.getByLabel("Find an id or a key").fill("nowhere");
-    await other.getByRole("button", { name: "Find" }).click();
+    await press(other, "Find");
     await other.getByText("No invocation matches these filters").waitFor();
-    await other.context().close();
-    await page.context().close();
   });
 
   test("the header keeps to one line on a phone while something is wrong", async () => {
-    const page = await rig.open("/", { viewport: { width: 360, height: 800 } });
+    const page = await rig.openApart("/");
+    await page.setViewportSize({ width: 360, height: 800 });
     await page.route("**/health", async (route) => {
       const response = await route.fetch();
       const problems = [{ code: "disk-full", message: "The disk is full" }];
@@ -116,7 +105,7 @@ describe("the console", IN_BROWSER, () => {
     await page.reload();
     await page.getByText("1 problem").waitFor();
     assert.equal(await page.locator("header").evaluate((it) => it.scrollHeight - it.clientHeight), 0);
-    await page.context().close();
+    await page.close();
   });
 
   test("names and errors of others stay text", async () => {
@@ -128,12 +117,23 @@ describe("the console", IN_BROWSER, () => {
     await heading(page, /^Failed after .*card declined <img src=x/);
     assert.equal(await page.locator("img").count(), 0);
     assert.match(await page.title(), /^bank\/refuse/);
-    await page.context().close();
   });
 
-  test("an invocation says why it waits, and shows what it has done and called", async () => {
+  test("a viewer sees why something waits, but no payload, and nothing to press that would be refused", async () => {
     const { id } = await rig.find("deploy", "run");
-    const page = await rig.open(`/invocations/${id}`);
+    const page = await rig.open(`/invocations/${id}`, TOKENS["vera:viewer"]);
+    await heading(page, /^Waits for promise `approval`/);
+    await page.getByText("vera, viewer").waitFor();
+    await page.getByText("The role viewer can look, but not act.").waitFor();
+    await page.locator(".journal summary").first().click();
+    await page.getByText("You may not see inputs and results.").waitFor();
+    assert.equal(await page.getByRole("button", { name: /^(Pause|Cancel…|Kill…|Resolve)$/ }).count(), 0);
+  });
+
+  test("an operator sees why an invocation waits, and what it has done and called", async () => {
+    const { id } = await rig.find("deploy", "run");
+    const page = await rig.open(`/invocations/${id}`, TOKENS["otto:operator"]);
+    await page.getByText("otto, operator").waitFor();
     await heading(page, /^Waits for promise `approval`/);
     await page.getByText("step build").click();
     await page.getByText('"image": "shop:1"').waitFor();
@@ -144,7 +144,6 @@ describe("the console", IN_BROWSER, () => {
     await heading(page, /^Waits for promise/);
     await page.getByRole("link", { name: "1 invocation" }).click();
     await page.getByRole("row", { name: /bank\/add/ }).waitFor();
-    await page.context().close();
   });
 
   test("the services page says what can be called, and where its work is done", async () => {
@@ -153,30 +152,28 @@ describe("the console", IN_BROWSER, () => {
     await page.getByText(rig.handlers.url).waitFor();
     await page.getByRole("link", { name: /^\d open$/ }).click();
     await page.getByRole("row", { name: /deploy/ }).waitFor();
-    await page.context().close();
   });
 
   test("an operator decides what a workflow waits for", async () => {
     const { id } = await rig.find("deploy", "run");
     const page = await rig.open(`/invocations/${id}`);
     const form = page.getByRole("form", { name: "Decide approval" });
-    await form.getByRole("button", { name: "Reject" }).click();
+    await press(form, "Reject");
     await form.getByText("Say why").waitFor();
-    await form.getByRole("button", { name: "Resolve" }).click();
+    await press(form, "Resolve");
     await form.getByText("Choose one.").waitFor();
-    await form.getByRole("button", { name: "Write JSON instead" }).click();
+    await press(form, "Write JSON instead");
     await form.getByLabel("Value").fill("yes");
-    await form.getByRole("button", { name: "Resolve" }).click();
+    await press(form, "Resolve");
     await form.getByText("This is no JSON").waitFor();
     await form.getByLabel("Value").fill('{"ok":"perhaps"}');
-    await form.getByRole("button", { name: "Resolve" }).click();
+    await press(form, "Resolve");
     await form.getByText(/boolean/).waitFor();
     assert.notEqual((await rig.find("deploy", "run")).status, "completed");
-    await form.getByRole("button", { name: "Use the fields" }).click();
+    await press(form, "Use the fields");
     await form.getByLabel("true").check();
-    await form.getByRole("button", { name: "Resolve" }).click();
+    await press(form, "Resolve");
     await heading(page, /^Done after/);
-    await page.context().close();
   });
 
   test("a result of nine million characters does not stop the page", async () => {
@@ -184,36 +181,32 @@ describe("the console", IN_BROWSER, () => {
     await page.getByText("step print").click();
     await page.getByText("the beginning of 9,000,002 bytes").waitFor();
     assert.ok((await page.content()).length < 1_000_000);
-    await page.context().close();
   });
 
   test("an operator pauses, resumes and kills, by keyboard as well", async () => {
     const { id } = await rig.find("bank", "charge");
-    const page = await rig.open(`/invocations/${id}`);
-    const press = async (name: string): Promise<void> => {
+    const page = await rig.open(`/invocations/${id}`, TOKENS["otto:operator"]);
+    const enter = async (name: string): Promise<void> => {
       await page.getByRole("button", { name, exact: true }).focus();
       await page.keyboard.press("Enter");
     };
-    await press("Pause");
+    await enter("Pause");
     await page.getByText("Paused.", { exact: true }).waitFor();
     assert.equal((await rig.find("bank", "charge")).status, "paused");
-    await press("Resume");
+    await enter("Resume");
     await page.getByText("It goes on.").waitFor();
-    await press("Kill…");
+    await enter("Kill…");
     await page.getByRole("dialog", { name: "Kill this invocation?" }).waitFor();
     await page.keyboard.press("Escape");
     assert.notEqual((await rig.find("bank", "charge")).status, "completed");
-    await press("Kill…");
-    await press("Kill it");
+    await enter("Kill…");
+    await enter("Kill it");
     await heading(page, /^Failed after/);
     assert.equal((await rig.find("bank", "charge")).result, "failure");
-    await press("Run again…");
-    await press("Run it again");
+    await enter("Run again…");
+    await enter("Run it again");
     await heading(page, /^(?!Failed)/);
     const { restartedFrom } = await rig.find("bank", "charge");
     assert.equal(restartedFrom, id);
-    await page.context().close();
   });
-
-  test("the browser had nothing to complain about", () => assert.deepEqual(rig.complaints, []));
 });

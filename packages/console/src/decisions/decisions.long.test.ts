@@ -1,6 +1,6 @@
 /** People decide what workflows and other handlers wait for. */
 import assert from "node:assert/strict";
-import { after, before, describe, test } from "node:test";
+import { before, describe, test } from "node:test";
 
 import { service, workflow } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
@@ -9,7 +9,7 @@ import { z } from "zod";
 import { IN_BROWSER } from "../testing/browser.ts";
 import { ConsoleRig } from "../testing/console-rig.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
-import { heading } from "../testing/tabs.ts";
+import { heading, press } from "../testing/tabs.ts";
 
 const Approval = z
   .object({
@@ -32,25 +32,22 @@ const release = workflow(
 const ask = service("ask", { person: async (ctx) => ctx.awakeable().promise });
 
 describe("decisions in the console", IN_BROWSER, () => {
-  let rig: ConsoleRig;
+  const rig = new ConsoleRig([release, ask]);
   before(async () => {
-    rig = await ConsoleRig.start([release, ask]);
     await rig.send(["release", "shop@42", "run"], "approval");
     await rig.send(["release", HOSTILE, "run"], HOSTILE);
     await rig.send(["ask", "person"]);
     await until(async () => (await rig.holdfast.admin.decisions()).items.length === 3, "three decisions");
   });
-  after(() => rig[Symbol.asyncDispose]());
 
   test("no page is hard to read, to hear, or wider than the window", async () => {
     const { id } = await rig.find("release", "run");
-    const found = await rig.hardToUse(["/decisions", `/invocations/${id}`], async (page, path) => {
+    await rig.checkUse(["/decisions", `/invocations/${id}`], async (page, path) => {
       if (path !== "/decisions") return;
       await heading(page, /^3 decisions/);
       for (const summary of await page.locator(".decisions summary").all()) await summary.click();
       await page.getByRole("button", { name: "Resolve" }).first().click();
     });
-    assert.deepEqual(found, []);
   });
 
   test("a workflow gets the value that was filled in, after what was wrong has been said", async () => {
@@ -77,43 +74,37 @@ describe("decisions in the console", IN_BROWSER, () => {
       percent: 25,
       how: { hours: 3 },
     });
-    await page.context().close();
   });
 
   test("a promise that nobody waits for yet can be settled, too", async () => {
     const { items } = await rig.holdfast.admin.invocations.list({ service: "release", key: HOSTILE });
     const page = await rig.open(`/invocations/${items[0]?.id}`);
     await page.getByText("Settle a promise ahead of time").click();
-    await page.getByRole("button", { name: "anything" }).click();
+    await press(page, "anything");
     const form = page.getByRole("form", { name: "Decide anything" });
     await form.getByLabel("Value").fill('{"$date":"2030-01-31T00:00:00.000Z"}');
-    await form.getByRole("button", { name: "Resolve" }).click();
+    await press(form, "Resolve");
     await page.getByText("Resolved anything.").waitFor();
     const settled = await rig.holdfast.admin.promise("release", HOSTILE, "anything");
     assert.equal(settled.status, "resolved");
-    await page.context().close();
   });
 
   test("an awakeable is settled, or rejected with a reason that the handler gets", async () => {
     const page = await rig.open("/decisions");
     await page.getByText(/^sign_1/).click();
     const form = page.getByRole("form", { name: /^Decide sign_1/ });
-    await form.getByRole("button", { name: "Reject" }).click();
+    await press(form, "Reject");
     await form.getByText("Say why").waitFor();
     await form.getByLabel("Reason to reject").fill("not before Monday");
-    await form.getByRole("button", { name: "Reject" }).click();
+    await press(form, "Reject");
     await page.getByText(/^Rejected sign_1/).waitFor();
-    await until(async () => (await rig.find("ask", "person")).status === "completed", "its end");
+    await rig.reaches("ask", "person", ({ status }) => status === "completed");
     assert.match((await rig.find("ask", "person")).failure?.message ?? "", /not before Monday/);
-    await page.context().close();
   });
 
   test("what somebody writes stays on the page when another one was faster", async () => {
     await rig.send(["ask", "person"]);
-    await until(
-      async () => (await rig.find("ask", "person")).waitingFor?.[0]?.kind === "awakeable",
-      "a question",
-    );
+    await rig.reaches("ask", "person", ({ waitingFor }) => waitingFor?.[0]?.kind === "awakeable");
     const page = await rig.open("/decisions");
     await page.getByText(/^sign_1/).click();
     const form = page.getByRole("form", { name: /^Decide sign_1/ });
@@ -124,8 +115,5 @@ describe("decisions in the console", IN_BROWSER, () => {
     assert.equal(await rig.holdfast.admin.settleAwakeable(id).resolve("theirs"), false);
     await page.getByText("It is not open any more").waitFor();
     assert.equal(await form.getByLabel("Value").inputValue(), '"my answer"');
-    await page.context().close();
   });
-
-  test("the browser had nothing to complain about", () => assert.deepEqual(rig.complaints, []));
 });

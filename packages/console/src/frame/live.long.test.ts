@@ -1,7 +1,7 @@
 /** Pages follow what happens, over one connection, and without it. */
 import assert from "node:assert/strict";
 import { connect, createServer, type Socket } from "node:net";
-import { after, before, describe, test } from "node:test";
+import { describe, test } from "node:test";
 
 import { freePort } from "@holdfast/testkit";
 import type { Page } from "playwright-core";
@@ -12,31 +12,30 @@ import { sampleServices } from "../testing/sample-services.ts";
 import { heading } from "../testing/tabs.ts";
 
 describe("live changes", IN_BROWSER, () => {
-  let rig: ConsoleRig;
+  const rig = new ConsoleRig(sampleServices);
 
-  before(async () => {
-    rig = await ConsoleRig.start(sampleServices);
-  });
-  after(() => rig[Symbol.asyncDispose]());
-
-  /** Paths of the requests that the page sends within a time. */
-  async function requests(page: Page, ms: number): Promise<readonly string[]> {
-    const paths: string[] = [];
-    page.on("request", (request) => paths.push(new URL(request.url()).pathname));
-    await page.waitForTimeout(ms);
-    return paths;
+  /** Lets time pass on the page's clock. After each second it gets the answers to what it has asked. */
+  async function pass(page: Page, seconds: number): Promise<void> {
+    for (let second = 0; second < seconds; second++) {
+      await page.clock.runFor(1_000);
+      await rig.holdfast.admin.health();
+    }
   }
 
   test("a page asks when something has changed, and otherwise hardly ever", async () => {
-    const page = await rig.open("/");
+    const page = await rig.openApart("/");
+    await page.clock.install();
+    await page.reload();
     await heading(page, "Nothing is open");
+    const asked: string[] = [];
+    page.on("request", (request) => request.url().endsWith("/health") && asked.push(request.url()));
+    await pass(page, 15);
     // Once more, because something may have changed before it was connected, and once because times on the page grow old.
-    const asked = (await requests(page, 15_000)).filter((path) => path === "/health");
     assert.ok(asked.length <= 2, `${asked.length} times`);
     await rig.send(["shop", "a", "open"]);
     await rig.send(["shop", "a", "sell"]);
     await heading(page, "1 waits until others are done");
-    await page.context().close();
+    await page.close();
   });
 
   test("the page of one invocation follows it to its end", async () => {
@@ -45,7 +44,6 @@ describe("live changes", IN_BROWSER, () => {
     await heading(page, /^Waits for promise/);
     await rig.holdfast.admin.settlePromise("deploy", "live@1", "approval").resolve({ ok: true });
     await heading(page, /^Done after/);
-    await page.context().close();
   });
 
   test("a lost connection is shown, and taken up again", async () => {
@@ -67,7 +65,7 @@ describe("live changes", IN_BROWSER, () => {
       await closed;
     };
     await listen();
-    const page = await rig.browser.newPage();
+    const page = await rig.newTab();
     await page.goto(`http://127.0.0.1:${there}/`);
     await page.getByLabel("Admin token").fill(TOKEN);
     await page.keyboard.press("Enter");
@@ -81,11 +79,14 @@ describe("live changes", IN_BROWSER, () => {
   });
 
   test("behind a proxy that cuts the connection, pages ask every few seconds", async () => {
-    const page = await rig.open("/invocations/none", undefined, undefined, ["**/changes*"]);
-    await page.goto(`${rig.server.adminUrl}/#/`);
+    const page = await rig.openApart("/", ["**/changes*"]);
+    await page.clock.install();
+    await page.reload();
     await heading(page, /until others are done/);
     await rig.holdfast.admin.invocations.bulk({ action: "kill", filter: { service: "shop" } });
+    await rig.reaches("shop", "sell", ({ status }) => status === "completed");
+    await pass(page, 10);
     await heading(page, "Nothing is open");
-    await page.context().close();
+    await page.close();
   });
 });

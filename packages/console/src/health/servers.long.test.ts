@@ -13,6 +13,7 @@ import {
 import { IN_BROWSER } from "../testing/browser.ts";
 import { ConsoleRig, TOKENS, TOKEN_SETTINGS } from "../testing/console-rig.ts";
 import { sampleServices } from "../testing/sample-services.ts";
+import { press } from "../testing/tabs.ts";
 
 const options =
   postgresPrograms() === undefined ? { skip: "needs a server: apt-get install postgresql" } : IN_BROWSER;
@@ -20,51 +21,51 @@ const options =
 describe("the servers of a cluster", options, () => {
   const directory = new TemporaryDirectory();
   let database: PostgresServer;
-  let rig: ConsoleRig;
   let second: EngineProcess;
+  before(async () => {
+    database = await PostgresServer.start();
+  });
+  const settings = () => ({ "log.url": database.url() });
+  const rig = new ConsoleRig(sampleServices, settings);
   const leading = async (): Promise<string> => (await rig.holdfast.admin.cluster()).servers[0]?.name ?? "";
 
   before(async () => {
-    database = await PostgresServer.start();
-    const settings = { "log.url": database.url() };
-    rig = await ConsoleRig.start(sampleServices, settings);
-    second = await EngineProcess.start({ data: directory.path, settings, environment: TOKEN_SETTINGS });
+    second = await EngineProcess.start({
+      data: directory.path,
+      settings: settings(),
+      environment: TOKEN_SETTINGS,
+    });
     await until(async () => (await rig.holdfast.admin.cluster()).servers.length === 2);
   });
   after(async () => {
     await second.kill();
-    await rig[Symbol.asyncDispose]();
     await database.stop();
     directory[Symbol.dispose]();
   });
 
   test("a viewer sees who leads, and nothing to press", async () => {
-    const page = await rig.open("/health", {}, TOKENS["vera:viewer"]);
+    const page = await rig.open("/health", TOKENS["vera:viewer"]);
     const rows = page.locator(".servers li");
     await rows.filter({ hasText: "Follows since" }).waitFor();
     assert.match(await rows.first().innerText(), new RegExp(`^${await leading()}\\s+Leads since `));
     assert.equal(await page.getByRole("button", { name: /lead/ }).count(), 0);
-    await page.context().close();
   });
 
   test("an operator lets another one lead, and the page goes on", async () => {
     const before = await leading();
-    const page = await rig.open("/health", {}, TOKENS["otto:operator"]);
-    await page.getByRole("button", { name: "Let another server lead…" }).click();
+    const page = await rig.open("/health", TOKENS["otto:operator"]);
+    await press(page, "Let another server lead…");
     await page.getByLabel("Why").fill("a new disk");
-    await page.getByRole("button", { name: "Hand over" }).click();
+    await press(page, "Hand over");
     await page.getByText(/ leads now\.$/).waitFor();
     const next = await leading();
     assert.notEqual(next, before);
     await page.locator(".servers li", { hasText: "Leads since" }).filter({ hasText: next }).waitFor();
     const { items } = await rig.holdfast.admin.audit({ action: "hand over" });
     assert.deepEqual([items[0]?.name, items[0]?.target, items[0]?.reason], ["otto", before, "a new disk"]);
-    await page.context().close();
   });
 
   test("are not hard to read, to hear, or wider than the window", async () => {
-    assert.deepEqual(await rig.hardToUse(["/health"]), []);
+    await rig.checkUse(["/health"]);
   });
-
-  test("the browser had nothing to complain about", () => assert.deepEqual(rig.complaints, []));
 });

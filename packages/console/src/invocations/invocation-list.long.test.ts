@@ -1,6 +1,6 @@
 /** The list and the overview of many invocations: selecting, acting on many, saved views and single keys. */
 import assert from "node:assert/strict";
-import { after, before, describe, test } from "node:test";
+import { before, describe, test } from "node:test";
 
 import { handler, service, workflow, type Servable } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
@@ -10,7 +10,7 @@ import { z } from "zod";
 import { IN_BROWSER } from "../testing/browser.ts";
 import { ConsoleRig } from "../testing/console-rig.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
-import { heading } from "../testing/tabs.ts";
+import { heading, press } from "../testing/tabs.ts";
 
 const FAILING = 6;
 let isMended = false;
@@ -28,7 +28,7 @@ const deploy = workflow("deploy", { promises: { approval: z.boolean() } }, async
 const services: readonly Servable[] = [bank, deploy];
 
 describe("many invocations in the console", IN_BROWSER, () => {
-  let rig: ConsoleRig;
+  const rig = new ConsoleRig(services);
 
   const statuses = async (): Promise<readonly string[]> => {
     const { items } = await rig.holdfast.admin.invocations.list({ service: "bank", handler: "charge" });
@@ -41,13 +41,11 @@ describe("many invocations in the console", IN_BROWSER, () => {
       .check();
 
   before(async () => {
-    rig = await ConsoleRig.start(services);
     for (let index = 0; index < FAILING; index++) await rig.send(["bank", "charge"]);
     await rig.send(["deploy", HOSTILE, "run"]);
     await rig.holdfast.send(bank.later, undefined, { delay: "2h" });
     await until(async () => (await statuses()).every((status) => status === "backing-off"), "the failures");
   });
-  after(() => rig[Symbol.asyncDispose]());
 
   test("selected rows are paused and resumed at once, and others stay as they are", async () => {
     const page = await rig.open("/invocations?reason=retry");
@@ -57,25 +55,23 @@ describe("many invocations in the console", IN_BROWSER, () => {
     const bar = page.getByRole("region", { name: "Selection" });
     await bar.getByText("2 selected").waitFor();
     assert.equal(await bar.getByRole("button", { name: "Resume", exact: true }).count(), 0);
-    await bar.getByRole("button", { name: "Pause", exact: true }).click();
+    await press(bar, "Pause");
     await page.getByText("2 paused.").waitFor();
     await heading(page, "4 invocations");
     assert.equal((await statuses()).filter((status) => status === "paused").length, 2);
-    await page.context().close();
   });
 
   test("the overview resumes all that are paused, after it has said how many", async () => {
     const page = await rig.open("/");
     await heading(page, "3 invocations will not go on without someone");
-    await page.getByRole("button", { name: "Resume…" }).click();
+    await press(page, "Resume…");
     const question = page.getByRole("dialog", { name: "Resume 2 invocations?" });
-    await question.getByRole("button", { name: "Leave them" }).click();
+    await press(question, "Leave them");
     assert.equal((await statuses()).filter((status) => status === "paused").length, 2);
-    await page.getByRole("button", { name: "Resume…" }).click();
-    await question.getByRole("button", { name: "Resume 2" }).click();
+    await press(page, "Resume…");
+    await press(question, "Resume 2");
     await page.getByText("2 resumed.").waitFor();
     await until(async () => !(await statuses()).includes("paused"), "nothing is paused");
-    await page.context().close();
   });
 
   test("all that match are tried again once the cause is mended", async () => {
@@ -83,12 +79,11 @@ describe("many invocations in the console", IN_BROWSER, () => {
     await heading(page, "6 invocations");
     await choose(page, 0);
     isMended = true;
-    await page.getByRole("button", { name: "Select all 6" }).click();
-    await page.getByRole("button", { name: "Try now…" }).click();
-    await page.getByRole("button", { name: "Try 6 now" }).click();
+    await press(page, "Select all 6");
+    await press(page, "Try now…");
+    await press(page, "Try 6 now");
     await page.getByText("6 tried now.").waitFor();
     await until(async () => (await statuses()).every((status) => status === "completed"), "all are paid");
-    await page.context().close();
   });
 
   test("single keys move, select, open and find, and can be turned off", async () => {
@@ -101,26 +96,25 @@ describe("many invocations in the console", IN_BROWSER, () => {
     await page.keyboard.type("jx");
     await page.getByText("2 selected").waitFor();
     assert.equal(await page.getByLabel("Find an id or a key").inputValue(), "jx");
-    await page.getByRole("button", { name: "Turn single keys off" }).click();
+    await press(page, "Turn single keys off");
     await page.keyboard.press("/");
     assert.equal(
       await page.getByLabel("Find an id or a key").evaluate((field) => field === document.activeElement),
       false,
     );
-    await page.getByRole("button", { name: "Turn single keys on" }).click();
+    await press(page, "Turn single keys on");
     await page.keyboard.press("j");
     await page.keyboard.press("Enter");
     await page.waitForURL(/#\/invocations\/inv_/);
-    await page.context().close();
   });
 
   test("a list is sorted by a text, and kept under a name by the browser", async () => {
     const page = await rig.open("/invocations");
     await heading(page, "8 invocations");
-    await page.getByRole("button", { name: "Target" }).click();
+    await press(page, "Target");
     const services = (): Promise<string[]> => page.locator("tbody .of bdi:first-of-type").allTextContents();
     await until(async () => (await services()).at(-1) === "deploy", "the list by service");
-    await page.getByRole("button", { name: "Save this view…" }).click();
+    await press(page, "Save this view…");
     await page.getByLabel("Name of the view").fill(`by <b>service</b>`);
     await page.keyboard.press("Enter");
     await page.getByRole("link", { name: "Delayed" }).click();
@@ -133,16 +127,15 @@ describe("many invocations in the console", IN_BROWSER, () => {
       await page.getByRole("columnheader", { name: "Target" }).getAttribute("aria-sort"),
       "ascending",
     );
-    await page.getByRole("button", { name: "Forget the view by <b>service</b>" }).click();
+    await press(page, "Forget the view by <b>service</b>");
     await page.getByRole("link", { name: "by <b>service</b>" }).waitFor({ state: "detached" });
-    await page.context().close();
   });
 
   test("the starts of delayed calls are moved from the list, and the calls cancelled", async () => {
     const page = await rig.open("/invocations?reason=scheduled");
     await heading(page, "1 invocation");
     await choose(page, 0);
-    await page.getByRole("button", { name: "Move the start…" }).click();
+    await press(page, "Move the start…");
     const question = page.getByRole("dialog", { name: "Move the start of 1 invocation?" });
     const yes = question.getByRole("button", { name: "Move the start of 1" });
     await question.getByLabel("Start them in").fill("soon");
@@ -152,15 +145,14 @@ describe("many invocations in the console", IN_BROWSER, () => {
     await page.getByText("1 moved.").waitFor();
     const { scheduledAt = "" } = await rig.find("bank", "later");
     assert.ok(Date.parse(scheduledAt) - Date.now() > 6 * 86_400_000);
-    await page.getByRole("button", { name: "Cancel…" }).click();
-    await page.getByRole("button", { name: "Cancel 1" }).click();
+    await press(page, "Cancel…");
+    await press(page, "Cancel 1");
     await page.getByText("1 cancelled.").waitFor();
     assert.equal((await rig.find("bank", "later")).status, "completed");
-    await page.context().close();
   });
 
   test("has nothing that is hard to read or to hear while rows are selected and a question is open", async () => {
-    const found = await rig.hardToUse(["/", "/invocations?sort=reason"], async (page, path) => {
+    await rig.checkUse(["/", "/invocations?sort=reason"], async (page, path) => {
       if (path === "/") return;
       await page.getByRole("checkbox").nth(1).check();
       await page
@@ -170,7 +162,5 @@ describe("many invocations in the console", IN_BROWSER, () => {
         .click();
       await page.getByRole("dialog").getByRole("button").first().waitFor();
     });
-    assert.deepEqual(found, []);
-    assert.deepEqual(rig.complaints, []);
   });
 });

@@ -1,15 +1,13 @@
 /** Runs that failed, run again from the console, and two runs side by side. */
 import assert from "node:assert/strict";
-import { after, before, describe, test } from "node:test";
+import { before, describe, test } from "node:test";
 
 import { service, TerminalError, workflow, type Servable } from "@holdfast/sdk";
-import { until } from "@holdfast/testkit";
-import type { Page } from "playwright-core";
 
 import { IN_BROWSER } from "../testing/browser.ts";
 import { ConsoleRig } from "../testing/console-rig.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
-import { heading } from "../testing/tabs.ts";
+import { heading, press } from "../testing/tabs.ts";
 
 /** Steps that fail until they are mended, and how often each was executed. */
 const broken = new Set(["migrate", "charge"]);
@@ -36,27 +34,19 @@ const orders = service("orders", {
 const services: readonly Servable[] = [release, orders];
 
 describe("running again in the console", IN_BROWSER, () => {
-  let rig: ConsoleRig;
+  const rig = new ConsoleRig(services);
   let released: string;
   let ordered: string;
 
   before(async () => {
-    rig = await ConsoleRig.start(services);
     released = await rig.send(["release", HOSTILE, "run"]);
     ordered = await rig.send(["orders", "place"]);
-    for (const name of ["release", "orders"])
-      await until(
-        async () => (await rig.find(name, name === "release" ? "run" : "place")).result === "failure",
-        name,
-      );
+    await rig.reaches("release", "run", ({ result }) => result === "failure");
+    await rig.reaches("orders", "place", ({ result }) => result === "failure");
   });
-  after(() => rig[Symbol.asyncDispose]());
-
-  const press = (page: Page, name: string): Promise<void> =>
-    page.getByRole("button", { name, exact: true }).click();
 
   test("its dialogs and the comparison are not hard to read, to hear, or wider than the window", async () => {
-    const found = await rig.hardToUse(
+    await rig.checkUse(
       [
         `/invocations/${ordered}`,
         `/invocations/${released}/compare`,
@@ -69,7 +59,6 @@ describe("running again in the console", IN_BROWSER, () => {
         } else if (path.endsWith(ordered)) await page.locator(".compared summary").first().click();
       },
     );
-    assert.deepEqual(found, []);
   });
 
   test("a failed workflow runs again from its failed step with one click", async () => {
@@ -92,7 +81,6 @@ describe("running again in the console", IN_BROWSER, () => {
     assert.equal(await page.locator(".compared li").count(), 3);
     await page.getByRole("link", { name: "Show all steps" }).click();
     await page.getByText("step build").waitFor();
-    await page.context().close();
   });
 
   test("what would be repeated is shown before, and can be left", async () => {
@@ -100,9 +88,8 @@ describe("running again in the console", IN_BROWSER, () => {
     await press(page, "Run again from the failed step");
     const dialog = page.getByRole("dialog", { name: "Run this again from the failed step?" });
     await dialog.getByText("Step `charge` failed, and step `reserve` was undone.").waitFor();
-    await dialog.getByRole("button", { name: "Leave it" }).click();
+    await press(dialog, "Leave it");
     assert.equal((await rig.find("orders", "place")).id, ordered);
-    await page.context().close();
   });
 
   test("a run goes on with another result of a step", async () => {
@@ -111,15 +98,14 @@ describe("running again in the console", IN_BROWSER, () => {
     await press(page, "Edit the result and restart…");
     const dialog = page.getByRole("dialog", { name: "Go on with another result of step charge?" });
     await dialog.getByLabel("Result").fill("paid in cash");
-    await dialog.getByRole("button", { name: "Run it again" }).click();
+    await press(dialog, "Run it again");
     await dialog.getByText("This is no JSON").waitFor();
     await dialog.getByLabel("Result").fill('"paid in cash"');
-    await dialog.getByRole("button", { name: "Run it again" }).click();
+    await press(dialog, "Run it again");
     await heading(page, /^Done after/);
     await page.getByText("step charge").click();
     await page.getByText('"paid in cash"', { exact: true }).waitFor();
     assert.equal(executed.get("charge"), 1);
-    await page.context().close();
   });
 
   test("a run begins again from any of its steps", async () => {
@@ -131,8 +117,5 @@ describe("running again in the console", IN_BROWSER, () => {
     await press(page, "Run it again");
     await heading(page, /^Done after/);
     assert.deepEqual([executed.get("reserve"), executed.get("charge")], [2, 2]);
-    await page.context().close();
   });
-
-  test("the browser had nothing to complain about", () => assert.deepEqual(rig.complaints, []));
 });

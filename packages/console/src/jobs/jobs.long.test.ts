@@ -1,6 +1,6 @@
 /** Jobs and the record of who did what, in a browser. */
 import assert from "node:assert/strict";
-import { after, before, describe, test } from "node:test";
+import { before, describe, test } from "node:test";
 
 import { connect } from "@holdfast/client";
 import { until } from "@holdfast/testkit";
@@ -8,17 +8,16 @@ import { until } from "@holdfast/testkit";
 import { IN_BROWSER } from "../testing/browser.ts";
 import { ConsoleRig, TOKENS } from "../testing/console-rig.ts";
 import { HOSTILE, sampleServices } from "../testing/sample-services.ts";
-import { heading } from "../testing/tabs.ts";
+import { heading, press } from "../testing/tabs.ts";
 
 describe("jobs and who did what", IN_BROWSER, () => {
-  let rig: ConsoleRig;
+  const rig = new ConsoleRig(sampleServices);
   let job: string;
 
   before(async () => {
-    rig = await ConsoleRig.start(sampleServices);
     await rig.send(["bank", "add"], 1);
     await rig.send(["shop", HOSTILE, "open"]);
-    await until(async () => (await rig.find("bank", "add")).status === "completed");
+    await rig.reaches("bank", "add", ({ status }) => status === "completed");
     const { adminUrl, ingressUrl } = rig.server;
     const otto = connect({ url: ingressUrl, adminUrl, adminToken: TOKENS["otto:operator"] }).admin;
     const { invocations } = otto.because(`the shop is closed ${HOSTILE}`);
@@ -28,11 +27,10 @@ describe("jobs and who did what", IN_BROWSER, () => {
     }));
     await until(async () => (await invocations.bulkProgress(job)).finished);
   });
-  after(() => rig[Symbol.asyncDispose]());
 
   test("are not hard to read, to hear, or wider than the window", async () => {
     const paths = ["/jobs", `/jobs/${job}`, "/audit", "/audit?name=nobody", "/jobs/bulk_none"];
-    assert.deepEqual(await rig.hardToUse(paths), []);
+    await rig.checkUse(paths);
   });
 
   test("a job has its numbers, its reason, and a line for each that was refused", async () => {
@@ -46,17 +44,16 @@ describe("jobs and who did what", IN_BROWSER, () => {
     const { id } = await rig.find("bank", "add");
     await page.getByRole("link", { name: id }).click();
     await heading(page, /^Done after/);
-    await page.context().close();
   });
 
   test("a reason that is given in a dialog is in the record, with the name", async () => {
     const { id } = await rig.find("bank", "add");
-    const page = await rig.open(`/invocations/${id}`, {}, TOKENS["otto:operator"]);
-    await page.getByRole("button", { name: "Run again…" }).click();
+    const page = await rig.open(`/invocations/${id}`, TOKENS["otto:operator"]);
+    await press(page, "Run again…");
     const dialog = page.getByRole("dialog", { name: /^Run this again/ });
     await dialog.getByLabel("Why").fill("the bank was closed");
-    await page.getByRole("button", { name: "Run it again" }).click();
-    await until(async () => (await rig.find("bank", "add")).restartedFrom === id);
+    await press(page, "Run it again");
+    await rig.reaches("bank", "add", ({ restartedFrom }) => restartedFrom === id);
     await page.getByRole("link", { name: "Who did what" }).click();
     await heading(page, /changes$/);
     await page.getByLabel("Target, id or reason").fill("bank was closed");
@@ -66,8 +63,5 @@ describe("jobs and who did what", IN_BROWSER, () => {
     assert.match(entry ?? "", /otto restart bank\/add/);
     await page.getByRole("link", { name: "bank/add" }).click();
     await heading(page, /^Done after/);
-    await page.context().close();
   });
-
-  test("the browser had nothing to complain about", () => assert.deepEqual(rig.complaints, []));
 });

@@ -1,6 +1,6 @@
 /** Limits on scopes are set, changed and removed. */
 import assert from "node:assert/strict";
-import { after, before, describe, test } from "node:test";
+import { describe, test } from "node:test";
 
 import { service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
@@ -8,7 +8,7 @@ import { until } from "@holdfast/testkit";
 import { IN_BROWSER } from "../testing/browser.ts";
 import { ConsoleRig } from "../testing/console-rig.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
-import { heading } from "../testing/tabs.ts";
+import { heading, press } from "../testing/tabs.ts";
 
 const builds = service("builds", {
   build: async (ctx) =>
@@ -16,60 +16,51 @@ const builds = service("builds", {
 });
 
 describe("limits in the console", IN_BROWSER, () => {
-  let rig: ConsoleRig;
-  before(async () => {
-    rig = await ConsoleRig.start([builds]);
-  });
-  after(() => rig[Symbol.asyncDispose]());
+  const rig = new ConsoleRig([builds]);
 
   test("a rule is set, and the page counts who waits for it", async () => {
     const { limitRules, services } = rig.holdfast.admin;
     const page = await rig.open("/limits");
     await heading(page, "Nothing limits how many invocations run at once");
-    await page.getByRole("button", { name: "Add a rule…" }).click();
+    await press(page, "Add a rule…");
     const form = page.getByRole("form", { name: "Add a rule" });
     await form.getByLabel("Scope").fill("not a scope");
     await form.getByLabel("How many run at once").fill("none");
-    await form.getByRole("button", { name: "Save" }).click();
+    await press(form, "Save");
     await form.getByText('"none" is no whole number').waitFor();
     await form.getByLabel("How many run at once").fill("1");
-    await form.getByRole("button", { name: "Save" }).click();
+    await press(form, "Save");
     await form.getByText("The rule is invalid").waitFor();
     await form.getByLabel("Scope").fill("tenant-1");
     await form.getByLabel("What it is for").fill(HOSTILE);
-    await form.getByRole("button", { name: "Save" }).click();
+    await press(form, "Save");
     await page.getByText("tenant-1 is in force.").waitFor();
     for (let each = 0; each < 3; each++) await services.send("builds", "build", { scope: "tenant-1" });
     await heading(page, "2 wait for room under the rule tenant-1");
     assert.equal((await limitRules.list())[0]?.concurrency, 1);
-    await page.context().close();
   });
 
   test("a change of a rule that somebody else has changed says so", async () => {
     const { limitRules } = rig.holdfast.admin;
     const page = await rig.open("/limits");
-    await page.getByRole("button", { name: "Change the rule tenant-1" }).click();
+    await press(page, "Change the rule tenant-1");
     const form = page.getByRole("form", { name: "Change the rule tenant-1" });
     await form.getByLabel("How many run at once").fill("3");
     await limitRules.set({ pattern: "tenant-1", concurrency: 2 });
-    await form.getByRole("button", { name: "Save" }).click();
+    await press(form, "Save");
     await form.getByText("Somebody has changed the rule since you read it: 2 at once").waitFor();
-    await form.getByRole("button", { name: "Save" }).click();
+    await press(form, "Save");
     await until(async () => (await limitRules.list())[0]?.concurrency === 3, "the change");
     await heading(page, "No invocation waits for room in its scope");
-    await page.getByRole("button", { name: "Change the rule tenant-1" }).click();
-    await page.getByRole("button", { name: "Remove the rule" }).click();
+    await press(page, "Change the rule tenant-1");
+    await press(page, "Remove the rule");
     await heading(page, "Nothing limits how many invocations run at once");
-    await page.context().close();
   });
 
   test("no page is hard to read, to hear, or wider than the window", async () => {
     await rig.holdfast.admin.limitRules.set({ pattern: "*/*", concurrency: 5, description: HOSTILE });
-    const found = await rig.hardToUse(["/limits"], async (page) => {
-      await page.getByRole("button", { name: "Add a rule…" }).click();
+    await rig.checkUse(["/limits"], async (page) => {
+      await press(page, "Add a rule…");
     });
-    assert.deepEqual(found, []);
   });
-
-  test("the browser had nothing to complain about", () => assert.deepEqual(rig.complaints, []));
 });

@@ -12,7 +12,7 @@ import { IN_BROWSER } from "../testing/browser.ts";
 import { ConsoleRig } from "../testing/console-rig.ts";
 import { failedCommands } from "../testing/same-outside.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
-import { heading } from "../testing/tabs.ts";
+import { heading, press } from "../testing/tabs.ts";
 
 const LARGE = 10_000_000;
 
@@ -39,11 +39,10 @@ const ring = restate.object({
 });
 
 describe("objects in the console", IN_BROWSER, () => {
-  let rig: ConsoleRig;
+  const rig = new ConsoleRig([bank, cart]);
   const others = createServer(restate.createEndpointHandler({ services: [ring], logger: () => {} }));
 
   before(async () => {
-    rig = await ConsoleRig.start([bank, cart]);
     await new Promise<void>((resolve) => {
       others.listen(0, "127.0.0.1", resolve);
     });
@@ -53,25 +52,21 @@ describe("objects in the console", IN_BROWSER, () => {
     await rig.send(["cart", "bob", "fill"], { count: 7, [HOSTILE]: HOSTILE });
     await rig.send(["cart", "large", "fillLarge"]);
     await rig.send(["ring", "a", "follow"], ["b", "c", "a"]);
-    await until(async () => (await rig.find("bank", "charge")).retryCount > 0, "a failed charge");
+    await rig.reaches("bank", "charge", ({ retryCount }) => retryCount > 0);
     await until(
       async () => (await rig.holdfast.admin.state.queue("ring", "a")).queued === 1,
       "the circle is closed",
     );
   });
-  after(async () => {
-    await rig[Symbol.asyncDispose]();
-    others.close();
-  });
+  after(() => void others.close());
 
   test("no page is hard to read, to hear, or wider than the window", async () => {
     const keys = [HOSTILE, "large", "nobody"].map((key) => `/objects/cart/${encodeURIComponent(key)}`);
     const { id } = await rig.find("cart", "pay");
     const paths = ["/objects", "/objects?prefix=none", ...keys, "/objects/ring/a", `/invocations/${id}`];
-    const found = await rig.hardToUse(paths, async (page, path) => {
-      if (path.endsWith("/nobody")) await page.getByRole("button", { name: "Add an entry…" }).click();
+    await rig.checkUse(paths, async (page, path) => {
+      if (path.endsWith("/nobody")) await press(page, "Add an entry…");
     });
-    assert.deepEqual(found, []);
   });
 
   test("the commands at the end of each page work as shown", async () => {
@@ -88,7 +83,7 @@ describe("objects in the console", IN_BROWSER, () => {
 
   test("somebody new finds who holds a key, from the overview on", async () => {
     const page = await rig.open("/");
-    await page.getByRole("link", { name: "Objects" }).click();
+    await page.getByRole("link", { name: "Who holds it" }).click();
     await heading(page, /keys have a queue, and in the longest 2 wait/);
     await page.getByLabel("Find a key").fill("ad");
     await heading(page, "2 invocations wait for a key");
@@ -102,7 +97,6 @@ describe("objects in the console", IN_BROWSER, () => {
       await page.getByRole("link", { name: "bank/charge" }).getAttribute("href"),
       `#/invocations/${blockedBy?.chain.at(-1)?.invocation.id}`,
     );
-    await page.context().close();
   });
 
   test("one that waits leads to who holds its key, and to the cause", async () => {
@@ -116,7 +110,6 @@ describe("objects in the console", IN_BROWSER, () => {
     assert.deepEqual(await page.locator(".blockers a").allInnerTexts(), ["cart/ada/pay", "bank/charge"]);
     await page.getByRole("link", { name: "ada", exact: true }).click();
     await heading(page, /^Held by pay/);
-    await page.context().close();
   });
 
   test("a deadlock is shown as a ring, which ends when one is killed", async () => {
@@ -126,35 +119,33 @@ describe("objects in the console", IN_BROWSER, () => {
     const { blockedBy } = await rig.holdfast.admin.state.queue("ring", "a");
     await rig.holdfast.admin.invocations.kill(blockedBy?.chain.at(-1)?.invocation.id ?? "");
     await heading(page, "Nobody holds this key");
-    await page.context().close();
   });
 
   test("an entry is changed with the version that was read, and a conflict shows both", async () => {
     const { state } = rig.holdfast.admin;
     const page = await rig.open("/objects/cart/bob");
-    await page.getByRole("button", { name: "Change count" }).click();
+    await press(page, "Change count");
     const value = page.getByLabel("count as JSON");
     assert.equal(await value.inputValue(), "7");
     await value.fill("seven");
-    await page.getByRole("button", { name: "Save" }).click();
+    await press(page, "Save");
     await page.getByText("This is no JSON").waitFor();
     await state.patch("cart", "bob", { entries: { count: 8 } });
     await value.fill("70");
-    await page.getByRole("button", { name: "Save" }).click();
+    await press(page, "Save");
     await page.getByText("Somebody has changed the state since you read it").waitFor();
     assert.equal(await page.getByLabel(/^What version/).innerText(), "8");
     assert.equal((await state.get("cart", "bob")).entries["count"], 8);
-    await page.getByRole("button", { name: "Save yours" }).click();
+    await press(page, "Save yours");
     await until(async () => (await state.get("cart", "bob")).entries["count"] === 70, "the change");
-    await page.getByRole("button", { name: "Change count" }).click();
-    await page.getByRole("button", { name: "Remove the entry" }).click();
+    await press(page, "Change count");
+    await press(page, "Remove the entry");
     await until(async () => !("count" in (await state.get("cart", "bob")).entries), "the removal");
-    await page.getByRole("button", { name: "Add an entry…" }).click();
+    await press(page, "Add an entry…");
     await page.getByLabel("Name").fill("vip");
     await page.getByLabel("Value as JSON").fill("true");
-    await page.getByRole("button", { name: "Save" }).click();
+    await press(page, "Save");
     await until(async () => (await state.get("cart", "bob")).entries["vip"] === true, "the new entry");
-    await page.context().close();
   });
 
   test("a value of ten million characters does not stop the page", async () => {
@@ -162,8 +153,5 @@ describe("objects in the console", IN_BROWSER, () => {
     await page.getByText("the beginning of 10,000,002 bytes").waitFor();
     await page.getByText("It is too long to be changed here").waitFor();
     assert.ok((await page.content()).length < 1_000_000);
-    await page.context().close();
   });
-
-  test("the browser had nothing to complain about", () => assert.deepEqual(rig.complaints, []));
 });

@@ -1,15 +1,15 @@
 /** Versions of services are registered, led back and removed, and their handlers called. */
 import assert from "node:assert/strict";
-import { after, before, describe, test } from "node:test";
+import { before, describe, test } from "node:test";
 
-import { handler, object, serve, service, workflow, type ServedEndpoint } from "@holdfast/sdk";
+import { handler, object, service, workflow, type ServedEndpoint } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { IN_BROWSER } from "../testing/browser.ts";
 import { ConsoleRig } from "../testing/console-rig.ts";
 import { HOSTILE, sampleServices } from "../testing/sample-services.ts";
-import { heading } from "../testing/tabs.ts";
+import { heading, press } from "../testing/tabs.ts";
 
 const LARGE = 9_000_000;
 const Order = z.object({
@@ -29,54 +29,47 @@ const box = object("box", { open: async (ctx) => ctx.key });
 const flow = workflow("flow", async (_ctx, text: string) => text);
 
 describe("services in the console", IN_BROWSER, () => {
-  let rig: ConsoleRig;
+  const rig = new ConsoleRig([mail("old"), box, flow, ...sampleServices]);
   let newer: ServedEndpoint;
   before(async () => {
-    rig = await ConsoleRig.start([mail("old"), box, flow, ...sampleServices]);
-    newer = await serve({ services: [mail("new")], port: 0, log: () => {} });
+    newer = await rig.serve([mail("new")]);
     await rig.send(["mail", "wait"]);
-    await until(async () => (await rig.find("mail", "wait")).status !== "ready", "a begin");
-  });
-  after(async () => {
-    await rig[Symbol.asyncDispose]();
-    await newer.close();
+    await rig.reaches("mail", "wait", ({ status }) => status !== "ready");
   });
 
   test("a new version is registered after the page has said what changes", async () => {
     const page = await rig.open("/services");
-    await page.getByRole("button", { name: "Register a deployment…" }).click();
+    await press(page, "Register a deployment…");
     const form = page.getByRole("form", { name: "Register a deployment" });
     await form.getByLabel("Address of the handlers").fill(newer.url);
-    await form.getByRole("button", { name: "See what would change" }).click();
+    await press(form, "See what would change");
     await form.getByText("mail changes").waitFor();
     await form.getByText("more handlers: extra").waitFor();
     assert.equal((await rig.holdfast.admin.deployments.list()).length, 1);
-    await form.getByRole("button", { name: "Register it" }).click();
+    await press(form, "Register it");
     await page.getByText(/^Registered: dp_1/).waitFor();
     assert.equal((await rig.holdfast.admin.deployments.list()).length, 2);
-    await page.context().close();
   });
 
   test("new calls are led back to the earlier version, and what is lost by that is said first", async () => {
     const page = await rig.open("/services");
-    await page.getByRole("button", { name: "Lead new calls here" }).click();
+    await press(page, "Lead new calls here");
     const question = page.getByRole("region", { name: /^Lead new calls to dp_1/ });
     await question.getByText("no longer has: extra").waitFor();
     await question.getByLabel("Why").fill("mails bounce");
-    await question.getByRole("button", { name: "Lead them here anyway" }).click();
+    await press(question, "Lead them here anyway");
     await page.getByText(/^New calls of mail go to dp_1.* again\.$/).waitFor();
     const { handlers } = await rig.holdfast.admin.services.get("mail");
     assert.ok(!handlers.some(({ name }) => name === "extra"));
     assert.equal((await rig.holdfast.admin.audit()).items[0]?.reason, "mails bounce");
     // The other way there is nothing to lose.
-    await page.getByRole("button", { name: "Lead new calls here" }).click();
-    await question.getByRole("button", { name: "Lead them here", exact: true }).click();
+    await press(page, "Lead new calls here");
+    await press(question, "Lead them here");
     await until(
       async () =>
         (await rig.holdfast.admin.services.get("mail")).handlers.some(({ name }) => name === "extra"),
       "the newer version",
     );
-    await page.context().close();
   });
 
   test("a deployment in use is removed only after the page has said what would be lost", async () => {
@@ -84,46 +77,41 @@ describe("services in the console", IN_BROWSER, () => {
     await page.getByRole("button", { name: "Remove…" }).last().click();
     const question = page.getByRole("region", { name: /^Remove dp_1/ });
     await question.getByText(/is in use: .*1 live invocation is bound to it/).waitFor();
-    await question.getByRole("button", { name: "Leave it" }).click();
+    await press(question, "Leave it");
     assert.equal((await rig.holdfast.admin.deployments.list()).length, 2);
-    await page.context().close();
   });
 
   test("an old deployment shows how much of its work is done, and goes when all is", async () => {
     const { admin } = rig.holdfast;
     const solo = service("solo", { nap: async (ctx) => ctx.sleep("1h"), blink: async () => {} });
-    const versions = [0, 0].map(() => serve({ services: [solo], port: 0, log: () => {} }));
-    const [first, second] = (await Promise.all(versions)) as [ServedEndpoint, ServedEndpoint];
-    const { deployment } = await admin.deployments.register({ url: first.url });
+    const first = await rig.deploy([solo]);
     const nap = await rig.send(["solo", "nap"]);
     await rig.send(["solo", "blink"]);
-    await until(async () => (await rig.find("solo", "blink")).status === "completed", "one that has ended");
-    await admin.deployments.register({ url: second.url });
+    await rig.reaches("solo", "blink", ({ status }) => status === "completed");
+    await rig.deploy([solo]);
     const page = await rig.open("/services");
-    const old = page.getByRole("listitem").filter({ hasText: deployment?.id ?? "" });
+    const old = page.getByRole("listitem").filter({ hasText: first });
     await old.getByText("1 of 2 have ended. It is drained when all have.").waitFor();
     await admin.invocations.kill(nap);
-    await old.getByRole("button", { name: "Remove", exact: true }).click();
-    await page.getByText(`${deployment?.id} is removed.`).waitFor();
-    await page.context().close();
-    await Promise.all([first.close(), second.close()]);
+    await press(old, "Remove");
+    await page.getByText(`${first} is removed.`).waitFor();
   });
 
   test("a handler is called with the fields of its schema, and its result is shown", async () => {
     const page = await rig.open("/services/mail");
     await heading(page, "mail has 4 handlers");
     await page.getByText("order", { exact: true }).click();
+    await page.getByText("1m without work").waitFor();
     const form = page.getByRole("form", { name: "Call order" });
     await form.getByLabel("item").fill(HOSTILE);
     await form.getByLabel("count").fill("10");
-    await form.getByRole("button", { name: "Call it" }).click();
+    await press(form, "Call it");
     await form.getByText("10 is more than 9.").waitFor();
     await form.getByLabel("count").fill("3");
-    await form.getByRole("button", { name: "Call it" }).click();
+    await press(form, "Call it");
     await page.getByText("Done.").waitFor();
     assert.match(await page.getByLabel("Result").innerText(), /^"new: 3 <img src=x/);
     assert.equal(await page.locator("img").count(), 0);
-    await page.context().close();
   });
 
   test("a call of a key starts later, and its start can be moved", async () => {
@@ -131,24 +119,23 @@ describe("services in the console", IN_BROWSER, () => {
     const form = page.getByRole("form", { name: "Call open" });
     await form.getByLabel("Key", { exact: true }).fill(HOSTILE);
     await form.getByLabel("Start after").fill("soon");
-    await form.getByRole("button", { name: "Call it" }).click();
+    await press(form, "Call it");
     await form.getByText('"soon" is no duration').waitFor();
     await form.getByLabel("Start after").fill("3d");
-    await form.getByRole("button", { name: "Call it" }).click();
+    await press(form, "Call it");
     await page.getByText(/Starts in /).waitFor();
     await page.getByRole("link", { name: "See the invocation" }).click();
     await page.getByLabel("Start it in").fill("2030-02-30");
-    await page.getByRole("button", { name: "Move it" }).click();
+    await press(page, "Move it");
     await page.getByText('"2030-02-30" is no time').waitFor();
     await page.getByLabel("Start it in").fill("7d");
-    await page.getByRole("button", { name: "Move it" }).click();
+    await press(page, "Move it");
     await page.getByText("It starts in 7d.").waitFor();
     const { scheduledAt = "", key } = await rig.find("box", "open");
     assert.ok(Date.parse(scheduledAt) - Date.now() > 6 * 86_400_000);
     assert.equal(key, HOSTILE);
-    await page.getByRole("button", { name: "Start now" }).click();
+    await press(page, "Start now");
     await heading(page, /^Done after/);
-    await page.context().close();
   });
 
   test("an input of nine million characters arrives", async () => {
@@ -159,14 +146,13 @@ describe("services in the console", IN_BROWSER, () => {
       field.value = JSON.stringify("x".repeat(length));
       field.dispatchEvent(new Event("input", { bubbles: true }));
     }, LARGE);
-    await form.getByRole("button", { name: "Call it" }).click();
+    await press(form, "Call it");
     await page.getByText("Done.").waitFor({ timeout: 120_000 });
     assert.equal(await page.getByLabel("Result").innerText(), String(LARGE));
-    await page.context().close();
   });
 
   test("no page is hard to read, to hear, or wider than the window", async () => {
-    const found = await rig.hardToUse(
+    await rig.checkUse(
       ["/services", "/services/mail", "/services/box", "/services/nothing"],
       async (page, path) => {
         if (path === "/services/mail")
@@ -175,8 +161,5 @@ describe("services in the console", IN_BROWSER, () => {
           await page.getByRole("button", { name: "Change the address…" }).first().click();
       },
     );
-    assert.deepEqual(found, []);
   });
-
-  test("the browser had nothing to complain about", () => assert.deepEqual(rig.complaints, []));
 });

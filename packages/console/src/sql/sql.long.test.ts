@@ -1,27 +1,23 @@
 /** Asking in SQL, and the health of the server. */
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
-import { after, before, describe, test } from "node:test";
-
-import { until } from "@holdfast/testkit";
+import { before, describe, test } from "node:test";
 
 import { IN_BROWSER } from "../testing/browser.ts";
 import { ConsoleRig } from "../testing/console-rig.ts";
 import { HOSTILE, sampleServices } from "../testing/sample-services.ts";
-import { heading } from "../testing/tabs.ts";
+import { heading, press } from "../testing/tabs.ts";
 
 const ROWS = 5_000;
 const MANY = `WITH RECURSIVE n(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n WHERE x < ${ROWS}) SELECT x, 'row ' || x AS text FROM n`;
 
 describe("the pages for SQL and health", IN_BROWSER, () => {
-  let rig: ConsoleRig;
+  const rig = new ConsoleRig(sampleServices);
 
   before(async () => {
-    rig = await ConsoleRig.start(sampleServices);
     await rig.send(["shop", HOSTILE, "sell"]);
-    await until(async () => (await rig.find("shop", "sell")).status === "completed", "the sale");
+    await rig.reaches("shop", "sell", ({ status }) => status === "completed");
   });
-  after(() => rig[Symbol.asyncDispose]());
 
   test("a statement is written with the names that are offered, and answered as a table", async () => {
     const page = await rig.open("/sql");
@@ -40,7 +36,6 @@ describe("the pages for SQL and health", IN_BROWSER, () => {
     assert.match((await cells.first().textContent()) ?? "", /^<img src=x/);
     await cells.last().getByRole("link").click();
     await heading(page, /^Done after/);
-    await page.context().close();
   });
 
   test("thousands of rows stay quick, and all of them are saved", async () => {
@@ -60,7 +55,6 @@ describe("the pages for SQL and health", IN_BROWSER, () => {
       ]);
       assert.equal(read(await readFile(await saved.path(), "utf8")), ROWS, kind);
     }
-    await page.context().close();
   });
 
   test("what cannot be answered says why, and the way out", async () => {
@@ -70,9 +64,8 @@ describe("the pages for SQL and health", IN_BROWSER, () => {
     await heading(page, "This cannot be answered");
     await page.getByText(/there is no column "stats".*Did you mean "status"/).waitFor();
     await page.getByText("Examples").click();
-    await page.getByRole("button", { name: "What fails again and again, and why" }).click();
+    await press(page, "What fails again and again, and why");
     await heading(page, "0 rows");
-    await page.context().close();
   });
 
   test("health tells of the server's log, disk, versions and changed settings", async () => {
@@ -80,13 +73,10 @@ describe("the pages for SQL and health", IN_BROWSER, () => {
     await heading(page, "The server is healthy");
     for (const text of ["Checkpoint and the rest", "Log, durable to", /^admin\.token = /])
       await page.getByText(text).first().waitFor();
-    await page.context().close();
   });
 
   test("are not hard to read, to hear, or wider than the window", async () => {
     const asked = new URLSearchParams({ q: "SELECT * FROM sys_invocation" }).toString();
-    assert.deepEqual(await rig.hardToUse(["/sql", `/sql?${asked}`, "/health"]), []);
+    await rig.checkUse(["/sql", `/sql?${asked}`, "/health"]);
   });
-
-  test("the browser had nothing to complain about", () => assert.deepEqual(rig.complaints, []));
 });

@@ -1,15 +1,18 @@
 /** A real server with real handlers and a browser, for the tests of the console. Each file of tests has its own. */
+import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { join } from "node:path";
+import { after, afterEach, before } from "node:test";
 
-import { connect } from "@holdfast/client";
+import { connect, type Client } from "@holdfast/client";
+import type { InvocationSummary } from "@holdfast/protocol";
 import { serve, type Servable, type ServedEndpoint } from "@holdfast/sdk";
-import { EngineProcess, TemporaryDirectory, type EngineOptions } from "@holdfast/testkit";
-import type { Browser, BrowserContextOptions, Page } from "playwright-core";
+import { EngineProcess, TemporaryDirectory, until, type EngineOptions } from "@holdfast/testkit";
+import type { Browser, Page } from "playwright-core";
 
 import { launch } from "./browser.ts";
-import { findHardToUse, openTab, WIDE } from "./tabs.ts";
+import { findHardToUse, openTab } from "./tabs.ts";
 
 const ROOT = join(import.meta.dirname, "../../../..");
 export const TOKEN = "a token, with spaces";
@@ -24,51 +27,49 @@ export const TOKEN_SETTINGS = {
   HOLDFAST_ADMIN_TOKENS: HASHED.join(","),
 } as const;
 
-export class ConsoleRig implements AsyncDisposable {
-  readonly handlers: ServedEndpoint;
-  readonly server: EngineProcess;
-  readonly browser: Browser;
-  readonly holdfast: ReturnType<typeof connect>;
-  /** What the browser complained about. */
-  readonly complaints: string[] = [];
-  readonly #directory: TemporaryDirectory;
+export class ConsoleRig {
+  /** These are there from the first `before` of the tests on. */
+  handlers!: ServedEndpoint;
+  server!: EngineProcess;
+  holdfast!: Client;
+  #browser!: Browser;
+  /** Of all tests: loading it again takes a third of the time that a new one takes. */
+  #tab: Page | undefined;
+  /** What the browser complained about. It fails the test in which it comes. */
+  readonly #complaints: string[] = [];
+  readonly #opened = new AsyncDisposableStack();
 
-  private constructor(
-    directory: TemporaryDirectory,
-    handlers: ServedEndpoint,
-    server: EngineProcess,
-    browser: Browser,
-  ) {
-    this.#directory = directory;
-    this.handlers = handlers;
-    this.server = server;
-    this.browser = browser;
-    this.holdfast = connect({ url: server.ingressUrl, adminUrl: server.adminUrl, adminToken: TOKEN });
+  /** Call it in a `describe`: it starts before the tests, with the services registered, and ends after them. */
+  constructor(services: readonly Servable[], settings: () => EngineOptions["settings"] = () => ({})) {
+    before(() => this.#start(services, settings()));
+    afterEach(() => assert.deepEqual(this.#complaints.splice(0), []));
+    after(() => this.#opened.disposeAsync());
   }
 
-  /** The services are registered. `settings`: of the server. */
-  static async start(
-    services: readonly Servable[],
-    settings: EngineOptions["settings"] = {},
-  ): Promise<ConsoleRig> {
+  async #start(services: readonly Servable[], settings: EngineOptions["settings"] = {}): Promise<void> {
     // The server may run from the sources, and then it reads the page that was built last.
     execFileSync(process.execPath, [join(ROOT, "tools/package/library.mjs"), "console"]);
-    const directory = new TemporaryDirectory();
-    const [handlers, server, browser] = await Promise.all([
-      serve({ services, port: 0, log: () => {} }),
-      EngineProcess.start({ data: directory.path, settings, environment: TOKEN_SETTINGS }),
-      launch(),
-    ]);
-    const rig = new ConsoleRig(directory, handlers, server, browser);
-    await rig.holdfast.admin.deployments.register({ url: handlers.url });
-    return rig;
+    const data = this.#opened.use(new TemporaryDirectory()).path;
+    this.handlers = await this.serve(services);
+    this.server = this.#opened.use(
+      await EngineProcess.start({ data, settings, environment: TOKEN_SETTINGS }),
+    );
+    this.#browser = this.#opened.use(await launch());
+    const { ingressUrl: url, adminUrl } = this.server;
+    this.holdfast = connect({ url, adminUrl, adminToken: TOKEN });
+    await this.holdfast.admin.deployments.register({ url: this.handlers.url });
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.browser.close();
-    await this.server[Symbol.asyncDispose]();
-    await this.handlers.close();
-    this.#directory[Symbol.dispose]();
+  /** Handlers at an address of their own, which is not registered. */
+  async serve(services: readonly Servable[]): Promise<ServedEndpoint> {
+    const endpoint = await serve({ services, port: 0, log: () => {} });
+    return this.#opened.adopt(endpoint, () => endpoint.close());
+  }
+
+  /** Serves and registers handlers. Returns the id of the deployment. */
+  async deploy(services: readonly Servable[]): Promise<string> {
+    const { url } = await this.serve(services);
+    return (await this.holdfast.admin.deployments.register({ url })).deployment?.id ?? "";
   }
 
   /** Sends to a handler: `["deploy", "shop@42", "run"]`. Returns the id of the invocation. */
@@ -93,30 +94,49 @@ export class ConsoleRig implements AsyncDisposable {
     return found;
   }
 
-  /** A signed-in tab at the place behind "#". Requests for `blocked` addresses fail, as behind some proxies. */
-  async open(
-    hash: string,
-    options: BrowserContextOptions = WIDE,
-    token: string = TOKEN,
-    blocked: readonly string[] = [],
-  ): Promise<Page> {
-    const { browser, complaints } = this;
-    const page = await openTab({ browser, complaints, look: options, blocked });
+  /** Waits until the newest invocation of a handler is like this. */
+  async reaches(
+    service: string,
+    handler: string,
+    isThere: (found: InvocationSummary) => boolean,
+  ): Promise<void> {
+    await until(async () => isThere(await this.find(service, handler)), `${service}/${handler}: ${isThere}`);
+  }
+
+  /** The console at the place behind "#", signed in, as a browser shows it that has never been there. */
+  async open(hash: string, token: string = TOKEN): Promise<Page> {
+    this.#tab ??= await this.newTab();
+    return this.#signIn(this.#tab, hash, token);
+  }
+
+  /** Like `open`, in a tab that the test may change, and has to close. Requests for `blocked` addresses fail, as behind some proxies. */
+  async openApart(hash: string, blocked: readonly string[] = []): Promise<Page> {
+    return this.#signIn(await this.newTab(blocked), hash, TOKEN);
+  }
+
+  newTab(blocked: readonly string[] = []): Promise<Page> {
+    return openTab({ browser: this.#browser, complaints: this.#complaints, blocked });
+  }
+
+  async #signIn(page: Page, hash: string, token: string): Promise<Page> {
+    // A page of the same origin without scripts, so that the console that was open does nothing more.
+    await page.goto(`${this.server.adminUrl}/livez`);
+    await page.evaluate((value) => {
+      localStorage.clear();
+      sessionStorage.setItem("holdfast.adminToken", value);
+    }, token);
     await page.goto(`${this.server.adminUrl}/#${hash}`);
-    await page.getByLabel("Admin token").fill(token);
-    await page.getByRole("button", { name: "Sign in" }).click();
     await page.getByRole("navigation").waitFor();
     return page;
   }
 
-  /** See `findHardToUse`. */
-  hardToUse(
+  /** Fails with what `findHardToUse` finds. */
+  async checkUse(
     paths: readonly string[],
     prepare?: (page: Page, path: string) => Promise<void>,
-  ): Promise<readonly string[]> {
+  ): Promise<void> {
     // The stream of changes never ends, and what is waited for is that nothing is under way.
-    const open = (options: BrowserContextOptions): Promise<Page> =>
-      this.open("/", options, TOKEN, ["**/changes*"]);
-    return findHardToUse(open, this.server.adminUrl, paths, prepare);
+    const open = (): Promise<Page> => this.openApart("/", ["**/changes*"]);
+    assert.deepEqual(await findHardToUse(open, this.server.adminUrl, paths, prepare), []);
   }
 }

@@ -26,6 +26,5 @@ export async function failedCommands(rig: ConsoleRig, paths: readonly string[]):
       );
     }
   }
-  await page.context().close();
   return failed;
 }

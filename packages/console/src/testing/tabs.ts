@@ -1,17 +1,17 @@
 /** Tabs of a browser, and what makes the pages in them hard to use. */
+import { until } from "@holdfast/testkit";
 import axe from "axe-core";
-import type { Browser, BrowserContextOptions, Page } from "playwright-core";
+import type { Browser, BrowserContextOptions, Locator, Page, Request } from "playwright-core";
 
 /** For a machine that does much else. */
 const PATIENCE_MS = 90_000;
 
 export const WIDE = { viewport: { width: 1280, height: 800 } };
-const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true };
-const LOOKS: ReadonlyArray<readonly [name: string, options: BrowserContextOptions]> = [
-  ["wide and light", { ...WIDE, colorScheme: "light" }],
-  ["wide and dark", { ...WIDE, colorScheme: "dark" }],
-  ["on a phone", { ...PHONE, colorScheme: "light" }],
-];
+const LOOKS = [
+  ["wide and light", WIDE.viewport, "light"],
+  ["on a phone", { width: 390, height: 844 }, "light"],
+  ["wide and dark", WIDE.viewport, "dark"],
+] as const;
 
 type TabOptions = {
   readonly browser: Browser;
@@ -25,7 +25,6 @@ type TabOptions = {
 export async function openTab({ browser, complaints, look = WIDE, blocked = [] }: TabOptions): Promise<Page> {
   const context = await browser.newContext(look);
   for (const address of blocked) await context.route(address, (route) => route.abort());
-  await context.addInitScript({ content: axe.source });
   const page = await context.newPage();
   page.setDefaultTimeout(PATIENCE_MS);
   page.on("pageerror", ({ message }) => complaints.push(message));
@@ -51,27 +50,60 @@ export async function findHardToUse(
   prepare: (page: Page, path: string) => Promise<void> = async () => {},
 ): Promise<readonly string[]> {
   const found: string[] = [];
-  for (const [look, options] of LOOKS) {
-    const page = await open(options);
-    for (const path of paths) {
-      await page.goto(`${url}/#${path}`);
-      await heading(page);
-      await prepare(page, path);
-      await page.waitForLoadState("networkidle");
-      const { violations } = await page.evaluate(() => globalThis.axe.run());
-      for (const { id, nodes } of violations)
-        found.push(`${path}, ${look}: ${id}: ${nodes.map(({ html }) => html).join("\n")}`);
-      const excess = await page.evaluate(
-        () => document.documentElement.scrollWidth - document.documentElement.clientWidth,
-      );
-      if (excess !== 0) found.push(`${path}, ${look}: can be scrolled sideways`);
+  const page = await open(WIDE);
+  const atRest = watchRequests(page);
+  await page.evaluate(axe.source);
+  for (const path of paths) {
+    await page.goto(`${url}/#${path}`);
+    await atRest();
+    await heading(page);
+    await prepare(page, path);
+    await atRest();
+    for (const [look, viewport, colorScheme] of LOOKS) {
+      await page.setViewportSize(viewport);
+      await page.emulateMedia({ colorScheme });
+      for (const fault of await page.evaluate(faultsOfPage)) found.push(`${path}, ${look}: ${fault}`);
     }
-    await page.context().close();
   }
+  await page.context().close();
   return found;
+}
+
+/** Runs in the browser. */
+async function faultsOfPage(): Promise<readonly string[]> {
+  const { violations } = await globalThis.axe.run({ resultTypes: ["violations"] });
+  const faults = violations.map(({ id, nodes }) => `${id}: ${nodes.map(({ html }) => html).join("\n")}`);
+  const { scrollWidth, clientWidth } = document.documentElement;
+  return scrollWidth === clientWidth ? faults : [...faults, "can be scrolled sideways"];
+}
+
+/** Returns a function that waits until the page has drawn its answers, and asks for no more. */
+function watchRequests(page: Page): () => Promise<void> {
+  const underWay = new Set<Request>();
+  let ended = 0;
+  const end = (request: Request): void => {
+    underWay.delete(request);
+    ended += 1;
+  };
+  page.on("request", (request) => underWay.add(request));
+  page.on("requestfinished", end).on("requestfailed", end);
+  return async () => {
+    await until(async () => {
+      const before = ended;
+      // A part of the page sends its request in the frame after the one that draws it.
+      for (let frame = 0; frame < 3; frame++)
+        await page.evaluate(() => new Promise(globalThis.requestAnimationFrame));
+      return underWay.size === 0 && ended === before;
+    }, "the end of all requests");
+  };
 }
 
 /** Waits for the page with this heading. */
 export async function heading(page: Page, text?: string | RegExp): Promise<void> {
   await page.getByRole("heading", { level: 1, ...(text === undefined ? {} : { name: text }) }).waitFor();
+}
+
+/** Clicks the button with this name. A text has to be all of it. */
+export function press(within: Page | Locator, name: string | RegExp): Promise<void> {
+  return within.getByRole("button", { name, exact: true }).click();
 }
