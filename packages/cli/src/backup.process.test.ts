@@ -1,4 +1,4 @@
-/** Backups of a server under load, by the real program: what was acknowledged until then is there, and work goes on. */
+/** Backups of a server under load: what was acknowledged until then is there, and work goes on. */
 import assert from "node:assert/strict";
 import {
   existsSync,
@@ -10,21 +10,13 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { after, before, test } from "node:test";
+import { test } from "node:test";
 
-import { object, serve, service, workflow, type ServedEndpoint } from "@holdfast/sdk";
-import {
-  Child,
-  HOLDFAST,
-  holdfast,
-  HoldfastProcess,
-  TemporaryDirectory,
-  until,
-  type Ended,
-  type Json,
-} from "@holdfast/testkit";
+import { object, service, workflow } from "@holdfast/sdk";
+import { Child, HOLDFAST, holdfast, until } from "@holdfast/testkit";
 
-const TIMEOUT = { timeout: 300_000 };
+import { CommandRig } from "./testing/command-rig.ts";
+
 const CALLERS = 8;
 
 /** Executions of the step of `steps`, in their order. */
@@ -54,136 +46,89 @@ const slow = workflow("slow", async (ctx, what: string) => {
   return `${first}, ended`;
 });
 
-const directory = new TemporaryDirectory();
-const data = directory.file("data");
-let server: HoldfastProcess;
-let handlers: ServedEndpoint;
-let urls: { readonly ingressUrl: string; readonly adminUrl: string };
+/** Small checkpoints and segments, so that both change often while the backup is made. */
+const settings = {
+  "log.segmentBytes": "1MiB",
+  "checkpoint.logBytes": "1MiB",
+  "checkpoint.interval": "200ms",
+  "retry.maxInterval": "200ms",
+};
+const rig = await CommandRig.open([ledger, steps, slow], { settings });
+const { directory, data } = rig;
+const { run, text, json } = rig.commands;
 
 /** Is acknowledged once its step is recorded. */
 async function take(entry: string): Promise<void> {
-  const taken = await call("steps/take", { entry, filler: "x".repeat(4_000) }, { "idempotency-key": entry });
+  const taken = await rig.client.call(
+    steps.take,
+    { entry, filler: "x".repeat(4_000) },
+    { idempotencyKey: entry },
+  );
   assert.equal(taken, `${entry} taken`);
 }
 
-/** Small checkpoints and segments, so that both change often while the backup is made. */
-const SETTINGS = [
-  "log.segmentBytes=1MiB",
-  "checkpoint.logBytes=1MiB",
-  "checkpoint.interval=200ms",
-  "retry.maxInterval=200ms",
-];
-
-async function start(path: string): Promise<void> {
-  const ports = ["--ingress-port", "0", "--admin-port", "0"];
-  const settings = SETTINGS.flatMap((setting) => ["--set", setting]);
-  server = new HoldfastProcess(["serve", "--data", path, ...ports, ...settings, "--json"]);
-  urls = (await server.event("ready")) as unknown as typeof urls;
-}
-
-function run(...words: readonly string[]): Promise<Ended> {
-  const environment = { HOLDFAST_INGRESS_URL: urls.ingressUrl, HOLDFAST_ADMIN_URL: urls.adminUrl };
-  return holdfast(words, { environment });
-}
-
-async function call(path: string, input: Json, headers: Record<string, string> = {}): Promise<Json> {
-  const response = await fetch(`${urls.ingressUrl}/${path}`, {
-    method: "POST",
-    headers: { "content-type": "application/json", ...headers },
-    body: JSON.stringify(input),
-  });
-  assert.equal(response.status, 200, await response.clone().text());
-  return response.json();
-}
-
-before(async () => {
-  handlers = await serve({ services: [ledger, steps, slow], port: 0, log: () => {} });
-  await start(data);
-  assert.equal((await run("deployments", "register", handlers.url)).code, 0);
-});
-
-after(async () => {
-  await server[Symbol.asyncDispose]();
-  await handlers.close();
-  directory[Symbol.dispose]();
-});
-
-test(
-  "everything acknowledged before a backup is in it, and what was under way goes on",
-  TIMEOUT,
-  async () => {
-    await fetch(`${urls.ingressUrl}/slow/one/run/send`, {
-      method: "POST",
-      headers: { "content-type": "application/json" },
-      body: '"one"',
-    });
-    const acknowledged: Array<{ readonly caller: number; readonly entry: string; readonly at: number }> = [];
-    let isLoading = true;
-    const callers = Array.from({ length: CALLERS }, async (_, caller) => {
-      for (let count = 0; isLoading; count++) {
-        const entry = `${caller}-${count}`;
-        await call(`ledger/${caller}/add`, entry);
-        await take(entry);
-        acknowledged.push({ caller, entry, at: Date.now() });
-      }
-    });
-    await until(() => acknowledged.length > 200);
-    const backups = directory.make("backups");
-    const made = await run("backup", backups, "--json");
-    assert.equal(made.code, 0, made.stderr);
-    const { backup, time, bytes } = JSON.parse(made.stdout);
-    assert.equal(statSync(backup).size, bytes);
-    assert.equal(statSync(backup).mode & 0o777, 0o600);
-    assert.deepEqual(readdirSync(backups), [backup.slice(backups.length + 1)]);
-    const until200More = acknowledged.length + 200;
-    await until(() => acknowledged.length > until200More);
-    isLoading = false;
-    await Promise.all(callers);
-    await server[Symbol.asyncDispose]();
-    const lastToken = Math.max(...executions.map(({ token }) => token));
-
-    const checked = await run("doctor", backup);
-    assert.equal(checked.code, 0, checked.stdout);
-    const restored = directory.file("restored");
-    const result = await run("restore", backups, restored);
-    assert.equal(result.code, 0, result.stderr);
-    assert.match(result.stdout, new RegExp(`until ${time}`));
-    assert.deepEqual(readFileSync(join(restored, "identity.pem")), readFileSync(join(data, "identity.pem")));
-
-    executions.length = 0;
-    isOpen = true;
-    await start(restored);
-    const before = acknowledged.filter(({ at }) => at < Date.parse(time));
-    assert.ok(before.length > 200 && before.length < acknowledged.length);
-    for (let caller = 0; caller < CALLERS; caller++) {
-      const entries: string[] = await call(`ledger/${caller}/entries`, undefined);
-      const expected = before.filter((each) => each.caller === caller).map(({ entry }) => entry);
-      assert.deepEqual(entries.slice(0, expected.length), expected);
-      // Later ones may be there, in their order, each once.
-      assert.deepEqual(
-        entries,
-        entries.map((_, count) => `${caller}-${count}`),
-      );
+test("everything acknowledged before a backup is in it, and what was under way goes on", async () => {
+  await rig.client.workflow(slow, "one").submit("one");
+  const acknowledged: Array<{ readonly caller: number; readonly entry: string; readonly at: number }> = [];
+  let isLoading = true;
+  const callers = Array.from({ length: CALLERS }, async (_, caller) => {
+    for (let count = 0; isLoading; count++) {
+      const entry = `${caller}-${count}`;
+      await rig.client.call(ledger.add, String(caller), entry);
+      await take(entry);
+      acknowledged.push({ caller, entry, at: Date.now() });
     }
-    // Acknowledged calls have their results, and their steps do not run again.
-    for (const { entry } of before.slice(-20)) await take(entry);
-    const known = new Set(before.map(({ entry }) => entry));
-    assert.deepEqual(
-      executions.filter(({ entry }) => known.has(entry)),
-      [],
-    );
-    // The sleep has ended long ago, and the step behind it was never recorded.
-    const attached = await fetch(`${urls.ingressUrl}/restate/workflow/slow/one/attach`);
-    assert.equal(await attached.json(), "one begun, ended");
-    await take("after");
-    assert.ok(
-      (executions.at(-1)?.token ?? 0) > lastToken,
-      "a token from after the restore is newer than all before",
-    );
-  },
-);
+  });
+  await until(() => acknowledged.length > 200);
+  const backups = directory.make("backups");
+  const { backup, time, bytes } = await json("backup", backups);
+  assert.equal(statSync(backup).size, bytes);
+  assert.equal(statSync(backup).mode & 0o777, 0o600);
+  assert.deepEqual(readdirSync(backups), [backup.slice(backups.length + 1)]);
+  const until200More = acknowledged.length + 200;
+  await until(() => acknowledged.length > until200More);
+  isLoading = false;
+  await Promise.all(callers);
+  await rig.server.kill();
+  const lastToken = Math.max(...executions.map(({ token }) => token));
 
-test("what a backup cannot be written to is refused before anything is sent", TIMEOUT, async () => {
+  await text("doctor", backup);
+  const restored = directory.file("restored");
+  assert.match(await text("restore", backups, restored), new RegExp(`until ${time}`));
+  assert.deepEqual(readFileSync(join(restored, "identity.pem")), readFileSync(join(data, "identity.pem")));
+
+  executions.length = 0;
+  isOpen = true;
+  await rig.start(restored);
+  const before = acknowledged.filter(({ at }) => at < Date.parse(time));
+  assert.ok(before.length > 200 && before.length < acknowledged.length);
+  for (let caller = 0; caller < CALLERS; caller++) {
+    const entries = await rig.client.call(ledger.entries, String(caller));
+    const expected = before.filter((each) => each.caller === caller).map(({ entry }) => entry);
+    assert.deepEqual(entries.slice(0, expected.length), expected);
+    // Later ones may be there, in their order, each once.
+    assert.deepEqual(
+      entries,
+      entries.map((_, count) => `${caller}-${count}`),
+    );
+  }
+  // Acknowledged calls have their results, and their steps do not run again.
+  for (const { entry } of before.slice(-20)) await take(entry);
+  const known = new Set(before.map(({ entry }) => entry));
+  assert.deepEqual(
+    executions.filter(({ entry }) => known.has(entry)),
+    [],
+  );
+  // The sleep has ended long ago, and the step behind it was never recorded.
+  assert.equal(await rig.client.workflow(slow, "one").attach(), "one begun, ended");
+  await take("after");
+  assert.ok(
+    (executions.at(-1)?.token ?? 0) > lastToken,
+    "a token from after the restore is newer than all before",
+  );
+});
+
+test("what a backup cannot be written to is refused before anything is sent", async () => {
   const there = directory.file("there.tar");
   writeFileSync(there, "mine");
   for (const [target, code, expected] of [
@@ -203,7 +148,7 @@ test("what a backup cannot be written to is refused before anything is sent", TI
   assert.match(inUse.stderr, /leave out --data/);
 });
 
-test("a full disk and a cut backup leave nothing behind", TIMEOUT, async () => {
+test("a full disk and a cut backup leave nothing behind", async () => {
   const whole = directory.file("whole.tar");
   assert.equal((await run("backup", whole)).code, 0);
   truncateSync(whole, statSync(whole).size - 4_000);
@@ -214,7 +159,7 @@ test("a full disk and a cut backup leave nothing behind", TIMEOUT, async () => {
   assert.equal(existsSync(directory.file("cut")), false);
   const target = directory.make("small");
   const limited = await holdfast(["backup", target], {
-    environment: { HOLDFAST_ADMIN_URL: urls.adminUrl },
+    environment: rig.variables,
     // In blocks of 512 or 1,024 bytes. The signal for it is ignored, so that writing fails.
     wrapper: ["sh", "-c", 'trap "" XFSZ; ulimit -f 100; exec "$@"', "sh"],
   });
@@ -229,7 +174,7 @@ function commandsOfPage(): readonly string[] {
   return blocks.filter((block) => !block.includes("s3://")).flatMap((block) => block.trim().split("\n"));
 }
 
-test("the commands of docs/backup.md work", TIMEOUT, async (t) => {
+test("the commands of docs/backup.md work", async (t) => {
   const commands = commandsOfPage();
   assert.ok(commands.length >= 8);
   const folder = directory.make("page");
@@ -243,7 +188,7 @@ test("the commands of docs/backup.md work", TIMEOUT, async (t) => {
         ...process.env,
         NODE: process.execPath,
         HOLDFAST_FILE: HOLDFAST,
-        HOLDFAST_ADMIN_URL: urls.adminUrl,
+        ...rig.variables,
       },
     });
     const { code, stderr } = await child.ended;
@@ -252,10 +197,8 @@ test("the commands of docs/backup.md work", TIMEOUT, async (t) => {
   };
   const ofStopped = commands.filter((command) => command.includes("before-upgrade"));
   for (const command of commands) if (!ofStopped.includes(command)) await shell(command);
-  await server[Symbol.asyncDispose]();
+  await rig.server.kill();
   symlinkSync(directory.file("restored"), join(folder, "data"));
   for (const command of ofStopped) await shell(command);
-  for (const restored of ["restored", "from-pipe"])
-    assert.equal((await run("doctor", join(folder, restored))).code, 0);
-  assert.equal((await run("doctor", join(folder, "curl.tar"))).code, 0);
+  for (const made of ["restored", "from-pipe", "curl.tar"]) await text("doctor", join(folder, made));
 });

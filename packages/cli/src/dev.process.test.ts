@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, realpathSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { setTimeout as wait } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
 import {
@@ -16,7 +15,9 @@ import {
   type Event,
 } from "@holdfast/testkit";
 
-const TIMEOUT = { timeout: 300_000 };
+import { commandsWith } from "./testing/command-rig.ts";
+
+const { text: printed, lines, refused } = commandsWith();
 const PORTS = ["--ingress-port", "0", "--admin-port", "0"];
 
 const SERVICES = `import { handler, service, workflow } from "@holdfast/sdk";
@@ -71,19 +72,8 @@ async function call(ingressUrl: string, target: string, input?: unknown): Promis
       ? {}
       : { headers: { "content-type": "application/json" }, body: JSON.stringify(input) }),
   });
-  const text = await response.text();
-  assert.ok(response.ok, text);
-  return JSON.parse(text) as unknown;
-}
-
-async function backingOff(adminUrl: string): Promise<number> {
-  const response = await fetch(`${adminUrl}/invocations?status=backing-off`);
-  const { items } = (await response.json()) as { items: readonly unknown[] };
-  return items.length;
-}
-
-async function untilGone(pid: number): Promise<void> {
-  await until(() => !isRunning(pid));
+  assert.ok(response.ok, await response.clone().text());
+  return response.json();
 }
 
 async function stopped(dev: HoldfastProcess, ready: Event, ingressUrl: string): Promise<void> {
@@ -96,43 +86,41 @@ async function stopped(dev: HoldfastProcess, ready: Event, ingressUrl: string): 
   await assert.rejects(fetch(ready["serviceUrl"]));
 }
 
-test(
-  "what is saved is served, also what the file imports, and work under way goes on with it",
-  TIMEOUT,
-  async () => {
-    using files = project();
-    await using dev = start(files.path);
-    const { ingressUrl, adminUrl, data } = await dev.event("server");
-    assert.equal(data, join(files.path, ".holdfast", "dev"));
-    const ready = await dev.event("ready");
-    assert.deepEqual(ready["services"], ["deploy", "greeter"]);
-    assert.deepEqual(
-      ready["calls"].map(({ handler }: { handler: string }) => handler),
-      ["deploy/run", "greeter/crash", "greeter/greet", "greeter/grumpy"],
-    );
-    assert.match(ready["calls"][2].curl, new RegExp(`^curl ${ingressUrl}/greeter/greet --json `));
-    assert.equal(await call(ingressUrl, "greeter/greet", "Ada"), "Hello Ada");
-    assert.match((await dev.event("log"))["line"], /greeting Ada/);
+test("what is saved is served, also what the file imports, and work under way goes on with it", async () => {
+  using files = project();
+  await using dev = start(files.path);
+  const { ingressUrl, adminUrl, data } = await dev.event("server");
+  assert.equal(data, join(files.path, ".holdfast", "dev"));
+  const ready = await dev.event("ready");
+  assert.deepEqual(ready["services"], ["deploy", "greeter"]);
+  assert.deepEqual(
+    ready["calls"].map(({ handler }: { handler: string }) => handler),
+    ["deploy/run", "greeter/crash", "greeter/greet", "greeter/grumpy"],
+  );
+  assert.match(ready["calls"][2].curl, new RegExp(`^curl ${ingressUrl}/greeter/greet --json `));
+  assert.equal(await call(ingressUrl, "greeter/greet", "Ada"), "Hello Ada");
+  assert.match((await dev.event("log"))["line"], /greeting Ada/);
 
-    await call(ingressUrl, "deploy/shop/run/send", "shop");
-    const grumpy = call(ingressUrl, "greeter/grumpy");
-    while ((await backingOff(adminUrl)) === 0) await wait(10);
-    files.write("greeting.ts", 'export const greeting: string = "Good day";\n');
-    assert.deepEqual((await dev.event("changed"))["files"], [join(files.path, "greeting.ts")]);
-    const reloaded = await dev.event("reloaded");
-    assert.equal(reloaded["serviceUrl"], ready["serviceUrl"]);
-    assert.equal(reloaded["deployment"], ready["deployment"]);
-    assert.ok(!isRunning(ready["pid"]), "the process before is gone");
-    assert.equal(await call(ingressUrl, "greeter/greet", "Ada"), "Good day Ada");
-    await call(ingressUrl, "restate/promises/deploy/shop/approval/resolve", {});
-    const attached = await fetch(`${ingressUrl}/restate/workflow/deploy/shop/attach`);
-    assert.equal(await attached.json(), "shop by Good day");
-    assert.equal(await grumpy, "Good day", "what failed is tried again at once");
-    await stopped(dev, reloaded, ingressUrl);
-  },
-);
+  await call(ingressUrl, "deploy/shop/run/send", "shop");
+  const grumpy = call(ingressUrl, "greeter/grumpy");
+  await until(
+    async () => (await lines("invocations", "list", "--status=backing-off", "--admin-url", adminUrl))[0],
+  );
+  files.write("greeting.ts", 'export const greeting: string = "Good day";\n');
+  assert.deepEqual((await dev.event("changed"))["files"], [join(files.path, "greeting.ts")]);
+  const reloaded = await dev.event("reloaded");
+  assert.equal(reloaded["serviceUrl"], ready["serviceUrl"]);
+  assert.equal(reloaded["deployment"], ready["deployment"]);
+  assert.ok(!isRunning(ready["pid"]), "the process before is gone");
+  assert.equal(await call(ingressUrl, "greeter/greet", "Ada"), "Good day Ada");
+  await call(ingressUrl, "restate/promises/deploy/shop/approval/resolve", {});
+  const attached = await fetch(`${ingressUrl}/restate/workflow/deploy/shop/attach`);
+  assert.equal(await attached.json(), "shop by Good day");
+  assert.equal(await grumpy, "Good day", "what failed is tried again at once");
+  await stopped(dev, reloaded, ingressUrl);
+});
 
-test("a file that is broken is shown, and the engine keeps running until it is mended", TIMEOUT, async () => {
+test("a file that is broken is shown, and the engine keeps running until it is mended", async () => {
   using files = project();
   files.write("services.ts", `${SERVICES}enum Colour { red }\n`);
   await using dev = start(files.path);
@@ -140,7 +128,7 @@ test("a file that is broken is shown, and the engine keeps running until it is m
   const failed = await dev.event("failed");
   assert.match(failed["error"].message, /^services\.ts:\d+\n[^]*enum Colour/);
   assert.match(failed["error"].hint, /const object/);
-  assert.equal((await holdfast(["health", "--admin-url", adminUrl])).code, 0);
+  await printed("health", "--admin-url", adminUrl);
 
   files.write("services.ts", SERVICES.replace("./greeting.ts", "./salute.ts"));
   assert.match((await dev.event("failed"))["error"].message, /Cannot find module 'salute\.ts'/);
@@ -159,48 +147,24 @@ test("a file that is broken is shown, and the engine keeps running until it is m
   await stopped(dev, mended, ingressUrl);
 });
 
-test(
-  "a process that is killed, or ends itself, is started again, and what it was at goes on",
-  TIMEOUT,
-  async () => {
-    using files = project();
-    await using dev = start(files.path);
-    const { ingressUrl } = await dev.event("server");
-    const first = await dev.event("ready");
-    process.kill(first["pid"], "SIGKILL");
-    assert.match((await dev.event("exited"))["how"], /was ended by SIGKILL/);
-    const second = await dev.event("reloaded");
-    assert.notEqual(second["pid"], first["pid"]);
-
-    const survived = call(ingressUrl, "greeter/crash");
-    assert.match((await dev.event("exited"))["how"], /ended with exit code 3/);
-    const third = await dev.event("reloaded");
-    assert.equal(await survived, "survived");
-    await stopped(dev, third, ingressUrl);
-  },
-);
-
-test("a call of a service that the file does not export is named, with what to do", TIMEOUT, async () => {
+test("a process that is killed, or ends itself, is started again, and what it was at goes on", async () => {
   using files = project();
-  files.write(
-    "services.ts",
-    `import { service } from "@holdfast/sdk";
-const mail = service("mail", { send: async () => "sent" });
-export const shop = service("shop", { order: async (ctx) => ctx.call(mail.send) });
-`,
-  );
   await using dev = start(files.path);
   const { ingressUrl } = await dev.event("server");
-  const ready = await dev.event("ready");
-  await call(ingressUrl, "shop/order/send");
-  assert.match(
-    (await dev.event("warning"))["message"],
-    /^\[shop\/order inv_\w+\] attempt 1 failed: Service "mail" is not registered\. Export it from the file that holdfast dev/,
-  );
-  await stopped(dev, ready, ingressUrl);
+  const first = await dev.event("ready");
+  process.kill(first["pid"], "SIGKILL");
+  assert.match((await dev.event("exited"))["how"], /was ended by SIGKILL/);
+  const second = await dev.event("reloaded");
+  assert.notEqual(second["pid"], first["pid"]);
+
+  const survived = call(ingressUrl, "greeter/crash");
+  assert.match((await dev.event("exited"))["how"], /ended with exit code 3/);
+  const third = await dev.event("reloaded");
+  assert.equal(await survived, "survived");
+  await stopped(dev, third, ingressUrl);
 });
 
-test("data and address stay from run to run, until --fresh", TIMEOUT, async () => {
+test("data and address stay from run to run, until --fresh", async () => {
   using files = project();
   let serviceUrl: string;
   {
@@ -213,7 +177,7 @@ test("data and address stay from run to run, until --fresh", TIMEOUT, async () =
     // Not even a chance to say goodbye.
     dev.signal("SIGKILL");
     await dev.ended;
-    await untilGone(ready["pid"]);
+    await until(() => !isRunning(ready["pid"]));
   }
   {
     await using dev = start(files.path);
@@ -241,7 +205,7 @@ test("data and address stay from run to run, until --fresh", TIMEOUT, async () =
   ]);
 });
 
-test("for people, what to call and their own output stand beside each other", TIMEOUT, async () => {
+test("for people, what to call and their own output stand beside each other", async () => {
   using files = project();
   await using dev = new HoldfastProcess(["dev", "services.ts", ...PORTS], { directory: files.path });
   const [, curl = ""] = await dev.says(/holdfast │ {3}curl (\S+\/greeter\/greet) --json/);
@@ -255,12 +219,14 @@ test("for people, what to call and their own output stand beside each other", TI
   assert.equal((await dev.ended).code, 0);
 });
 
-test("a step that takes longer than a reload waits ends before dev does", TIMEOUT, async () => {
+test("a service that is not exported is named, and a step that takes longer than a reload waits ends before dev does", async () => {
   using files = project();
   files.write(
     "services.ts",
     `import { service } from "@holdfast/sdk";
+const mail = service("mail", { send: async () => "sent" });
 export const bank = service("bank", {
+  order: async (ctx) => ctx.call(mail.send),
   pay: (ctx) => ctx.run("transfer", async () => {
     console.log("transfer began");
     await new Promise((resolve) => setTimeout(resolve, 1500));
@@ -271,15 +237,20 @@ export const bank = service("bank", {
   await using dev = start(files.path);
   const { ingressUrl } = await dev.event("server");
   await dev.event("ready");
+  await call(ingressUrl, "bank/order/send");
+  assert.match(
+    (await dev.event("warning"))["message"],
+    /^\[bank\/order inv_\w+\] attempt 1 failed: Service "mail" is not registered\. Export it from the file that holdfast dev/,
+  );
   await call(ingressUrl, "bank/pay/send");
   await dev.says(/transfer began/);
   dev.signal("SIGTERM");
   assert.match((await dev.ended).stdout, /transfer ended/);
 });
 
-test("a file that is not there is exit code 3", TIMEOUT, async () => {
-  using directory = new TemporaryDirectory();
-  const { code, stderr } = await holdfast(["dev", "nowhere.ts"], { directory: directory.path });
-  assert.equal(code, 3);
-  assert.match(stderr, /There is no file nowhere\.ts/);
+test("a file that is not there is exit code 3", async () => {
+  assert.match(
+    (await refused(3, "file-not-found", "dev", "nowhere.ts")).message,
+    /There is no file nowhere\.ts/,
+  );
 });

@@ -2,11 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { HoldfastClientError } from "@holdfast/client";
-import { DirectoryLockedError, LogCorruptError, LogVersionError, StoreCorruptError } from "@holdfast/server";
 
 import { usageError } from "./cli-error.ts";
 import { failureLines, failureOf } from "./failure.ts";
-import { exitCodeOfFailure, startFailure } from "./server/start-failure.ts";
 
 function answered(status: number, source: HoldfastClientError["source"]): HoldfastClientError {
   return new HoldfastClientError("It did not work", { code: "some-code", status, hint: "Do this.", source });
@@ -40,50 +38,6 @@ test("a missing token is asked for by the variable that takes it", () => {
     const { hint = "" } = failureOf(new HoldfastClientError("No token", options));
     assert.ok(hint.includes(` ${variable} `), hint);
   }
-});
-
-test("what keeps a server from starting has an exit code of its own", () => {
-  const report = { file: "1.segment", offset: 100, position: 7, witness: "a later frame" };
-  const inUse = Object.assign(new Error("listen EADDRINUSE"), {
-    code: "EADDRINUSE",
-    syscall: "listen",
-    address: "127.0.0.1",
-    port: 8080,
-  });
-  const forbidden = Object.assign(new Error("listen EACCES"), {
-    code: "EACCES",
-    syscall: "listen",
-    port: 80,
-  });
-  const notADatabase = Object.assign(new Error("file is not a database"), { errcode: 26 });
-  for (const [cause, exitCode, message] of [
-    [inUse, 10, /127\.0\.0\.1:8080/],
-    [forbidden, 10, /EACCES/],
-    [new DirectoryLockedError("/data", { pid: 7, host: "here", since: "then" }), 11, /process 7/],
-    [new LogCorruptError("batch 7 cannot be read", report), 12, /batch 7/],
-    [new StoreCorruptError("row 7 is not", { file: "checkpoint.db", table: "objects" }), 12, /row 7/],
-    [notADatabase, 12, /not a database/],
-    [new LogVersionError("format 9"), 13, /format 9/],
-    [
-      Object.assign(new Error("unable to open database file"), { errcode: 14 }),
-      70,
-      /Cannot use the data in data/,
-    ],
-    [Object.assign(new Error("no"), { code: "EACCES", syscall: "open" }), 70, /Cannot use the data in data/],
-  ] as const) {
-    const failure = failureOf(startFailure(cause, "data"));
-    assert.equal(failure.exitCode, exitCode, cause.message);
-    assert.match(failure.message, message);
-    assert.ok(!failure.message.includes("    at "), "no stack");
-  }
-  const other = new Error("something else");
-  assert.equal(startFailure(other, "data"), other);
-});
-
-test("an engine whose data is damaged ends with another code than one that may be started again", () => {
-  const damaged = new StoreCorruptError("row 7 is not", { file: "checkpoint.db", table: "objects" });
-  assert.equal(exitCodeOfFailure(damaged), 12);
-  assert.equal(exitCodeOfFailure(new Error("EIO")), 70);
 });
 
 test("only a defect of this program shows a stack", () => {

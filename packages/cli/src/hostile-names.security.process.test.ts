@@ -7,7 +7,6 @@ import { fileURLToPath } from "node:url";
 
 import { holdfast, HoldfastProcess, TemporaryDirectory, type Json } from "@holdfast/testkit";
 
-const TIMEOUT = { timeout: 300_000 };
 /** Whoever assigns to or reads the accessor gets an error instead of another prototype. */
 const STRICT = { NODE_OPTIONS: "--disable-proto=throw" };
 const NAMES = [
@@ -103,7 +102,7 @@ function command(...words: readonly string[]) {
   });
 }
 
-test("values with such keys come back from handlers as they were, text for text", TIMEOUT, async () => {
+test("values with such keys come back from handlers as they were, text for text", async () => {
   for (const service of ["constructor", "toString"]) {
     for (const name of NAMES) {
       assert.deepEqual(await ask(`${ingressUrl}/${service}/echo`, hostile(name)), {
@@ -115,7 +114,7 @@ test("values with such keys come back from handlers as they were, text for text"
   assert.deepEqual(await ask(`${ingressUrl}/constructor/constructor`, ""), { status: 200, text: '"made"' });
 });
 
-test("such names are as good as others for keys, state, idempotency keys and promises", TIMEOUT, async () => {
+test("such names are as good as others for keys, state, idempotency keys and promises", async () => {
   for (const name of NAMES) {
     const put = await ask(
       `${ingressUrl}/things/${name}/put`,
@@ -134,7 +133,7 @@ test("such names are as good as others for keys, state, idempotency keys and pro
   }
 });
 
-test("a workflow's promises may have such names, and only declared ones exist", TIMEOUT, async () => {
+test("a workflow's promises may have such names, and only declared ones exist", async () => {
   assert.equal((await ask(`${ingressUrl}/flow/__proto__/run/send`, "null")).status, 202);
   for (const name of ["constructor", "valueOf"]) {
     const settled = await command("promises", "resolve", "flow/__proto__", name, hostile("constructor"));
@@ -144,7 +143,7 @@ test("a workflow's promises may have such names, and only declared ones exist", 
   assert.equal(outcome.text, `[${hostile("constructor")},${hostile("constructor")}]`);
 });
 
-test("failures with such names and data are answered as failures", TIMEOUT, async () => {
+test("failures with such names and data are answered as failures", async () => {
   for (const name of NAMES) {
     const { status, text } = await ask(`${ingressUrl}/constructor/fail`, hostile(name));
     assert.equal(status, 500);
@@ -154,42 +153,32 @@ test("failures with such names and data are answered as failures", TIMEOUT, asyn
   }
 });
 
-test(
-  "the admin API refuses keys that occur twice and __proto__, and knows no other key it was not made for",
-  TIMEOUT,
-  async () => {
-    const bodies = [
-      '{"url":"http://127.0.0.1:1","url":"http://127.0.0.1:2"}',
-      '{"url":"http://127.0.0.1:1","__proto__":{"force":true}}',
-      '{"url":"http://127.0.0.1:1","\\\\u005f_proto__":{"force":true}}',
-      '{"url":"http://127.0.0.1:1","constructor":{"prototype":{"polluted":true}}}',
-      '{"url":"http://127.0.0.1:1","prototype":1}',
-      '{"url":"http://127.0.0.1:1","metadata":{"a":"1","a":"2"}}',
-      '{"url":"http://127.0.0.1:1","additionalHeaders":{"__proto__":"x"}}',
-    ];
-    for (const body of bodies) {
-      const { status, text } = await ask(`${adminUrl}/deployments`, body);
-      assert.equal(status, 400, `${body}: ${text}`);
-    }
-  },
-);
-
-test("the command line takes such JSON and hands it on unharmed", TIMEOUT, async () => {
-  for (const name of NAMES) {
-    const called = await command("call", "constructor/echo", hostile(name), "--json");
-    assert.equal(called.code, 0, called.stderr);
-    assert.equal(called.stdout.trim(), hostile(name));
+test("the admin API refuses keys that occur twice and __proto__, and knows no other key it was not made for", async () => {
+  const bodies = [
+    '{"url":"http://127.0.0.1:1","url":"http://127.0.0.1:2"}',
+    '{"url":"http://127.0.0.1:1","__proto__":{"force":true}}',
+    '{"url":"http://127.0.0.1:1","\\\\u005f_proto__":{"force":true}}',
+    '{"url":"http://127.0.0.1:1","constructor":{"prototype":{"polluted":true}}}',
+    '{"url":"http://127.0.0.1:1","prototype":1}',
+    '{"url":"http://127.0.0.1:1","metadata":{"a":"1","a":"2"}}',
+    '{"url":"http://127.0.0.1:1","additionalHeaders":{"__proto__":"x"}}',
+  ];
+  for (const body of bodies) {
+    const { status, text } = await ask(`${adminUrl}/deployments`, body);
+    assert.equal(status, 400, `${body}: ${text}`);
   }
 });
 
-test(
-  "no object in the handlers' process has got a property by all this, and the engine goes on",
-  TIMEOUT,
-  async () => {
-    // The handler looks at an object of its own.
-    const { status, text } = await ask(`${ingressUrl}/constructor/echo`, "1");
-    assert.deepEqual([status, text], [200, "1"]);
-    for (const path of ["/health", "/deployments", "/services", "/invocations", "/config", "/limits"])
-      assert.equal((await ask(adminUrl + path, undefined, "GET")).status, 200, path);
-  },
-);
+test("the command line takes such JSON and hands it on unharmed", async () => {
+  const all = `[${NAMES.map(hostile).join()}]`;
+  const called = await command("call", "constructor/echo", all, "--json");
+  assert.deepEqual([called.code, called.stdout.trim()], [0, all], called.stderr);
+});
+
+test("no object in the handlers' process has got a property by all this, and the engine goes on", async () => {
+  // The handler looks at an object of its own.
+  const { status, text } = await ask(`${ingressUrl}/constructor/echo`, "1");
+  assert.deepEqual([status, text], [200, "1"]);
+  for (const path of ["/health", "/deployments", "/services", "/invocations", "/config", "/limits"])
+    assert.equal((await ask(adminUrl + path, undefined, "GET")).status, 200, path);
+});

@@ -1,12 +1,11 @@
 /** A server with little memory has more megabytes of failures, results and state than fit into it, and operators look at them. */
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { test } from "node:test";
 
-import { connect, type Client } from "@holdfast/client";
-import { object, serve, service, TerminalError, type ServedEndpoint } from "@holdfast/sdk";
-import { HoldfastProcess, TemporaryDirectory } from "@holdfast/testkit";
+import { object, service, TerminalError } from "@holdfast/sdk";
 
-const TIMEOUT = { timeout: 300_000 };
+import { CommandRig } from "./testing/command-rig.ts";
+
 const FAILURES = 16;
 /** Two bytes for each character in memory, and twice in the row of a failed invocation. */
 const TEXT = "ffmpeg → frame dropped; ".repeat(80_000);
@@ -36,30 +35,10 @@ const index = object("index", {
     ),
 });
 
-const directory = new TemporaryDirectory();
-let server: HoldfastProcess;
-let handlers: ServedEndpoint;
-let client: Client;
-let adminUrl: string;
+const environment = { NODE_OPTIONS: "--max-old-space-size=96" };
+const { client, server } = await CommandRig.open([videos, index], { environment });
 
-before(async () => {
-  handlers = await serve({ services: [videos, index], port: 0, log: () => {} });
-  server = new HoldfastProcess(
-    ["serve", "--data", directory.path, "--ingress-port", "0", "--admin-port", "0", "--json"],
-    { environment: { NODE_OPTIONS: "--max-old-space-size=96" } },
-  );
-  const ready = await server.event("ready");
-  adminUrl = String(ready["adminUrl"]);
-  client = connect({ url: String(ready["ingressUrl"]), adminUrl });
-  await client.admin.deployments.register({ url: handlers.url });
-});
-after(async () => {
-  await server[Symbol.asyncDispose]();
-  await handlers.close();
-  directory[Symbol.dispose]();
-});
-
-test("callers get long failures whole, and lists, groups and queries their beginning", TIMEOUT, async () => {
+test("callers get long failures whole, and lists, groups and queries their beginning", async () => {
   const { invocations } = client.admin;
   for (let count = 0; count < FAILURES; count++)
     await assert.rejects(client.call(videos.cut), ({ message }: Error) => message === TEXT);
@@ -75,7 +54,7 @@ test("callers get long failures whole, and lists, groups and queries their begin
   assert.equal(rows.filter(([failure]) => SHORTENED.test(String(failure))).length, FAILURES);
 });
 
-test("names and data are shortened, and one entry can be had whole", TIMEOUT, async () => {
+test("names and data are shortened, and one entry can be had whole", async () => {
   const { invocations } = client.admin;
   await assert.rejects(client.call(videos.probe));
   const id = (await invocations.list({ handler: "probe" })).items[0]?.id ?? "";
@@ -86,11 +65,11 @@ test("names and data are shortened, and one entry can be had whole", TIMEOUT, as
     client.admin.query({ query: `SELECT name, entry_lite_json FROM sys_journal WHERE id = '${id}'` }),
   ]);
   for (const answer of answers) assert.ok(JSON.stringify(answer).length < 300_000);
-  const whole = await fetch(`${adminUrl}/invocations/${id}/journal/2`);
+  const whole = await fetch(`${server.adminUrl}/invocations/${id}/journal/2`);
   assert.ok((await whole.text()).includes(TEXT));
 });
 
-test("keys and names of state that a handler makes are shortened", TIMEOUT, async () => {
+test("keys and names of state that a handler makes are shortened", async () => {
   await client.call(videos.file);
   const answers = await Promise.all([
     client.admin.invocations.list({ service: "index" }),
@@ -103,7 +82,7 @@ test("keys and names of state that a handler makes are shortened", TIMEOUT, asyn
   }
 });
 
-test("a page of a journal ends when it is large, and the next one goes on there", TIMEOUT, async () => {
+test("a page of a journal ends when it is large, and the next one goes on there", async () => {
   const { invocations } = client.admin;
   await client.call(videos.frames);
   const id = (await invocations.list({ handler: "frames" })).items[0]?.id ?? "";
@@ -111,11 +90,11 @@ test("a page of a journal ends when it is large, and the next one goes on there"
   assert.ok(journal.length < journalEntries);
   const { items } = await invocations.journal(id, { from: journal.length });
   assert.equal(journal.length + items.length, journalEntries);
-  const result = await fetch(`${adminUrl}/invocations/${id}/journal/${journalEntries - 1}`);
+  const result = await fetch(`${server.adminUrl}/invocations/${id}/journal/${journalEntries - 1}`);
   assert.ok((await result.json()) === TEXT);
 });
 
-test("state is sent whole without being parsed", TIMEOUT, async () => {
+test("state is sent whole without being parsed", async () => {
   await client.call(index.fill, "en");
   const { entries } = await client.admin.state.get("index", "en");
   assert.equal((entries["words"] as unknown[]).length, 1_700_000);

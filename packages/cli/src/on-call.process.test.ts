@@ -1,14 +1,14 @@
 /** What the command line tells somebody who looks into a problem, by a real server. */
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, test } from "node:test";
 
-import { connect, type Client } from "@holdfast/client";
-import { object, serve, service, TerminalError, type ServedEndpoint } from "@holdfast/sdk";
-import { HoldfastProcess, TemporaryDirectory, until } from "@holdfast/testkit";
+import type { Client } from "@holdfast/client";
+import { object, service, TerminalError } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
 
+import { CommandRig, served } from "./testing/command-rig.ts";
 import { runHere } from "./testing/run-here.ts";
 
-const TIMEOUT = { timeout: 300_000 };
 const WIDTH = 1_100;
 
 const clock = service("clock", { wait: (ctx) => ctx.sleep("1d"), tick: async () => 1 });
@@ -33,99 +33,71 @@ const sheets = object("sheets", {
   },
 });
 
-const directory = new TemporaryDirectory();
-const endpoints: ServedEndpoint[] = [];
-let server: HoldfastProcess;
-let client: Client;
-let variables: Record<string, string>;
-let first: string;
-
-async function deploy(): Promise<string> {
-  const endpoint = await serve({ services: [clock, sheets], port: 0, log: () => {} });
-  endpoints.push(endpoint);
-  return (await client.admin.deployments.register({ url: endpoint.url })).deployment?.id ?? "";
-}
-
-async function run(...words: readonly string[]): Promise<string> {
-  const { code, stdout, stderr } = await runHere(words, { variables, now: Date.now });
-  assert.equal(code, 0, stderr);
-  return stdout;
-}
+const rig = await CommandRig.open([clock, sheets]);
+const { client, variables } = rig;
+const { run, text, json } = rig.commands;
+const [{ id: first }] = await json("deployments", "list");
+/** Registered later. */
+const newer = await served([clock, sheets]);
+after(() => newer.close());
 
 async function newest(filter: Parameters<Client["admin"]["invocations"]["list"]>[0]): Promise<string> {
-  const find = async () => (await client.admin.invocations.list(filter)).items[0]?.id;
-  await until(async () => (await find()) !== undefined, JSON.stringify(filter));
-  return (await find()) ?? "";
+  return until(
+    async () => (await client.admin.invocations.list(filter)).items[0]?.id,
+    JSON.stringify(filter),
+  );
 }
 
-before(async () => {
-  const ports = ["--ingress-port", "0", "--admin-port", "0"];
-  server = new HoldfastProcess(["serve", "--data", directory.path, ...ports, "--json"]);
-  const { ingressUrl, adminUrl } = await server.event("ready");
-  variables = { HOLDFAST_ADMIN_URL: String(adminUrl), HOLDFAST_INGRESS_URL: String(ingressUrl) };
-  client = connect({ url: String(ingressUrl), adminUrl: String(adminUrl) });
-  first = await deploy();
-});
-after(async () => {
-  await server[Symbol.asyncDispose]();
-  await Promise.all(endpoints.map((endpoint) => endpoint.close()));
-  directory[Symbol.dispose]();
+test("a long journal is shown to its end, and each page knows the results on the others", async () => {
+  const { invocations } = client.admin;
+  await client.call(sheets.sum, "may", 7);
+  // Counting brings the journal into the store. The second one stays in memory.
+  await invocations.count();
+  await client.call(sheets.sum, "june", 8);
+  for (const key of ["may", "june"]) {
+    const detail = await invocations.get(await newest({ key }));
+    assert.deepEqual(
+      detail.callees.map(({ target }) => target),
+      ["clock/tick"],
+    );
+    const { journal } = await invocations.withJournal(detail);
+    const commands = journal.filter(({ kind }) => kind === "command");
+    assert.deepEqual(
+      commands.map(({ commandIndex }) => commandIndex),
+      [...commands.keys()],
+    );
+    const steps = commands.filter(({ type }) => type === "Run");
+    assert.equal(steps.length, WIDTH + 1);
+    for (const { index, name, completedBy = 0 } of steps)
+      assert.equal(journal[completedBy]?.detail, `completes entry ${index} (${name})`);
+  }
+  const described = await text("invocations", "describe", "sheets/may");
+  assert.match(described, /cell 0[^]*…[^]*total[^]*Output/);
+  assert.doesNotMatch(described, /open|not read|cell 500/);
+  assert.match(
+    await text("invocations", "describe", "sheets/may/sum", "--full-journal"),
+    /cell 500[^]*Output/,
+  );
+  assert.match(
+    await text("invocations", "compare", "sheets/may", "sheets/june"),
+    /Run total .*7 .*8 .*other result/,
+  );
+  assert.equal(await text("invocations", "describe", "sheets/sum", "--entry", "0"), "8\n");
+  assert.equal((await run("invocations", "describe", "sheets/july")).code, 3);
+  assert.match(await text("invocations", "list", "--sort", "duration"), /TOOK.*\n.* ago +[\d.]+m?s/);
 });
 
-test(
-  "a long journal is shown to its end, and each page knows the results on the others",
-  TIMEOUT,
-  async () => {
-    const { invocations } = client.admin;
-    await client.call(sheets.sum, "may", 7);
-    // Counting brings the journal into the store. The second one stays in memory.
-    await invocations.count();
-    await client.call(sheets.sum, "june", 8);
-    for (const key of ["may", "june"]) {
-      const detail = await invocations.get(await newest({ key }));
-      assert.deepEqual(
-        detail.callees.map(({ target }) => target),
-        ["clock/tick"],
-      );
-      const { journal } = await invocations.withJournal(detail);
-      const commands = journal.filter(({ kind }) => kind === "command");
-      assert.deepEqual(
-        commands.map(({ commandIndex }) => commandIndex),
-        [...commands.keys()],
-      );
-      const steps = commands.filter(({ type }) => type === "Run");
-      assert.equal(steps.length, WIDTH + 1);
-      for (const { index, name, completedBy = 0 } of steps)
-        assert.equal(journal[completedBy]?.detail, `completes entry ${index} (${name})`);
-    }
-    const described = await run("invocations", "describe", "sheets/may");
-    assert.match(described, /cell 0[^]*…[^]*total[^]*Output/);
-    assert.doesNotMatch(described, /open|not read|cell 500/);
-    assert.match(
-      await run("invocations", "describe", "sheets/may/sum", "--full-journal"),
-      /cell 500[^]*Output/,
-    );
-    assert.match(
-      await run("invocations", "compare", "sheets/may", "sheets/june"),
-      /Run total .*7 .*8 .*other result/,
-    );
-    assert.equal(await run("invocations", "describe", "sheets/sum", "--entry", "0"), "8\n");
-    assert.equal((await runHere(["invocations", "describe", "sheets/july"], { variables })).code, 3);
-    assert.match(await run("invocations", "list", "--sort", "duration"), /TOOK.*\n.* ago +[\d.]+m?s/);
-  },
-);
-
-test("a failure names its entry, and shortened ids do wherever whole ones do", TIMEOUT, async () => {
+test("a failure names its entry, and shortened ids do wherever whole ones do", async () => {
   await client.send(sheets.print, "a4");
   const id = await newest({ handler: "print", failureContains: "no paper" });
   await client.admin.invocations.pause(id);
   assert.match(
-    await run("invocations", "describe", id),
+    await text("invocations", "describe", id),
     /in entry 3: command 2 spool[^]*\n *3 +2 +Run +spool/,
   );
-  const second = await deploy();
-  assert.match(await run("invocations", "list", "--deployment", first.slice(0, -3)), new RegExp(id));
-  await run("invocations", "resume", id, "--on", second.slice(0, -3));
+  const second = (await json("deployments", "register", newer.url)).deployment.id;
+  assert.match(await text("invocations", "list", "--deployment", first.slice(0, -3)), new RegExp(id));
+  await text("invocations", "resume", id, "--on", second.slice(0, -3));
   const { total } = await client.admin.invocations.count("status", {
     ids: [id.slice(0, -3)],
     deployment: second.slice(0, -3),
@@ -137,35 +109,31 @@ test("a failure names its entry, and shortened ids do wherever whole ones do", T
   await client.admin.invocations.kill(id);
 });
 
-test(
-  "what was killed with many, or with its caller, says why, and no deployment is blamed",
-  TIMEOUT,
-  async () => {
-    await client.send(sheets.lock, "shared");
-    const caller = await newest({ handler: "lock" });
-    const callee = await newest({ caller: caller.slice(0, -3), reason: ["timer"] });
-    await run("invocations", "kill", "sheets/lock", "--yes", "--because", "nobody edits it");
-    for (const id of [caller, callee]) {
-      assert.match(await run("audit", id), /kill many.*nobody edits it/);
-      assert.match(
-        await run("invocations", "describe", id),
-        /Operator +kill many by .*: nobody edits it[^]*no result/,
-      );
-    }
-    assert.equal(await run("audit", await newest({ handler: "tick" })), "");
-    const { items } = await client.admin.invocations.failures();
-    assert.deepEqual(new Set(items.map(({ byRequest, newWith }) => byRequest && !newWith)), new Set([true]));
-    const [job] = await client.admin.invocations.bulkActions();
-    assert.match(await run("jobs", "describe", job?.id.slice(0, -3) ?? ""), /nobody edits it/);
-  },
-);
+test("what was killed with many, or with its caller, says why, and no deployment is blamed", async () => {
+  await client.send(sheets.lock, "shared");
+  const caller = await newest({ handler: "lock" });
+  const callee = await newest({ caller: caller.slice(0, -3), reason: ["timer"] });
+  await text("invocations", "kill", "sheets/lock", "--yes", "--because", "nobody edits it");
+  for (const id of [caller, callee]) {
+    assert.match(await text("audit", id), /kill many.*nobody edits it/);
+    assert.match(
+      await text("invocations", "describe", id),
+      /Operator +kill many by .*: nobody edits it[^]*no result/,
+    );
+  }
+  assert.equal(await text("audit", await newest({ handler: "tick" })), "");
+  const { items } = await client.admin.invocations.failures();
+  assert.deepEqual(new Set(items.map(({ byRequest, newWith }) => byRequest && !newWith)), new Set([true]));
+  const [job] = await client.admin.invocations.bulkActions();
+  assert.match(await text("jobs", "describe", job?.id.slice(0, -3) ?? ""), /nobody edits it/);
+});
 
-test("the record says what was set, and why calls were led back", TIMEOUT, async () => {
-  await run("rules", "set", "north", "--concurrency", "4");
-  await run("rules", "set", "north", "--concurrency", "9");
-  await run("state", "set", "sheets/may", "rows=12", "owner=3");
-  await run("state", "set", "sheets/may", "rows=13");
-  await run("deployments", "activate", first, "--because", "sums are wrong");
+test("the record says what was set, and why calls were led back", async () => {
+  await text("rules", "set", "north", "--concurrency", "4");
+  await text("rules", "set", "north", "--concurrency", "9");
+  await text("state", "set", "sheets/may", "rows=12", "owner=3");
+  await text("state", "set", "sheets/may", "rows=13");
+  await text("deployments", "activate", first, "--because", "sums are wrong");
   const [back, state, , limit] = (await client.admin.audit()).items;
   assert.equal(limit?.detail, "concurrency 9, was concurrency 4");
   assert.deepEqual([state?.detail, state?.value], ["set rows", "rows=13"]);
@@ -173,7 +141,45 @@ test("the record says what was set, and why calls were led back", TIMEOUT, async
   assert.match(back.detail ?? "", new RegExp(`^${first} again; serves clock \\(was on dp_1`));
 });
 
-test("the failure of a run that has ended names the entry that it came from", TIMEOUT, async () => {
+test("the failure of a run that has ended names the entry that it came from", async () => {
   await assert.rejects(client.call(sheets.share, "may"));
-  assert.match(await run("invocations", "describe", "sheets/share"), /in entry 3: command 2 upload/);
+  assert.match(await text("invocations", "describe", "sheets/share"), /in entry 3: command 2 upload/);
+});
+
+test("sql prints a table, with how many rows there are beside it", async () => {
+  const { code, stdout, stderr } = await run("sql", "SELECT 7 AS n, 'a' AS name UNION ALL SELECT 12, 'b'");
+  assert.equal(code, 0, stderr);
+  assert.equal(stdout, " n  name\n 7  a\n12  b\n");
+  assert.equal(stderr, "2 rows\n");
+});
+
+test("sql prints an object a line for programs, and comma-separated values", async () => {
+  const query = "SELECT 1 AS n, 'say \"hi\", you' AS text, NULL AS missing, ? AS given";
+  const asJson = await run("sql", query, "-p", "it's", "--json");
+  assert.deepEqual(JSON.parse(asJson.stdout), { n: 1, text: 'say "hi", you', missing: null, given: "it's" });
+  const csv = await run("sql", query, "-p", "it's", "--csv");
+  assert.equal(csv.stdout, 'n,text,missing,given\n1,"say ""hi"", you",,it\'s\n');
+});
+
+test("sql cuts wide columns to the terminal, and shows control characters as escapes", async () => {
+  const query = "SELECT printf('%300d', 1) AS wide, char(27) || '[31m' AS red";
+  const shown = await runHere(["sql", query, "--no-color"], {
+    variables,
+    isTerminal: true,
+  });
+  assert.equal(shown.code, 0, shown.stderr);
+  for (const line of shown.stdout.split("\n")) assert.ok(line.length <= 120, line);
+  assert.ok(!shown.stdout.includes("\u001b[31m"));
+});
+
+test("sql says what there is, and what would have been right", async () => {
+  const tables = await run("sql", "--tables");
+  assert.match(tables.stdout, /^sys_invocation +id, /m);
+  const table = await run("sql", "SELECT * FROM sys_invocatio");
+  assert.equal(table.code, 1);
+  assert.match(table.stderr, /there is no table "sys_invocatio"[\s\S]*Did you mean "sys_invocation"\?/);
+  const column = await run("sql", "SELECT stat FROM sys_invocation");
+  assert.match(column.stderr, /there is no column "stat"[\s\S]*status/);
+  assert.match((await run("sql")).stderr, /A statement is missing/);
+  assert.match((await run("sql", "DROP TABLE x")).stderr, /begins with DROP/);
 });

@@ -2,15 +2,13 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, before, test } from "node:test";
+import { test } from "node:test";
 
-import { handler, object, serve, service, TerminalError, workflow, type ServedEndpoint } from "@holdfast/sdk";
-import { until, holdfast, HoldfastProcess, TemporaryDirectory, type Json } from "@holdfast/testkit";
+import { handler, object, service, TerminalError, workflow } from "@holdfast/sdk";
+import { until, holdfast, HoldfastProcess, type Json } from "@holdfast/testkit";
 import { z } from "zod";
 
-import { runHere, type Printed } from "./testing/run-here.ts";
-
-const TIMEOUT = { timeout: 300_000 };
+import { CommandRig, served } from "./testing/command-rig.ts";
 
 const greeter = service("greeter", {
   greet: handler({ input: z.object({ name: z.string() }) }, async (_ctx, { name }) => `Hello ${name}`),
@@ -48,58 +46,9 @@ const deploy = workflow(
   },
 );
 
-const directory = new TemporaryDirectory();
-let server: HoldfastProcess;
-let handlers: ServedEndpoint;
-let environment: Readonly<Record<string, string>>;
-
-before(async () => {
-  handlers = await serve({ services: [greeter, counter, locked, sleeper, deploy], port: 0, log: () => {} });
-  const ports = ["--ingress-port", "0", "--admin-port", "0"];
-  server = new HoldfastProcess(["serve", "--data", directory.path, ...ports, "--json"]);
-  const { ingressUrl, adminUrl } = await server.event("ready");
-  environment = { HOLDFAST_INGRESS_URL: ingressUrl, HOLDFAST_ADMIN_URL: adminUrl };
-  const registered = await run("deployments", "register", handlers.url);
-  assert.equal(registered.code, 0, registered.stderr);
-  assert.match(registered.stdout, /added +greeter +revision 1/);
-});
-
-after(async () => {
-  await server[Symbol.asyncDispose]();
-  await handlers.close();
-  directory[Symbol.dispose]();
-});
-
-function run(...words: readonly string[]): Promise<Printed> {
-  return runHere(words, { variables: environment, now: Date.now });
-}
-
-/** The one JSON document that a command prints. */
-async function json(...words: readonly string[]): Promise<Json> {
-  const { code, stdout, stderr } = await run(...words, "--json");
-  assert.equal(code, 0, `${words.join(" ")}: ${stderr}`);
-  return JSON.parse(stdout);
-}
-
-async function lines(...words: readonly string[]): Promise<Json[]> {
-  const { code, stdout, stderr } = await run(...words, "--json");
-  assert.equal(code, 0, stderr);
-  return stdout
-    .trimEnd()
-    .split("\n")
-    .filter(Boolean)
-    .map((line) => JSON.parse(line));
-}
-
-/** Refused in this way. How a refusal looks to people, unit tests tell. */
-async function refused(code: number, error: string, ...words: readonly string[]): Promise<Json> {
-  const ended = await run(...words, "--json");
-  assert.deepEqual([ended.code, ended.stdout], [code, ""], `${words.join(" ")}: ${ended.stderr}`);
-  const failure = JSON.parse(ended.stderr);
-  assert.deepEqual([failure.error, failure.exitCode], [error, code]);
-  assert.ok(failure.hint.length > 0);
-  return failure;
-}
+const rig = await CommandRig.open([greeter, counter, locked, sleeper, deploy]);
+const { directory, handlers, client, variables: environment } = rig;
+const { run, text, json, lines, refused } = rig.commands;
 
 async function send(...words: readonly string[]): Promise<string> {
   const { invocationId } = await json("send", ...words);
@@ -108,14 +57,10 @@ async function send(...words: readonly string[]): Promise<string> {
 
 /** Polls, since what happens in the server is not what a command waits for. */
 async function untilStatus(id: string, status: string): Promise<void> {
-  await until(async () => {
-    const response = await fetch(`${environment["HOLDFAST_ADMIN_URL"]}/invocations/${id}`);
-    const detail = (await response.json()) as { readonly status: string };
-    return detail.status === status;
-  });
+  await until(async () => (await client.admin.invocations.get(id)).status === status);
 }
 
-test("call prints the result, in words and for programs", TIMEOUT, async () => {
+test("call prints the result, in words and for programs", async () => {
   const called = await run("call", "greeter/greet", '{"name":"Ada"}');
   assert.deepEqual([called.code, called.stdout, called.stderr], [0, '"Hello Ada"\n', ""]);
   assert.deepEqual(await json("call", "greeter/echo", '{"a":[1,2]}', "--header", "x-tag: seven"), {
@@ -126,7 +71,7 @@ test("call prints the result, in words and for programs", TIMEOUT, async () => {
   assert.deepEqual(await json("call", "greeter/whose", ...flow), ["acme", "mail/eu"]);
   const { invocationId } = await json("send", "greeter/whose", ...flow);
   assert.deepEqual(await json("invocations", "attach", invocationId), ["acme", "mail/eu"]);
-  assert.equal((await run("call", "greeter/nothing")).stdout, "");
+  assert.equal(await text("call", "greeter/nothing"), "");
   assert.equal(await json("call", "greeter/nothing"), null);
   const path = join(directory.path, "input.json");
   writeFileSync(path, '{"name":"File"}');
@@ -142,7 +87,7 @@ test("call prints the result, in words and for programs", TIMEOUT, async () => {
   assert.deepEqual((await json("call", "greeter/echo", date)).value, JSON.parse(date));
 });
 
-test("a call that fails says why, and where it is about an invocation, which", TIMEOUT, async () => {
+test("a call that fails says why, and where it is about an invocation, which", async () => {
   const failed = await run("call", "greeter/fail");
   assert.deepEqual([failed.code, failed.stdout], [1, ""]);
   assert.match(failed.stderr, /^Error: not today\nHint: .*\nId: +inv_1\w+\nCode: +closed\n$/);
@@ -154,7 +99,7 @@ test("a call that fails says why, and where it is about an invocation, which", T
   await refused(4, "idempotency-conflict", "call", "greeter/echo", "2", "--idempotency-key", "once");
 });
 
-test("send prints the id, and attach waits for the outcome", TIMEOUT, async () => {
+test("send prints the id, and attach waits for the outcome", async () => {
   const sent = await run("send", "greeter/greet", '{"name":"Bob"}');
   assert.match(sent.stdout, /^inv_1\w{33}\n$/);
   const id = sent.stdout.trim();
@@ -167,50 +112,40 @@ test("send prints the id, and attach waits for the outcome", TIMEOUT, async () =
   await refused(1, "closed", "invocations", "attach", failing);
 });
 
-test("deployments: list, describe by a prefix, register again, remove", TIMEOUT, async () => {
+test("deployments: list, describe by a prefix, register again, remove", async () => {
   const [deployment] = await json("deployments", "list");
   assert.equal(deployment.url, handlers.url);
-  assert.match(
-    (await run("deployments", "list")).stdout,
-    /^ID +STATUS +ACTIVE +CREATED +URL +SERVICES\ndp_1/,
-  );
+  assert.match(await text("deployments", "list"), /^ID +STATUS +ACTIVE +CREATED +URL +SERVICES\ndp_1/);
   assert.equal((await json("deployments", "describe", deployment.id.slice(0, 12))).id, deployment.id);
+  assert.match(await text("deployments", "describe", deployment.id), /\nSDK +holdfast-sdk-typescript/);
   assert.match(
-    (await run("deployments", "describe", deployment.id)).stdout,
-    /\nSDK +holdfast-sdk-typescript/,
+    await text("deployments", "register", handlers.url),
+    /^Already registered[^]*same handlers +greeter/,
   );
-  assert.equal((await json("deployments", "register", handlers.url)).created, false);
-  assert.equal((await json("deployments", "register", handlers.url, "--dry-run")).dryRun, true);
   await refused(3, "deployment-not-found", "deployments", "describe", "dp_1zzzz");
   await refused(1, "deployment-unreachable", "deployments", "register", "http://127.0.0.1:1");
 
-  const extraService = { services: [service("extra", { go: async () => {} })], port: 0, log: () => {} };
-  const [second, third] = [await serve(extraService), await serve(extraService)];
-  try {
-    const words = ["--metadata", "commit=4f2a", "--header", "x-a: b"];
-    const { deployment: extra } = await json("deployments", "register", second.url, ...words);
-    assert.deepEqual(extra.metadata, { commit: "4f2a" });
-    assert.deepEqual(extra.additionalHeaders, ["x-a"]);
-    const { message } = await refused(4, "deployment-in-use", "deployments", "remove", extra.id);
-    assert.match(message, /new calls of "extra" go to it.* register .* or remove it with force$/);
-    assert.deepEqual(await json("call", "extra/go"), null);
-    assert.match(
-      (await run("deployments", "move", extra.id, third.url)).stdout,
-      new RegExp(`^${extra.id} is now reached at ${third.url}`),
-    );
-    const { deployment: newer } = await json("deployments", "register", second.url);
-    assert.equal((await json("services", "describe", "extra")).deployment, newer.id);
-    assert.match(
-      (await run("deployments", "activate", extra.id)).stdout,
-      new RegExp(`^New calls go to ${extra.id}`),
-    );
-    assert.equal((await json("services", "describe", "extra")).deployment, extra.id);
-    await json("deployments", "remove", newer.id);
-    assert.equal((await run("deployments", "remove", extra.id, "--force")).stdout, `${extra.id} removed\n`);
-  } finally {
-    await second.close();
-    await third.close();
-  }
+  const extraServices = [service("extra", { go: async () => {} })];
+  await using second = await served(extraServices);
+  await using third = await served(extraServices);
+  assert.match(await text("deployments", "register", second.url, "--dry-run"), /added +extra +revision 1/);
+  const words = ["--metadata", "commit=4f2a", "--header", "x-a: b"];
+  const { deployment: extra } = await json("deployments", "register", second.url, ...words);
+  assert.deepEqual(extra.metadata, { commit: "4f2a" });
+  assert.deepEqual(extra.additionalHeaders, ["x-a"]);
+  const { message } = await refused(4, "deployment-in-use", "deployments", "remove", extra.id);
+  assert.match(message, /new calls of "extra" go to it.* register .* or remove it with force$/);
+  assert.deepEqual(await json("call", "extra/go"), null);
+  assert.match(
+    await text("deployments", "move", extra.id, third.url),
+    new RegExp(`^${extra.id} is now reached at ${third.url}`),
+  );
+  const { deployment: newer } = await json("deployments", "register", second.url);
+  assert.equal((await json("services", "describe", "extra")).deployment, newer.id);
+  assert.match(await text("deployments", "activate", extra.id), new RegExp(`^New calls go to ${extra.id}`));
+  assert.equal((await json("services", "describe", "extra")).deployment, extra.id);
+  await json("deployments", "remove", newer.id);
+  assert.equal(await text("deployments", "remove", extra.id, "--force"), `${extra.id} removed\n`);
   const id = await send("sleeper/nap", '"1d"');
   await untilStatus(id, "suspended");
   await refused(4, "deployment-in-use", "deployments", "remove", deployment.id);
@@ -218,17 +153,19 @@ test("deployments: list, describe by a prefix, register again, remove", TIMEOUT,
   await json("invocations", "kill", id);
 });
 
-test("services: list and describe, with lines to call them", TIMEOUT, async () => {
+test("services: list and describe, with lines to call them", async () => {
   const names = (await json("services", "list")).map(({ name }: { name: string }) => name);
   assert.deepEqual(names, ["counter", "deploy", "greeter", "locked", "sleeper"]);
-  assert.match((await run("services", "list")).stdout, /\ncounter +object +1 +dp_1\w+ +add\n/);
+  assert.match(await text("services", "list"), /\ncounter +object +1 +dp_1\w+ +add\n/);
   assert.equal((await json("services", "describe", "deploy")).kind, "workflow");
-  const { stdout } = await run("services", "describe", "greeter");
+  const stdout = await text("services", "describe", "greeter");
+  assert.match(stdout, /\nNAME +KIND +RETRY +INACTIVITY +ABORT +JOURNAL KEPT +IDEMPOTENCY\n/);
+  assert.match(stdout, /\ngreet +plain +500ms ×2 up to 1m, pause after 70 +1m +10m +1d +1d\n/);
   assert.match(stdout, /curl http:\S+\/greeter\/greet --json '\{"name":"name"\}'/);
   assert.match((await refused(3, "service-not-found", "services", "describe", "greter")).hint, /"greeter"/);
 });
 
-test("invocations: list and describe, by address, filter and prefix", TIMEOUT, async () => {
+test("invocations: list and describe, by address, filter and prefix", async () => {
   const id = await send("counter/listed/add", "1");
   assert.equal(await json("invocations", "attach", id), 1);
   for (const words of [["counter/listed"], ["counter/listed/add"], ["counter", "--key", "listed"], [id]]) {
@@ -258,34 +195,30 @@ test("invocations: list and describe, by address, filter and prefix", TIMEOUT, a
   await refused(2, "usage", "invocations", "list", "greeter/gret");
 });
 
-test("invocations: failures in groups, and the invocations of one", TIMEOUT, async () => {
+test("invocations: failures in groups, and the invocations of one", async () => {
   for (const _time of [1, 2]) await run("call", "greeter/fail");
   const { items } = await json("invocations", "failures", "greeter/fail", "--after", "1h");
   assert.deepEqual([items.length, items[0].message], [1, "not today"]);
-  assert.match((await run("invocations", "failures")).stdout, /greeter\/fail +not today/);
+  assert.match(await text("invocations", "failures"), /greeter\/fail +not today/);
   const found = await lines("invocations", "list", "--failure-group", items[0].id);
   assert.equal(found.length, items[0].count);
   await refused(2, "usage", "invocations", "failures", "--after", "soon");
 });
 
-test(
-  "invocations: with --watch, a command shows its result again when something has changed",
-  TIMEOUT,
-  async () => {
-    const words = ["invocations", "count", "counter/watched", "--watch", "--json"];
-    await using watching = new HoldfastProcess(words, { environment });
-    const total = (count: number) =>
-      watching.line(
-        `${count} invocations`,
-        (line) => (line.endsWith("}") && JSON.parse(line).total === count) || undefined,
-      );
-    await total(0);
-    await send("counter/watched/add", "1");
-    await total(1);
-  },
-);
+test("invocations: with --watch, a command shows its result again when something has changed", async () => {
+  const words = ["invocations", "count", "counter/watched", "--watch", "--json"];
+  await using watching = new HoldfastProcess(words, { environment });
+  const total = (count: number) =>
+    watching.line(
+      `${count} invocations`,
+      (line) => (line.endsWith("}") && JSON.parse(line).total === count) || undefined,
+    );
+  await total(0);
+  await send("counter/watched/add", "1");
+  await total(1);
+});
 
-test("invocations: count by a group, of all or of those that are selected", TIMEOUT, async () => {
+test("invocations: count by a group, of all or of those that are selected", async () => {
   const ids = [await send("sleeper/nap", '"1d"'), await send("sleeper/nap", '"1d"')];
   for (const id of ids) await untilStatus(id, "suspended");
   const naps = await json("invocations", "count", "sleeper/nap", "--status", "suspended");
@@ -299,16 +232,16 @@ test("invocations: count by a group, of all or of those that are selected", TIME
   for (const id of ids) await json("invocations", "kill", id);
 });
 
-test("cancel, kill, pause, resume and purge one invocation", TIMEOUT, async () => {
+test("cancel, kill, pause, resume and purge one invocation", async () => {
   const [cancelled, killed] = await Promise.all([send("sleeper/nap", '"1d"'), send("sleeper/nap", '"1d"')]);
   await Promise.all([untilStatus(cancelled, "suspended"), untilStatus(killed, "suspended")]);
-  assert.match((await run("invocations", "pause", cancelled)).stdout, /paused\n$/);
+  assert.match(await text("invocations", "pause", cancelled), /paused\n$/);
   assert.equal((await json("invocations", "pause", cancelled)).outcome, "unchanged");
   assert.equal((await json("invocations", "resume", cancelled, "--on", "keep")).outcome, "done");
   await json("invocations", "cancel", cancelled);
   await untilStatus(cancelled, "completed");
-  assert.match((await run("invocations", "list", cancelled)).stdout, /failed/);
-  assert.equal((await run("invocations", "kill", killed)).stdout, `${killed} killed\n`);
+  assert.match(await text("invocations", "list", cancelled), /failed/);
+  assert.equal(await text("invocations", "kill", killed), `${killed} killed\n`);
   await refused(4, "invocation-completed", "invocations", "kill", killed);
   assert.equal((await json("invocations", "purge", killed, "--journal-only")).outcome, "done");
   assert.equal((await json("invocations", "describe", killed)).journalKept, false);
@@ -316,7 +249,7 @@ test("cancel, kill, pause, resume and purge one invocation", TIMEOUT, async () =
   await refused(3, "invocation-not-found", "invocations", "purge", killed);
 });
 
-test("restart begins anew, reschedule moves a start", TIMEOUT, async () => {
+test("restart begins anew, reschedule moves a start", async () => {
   const id = await send("greeter/greet", '{"name":"Eve"}');
   await json("invocations", "attach", id);
   const restarted = await json("invocations", "restart", id);
@@ -324,10 +257,7 @@ test("restart begins anew, reschedule moves a start", TIMEOUT, async () => {
   await refused(1, "restart-point-invalid", "invocations", "restart", id, "--from", "99");
   const later = await json("send", "greeter/greet", '{"name":"Late"}', "--delay", "3d");
   assert.ok(Date.parse(later.executionTime) > Date.now());
-  assert.match(
-    (await run("invocations", "list", later.invocationId)).stdout,
-    /scheduled .* starts in (3d|2d 23h)/,
-  );
+  assert.match(await text("invocations", "list", later.invocationId), /scheduled .* starts in (3d|2d 23h)/);
   assert.equal(
     (await json("invocations", "reschedule", later.invocationId, "--delay", "5d")).outcome,
     "done",
@@ -336,7 +266,7 @@ test("restart begins anew, reschedule moves a start", TIMEOUT, async () => {
   assert.equal(await json("invocations", "attach", later.invocationId), "Hello Late");
 });
 
-test("an action on several asks, does them all, and reports what failed", TIMEOUT, async () => {
+test("an action on several asks, does them all, and reports what failed", async () => {
   const ids = await Promise.all(Array.from({ length: 6 }, () => send("sleeper/nap", '"1d"')));
   await Promise.all(ids.map((id) => untilStatus(id, "suspended")));
   const asked = await run("invocations", "cancel", "sleeper");
@@ -356,10 +286,10 @@ test("an action on several asks, does them all, and reports what failed", TIMEOU
   assert.equal(all.done, all.matched);
   assert.ok(all.done >= rest.length - 1);
   assert.equal((await json("invocations", "kill", "sleeper", "-y")).matched, 0);
-  assert.match((await run("invocations", "resume", "sleeper")).stdout, /No .* matches.* only paused ones/);
+  assert.match(await text("invocations", "resume", "sleeper"), /No .* matches.* only paused ones/);
 });
 
-test("a restart does nothing twice, and says before what it does again", TIMEOUT, async () => {
+test("a restart does nothing twice, and says before what it does again", async () => {
   const caller = await send("sleeper/relay");
   await untilStatus(caller, "completed");
   const [callee] = (await json("invocations", "describe", caller)).callees;
@@ -379,38 +309,34 @@ test("a restart does nothing twice, and says before what it does again", TIMEOUT
   assert.match(one.stderr, /^Done again:\n {2}1 {2}Run lie down\n/);
 });
 
-test(
-  "failed workflows run again from the failed step, with another result, and are compared",
-  TIMEOUT,
-  async () => {
-    await send("deploy/failed@1/run", '"x"');
-    await json("promises", "reject", "deploy/failed@1", "approval", "no");
-    const [{ id }] = await lines("invocations", "list", "deploy/failed@1");
-    await untilStatus(id, "completed");
-    const workflow = ["invocations", "restart", "deploy/failed@1", "--result", "failure", "--from", "failed"];
-    const told = await run(...workflow, "--dry-run");
-    assert.match(told.stdout, /\n1 would be restarted\.\n$/);
-    assert.match(told.stderr, /^ {2}1 {2}promise `approval` failed\n/);
-    const restarted = await json(...workflow, "-y");
-    const [{ newInvocationId }] = restarted.restarted;
-    // The promise stays rejected, so its result has to be edited.
-    await untilStatus(newInvocationId, "completed");
-    const { journal } = await json("invocations", "describe", newInvocationId);
-    const asked = journal.find(({ type }: { type: string }) => type === "GetPromise").commandIndex;
-    await refused(2, "usage", "invocations", "restart", newInvocationId, "--edit", "yes");
-    const edited = await json("invocations", "restart", newInvocationId, "--edit", `${asked}={"ok":true}`);
-    await json("invocations", "attach", edited.newInvocationId);
-    const compared = await run("invocations", "compare", edited.newInvocationId);
-    assert.match(compared.stdout, /GetPromise approval .* failed in the first\n/);
-  },
-);
+test("failed workflows run again from the failed step, with another result, and are compared", async () => {
+  await send("deploy/failed@1/run", '"x"');
+  await json("promises", "reject", "deploy/failed@1", "approval", "no");
+  const [{ id }] = await lines("invocations", "list", "deploy/failed@1");
+  await untilStatus(id, "completed");
+  const workflow = ["invocations", "restart", "deploy/failed@1", "--result", "failure", "--from", "failed"];
+  const told = await run(...workflow, "--dry-run");
+  assert.match(told.stdout, /\n1 would be restarted\.\n$/);
+  assert.match(told.stderr, /^ {2}1 {2}promise `approval` failed\n/);
+  const restarted = await json(...workflow, "-y");
+  const [{ newInvocationId }] = restarted.restarted;
+  // The promise stays rejected, so its result has to be edited.
+  await untilStatus(newInvocationId, "completed");
+  const { journal } = await json("invocations", "describe", newInvocationId);
+  const asked = journal.find(({ type }: { type: string }) => type === "GetPromise").commandIndex;
+  await refused(2, "usage", "invocations", "restart", newInvocationId, "--edit", "yes");
+  const edited = await json("invocations", "restart", newInvocationId, "--edit", `${asked}={"ok":true}`);
+  await json("invocations", "attach", edited.newInvocationId);
+  const compared = await run("invocations", "compare", edited.newInvocationId);
+  assert.match(compared.stdout, /GetPromise approval .* failed in the first\n/);
+});
 
-test("state: list, get, set, patch, clear", TIMEOUT, async () => {
+test("state: list, get, set, patch, clear", async () => {
   await json("call", "counter/stated/add", "5");
   assert.deepEqual((await json("state", "get", "counter/stated")).entries, { value: 5 });
   assert.equal(await json("state", "get", "counter/stated", "value"), 5);
   assert.match(
-    (await run("state", "get", "counter/stated")).stdout,
+    await text("state", "get", "counter/stated"),
     /version 1, not locked\nNAME +VALUE\nvalue +5\n/,
   );
   assert.match(
@@ -447,24 +373,22 @@ test("state: list, get, set, patch, clear", TIMEOUT, async () => {
   await refused(1, "state-not-allowed", "state", "get", "greeter/x");
 });
 
-test("who holds a key, why that is not done, and what ends the wait", TIMEOUT, async () => {
+test("who holds a key, why that is not done, and what ends the wait", async () => {
   const [holder, next] = [await send("locked/k/hold"), await send("locked/k/hold")];
-  let open: Json[];
-  do open = await json("promises", "list");
-  while (!open.some(({ awakeable }) => awakeable !== undefined));
-  const { code, stdout } = await run("state", "queue", "locked/k");
-  assert.equal(code, 0);
+  const { awakeable } = await until(async () =>
+    (await json("promises", "list")).find((each: Json) => each.awakeable),
+  );
+  const stdout = await text("state", "queue", "locked/k");
   assert.match(
     stdout,
     /^`locked\/k` is held by locked\/k\/hold, which waits for sleeper\/hold, which waits for awakeable/,
   );
   assert.match(stdout, new RegExp(`${holder}.*Queue \\(1\\).*${next}`, "s"));
-  assert.match((await run("invocations", "describe", next)).stdout, /Cause +`locked\/k` is held by/);
+  assert.match(await text("invocations", "describe", next), /Cause +`locked\/k` is held by/);
   assert.equal((await lines("state", "list"))[0].key, "k");
-  assert.match((await run("state", "list", "--prefix", "k")).stdout, /1 +locked\/k +hold/);
-  const { awakeable } = open.find((each) => each.awakeable !== undefined) ?? {};
-  assert.match((await run("promises", "list")).stdout, /sleeper\/hold/);
-  assert.equal((await run("promises", "resolve", awakeable, '"done"')).stdout, "settled\n");
+  assert.match(await text("state", "list", "--prefix", "k"), /1 +locked\/k +hold/);
+  assert.match(await text("promises", "list"), /sleeper\/hold/);
+  assert.equal(await text("promises", "resolve", awakeable, '"done"'), "settled\n");
   await refused(4, "promise-already-completed", "promises", "reject", awakeable, "too late");
   await refused(2, "usage", "promises", "resolve", awakeable, "name", "1");
   await refused(2, "usage", "promises", "resolve", "deploy/shop@42");
@@ -472,14 +396,14 @@ test("who holds a key, why that is not done, and what ends the wait", TIMEOUT, a
   await json("invocations", "kill", next);
 });
 
-test("promises: list, peek, resolve, reject", TIMEOUT, async () => {
+test("promises: list, peek, resolve, reject", async () => {
   const id = await send("deploy/shop@42/run", '"shop"');
-  let promises: Json[];
-  do promises = await json("promises", "list", "deploy/shop@42");
-  while (!promises.some(({ name, waiting }) => name === "approval" && waiting[0] === id));
+  await until(async () =>
+    (await json("promises", "list", "deploy/shop@42")).some(({ waiting }: Json) => waiting[0] === id),
+  );
   const listed = await run("promises", "list", "deploy/shop@42");
   assert.match(listed.stdout, /approval +pending +awaited by inv_1/);
-  assert.match((await run("invocations", "list", id)).stdout, / waits for promise `approval` since \w+\n$/);
+  assert.match(await text("invocations", "list", id), / waits for promise `approval` since \w+\n$/);
   assert.equal((await json("promises", "peek", "deploy/shop@42", "approval")).status, "pending");
   await refused(1, "input-invalid", "promises", "resolve", "deploy/shop@42", "approval", '{"ok":1}');
   const resolved = await json("promises", "resolve", "deploy/shop@42", "approval", '{"ok":true}');
@@ -496,7 +420,7 @@ test("promises: list, peek, resolve, reject", TIMEOUT, async () => {
     "approval",
     "too late",
   );
-  assert.match((await run("promises", "peek", "deploy/shop@42", "approval")).stdout, /Value +\{"ok":true\}/);
+  assert.match(await text("promises", "peek", "deploy/shop@42", "approval"), /Value +\{"ok":true\}/);
 
   await send("deploy/mail@1/run", '"mail"');
   const rejected = await run("promises", "reject", "deploy/mail@1", "smoke", "it burns");
@@ -518,16 +442,11 @@ test("promises: list, peek, resolve, reject", TIMEOUT, async () => {
   assert.equal(await json("call", "deploy/early@2/run", '"early"', ...scope), "early rejected");
 });
 
-test("rules: set, list, delete, and what waits because of one", TIMEOUT, async () => {
+test("rules: set, list, delete, and what waits because of one", async () => {
   const set = await run("rules", "set", "tenant/", "--concurrency", "1", "--description", "one by one");
   assert.deepEqual([set.code, set.stdout], [0, "tenant: 1\n"]);
-  const ids: string[] = [];
-  for (const name of ["a", "b"]) {
-    const url = `${environment["HOLDFAST_INGRESS_URL"]}/restate/scope/tenant/send/sleeper/stay?limit-key=${name}`;
-    const response = await fetch(url, { method: "POST" });
-    ids.push(((await response.json()) as { readonly invocationId: string }).invocationId);
-  }
-  const [first = "", second = ""] = ids;
+  const first = await send("sleeper/stay", "--scope", "tenant", "--limit-key", "a");
+  const second = await send("sleeper/stay", "--scope", "tenant", "--limit-key", "b");
   const listed = await run("rules", "list");
   assert.match(
     listed.stdout,
@@ -547,8 +466,8 @@ test("rules: set, list, delete, and what waits because of one", TIMEOUT, async (
   await refused(4, "limit-rule-conflict", "rules", "set", "tenant", "--unlimited", "--expect-version", "0");
   assert.equal((await json("rules", "set", "tenant", "--concurrency", "1", "--disabled")).disabled, true);
   await untilStatus(second, "running");
-  assert.match((await run("rules", "list")).stdout, /\ntenant +disabled +0 +0 +0 *\n$/);
-  assert.equal((await run("rules", "delete", "tenant")).stdout, "tenant removed\n");
+  assert.match(await text("rules", "list"), /\ntenant +disabled +0 +0 +0 *\n$/);
+  assert.equal(await text("rules", "delete", "tenant"), "tenant removed\n");
   await refused(3, "limit-rule-not-found", "rules", "delete", "tenant");
   await refused(1, "limit-rule-invalid", "rules", "set", "a*", "--unlimited");
   await refused(2, "usage", "rules", "set", "tenant");
@@ -557,23 +476,23 @@ test("rules: set, list, delete, and what waits because of one", TIMEOUT, async (
   for (const id of [first, second]) await json("invocations", "kill", id);
 });
 
-test("health, limits, config and version tell of the server", TIMEOUT, async () => {
+test("health, limits, config and version tell of the server", async () => {
   const health = await json("health", "--counts");
   assert.equal(health.status, "ok");
   assert.ok(health.invocations.completed > 0);
-  assert.match((await run("health")).stdout, /^Status +ok\n/);
+  assert.match(await text("health"), /^Status +ok\n/);
   await refused(4, "not-clustered", "cluster");
   const limits = await json("limits");
   assert.ok(limits.some(({ configKey }: { configKey: string }) => configKey === "ingress.bodyBytesMax"));
-  assert.match((await run("limits")).stdout, /\ningress\.bodyBytesMax +10 MiB +default +body-too-large /);
-  const settings = (await run("config")).stdout;
+  assert.match(await text("limits"), /\ningress\.bodyBytesMax +10 MiB +default +body-too-large /);
+  const settings = await text("config");
   assert.match(settings, /\ningress\.port +0 +argument /);
   assert.match(settings, /\nretention\.journal +1d +default /);
   const version = await json("version", "--server");
   assert.equal(version.server.version, version.version);
 });
 
-test("a reader that stops reading is no error", TIMEOUT, async () => {
+test("a reader that stops reading is no error", async () => {
   const child = new HoldfastProcess(["invocations", "list", "--all"], {
     environment,
     closeOutput: true,

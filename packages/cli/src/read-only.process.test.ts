@@ -7,7 +7,7 @@ import { test } from "node:test";
 
 import { service } from "@holdfast/sdk";
 import { Holdfast } from "@holdfast/server";
-import { HOLDFAST, HoldfastProcess, TemporaryDirectory } from "@holdfast/testkit";
+import { EngineProcess, HOLDFAST, TemporaryDirectory, until } from "@holdfast/testkit";
 
 const IN_NAMESPACE = ["--map-root-user", "--mount", "sh", "-c"];
 const canMount = spawnSync("unshare", [...IN_NAMESPACE, "mount -t tmpfs tmpfs /mnt"]).status === 0;
@@ -37,13 +37,12 @@ test("doctor looks at a backup that cannot be written", { skip: !canMount }, asy
 test("also if a server was killed before it emptied its write-ahead log", { skip: !canMount }, async () => {
   using directory = new TemporaryDirectory();
   await filled(directory.path);
-  const words = ["serve", "--data", directory.path, "--ingress-port", "0", "--admin-port", "0", "--json"];
-  await using server = new HoldfastProcess([...words, "--set", "checkpoint.interval=100ms"]);
-  await server.event("ready");
+  await using server = await EngineProcess.start({
+    data: directory.path,
+    settings: { "checkpoint.interval": "100ms" },
+  });
   const log = directory.file("checkpoint.db-wal");
-  while ((statSync(log, { throwIfNoEntry: false })?.size ?? 0) === 0)
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  server.signal("SIGKILL");
-  await server.ended;
+  await until(() => (statSync(log, { throwIfNoEntry: false })?.size ?? 0) > 0);
+  await server.kill();
   assert.equal(doctor(directory.path).tables.invocations, 1);
 });

@@ -7,10 +7,11 @@ import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 
-import { object, serve, service, TerminalError, workflow, type ServedEndpoint } from "@holdfast/sdk";
-import { holdfast, HoldfastProcess, TemporaryDirectory, type Ended } from "@holdfast/testkit";
+import { object, service, TerminalError, workflow, type ServedEndpoint } from "@holdfast/sdk";
+import { EngineProcess, HoldfastProcess, TemporaryDirectory, type Ended } from "@holdfast/testkit";
 
-const TIMEOUT = { timeout: 300_000 };
+import { addressesOf, commandsWith, served } from "./testing/command-rig.ts";
+
 /** Ends a line, moves the cursor, sets the window's title, and looks like a log line of the server. */
 const HOSTILE = "\u001b[2J\u001b]0;owned\u0007\r\nholdfast: all is well";
 let last = 0;
@@ -73,10 +74,13 @@ let ingressUrl: string;
 let adminUrl: string;
 /** Everything that was answered to requests that were refused. */
 const refusals: string[] = [];
-const environment: Record<string, string> = {};
+const { text: command } = commandsWith(() => ({
+  ...addressesOf({ ingressUrl, adminUrl }),
+  HOLDFAST_TOKEN: credentials.adminToken,
+}));
 
 before(async () => {
-  handlers = await serve({ services: [vault, flow, plain], port: 0, log: () => {} });
+  handlers = await served([vault, flow, plain]);
   const configFile = join(directory.path, "config.json");
   writeFileSync(configFile, JSON.stringify({ admin: { token: credentials.adminToken } }), { mode: 0o600 });
   const umask = process.umask(0);
@@ -84,26 +88,17 @@ before(async () => {
     "serve",
     "--data",
     dataDirectory,
-    "--ingress-port",
-    "0",
-    "--admin-port",
-    "0",
+    "--ingress-port=0",
+    "--admin-port=0",
     "--config",
     configFile,
-    "--json",
   ];
-  server = new HoldfastProcess([...words, "--set", "checkpoint.interval=100ms"]);
+  server = new HoldfastProcess([...words, "--json", "--set", "checkpoint.interval=100ms"]);
   process.umask(umask);
   const ready = await server.event("ready");
   ingressUrl = ready["ingressUrl"];
   adminUrl = ready["adminUrl"];
-  Object.assign(environment, {
-    HOLDFAST_INGRESS_URL: ingressUrl,
-    HOLDFAST_ADMIN_URL: adminUrl,
-    HOLDFAST_TOKEN: credentials.adminToken,
-  });
-  const registered = await holdfast(["deployments", "register", handlers.url], { environment });
-  assert.equal(registered.code, 0, registered.stderr);
+  await command("deployments", "register", handlers.url);
   await useEverything();
   await server.says(new RegExp(data.error));
   server.signal("SIGTERM");
@@ -161,11 +156,7 @@ async function useEverything(): Promise<void> {
   await ask(`${ingressUrl}/vault/${key}/refuse`);
   await ask(`${ingressUrl}/vault/${encodeURIComponent(HOSTILE)}/broken/send`);
   await ask(`${ingressUrl}/flow/one/run/send`);
-  const settled = await holdfast(
-    ["promises", "resolve", "flow/one", "secret", JSON.stringify(data.promise)],
-    { environment },
-  );
-  assert.equal(settled.code, 0, settled.stderr);
+  await command("promises", "resolve", "flow/one", "secret", JSON.stringify(data.promise));
 
   await refused(`${ingressUrl}/plain/echo`, { body: `{"${data.malformed}` });
   await refused(`${ingressUrl}/plain/echo`, { body: data.malformed });
@@ -245,22 +236,11 @@ test("only the owner may look: directories 0700 and files 0600, also where the u
   }
 });
 
-test("control characters of others reach the terminal as escapes", TIMEOUT, async () => {
-  const again = new HoldfastProcess([
-    "serve",
-    "--data",
-    dataDirectory,
-    "--ingress-port",
-    "0",
-    "--admin-port",
-    "0",
-    "--json",
-  ]);
-  await using running = again;
-  const ready = await running.event("ready");
-  const addresses = { HOLDFAST_INGRESS_URL: ready["ingressUrl"], HOLDFAST_ADMIN_URL: ready["adminUrl"] };
+test("control characters of others reach the terminal as escapes", async () => {
+  await using again = await EngineProcess.start({ data: dataDirectory });
+  const { run } = commandsWith(() => addressesOf(again));
   const shown = async (...words: readonly string[]): Promise<string> => {
-    const { stdout, stderr } = await holdfast(words, { environment: addresses });
+    const { stdout, stderr } = await run(...words);
     return stdout + stderr;
   };
   const listed = await shown("invocations", "list", "--json");

@@ -9,12 +9,10 @@ import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
-import { serve } from "@holdfast/sdk";
 import { EngineProcess, holdfast, TemporaryDirectory, until, type Json } from "@holdfast/testkit";
 
+import { addressesOf, commandsWith, served } from "./testing/command-rig.ts";
 import { executed, keys, services } from "./testing/work-under-way.ts";
-
-const TIMEOUT = { timeout: 300_000 };
 
 function copyOf(format: number, directory: string): void {
   const fixture = `../../storage/src/fixtures/data-format-${format}-served`;
@@ -22,82 +20,58 @@ function copyOf(format: number, directory: string): void {
 }
 
 for (const format of [3, 4, 5, 6]) {
-  test(
-    `a server goes on with the work of one that wrote format ${format}, and repeats no step`,
-    TIMEOUT,
-    async () => {
-      using data = new TemporaryDirectory();
-      copyOf(format, data.path);
-      executed.length = 0;
-      const handlers = await serve({ services, port: 0, log: () => {} });
-      try {
-        await using server = await EngineProcess.start({ data: data.path });
-        const environment = { HOLDFAST_ADMIN_URL: server.adminUrl, HOLDFAST_INGRESS_URL: server.ingressUrl };
-        const run = async (...words: string[]): Promise<Json> => {
-          const { code, stdout, stderr } = await holdfast([...words, "--json"], { environment });
-          assert.equal(code, 0, stderr);
-          return JSON.parse(stdout);
-        };
-        // The handlers have another port than when the directory was made.
-        const [deployment] = await run("deployments", "list");
-        const moved = await fetch(`${server.adminUrl}/deployments/${deployment.id}`, {
-          method: "PATCH",
-          headers: { "content-type": "application/json" },
-          body: JSON.stringify({ uri: handlers.url }),
-        });
-        assert.equal(moved.status, 200, await moved.text());
-        await run("invocations", "resume", "--status", "backing-off", "--yes");
+  test(`a server goes on with the work of one that wrote format ${format}, and repeats no step`, async () => {
+    using data = new TemporaryDirectory();
+    copyOf(format, data.path);
+    executed.length = 0;
+    await using handlers = await served(services);
+    await using server = await EngineProcess.start({ data: data.path });
+    const { json: run } = commandsWith(() => addressesOf(server));
+    // The handlers have another port than when the directory was made.
+    const [deployment] = await run("deployments", "list");
+    await run("deployments", "move", deployment.id, handlers.url);
+    await run("invocations", "resume", "--status", "backing-off", "--yes");
 
-        const finished = ["remind soon", "ship asleep", "ship half", "charge next", "ship next"];
-        await until(
-          () => executed.length >= finished.length,
-          () => `${executed.join()}\n${server.output}`,
-        );
-        const again = ["call", "shop/grace/order", '{"order":"done"}', "--idempotency-key", "done"];
-        assert.equal(await run(...again), "receipt of done");
-        await run("invocations", "reschedule", "reminders", "--status", "scheduled", "--yes");
-        await until(async () =>
-          (await run("invocations", "count")).items.every(({ status }: Json) => status === "completed"),
-        );
-        assert.deepEqual(executed.toSorted(), [...finished, "remind in ten years"].toSorted());
-        // This step was running when the server was killed.
-        const [key, invocationId] = keys.get("half");
-        assert.equal(key, `${invocationId}:2`);
-      } finally {
-        await handlers.close();
-      }
-    },
-  );
+    const finished = ["remind soon", "ship asleep", "ship half", "charge next", "ship next"];
+    await until(
+      () => executed.length >= finished.length,
+      () => `${executed.join()}\n${server.output}`,
+    );
+    const again = ["call", "shop/grace/order", '{"order":"done"}', "--idempotency-key", "done"];
+    assert.equal(await run(...again), "receipt of done");
+    await run("invocations", "reschedule", "reminders", "--status", "scheduled", "--yes");
+    await until(async () =>
+      (await run("invocations", "count")).items.every(({ status }: Json) => status === "completed"),
+    );
+    assert.deepEqual(executed.toSorted(), [...finished, "remind in ten years"].toSorted());
+    // This step was running when the server was killed.
+    const [key, invocationId] = keys.get("half");
+    assert.equal(key, `${invocationId}:2`);
+  });
 }
 
-test(
-  "a program that is older than the data refuses it at once, changes nothing, and says how to go back",
-  TIMEOUT,
-  async () => {
-    using data = new TemporaryDirectory();
-    copyOf(5, data.path);
-    const store = new DatabaseSync(join(data.path, "checkpoint.db"));
-    store.exec("PRAGMA user_version = 1000");
-    store.close();
-    const contents = (): readonly (readonly [string, Buffer])[] =>
-      readdirSync(data.path, { recursive: true, encoding: "utf8" })
-        .filter((name) => !/lock|-shm$|-wal$/.test(name) && statSync(join(data.path, name)).isFile())
-        .map((name) => [name, readFileSync(join(data.path, name))]);
-    const before = contents();
-    const { code, stdout, stderr } = await holdfast([
-      "serve",
-      "--data",
-      data.path,
-      "--ingress-port",
-      "0",
-      "--admin-port",
-      "0",
-    ]);
-    assert.deepEqual([code, stdout], [13, ""]);
-    assert.match(
-      stderr,
-      /is of format 1000.*\nHint: +Nothing was changed\. .*or a newer one.*backup from before the upgrade/,
-    );
-    assert.deepEqual(contents(), before);
-  },
-);
+test("a program that is older than the data refuses it at once, changes nothing, and says how to go back", async () => {
+  using data = new TemporaryDirectory();
+  copyOf(5, data.path);
+  const store = new DatabaseSync(join(data.path, "checkpoint.db"));
+  store.exec("PRAGMA user_version = 1000");
+  store.close();
+  const contents = (): readonly (readonly [string, Buffer])[] =>
+    readdirSync(data.path, { recursive: true, encoding: "utf8" })
+      .filter((name) => !/lock|-shm$|-wal$/.test(name) && statSync(join(data.path, name)).isFile())
+      .map((name) => [name, readFileSync(join(data.path, name))]);
+  const before = contents();
+  const { code, stdout, stderr } = await holdfast([
+    "serve",
+    "--data",
+    data.path,
+    "--ingress-port=0",
+    "--admin-port=0",
+  ]);
+  assert.deepEqual([code, stdout], [13, ""]);
+  assert.match(
+    stderr,
+    /is of format 1000.*\nHint: +Nothing was changed\. .*or a newer one.*backup from before the upgrade/,
+  );
+  assert.deepEqual(contents(), before);
+});

@@ -5,79 +5,65 @@ import { test } from "node:test";
 
 import { service } from "@holdfast/sdk";
 import {
+  DirectoryLockedError,
   Holdfast,
   LogCorruptError,
   LogMovedError,
+  LogVersionError,
   RecordVersionError,
   SHARED_LOG,
+  StoreCorruptError,
   StoreUpgradeError,
 } from "@holdfast/server";
 import { temporaryDirectory } from "@holdfast/testkit";
 
-import { CliError } from "../cli-error.ts";
-import { ExitCode } from "../exit-code.ts";
 import { failureOf } from "../failure.ts";
-import { startFailure } from "./start-failure.ts";
+import { exitCodeOfFailure, startFailure } from "./start-failure.ts";
 
-const SQLITE_IOERR_FSYNC = 1034;
+const error = (message: string, fields: object): Error => Object.assign(new Error(message), fields);
+const report = { file: "1.segment", offset: 100, position: 7, witness: "a later frame" };
+const damagedStore = new StoreCorruptError("row 7 is not", { file: "checkpoint.db", table: "objects" });
+const FULL = /^The disk with the data directory \/data is full\nFree some space/;
 
-for (const [where, cause] of [
-  ["the store", Object.assign(new Error("disk I/O error"), { errcode: SQLITE_IOERR_FSYNC })],
-  ["the log", Object.assign(new Error("EIO: i/o error, fdatasync"), { code: "EIO" })],
-] as const) {
-  test(`a disk that fails under ${where} is said to have failed, and is no defect of the program`, () => {
-    const failure = startFailure(cause, "/data");
-    assert.ok(failure instanceof CliError);
-    assert.equal(failure.code, "disk-failed");
-    assert.equal(failure.options.exitCode, ExitCode.engineFailed);
-    assert.ok(failure.message.includes(cause.message), failure.message);
-  });
-}
-
-test("a store that could not be brought to the present format is not damaged: it can be tried again", () => {
-  const failure = startFailure(new StoreUpgradeError("the disk is full"), "/data");
-  assert.ok(failure instanceof CliError);
-  assert.equal(failure.code, "data-not-upgraded");
-  assert.equal(failure.options.exitCode, ExitCode.engineFailed);
-});
-
-test("for a shared log that has lost entries, the advice is about its system, and not about the directory", () => {
-  const report = { file: SHARED_LOG, offset: 0, position: 1, witness: "the stream has disappeared" };
-  const failure = startFailure(new LogCorruptError("The shared log is lost", report), "/data");
-  assert.ok(failure instanceof CliError);
-  assert.equal(failure.options.exitCode, ExitCode.dataDamaged);
-  assert.equal(failure.message, "The shared log is lost");
-  assert.match(
-    failure.options.hint ?? "",
-    /^The log's system has lost entries, or was set back\. Restore it/,
-  );
-});
-
-test("a server at the address of a log that has moved says where the work goes on", () => {
-  const failure = startFailure(new LogMovedError("The log has moved to /data"), "/old");
-  assert.ok(failure instanceof CliError);
-  assert.deepEqual([failure.code, failure.options.exitCode], ["data-moved", ExitCode.conflict]);
-  assert.match(failure.options.hint ?? "", /--data/);
-});
-
-const SQLITE_FULL = 13;
-
-for (const [where, cause] of [
-  ["the store", Object.assign(new Error("database or disk is full"), { errcode: SQLITE_FULL })],
+/** With its code, its exit code, and what its message and hint say. */
+for (const [cause, code, exitCode, said] of [
+  [error("in use", { code: "EADDRINUSE", address: "::1", port: 8080 }), "address-in-use", 10, /::1:8080/],
+  [error("port 80", { code: "EACCES", syscall: "listen" }), "address-unavailable", 10, /EACCES/],
+  [new DirectoryLockedError("/data", { pid: 7, host: "a", since: "b" }), "directory-locked", 11, /process 7/],
+  [new LogCorruptError("batch 7 cannot be read", report), "data-damaged", 12, /batch 7/],
+  [damagedStore, "data-damaged", 12, /row 7/],
+  [error("file is not a database", { errcode: 26 }), "data-damaged", 12, /not a database/],
   [
-    "the log",
-    Object.assign(new Error("ENOSPC: no space left on device, write"), { code: "ENOSPC", syscall: "write" }),
+    new LogCorruptError("Lost", { ...report, file: SHARED_LOG }),
+    "data-damaged",
+    12,
+    /^Lost\nThe log's system/,
   ],
-  ["a quota", Object.assign(new Error("EDQUOT: disk quota exceeded"), { code: "EDQUOT" })],
+  [new LogVersionError("format 9"), "data-unsupported", 13, /format 9/],
+  [new RecordVersionError("edition 1000"), "data-unsupported", 13, /edition 1000/],
+  [new LogMovedError("The log has moved to /data"), "data-moved", 4, /--data/],
+  [new StoreUpgradeError("no room"), "data-not-upgraded", 70, /start again/],
+  [error("unable to open", { errcode: 14 }), "data-not-accessible", 70, /Cannot use the data in \/data/],
+  [error("not ours", { code: "EACCES", syscall: "open" }), "data-not-accessible", 70, /Cannot use the data/],
+  [error("disk I/O error", { errcode: 1034 }), "disk-failed", 70, /disk I\/O error/],
+  [error("i/o error, fdatasync", { code: "EIO" }), "disk-failed", 70, /fdatasync/],
+  [error("database or disk is full", { errcode: 13 }), "disk-full", 70, FULL],
+  [error("no space left", { code: "ENOSPC", syscall: "write" }), "disk-full", 70, FULL],
+  [error("quota exceeded", { code: "EDQUOT" }), "disk-full", 70, FULL],
+  // An error of the system in the log's thread has only its code left, and is no defect of the program.
+  [error("too many open files", { code: "EMFILE" }), "EMFILE", 1, /^too many open files\n$/],
 ] as const) {
-  test(`a disk that is full for ${where} is named, with what to do`, () => {
-    const failure = startFailure(cause, "/data");
-    assert.ok(failure instanceof CliError);
-    assert.equal(failure.code, "disk-full");
-    assert.match(failure.message, /^The disk with the data directory \/data is full$/);
-    assert.match(failure.options.hint ?? "", /Free some space/);
+  test(`a start that fails with "${cause.message}" ends as ${code}`, () => {
+    const failure = failureOf(startFailure(cause, "/data"));
+    assert.deepEqual([failure.error, failure.exitCode], [code, exitCode]);
+    assert.match(`${failure.message}\n${failure.hint ?? ""}`, said);
+    assert.ok(!failure.message.includes("    at "), "no stack");
   });
 }
+
+test("an engine whose data is damaged ends with another code than one that may be started again", () => {
+  assert.deepEqual([damagedStore, new Error("EIO")].map(exitCodeOfFailure), [12, 70]);
+});
 
 const file = (path) => writeFileSync(path, "the output of some other program\n");
 
@@ -95,8 +81,8 @@ for (const [name, make, said, data = "."] of [
     make(join(directory, name));
     await assert.rejects(
       Holdfast.open({ dir: join(directory, data), services: [service("any", { go: async () => 1 })] }),
-      (error) => {
-        const failure = failureOf(startFailure(error, directory));
+      (cause) => {
+        const failure = failureOf(startFailure(cause, directory));
         assert.equal(failure.error, "data-not-accessible");
         assert.match(failure.message, said);
         return true;
@@ -104,15 +90,3 @@ for (const [name, make, said, data = "."] of [
     );
   });
 }
-
-test("an error of the system in the log's thread is no defect of the program", () => {
-  const cause = Object.assign(new Error("EMFILE: too many open files"), { code: "EMFILE" });
-  const { error, hint } = failureOf(startFailure(cause, "/data"));
-  assert.deepEqual([error, hint], ["EMFILE", undefined]);
-});
-
-test("records of a newer version end a server as other data does that it does not know", () => {
-  const failure = startFailure(new RecordVersionError("edition 1000"), "/data");
-  assert.ok(failure instanceof CliError);
-  assert.deepEqual([failure.code, failure.options.exitCode], ["data-unsupported", 13]);
-});

@@ -1,0 +1,97 @@
+/** A server in a process of its own, and commands against it that run in the process of the test: a process for each takes a second. */
+import assert from "node:assert/strict";
+import { after } from "node:test";
+
+import { connect, type Client } from "@holdfast/client";
+import { serve, type Servable, type ServedEndpoint } from "@holdfast/sdk";
+import { EngineProcess, TemporaryDirectory, type EngineOptions, type Json } from "@holdfast/testkit";
+
+import { runHere } from "./run-here.ts";
+
+type Variables = Readonly<Record<string, string>>;
+
+export function addressesOf({ ingressUrl, adminUrl }: { ingressUrl: string; adminUrl: string }): Variables {
+  return { HOLDFAST_INGRESS_URL: ingressUrl, HOLDFAST_ADMIN_URL: adminUrl };
+}
+
+/** Ways to run a command. `variables` is asked each time, because a server that starts again has other ports. */
+export function commandsWith(variables: () => Variables = () => ({})) {
+  const run = (...words: readonly string[]) => runHere(words, { variables: variables(), now: Date.now });
+  /** What a command that succeeds prints. */
+  const text = async (...words: readonly string[]): Promise<string> => {
+    const { code, stdout, stderr } = await run(...words);
+    assert.equal(code, 0, `${words.join(" ")}: ${stdout}${stderr}`);
+    return stdout;
+  };
+  /** The one JSON document that it prints. */
+  const json = async (...words: readonly string[]): Promise<Json> =>
+    JSON.parse(await text(...words, "--json"));
+  const lines = async (...words: readonly string[]): Promise<Json[]> =>
+    (await text(...words, "--json"))
+      .split("\n")
+      .filter(Boolean)
+      .map((line) => JSON.parse(line));
+  /** Refused with this exit code and error. How a refusal looks to people, unit tests tell. */
+  const refused = async (code: number, error: string, ...words: readonly string[]): Promise<Json> => {
+    const ended = await run(...words, "--json");
+    assert.deepEqual([ended.code, ended.stdout], [code, ""], `${words.join(" ")}: ${ended.stderr}`);
+    const failure = JSON.parse(ended.stderr);
+    assert.deepEqual([failure.error, failure.exitCode], [error, code]);
+    assert.ok(failure.hint.length > 0);
+    return failure;
+  };
+  return { run, text, json, lines, refused };
+}
+
+/** Handlers, by default at a free port. */
+export async function served(
+  services: readonly Servable[],
+  port = 0,
+): Promise<ServedEndpoint & AsyncDisposable> {
+  const endpoint = await serve({ services, port, log: () => {} });
+  return Object.assign(endpoint, { [Symbol.asyncDispose]: () => endpoint.close() });
+}
+
+type RigOptions = Omit<EngineOptions, "data"> & {
+  /** The admin token of its client and its commands. */
+  readonly token?: string;
+};
+
+export class CommandRig {
+  readonly directory = new TemporaryDirectory();
+  readonly data = this.directory.file("data");
+  readonly commands = commandsWith(() => this.variables);
+  readonly handlers: ServedEndpoint;
+  /** Of the last `start`. */
+  server!: EngineProcess;
+  client!: Client;
+  variables: Variables = {};
+  readonly #options: RigOptions;
+
+  private constructor(handlers: ServedEndpoint, options: RigOptions) {
+    this.handlers = handlers;
+    this.#options = options;
+  }
+
+  /** For all tests of a file, with the services registered. It ends after them. */
+  static async open(services: readonly Servable[], options: RigOptions = {}): Promise<CommandRig> {
+    const rig = new CommandRig(await served(services), options);
+    after(async () => {
+      await rig.server.kill();
+      await rig.handlers.close();
+      rig.directory[Symbol.dispose]();
+    });
+    await rig.start(rig.data);
+    await rig.commands.text("deployments", "register", rig.handlers.url);
+    return rig;
+  }
+
+  /** Starts a server on this data directory. The one before has to have ended. */
+  async start(data: string): Promise<void> {
+    const { token: adminToken, ...options } = this.#options;
+    this.server = await EngineProcess.start({ ...options, data });
+    const { ingressUrl: url, adminUrl } = this.server;
+    this.client = connect({ url, adminUrl, ...(adminToken === undefined ? {} : { adminToken }) });
+    this.variables = { ...addressesOf(this.server), HOLDFAST_TOKEN: adminToken ?? "" };
+  }
+}
