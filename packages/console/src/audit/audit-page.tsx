@@ -3,7 +3,7 @@ import type { AuditEntry, AuditFilter, Page as ListPage } from "@holdfast/client
 import type { JSX } from "preact";
 
 import { Page } from "../frame/page.tsx";
-import { goTo, linkTo } from "../frame/place.ts";
+import { goTo, linkTo, queryText } from "../frame/place.ts";
 import { errorText, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { fieldOf } from "../parts/form-field.ts";
@@ -57,11 +57,6 @@ export function AuditPage({ query }: { readonly query: Readonly<Record<string, s
 function filterOf({ since, ...filter }: AuditQuery, now: number): AuditFilter {
   const ms = PERIODS.find(({ value }) => value === since)?.ms;
   return { ...filter, ...(ms === undefined ? {} : { after: new Date(now - ms).toISOString() }) };
-}
-
-function queryText(filter: Readonly<Record<string, string>>): string {
-  const text = new URLSearchParams(filter).toString();
-  return text === "" ? "" : `?${text}`;
 }
 
 function headingOf(

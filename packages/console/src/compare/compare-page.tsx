@@ -10,9 +10,9 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page } from "../frame/page.tsx";
-import { linkTo } from "../frame/place.ts";
-import { errorText, useSession } from "../frame/session.ts";
+import { Page, unanswered } from "../frame/page.tsx";
+import { linkTo, queryText } from "../frame/place.ts";
+import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { wordsOf } from "../invocations/journal-rows.ts";
 import { FailureText } from "../parts/failure-text.tsx";
@@ -39,12 +39,7 @@ const OFFERED = 20;
 /** The runs before and after it, then others of the same handler, the newest first. */
 function Choice({ id }: { readonly id: string }): JSX.Element {
   const { admin } = useSession();
-  const {
-    value,
-    error,
-    at = 0,
-    isSlow,
-  } = useAnswer(async () => {
+  const answer = useAnswer(async () => {
     const own = await admin.invocations.get(id);
     const { service, handler, restartedFrom, restartedAs } = own;
     const near = [restartedFrom, restartedAs].flatMap((each) => each ?? []);
@@ -53,13 +48,8 @@ function Choice({ id }: { readonly id: string }): JSX.Element {
     const others = items.filter((each) => each.id !== own.id && !near.includes(each.id));
     return { own, offered: [...related.filter((each) => each !== undefined), ...others] };
   }, [id]);
-  if (value === undefined) {
-    return (
-      <Page title="Compare" heading="Compare">
-        <p class="lead">{error === undefined ? isSlow && "Reading…" : errorText(error)}</p>
-      </Page>
-    );
-  }
+  const { value, at = 0 } = answer;
+  if (value === undefined) return unanswered(answer, { title: "Compare", failed: "Compare" });
   const { own, offered } = value;
   return (
     <Page
@@ -69,7 +59,7 @@ function Choice({ id }: { readonly id: string }): JSX.Element {
       }
       same={{
         cli: ["invocations", "list", "--service", own.service, "--handler", own.handler],
-        path: `/invocations?${new URLSearchParams({ service: own.service, handler: own.handler }).toString()}`,
+        path: `/invocations${queryText({ service: own.service, handler: own.handler })}`,
       }}
     >
       <Title of={own} />
@@ -112,26 +102,17 @@ type ComparisonProps = { readonly ids: readonly [string, string]; readonly isWho
 
 function Comparison({ ids, isWhole }: ComparisonProps): JSX.Element {
   const { admin } = useSession();
-  const {
-    value,
-    error,
-    at = 0,
-    isSlow,
-  } = useAnswer(
+  const answer = useAnswer(
     () =>
       Promise.all(
         ids.map(async (id) => admin.invocations.withJournal(await admin.invocations.get(id), ENTRIES_MAX)),
       ),
     [...ids],
   );
+  const { value, at = 0 } = answer;
   const [first, second] = value?.toSorted((a, b) => Date.parse(a.createdAt) - Date.parse(b.createdAt)) ?? [];
-  if (first === undefined || second === undefined) {
-    return (
-      <Page title="Compare" heading="Compare">
-        <p class="lead">{error === undefined ? isSlow && "Reading…" : errorText(error)}</p>
-      </Page>
-    );
-  }
+  if (first === undefined || second === undefined)
+    return unanswered(answer, { title: "Compare", failed: "Compare" });
   const steps = compareRuns(first, second);
   const different = steps.filter(({ differences }) => differences.length > 0);
   const shown = isWhole ? steps : different;

@@ -19,36 +19,28 @@ export function DecisionForm({ decision, workflow, onDone }: DecisionFormProps):
   const { admin } = useSession();
   const { promise, awakeable = "", schema } = decision;
   const value = useValueForm(schema === true ? undefined : schema, "Value");
-  const { isBusy, problem, perform } = useWork();
+  const { isBusy, problem, submitting } = useWork();
   const mayAct = useMay("operator");
 
-  const submit = (event: SubmitEvent): Promise<void> =>
-    perform(async () => {
-      const isRejected = event.submitter?.getAttribute("value") === "reject";
-      const reason = fieldOf(event, "reason");
-      if (isRejected && reason === "") throw new Error("Say why: the handler gets it as an error.");
-      const given = isRejected ? undefined : value.read();
-      if (given === undefined && !isRejected) return;
-      const settling = settlingOf(admin, decision, workflow);
-      try {
-        const isFirst = await (given === undefined ? settling.reject(reason) : settling.resolve(given.value));
-        const done = `${isRejected ? "Rejected" : "Resolved"} ${promise ?? awakeable}.`;
-        onDone(isFirst ? done : "Somebody was faster, and an outcome never changes.");
-      } catch (error) {
-        if (!value.refuse(error)) throw error;
-      }
-    });
+  const submit = submitting(async (event) => {
+    const isRejected = event.submitter?.getAttribute("value") === "reject";
+    const reason = fieldOf(event, "reason");
+    if (isRejected && reason === "") throw new Error("Say why: the handler gets it as an error.");
+    const given = isRejected ? undefined : value.read();
+    if (given === undefined && !isRejected) return;
+    const settling = settlingOf(admin, decision, workflow);
+    try {
+      const isFirst = await (given === undefined ? settling.reject(reason) : settling.resolve(given.value));
+      const done = `${isRejected ? "Rejected" : "Resolved"} ${promise ?? awakeable}.`;
+      onDone(isFirst ? done : "Somebody was faster, and an outcome never changes.");
+    } catch (error) {
+      if (!value.refuse(error)) throw error;
+    }
+  });
 
   if (!mayAct) return <p class="lead">An operator has to decide this.</p>;
   return (
-    <form
-      class="decision"
-      onSubmit={(event) => {
-        event.preventDefault();
-        void submit(event);
-      }}
-      aria-label={`Decide ${shownLine(promise ?? awakeable)}`}
-    >
+    <form class="decision" onSubmit={submit} aria-label={`Decide ${shownLine(promise ?? awakeable)}`}>
       {value.fields}
       <div class="actions">
         <button class="main" name="verb" value="resolve" disabled={isBusy}>

@@ -1,15 +1,16 @@
-/** The promises and awakeables that invocations wait for, the oldest first. */
 import type { DecisionInfo, InvocationSummary, OpenDecision } from "@holdfast/client";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page } from "../frame/page.tsx";
+import { Page, unanswered } from "../frame/page.tsx";
 import { linkTo } from "../frame/place.ts";
-import { errorText, useSession } from "../frame/session.ts";
+import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { Moment, Name, shownCount, Target } from "../parts/names.tsx";
 import { shownDuration } from "../parts/shown-time.ts";
 import { StateMark, waitState } from "../parts/state-mark.tsx";
+/** The promises and awakeables that invocations wait for, the oldest first. */
+import { Problem } from "../parts/use-work.tsx";
 import { DecisionForm } from "./decision-form.tsx";
 
 const EVERY_MS = 5_000;
@@ -18,23 +19,13 @@ const STEP = 50;
 export function DecisionsPage(): JSX.Element {
   const { admin } = useSession();
   const [limit, setLimit] = useState(STEP);
-  const {
-    value,
-    error,
-    at = 0,
-    isSlow,
-    askAgain,
-  } = useAnswer(() => admin.decisions({ limit }), [limit], EVERY_MS);
+  const answer = useAnswer(() => admin.decisions({ limit }), [limit], EVERY_MS);
+  const { value, at = 0, askAgain } = answer;
   const [said, setSaid] = useState("");
   /** Somebody may be writing in these: they stay, also if they are settled elsewhere. */
   const [opened, setOpened] = useState<readonly OpenDecision[]>([]);
-  if (value === undefined) {
-    return (
-      <Page title="Decisions" heading={error === undefined ? "Decisions" : "The decisions could not be read"}>
-        <p class="lead">{error === undefined ? isSlow && "Reading…" : errorText(error)}</p>
-      </Page>
-    );
-  }
+  if (value === undefined)
+    return unanswered(answer, { title: "Decisions", failed: "The decisions could not be read" });
   const { items, nextCursor } = value;
   const ids = new Set(items.map(idOf));
   const gone = opened.filter((each) => !ids.has(idOf(each)));
@@ -131,10 +122,7 @@ function Decision({ decision, isGone, now, onToggle, onDone }: DecisionProps): J
         {isOpen && (
           <div class="inside">
             {isGone && (
-              <p class="problem" role="alert">
-                <StateMark mark="fail" tone="stop" /> It is not open any more: somebody has settled it, or the
-                invocation has gone on.
-              </p>
+              <Problem text="It is not open any more: somebody has settled it, or the invocation has gone on." />
             )}
             <p class="more">
               Since <Moment at={since} now={now} />

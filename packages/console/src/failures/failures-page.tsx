@@ -3,9 +3,9 @@ import type { FailureGroupInfo, FailureReport } from "@holdfast/protocol";
 import { parseDuration } from "@holdfast/protocol";
 import type { JSX } from "preact";
 
-import { Page } from "../frame/page.tsx";
-import { linkTo } from "../frame/place.ts";
-import { errorText, useSession } from "../frame/session.ts";
+import { Page, unanswered } from "../frame/page.tsx";
+import { linkTo, queryText } from "../frame/place.ts";
+import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { shownCount } from "../parts/names.tsx";
 import { shownMoment } from "../parts/shown-time.ts";
@@ -26,13 +26,7 @@ export function FailuresPage({ query }: { readonly query: Readonly<Record<string
   const time = TIMES.find(({ within }) => within === query["within"]) ?? DEFAULT;
   const { service } = query;
   const ago = parseDuration(time.within) ?? 0;
-  const {
-    value,
-    error,
-    at = 0,
-    isSlow,
-    askAgain,
-  } = useAnswer(
+  const answer = useAnswer(
     () =>
       admin.invocations.failures({
         after: new Date(Date.now() - ago),
@@ -41,13 +35,9 @@ export function FailuresPage({ query }: { readonly query: Readonly<Record<string
     [time.within, service],
     EVERY_MS,
   );
-  if (value === undefined) {
-    return (
-      <Page title="Failures" heading={error === undefined ? "Failures" : "The failures could not be read"}>
-        <p class="lead">{error === undefined ? isSlow && "Reading…" : errorText(error)}</p>
-      </Page>
-    );
-  }
+  const { value, at = 0, askAgain } = answer;
+  if (value === undefined)
+    return unanswered(answer, { title: "Failures", failed: "The failures could not be read" });
   const { items } = value;
   // Other services may have had a deployment since.
   const begun = items
@@ -55,14 +45,13 @@ export function FailuresPage({ query }: { readonly query: Readonly<Record<string
     .toSorted((a, b) => deployedAt(b) - deployedAt(a));
   const others = items.filter(({ newWith }) => newWith === undefined);
   const words = [...(service === undefined ? [] : [service]), "--after", time.within];
-  const path = new URLSearchParams({ ...(service === undefined ? {} : { service }), after: value.after });
   return (
     <Page
       title="Failures"
       heading={headingOf(value, begun, at)}
       same={{
         cli: ["invocations", "failures", ...words],
-        path: `/invocations/failures?${path.toString()}`,
+        path: `/invocations/failures${queryText({ service, after: value.after })}`,
         sql: statementFor(time.within, service),
       }}
     >

@@ -3,8 +3,9 @@ import type { ComponentChildren, JSX } from "preact";
 
 import { linkTo } from "./place.ts";
 import { SameOutside, shellWord } from "./same-outside.tsx";
-import { ADDRESS, useSession } from "./session.ts";
+import { ADDRESS, errorText, useSession } from "./session.ts";
 import { Sheet } from "./sheet.tsx";
+import type { Answer } from "./use-answer.ts";
 
 /** The default address of the command line. */
 const CLI_ADDRESS = "http://localhost:9070";
@@ -34,6 +35,26 @@ export function Page({ title, heading, same, children }: PageProps): JSX.Element
       {children}
       {same !== undefined && <SameAs {...same} />}
     </Sheet>
+  );
+}
+
+type UnansweredWords = {
+  readonly title: string;
+  /** Default: the title. */
+  readonly heading?: string;
+  /** The heading after an error. */
+  readonly failed: string;
+  /** Default "Reading…". */
+  readonly slow?: string;
+};
+
+/** A page before its first answer. It is no component: the heading has the focus, and must stay the same element when the answer comes. */
+export function unanswered({ error, isSlow }: Answer<unknown>, words: UnansweredWords): JSX.Element {
+  const { title, heading = title, failed, slow = "Reading…" } = words;
+  return (
+    <Page title={title} heading={error === undefined ? heading : failed}>
+      <p class="lead">{error === undefined ? isSlow && slow : errorText(error)}</p>
+    </Page>
   );
 }
 

@@ -10,18 +10,21 @@ export type Place = {
   readonly query: Readonly<Record<string, string>>;
 };
 
-export function linkTo(
-  path: readonly string[],
-  query: Readonly<Record<string, string | undefined>> = {},
-): string {
+type Query = Readonly<Record<string, string | undefined>>;
+
+/** With its "?", or empty if no value is given. */
+export function queryText(query: Query): string {
   const given = Object.entries(query).flatMap(([name, value]) =>
     value === undefined ? [] : [[name, value]],
   );
-  const text = new URLSearchParams(given).toString();
-  return `#/${path.map(encodeURIComponent).join("/")}${text === "" ? "" : `?${text}`}`;
+  return given.length === 0 ? "" : `?${new URLSearchParams(given).toString()}`;
 }
 
-export function goTo(path: readonly string[], query?: Readonly<Record<string, string | undefined>>): void {
+export function linkTo(path: readonly string[], query: Query = {}): string {
+  return `#/${path.map(encodeURIComponent).join("/")}${queryText(query)}`;
+}
+
+export function goTo(path: readonly string[], query?: Query): void {
   location.hash = linkTo(path, query);
 }
 

@@ -1,12 +1,14 @@
-/** The server itself: its log and checkpoint, disk and memory, versions, and the settings that were changed. */
 import type { AdminClient, ClusterInfo, ConfigEntryInfo, HealthInfo, VersionInfo } from "@holdfast/client";
 import { shownBytes, shownLine, shownSetting } from "@holdfast/protocol";
-import type { ComponentChildren, JSX } from "preact";
+import type { JSX } from "preact";
 
-import { Page } from "../frame/page.tsx";
+import { Page, unanswered } from "../frame/page.tsx";
 import { linkTo } from "../frame/place.ts";
-import { errorText, useSession } from "../frame/session.ts";
+import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
+import { BarWithLegend } from "../parts/bar.tsx";
+/** The server itself: its log and checkpoint, disk and memory, versions, and the settings that were changed. */
+import { Facts, type Fact } from "../parts/facts.tsx";
 import { Moment, Name, shownCount } from "../parts/names.tsx";
 import { Servers } from "./servers.tsx";
 
@@ -36,27 +38,18 @@ async function askForAll(admin: AdminClient): Promise<Known> {
 
 export function HealthPage(): JSX.Element {
   const { admin } = useSession();
-  const { value, error, at = 0, isSlow, askAgain } = useAnswer(() => askForAll(admin), [], EVERY_MS);
-  if (value === undefined) {
-    return (
-      <Page title="Health" heading={error === undefined ? "Health" : "The server does not say how it is"}>
-        <p class="lead">{error === undefined ? isSlow && "Reading…" : errorText(error)}</p>
-      </Page>
-    );
-  }
+  const answer = useAnswer(() => askForAll(admin), [], EVERY_MS);
+  const { value, at = 0, askAgain } = answer;
+  if (value === undefined)
+    return unanswered(answer, { title: "Health", failed: "The server does not say how it is" });
   const { health, version, changed, cluster } = value;
   return (
     <Page title="Health" heading={headingOf(health)} same={{ cli: ["health"], path: "/health" }}>
-      <Facts health={health} name={cluster?.servers[0]?.name} now={at} />
+      <Facts facts={healthFacts(health, cluster?.servers[0]?.name, at)} />
       {cluster !== undefined && <Servers cluster={cluster} now={at} onDone={askAgain} />}
       {health.disk !== undefined && <Disk disk={health.disk} />}
       <h2>Versions</h2>
-      <dl>
-        <Fact name="Holdfast">{version.version}</Fact>
-        <Fact name="Runtime">{version.runtime}</Fact>
-        <Fact name="Restate's protocol">{version.restateProtocol.join(", ")}</Fact>
-        <Fact name="Address for callers">{version.ingressUrl}</Fact>
-      </dl>
+      <Facts facts={versionFacts(version)} />
       <h2>
         Settings that were changed <span>{changed.length}</span>
       </h2>
@@ -74,88 +67,51 @@ function headingOf({ status, problems }: HealthInfo): string {
     : `The server works, with ${problems.length} problems`;
 }
 
-function Fact({
-  name,
-  children,
-}: {
-  readonly name: string;
-  readonly children: ComponentChildren;
-}): JSX.Element {
-  return (
-    <div>
-      <dt>{name}</dt>
-      <dd>{children}</dd>
-    </div>
-  );
+function versionFacts({ version, runtime, restateProtocol, ingressUrl }: VersionInfo): readonly Fact[] {
+  return [
+    ["Holdfast", version],
+    ["Runtime", runtime],
+    ["Restate's protocol", restateProtocol.join(", ")],
+    ["Address for callers", ingressUrl],
+  ];
 }
 
-type FactsProps = {
-  readonly health: HealthInfo;
-  /** Of the server that they are about, if there are several. */
-  readonly name: string | undefined;
-  readonly now: number;
-};
-
-function Facts({ health, name, now }: FactsProps): JSX.Element {
+/** `leader`: the server that they are about, if there are several. */
+function healthFacts(health: HealthInfo, leader: string | undefined, now: number): readonly Fact[] {
   const { startedAt, runningAttempts, deployments, memory, partitions } = health;
-  const [partition] = partitions;
-  return (
-    <dl>
-      {name !== undefined && (
-        <Fact name="Leading server">
-          <Name>{name}</Name>
-        </Fact>
-      )}
-      <Fact name="Started">
-        <Moment at={startedAt} now={now} />
-      </Fact>
-      <Fact name="Memory">{shownBytes(memory.residentBytes)}</Fact>
-      {partition !== undefined && (
-        <>
-          <Fact name="Log, durable to">{shownCount(partition.durablePosition)}</Fact>
-          <Fact name="Not durable yet">
-            {shownCount(partition.appliedPosition - partition.durablePosition)}
-          </Fact>
-          <Fact name="Since the checkpoint">
-            {shownCount(partition.durablePosition - partition.checkpointPosition)}
-          </Fact>
-        </>
-      )}
-      <Fact name="Running attempts">
-        <a href={linkTo(["invocations"], { status: "running" })}>{shownCount(runningAttempts)}</a>
-      </Fact>
-      <Fact name="Deployments">
-        <a href={linkTo(["services"])}>{shownCount(deployments.total)}</a>
-        {deployments.unreachable > 0 && `, ${shownCount(deployments.unreachable)} cannot be reached`}
-      </Fact>
-    </dl>
+  const [log] = partitions;
+  const running = linkTo(["invocations"], { status: "running" });
+  const deployed = (
+    <>
+      <a href={linkTo(["services"])}>{shownCount(deployments.total)}</a>
+      {deployments.unreachable > 0 && `, ${shownCount(deployments.unreachable)} cannot be reached`}
+    </>
   );
+  return [
+    ["Leading server", leader === undefined ? undefined : <Name>{leader}</Name>],
+    ["Started", <Moment at={startedAt} now={now} />],
+    ["Memory", shownBytes(memory.residentBytes)],
+    ["Log, durable to", log && shownCount(log.durablePosition)],
+    ["Not durable yet", log && shownCount(log.appliedPosition - log.durablePosition)],
+    ["Since the checkpoint", log && shownCount(log.durablePosition - log.checkpointPosition)],
+    ["Running attempts", <a href={running}>{shownCount(runningAttempts)}</a>],
+    ["Deployments", deployed],
+  ];
 }
 
 function Disk({ disk }: { readonly disk: NonNullable<HealthInfo["disk"]> }): JSX.Element {
   const { usedBytes, logBytes, freeBytes } = disk;
   const parts = [
-    { name: "Log", fill: "code", bytes: logBytes },
-    { name: "Checkpoint and the rest", fill: "call", bytes: Math.max(0, usedBytes - logBytes) },
-    { name: "Free", fill: "sleep", bytes: freeBytes },
+    { title: "Log", fill: "code", amount: logBytes },
+    { title: "Checkpoint and the rest", fill: "call", amount: Math.max(0, usedBytes - logBytes) },
+    { title: "Free", fill: "sleep", amount: freeBytes },
   ];
   return (
     <>
       <h2>
         Disk <span>without the files of others</span>
       </h2>
-      <div class="whole" aria-hidden="true">
-        {parts.map(({ name, fill, bytes }) => (
-          <i key={name} class={`f-${fill}`} style={{ flexGrow: bytes }} />
-        ))}
-      </div>
-      <ul class="legend">
-        {parts.map(({ name, fill, bytes }) => (
-          <li key={name}>
-            <i class={`f-${fill}`} /> {name} <b>{shownBytes(bytes)}</b>
-          </li>
-        ))}
-      </ul>
+      <BarWithLegend parts={parts} shown={shownBytes} />
     </>
   );
 }

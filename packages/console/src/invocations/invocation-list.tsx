@@ -1,4 +1,3 @@
-/** The list of invocations. Its filters, order and page are in the address. */
 import type { InvocationSummary, Page as ListPage } from "@holdfast/client";
 import { INVOCATION_SORTS, shownLine, usualDirection, type InvocationSort } from "@holdfast/protocol";
 import type { JSX } from "preact";
@@ -13,6 +12,8 @@ import { Moment, shortIds, shownCount, Target } from "../parts/names.tsx";
 import { sentenceOf } from "../parts/sentence.ts";
 import { shownDuration, shownMoment } from "../parts/shown-time.ts";
 import { StateMark, stateOf } from "../parts/state-mark.tsx";
+/** The list of invocations. Its filters, order and page are in the address. */
+import { Problem } from "../parts/use-work.tsx";
 import { FilterBar } from "./filter-bar.tsx";
 import { ListKeys } from "./list-keys.tsx";
 import {
@@ -99,11 +100,7 @@ export function InvocationList({ query }: { readonly query: Readonly<Record<stri
         onChange={(changed) => show({ filters: changed })}
       />
       <SortBy list={list} onSort={show} />
-      {page.error !== undefined && (
-        <p class="problem" role="alert">
-          <StateMark mark="fail" tone="stop" /> {errorText(page.error)}
-        </p>
-      )}
+      {page.error !== undefined && <Problem text={errorText(page.error)} />}
       {page.value !== undefined && page.value.items.length > 0 && (
         <Table
           page={page.value}

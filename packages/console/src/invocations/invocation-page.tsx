@@ -1,16 +1,17 @@
-/** One invocation: why it does not go on, what can be done about it, and all it has done. */
 import type { InvocationDetail } from "@holdfast/client";
-import type { ComponentChildren, JSX } from "preact";
+import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { AuditEntries } from "../audit/audit-page.tsx";
 import { InvocationDecisions } from "../decisions/decisions-page.tsx";
 import { PromisesAhead } from "../decisions/promises-ahead.tsx";
-import { Page } from "../frame/page.tsx";
+import { Page, unanswered } from "../frame/page.tsx";
 import { linkTo } from "../frame/place.ts";
-import { errorText, useSession } from "../frame/session.ts";
+import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { Blockers } from "../objects/blockers.tsx";
+/** One invocation: why it does not go on, what can be done about it, and all it has done. */
+import { Facts, type Fact } from "../parts/facts.tsx";
 import { FailureText } from "../parts/failure-text.tsx";
 import { Moment, Name, shownCount, Target } from "../parts/names.tsx";
 import { sentenceOf } from "../parts/sentence.ts";
@@ -29,20 +30,14 @@ const AUDIT_ENTRIES_SHOWN = 10;
 export function InvocationPage({ id }: { readonly id: string }): JSX.Element {
   const { admin } = useSession();
   const [restart, setRestart] = useState<Restart>();
-  const {
-    value,
-    error,
-    at = 0,
-    isSlow,
-    askAgain,
-  } = useAnswer(() => admin.invocations.get(id), [id], EVERY_MS, id);
-  if (value === undefined) {
-    return (
-      <Page title={id} heading={error === undefined ? "Invocation" : "This invocation cannot be shown"}>
-        <p class="lead">{error === undefined ? isSlow && "Reading…" : errorText(error)}</p>
-      </Page>
-    );
-  }
+  const answer = useAnswer(() => admin.invocations.get(id), [id], EVERY_MS, id);
+  const { value, at = 0, askAgain } = answer;
+  if (value === undefined)
+    return unanswered(answer, {
+      title: id,
+      heading: "Invocation",
+      failed: "This invocation cannot be shown",
+    });
   const state = stateOf(value);
   const path = `/invocations/${value.id}`;
   return (
@@ -71,7 +66,7 @@ export function InvocationPage({ id }: { readonly id: string }): JSX.Element {
       <InvocationDecisions decisions={value.decisions ?? []} invocation={value} onDone={askAgain} />
       {value.hasPromises === true && <PromisesAhead detail={value} onDone={askAgain} />}
       {value.blockedBy !== undefined && <Blockers by={value.blockedBy} />}
-      <Facts detail={value} now={at} />
+      <Facts facts={factsOf(value, at)} />
       <Failure detail={value} />
       <WhoDidWhat detail={value} now={at} />
       <TimeSpent detail={value} now={at} />
@@ -133,12 +128,12 @@ function WhoDidWhat({
   );
 }
 
-function Facts({ detail, now }: { readonly detail: InvocationDetail; readonly now: number }): JSX.Element {
+function factsOf(detail: InvocationDetail, now: number): readonly Fact[] {
   const { createdAt, startedAt, completedAt, scheduledAt, attempt, deployment } = detail;
   const { invokedBy, restartedFrom, callees, service, key, scope } = detail;
   const time = (at: string | undefined): JSX.Element | undefined =>
     at === undefined ? undefined : <Moment at={at} now={now} />;
-  const facts: ReadonlyArray<readonly [name: string, value: ComponentChildren]> = [
+  return [
     ["Created", time(createdAt)],
     ["Starts", detail.status === "scheduled" ? time(scheduledAt) : undefined],
     ["Started", time(startedAt)],
@@ -162,19 +157,6 @@ function Facts({ detail, now }: { readonly detail: InvocationDetail; readonly no
     ["Idempotency key", named(detail.idempotencyKey)],
     ["Kept until", time(detail.retentionUntil)],
   ];
-  return (
-    <dl>
-      {facts.map(
-        ([name, value]) =>
-          value !== undefined && (
-            <div key={name}>
-              <dt>{name}</dt>
-              <dd>{value}</dd>
-            </div>
-          ),
-      )}
-    </dl>
-  );
 }
 
 function named(text: string | undefined): JSX.Element | undefined {

@@ -1,7 +1,3 @@
-/**
- * Runs an ended invocation again: from its failed step, from its input, from a step, or with another result for a step. Before
- * something that has succeeded is repeated, this says so and asks.
- */
 import type { InvocationActionResponse, InvocationDetail, RestartPlan, RestartStep } from "@holdfast/client";
 import type { InvocationActionRequest } from "@holdfast/protocol";
 import { shownLine } from "@holdfast/protocol";
@@ -13,7 +9,11 @@ import { errorText, useSession } from "../frame/session.ts";
 import { fieldOf } from "../parts/form-field.ts";
 import { shownCount } from "../parts/names.tsx";
 import { REASON_FIELD, ReasonField, withReason } from "../parts/reason-field.tsx";
-import { StateMark } from "../parts/state-mark.tsx";
+/**
+ * Runs an ended invocation again: from its failed step, from its input, from a step, or with another result for a step. Before
+ * something that has succeeded is repeated, this says so and asks.
+ */
+import { Problem } from "../parts/use-work.tsx";
 
 export type Restart = {
   /** The question. */
@@ -113,18 +113,6 @@ function EditedResult({ before }: { readonly before: string }): JSX.Element {
       Result <span>as JSON</span>
       <textarea name="result" rows={6} spellcheck={false} defaultValue={before} />
     </label>
-  );
-}
-
-function Problem({ text }: { readonly text: string | undefined }): JSX.Element {
-  return (
-    <p class="problem" role="alert">
-      {text !== undefined && (
-        <>
-          <StateMark mark="fail" tone="stop" /> {text}
-        </>
-      )}
-    </p>
   );
 }
 

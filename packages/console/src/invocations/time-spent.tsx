@@ -1,8 +1,9 @@
-/** One bar for the whole time of an invocation. Its parts add up. */
 import type { InvocationDetail } from "@holdfast/client";
 import { TIME_WORDS, TIMED_ENTRIES_MAX, timeSpent, type TimeKind } from "@holdfast/protocol";
 import type { JSX } from "preact";
 
+/** One bar for the whole time of an invocation. Its parts add up. */
+import { BarWithLegend } from "../parts/bar.tsx";
 import { shownDuration } from "../parts/shown-time.ts";
 import { useEntries } from "./use-entries.ts";
 
@@ -26,24 +27,17 @@ export function TimeSpent({ detail, now }: TimeSpentProps): JSX.Element | null {
   if (detail.breaks === undefined || !detail.journalKept) return null;
   const { totalMs, parts } = timeSpent(detail, entries, now);
   if (parts.length === 0) return null;
+  const bar = parts.map(({ kind, ms }) => ({
+    title: TIME_WORDS[kind].replace(/^./, (first) => first.toUpperCase()),
+    fill: FILLS[kind],
+    amount: ms,
+  }));
   return (
     <>
       <h2>
         Where the time went <span>{shownDuration(totalMs)} in all</span>
       </h2>
-      <div class="whole" aria-hidden="true">
-        {parts.map(({ kind, ms }) => (
-          <i key={kind} class={`f-${FILLS[kind]}`} style={{ flexGrow: ms }} />
-        ))}
-      </div>
-      <ul class="legend">
-        {parts.map(({ kind, ms }) => (
-          <li key={kind}>
-            <i class={`f-${FILLS[kind]}`} /> {TIME_WORDS[kind].replace(/^./, (first) => first.toUpperCase())}{" "}
-            <b>{shownDuration(ms)}</b>
-          </li>
-        ))}
-      </ul>
+      <BarWithLegend parts={bar} shown={shownDuration} />
     </>
   );
 }

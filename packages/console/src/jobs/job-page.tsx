@@ -1,34 +1,24 @@
-/** One job: how far it is, who ordered it, and a line for each invocation that was refused. */
 import type { BulkProgress } from "@holdfast/client";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page } from "../frame/page.tsx";
+import { Page, unanswered } from "../frame/page.tsx";
 import { linkTo } from "../frame/place.ts";
 import { errorText, useMay, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
+import { BarWithLegend } from "../parts/bar.tsx";
+/** One job: how far it is, who ordered it, and a line for each invocation that was refused. */
+import { Facts, type Fact } from "../parts/facts.tsx";
 import { Moment, Name, shownCount } from "../parts/names.tsx";
-import { JobBar, JobLegend } from "./job-bar.tsx";
-import { jobHeading, jobSentence, whoOrdered } from "./job-words.ts";
+import { jobHeading, jobParts, jobSentence, whoOrdered } from "./job-words.ts";
 
 const EVERY_MS = 1_000;
 
 export function JobPage({ id }: { readonly id: string }): JSX.Element {
   const { admin } = useSession();
-  const {
-    value: job,
-    error,
-    at = 0,
-    isSlow,
-    askAgain,
-  } = useAnswer(() => admin.invocations.bulkProgress(id), [id], EVERY_MS);
-  if (job === undefined) {
-    return (
-      <Page title="Job" heading={error === undefined ? "Job" : "This job cannot be shown"}>
-        <p class="lead">{error === undefined ? isSlow && "Reading…" : errorText(error)}</p>
-      </Page>
-    );
-  }
+  const answer = useAnswer(() => admin.invocations.bulkProgress(id), [id], EVERY_MS);
+  const { value: job, at = 0, askAgain } = answer;
+  if (job === undefined) return unanswered(answer, { title: "Job", failed: "This job cannot be shown" });
   return (
     <Page
       title={jobHeading(job)}
@@ -38,10 +28,9 @@ export function JobPage({ id }: { readonly id: string }): JSX.Element {
       <p class="lead" role="status">
         {jobSentence(job)}
       </p>
-      <JobBar job={job} />
-      <JobLegend job={job} />
+      <BarWithLegend parts={jobParts(job)} whole={{ title: "All", amount: job.matched }} />
       {!job.finished && <Stop job={job} onDone={askAgain} />}
-      <Facts job={job} now={at} />
+      <Facts facts={factsOf(job, at)} />
       <Refused job={job} />
       <Restarted job={job} />
     </Page>
@@ -77,48 +66,15 @@ function Stop({
   );
 }
 
-function Facts({ job, now }: { readonly job: BulkProgress; readonly now: number }): JSX.Element {
+function factsOf(job: BulkProgress, now: number): readonly Fact[] {
   const { startedAt, finishedAt, reason, filter = {} } = job;
-  return (
-    <dl>
-      <div>
-        <dt>Ordered by</dt>
-        <dd>
-          <Name>{whoOrdered(job)}</Name>
-        </dd>
-      </div>
-      {reason !== undefined && (
-        <div>
-          <dt>Why</dt>
-          <dd>
-            <Name>{reason}</Name>
-          </dd>
-        </div>
-      )}
-      <div>
-        <dt>Begun</dt>
-        <dd>
-          <Moment at={startedAt} now={now} />
-        </dd>
-      </div>
-      {finishedAt !== undefined && (
-        <div>
-          <dt>Ended</dt>
-          <dd>
-            <Moment at={finishedAt} now={now} />
-          </dd>
-        </div>
-      )}
-      {Object.entries(filter).map(([name, value]) => (
-        <div key={name}>
-          <dt>{name}</dt>
-          <dd>
-            <Name>{Array.isArray(value) ? value.join(", ") : String(value)}</Name>
-          </dd>
-        </div>
-      ))}
-    </dl>
-  );
+  return [
+    ["Ordered by", <Name>{whoOrdered(job)}</Name>],
+    ["Why", reason === undefined ? undefined : <Name>{reason}</Name>],
+    ["Begun", <Moment at={startedAt} now={now} />],
+    ["Ended", finishedAt === undefined ? undefined : <Moment at={finishedAt} now={now} />],
+    ...Object.entries(filter).map(([name, value]): Fact => [name, <Name>{[value].flat().join(", ")}</Name>]),
+  ];
 }
 
 function Refused({ job: { failed, failedCount } }: { readonly job: BulkProgress }): JSX.Element | null {

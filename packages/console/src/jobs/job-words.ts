@@ -2,6 +2,7 @@
 import type { BulkProgress } from "@holdfast/client";
 import { actionInfo } from "@holdfast/protocol";
 
+import type { BarPart } from "../parts/bar.tsx";
 import { shownCount } from "../parts/names.tsx";
 
 /** "Cancel 412 invocations" */
@@ -17,4 +18,21 @@ export function jobSentence({ finished, stopped, failedCount }: BulkProgress): s
 
 export function whoOrdered({ by }: BulkProgress): string {
   return by?.name ?? by?.role ?? "somebody";
+}
+
+/** All that a job is about. */
+export function jobParts({
+  matched,
+  done,
+  failedCount,
+  leftOutCount,
+  finished,
+}: BulkProgress): readonly BarPart[] {
+  const rest = Math.max(0, matched - done - failedCount - leftOutCount);
+  return [
+    { title: "Done", fill: "code", amount: done },
+    { title: "Refused", fill: "stop", amount: failedCount },
+    { title: "Left out: cancelled, killed, or would be done twice", fill: "call", amount: leftOutCount },
+    { title: finished ? "Not reached" : "To do", fill: "sleep", amount: rest },
+  ].filter(({ amount }) => amount > 0);
 }

@@ -1,4 +1,3 @@
-/** Actions on many invocations, the newest first. */
 import type { BulkProgress } from "@holdfast/client";
 import type { JSX } from "preact";
 
@@ -6,9 +5,10 @@ import { Page } from "../frame/page.tsx";
 import { linkTo } from "../frame/place.ts";
 import { errorText, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
+/** Actions on many invocations, the newest first. */
+import { Bar } from "../parts/bar.tsx";
 import { Moment, Name, shownCount } from "../parts/names.tsx";
-import { JobBar } from "./job-bar.tsx";
-import { jobHeading, jobSentence, whoOrdered } from "./job-words.ts";
+import { jobHeading, jobParts, jobSentence, whoOrdered } from "./job-words.ts";
 
 const EVERY_MS = 2_000;
 
@@ -49,7 +49,7 @@ function Job({ job, now }: { readonly job: BulkProgress; readonly now: number })
   return (
     <li>
       <a href={linkTo(["jobs", id])}>{jobHeading(job)}</a>
-      <JobBar job={job} />
+      <Bar parts={jobParts(job)} />
       <span class="more">
         {jobSentence(job)}; <Name>{whoOrdered(job)}</Name>, <Moment at={startedAt} now={now} />
         {reason !== undefined && (

@@ -3,9 +3,9 @@ import type { LimitRuleUse } from "@holdfast/client";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page } from "../frame/page.tsx";
+import { Page, unanswered } from "../frame/page.tsx";
 import { linkTo } from "../frame/place.ts";
-import { errorText, useMay, useSession } from "../frame/session.ts";
+import { useMay, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { shownCount } from "../parts/names.tsx";
 import { StateMark, waitState } from "../parts/state-mark.tsx";
@@ -15,18 +15,14 @@ const EVERY_MS = 5_000;
 
 export function LimitsPage(): JSX.Element {
   const { admin } = useSession();
-  const { value, error, isSlow, askAgain } = useAnswer(() => admin.limitRules.list(), [], EVERY_MS);
+  const answer = useAnswer(() => admin.limitRules.list(), [], EVERY_MS);
+  const { value, askAgain } = answer;
   /** Pattern of the rule that is being changed; "" for one that does not exist. */
   const [edited, setEdited] = useState<string>();
   const [said, setSaid] = useState("");
   const mayAct = useMay("operator");
-  if (value === undefined) {
-    return (
-      <Page title="Limits" heading={error === undefined ? "Limits" : "The limits could not be read"}>
-        <p class="lead">{error === undefined ? isSlow && "Reading…" : errorText(error)}</p>
-      </Page>
-    );
-  }
+  if (value === undefined)
+    return unanswered(answer, { title: "Limits", failed: "The limits could not be read" });
   const done = (text: string): void => {
     setEdited(undefined);
     setSaid(text);

@@ -18,33 +18,29 @@ export function RuleForm({ rule: first, onDone, onLeave }: RuleFormProps): JSX.E
   const { admin } = useSession();
   /** As it was read last. */
   const [rule, setRule] = useState(first);
-  const { isBusy, problem, perform } = useWork();
+  const { isBusy, problem, submitting } = useWork();
 
-  const submit = (event: SubmitEvent): Promise<void> =>
-    perform(async () => {
-      const isRemoved = event.submitter?.getAttribute("value") === "remove";
-      const pattern = first?.pattern ?? fieldOf(event, "pattern");
-      const expectedVersion = rule?.version ?? 0;
-      try {
-        if (isRemoved) await admin.limitRules.delete(pattern, { expectedVersion });
-        else await admin.limitRules.set({ ...ruleIn(event), pattern, expectedVersion });
-        onDone(`${pattern} is ${isRemoved ? "removed" : "in force"}.`);
-      } catch (error) {
-        const isConflict = error instanceof HoldfastClientError && error.code === "limit-rule-conflict";
-        if (!isConflict || first === undefined) throw error;
-        const present = (await admin.limitRules.list()).find((each) => each.pattern === pattern);
-        setRule(present);
-        throw new Error(conflictWith(present), { cause: error });
-      }
-    });
+  const submit = submitting(async (event) => {
+    const isRemoved = event.submitter?.getAttribute("value") === "remove";
+    const pattern = first?.pattern ?? fieldOf(event, "pattern");
+    const expectedVersion = rule?.version ?? 0;
+    try {
+      if (isRemoved) await admin.limitRules.delete(pattern, { expectedVersion });
+      else await admin.limitRules.set({ ...ruleIn(event), pattern, expectedVersion });
+      onDone(`${pattern} is ${isRemoved ? "removed" : "in force"}.`);
+    } catch (error) {
+      const isConflict = error instanceof HoldfastClientError && error.code === "limit-rule-conflict";
+      if (!isConflict || first === undefined) throw error;
+      const present = (await admin.limitRules.list()).find((each) => each.pattern === pattern);
+      setRule(present);
+      throw new Error(conflictWith(present), { cause: error });
+    }
+  });
   return (
     <form
       class="panel"
       aria-label={first === undefined ? "Add a rule" : `Change the rule ${first.pattern}`}
-      onSubmit={(event) => {
-        event.preventDefault();
-        void submit(event);
-      }}
+      onSubmit={submit}
     >
       <Fields rule={first} />
       <div class="actions">

@@ -23,28 +23,21 @@ type EntryEditorProps = {
 export function EntryEditor({ state, entry, save, read, onDone }: EntryEditorProps): JSX.Element {
   /** The state as others have changed it meanwhile. */
   const [theirs, setTheirs] = useState<StateInfo>();
-  const { isBusy, problem, perform } = useWork();
+  const { isBusy, problem, submitting } = useWork();
 
-  const submit = (event: SubmitEvent): Promise<void> =>
-    perform(async () => {
-      const change = changeIn(event, entry, theirs ?? state);
-      try {
-        await save(change, (theirs ?? state).version);
-        onDone();
-      } catch (error) {
-        const isConflict = error instanceof HoldfastClientError && error.code === "state-version-conflict";
-        if (!isConflict) throw error;
-        setTheirs(await read());
-      }
-    });
+  const submit = submitting(async (event) => {
+    const change = changeIn(event, entry, theirs ?? state);
+    try {
+      await save(change, (theirs ?? state).version);
+      onDone();
+    } catch (error) {
+      const isConflict = error instanceof HoldfastClientError && error.code === "state-version-conflict";
+      if (!isConflict) throw error;
+      setTheirs(await read());
+    }
+  });
   return (
-    <form
-      class="editor"
-      onSubmit={(event) => {
-        event.preventDefault();
-        void submit(event);
-      }}
-    >
+    <form class="editor" onSubmit={submit}>
       {entry === undefined && (
         <label>
           Name

@@ -3,9 +3,9 @@ import type { InvocationSummary, KeyQueue } from "@holdfast/client";
 import { shownLine } from "@holdfast/protocol";
 import type { JSX } from "preact";
 
-import { Page } from "../frame/page.tsx";
+import { Page, unanswered } from "../frame/page.tsx";
 import { linkTo } from "../frame/place.ts";
-import { errorText, useSession } from "../frame/session.ts";
+import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { Moment, Name, shownCount } from "../parts/names.tsx";
 import { shownDuration } from "../parts/shown-time.ts";
@@ -19,20 +19,11 @@ export function ObjectPage(address: ObjectAddress): JSX.Element {
   const { service, name, scope } = address;
   const { admin } = useSession();
   const inScope = scope === undefined ? {} : { scope };
-  const {
-    value,
-    error,
-    at = 0,
-    isSlow,
-  } = useAnswer(() => admin.state.queue(service, name, inScope), [service, name, scope], EVERY_MS);
+  const answer = useAnswer(() => admin.state.queue(service, name, inScope), [service, name, scope], EVERY_MS);
+  const { value, at = 0 } = answer;
   const title = `${service}/${name}`;
-  if (value === undefined) {
-    return (
-      <Page title={title} heading={error === undefined ? "Object" : "This key cannot be shown"}>
-        <p class="lead">{error === undefined ? isSlow && "Reading…" : errorText(error)}</p>
-      </Page>
-    );
-  }
+  if (value === undefined)
+    return unanswered(answer, { title, heading: "Object", failed: "This key cannot be shown" });
   const path = `/services/${encodeURIComponent(service)}/queue/${encodeURIComponent(name)}`;
   return (
     <Page

@@ -1,15 +1,16 @@
-/** Keys of objects: those with the longest queues first. One is found by typing how it begins. */
 import type { ObjectInfo } from "@holdfast/client";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
 import { Page } from "../frame/page.tsx";
-import { linkTo, type Place } from "../frame/place.ts";
+import { linkTo, queryText, type Place } from "../frame/place.ts";
 import { errorText, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { Name, shownCount } from "../parts/names.tsx";
 import { shownDuration } from "../parts/shown-time.ts";
 import { StateMark, waitState } from "../parts/state-mark.tsx";
+/** Keys of objects: those with the longest queues first. One is found by typing how it begins. */
+import { Problem } from "../parts/use-work.tsx";
 
 const PATH = ["objects"];
 const EVERY_MS = 5_000;
@@ -34,14 +35,13 @@ export function ObjectsPage({ query }: { readonly query: Place["query"] }): JSX.
     ...(service === undefined ? [] : [service]),
     ...(prefix === undefined ? [] : [`--prefix=${prefix}`]),
   ];
-  const asked = new URLSearchParams(wanted).toString();
   return (
     <Page
       title="Objects"
       heading={headingOf(value?.items)}
       same={{
         cli: ["state", "list", ...words],
-        path: `/objects${asked === "" ? "" : `?${asked}`}`,
+        path: `/objects${queryText(wanted)}`,
         sql: "SELECT service_name, service_key, count(*) AS waiting FROM sys_inbox GROUP BY 1, 2 ORDER BY waiting DESC LIMIT 100",
       }}
     >
@@ -49,11 +49,7 @@ export function ObjectsPage({ query }: { readonly query: Place["query"] }): JSX.
         query={query}
         services={(services.value ?? []).flatMap(({ name, kind }) => (kind === "service" ? [] : [name]))}
       />
-      {error !== undefined && (
-        <p class="problem" role="alert">
-          <StateMark mark="fail" tone="stop" /> {errorText(error)}
-        </p>
-      )}
+      {error !== undefined && <Problem text={errorText(error)} />}
       {value !== undefined && value.items.length > 0 && <Keys items={value.items} now={at} />}
       {value?.items.length === 0 && (
         <p class="empty">

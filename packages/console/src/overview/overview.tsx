@@ -1,12 +1,13 @@
-/** What is open, by what it waits for: first what needs someone, then what is held up, then what is as it should be. */
 import type { AdminClient, InvocationCounts } from "@holdfast/client";
 import type { FailureReport, WaitReason } from "@holdfast/protocol";
 import type { ComponentChildren, JSX } from "preact";
 
-import { Page } from "../frame/page.tsx";
+import { Page, unanswered } from "../frame/page.tsx";
 import { linkTo } from "../frame/place.ts";
-import { errorText, useSession } from "../frame/session.ts";
+import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
+/** What is open, by what it waits for: first what needs someone, then what is held up, then what is as it should be. */
+import { BarWithLegend } from "../parts/bar.tsx";
 import { MOVE, RESUME, TRY_NOW, type BulkOffer } from "../parts/bulk-offers.ts";
 import { useBulk, type Bulk } from "../parts/bulk.tsx";
 import { Name, shownCount } from "../parts/names.tsx";
@@ -103,26 +104,31 @@ async function askForNumbers({ invocations }: AdminClient): Promise<Numbers> {
 
 export function Overview(): JSX.Element {
   const { admin } = useSession();
-  const { value, error, isSlow, at, askAgain } = useAnswer(() => askForNumbers(admin), [], EVERY_MS);
+  const answer = useAnswer(() => askForNumbers(admin), [], EVERY_MS);
+  const { value, at, askAgain } = answer;
   const bulk = useBulk(askAgain);
   const same = {
     cli: ["invocations", "count", "--by", "reason", "--status", OPEN],
     path: `/invocations/count?by=reason&status=${OPEN}`,
     sql: "SELECT reason, count(*) AS invocations FROM sys_invocation WHERE status <> 'completed' GROUP BY reason ORDER BY invocations DESC",
   };
-  if (value === undefined) {
-    return (
-      <Page title="Overview" heading={error === undefined ? "Overview" : "The numbers could not be read"}>
-        <p class="lead">{error === undefined ? isSlow && "Counting…" : errorText(error)}</p>
-      </Page>
-    );
-  }
+  if (value === undefined)
+    return unanswered(answer, {
+      title: "Overview",
+      failed: "The numbers could not be read",
+      slow: "Counting…",
+    });
   const groups = groupsOf(value.byReason);
   const open = value.byReason.total;
-  const [stuck = 0, held = 0, behind = 0] = groups.map(({ count }) => count);
+  const [stuck = 0, held = 0, behind = 0] = groups.map(({ amount }) => amount);
   return (
     <Page title="Overview" heading={headingOf({ stuck, held, behind, open })} same={same}>
-      {open > 0 && <Whole groups={groups} open={open} />}
+      {open > 0 && (
+        <BarWithLegend
+          parts={groups.filter(({ amount }) => amount > 0)}
+          whole={{ title: "Open", amount: open }}
+        />
+      )}
       {open === 0 && (
         <p class="lead">
           <a href={linkTo(["invocations"])}>See those that have ended</a>
@@ -194,37 +200,8 @@ function groupsOf({ items }: InvocationCounts) {
       const counted = found.get(each.reason);
       return counted === undefined ? [] : [{ ...each, counted }];
     });
-    return { ...group, reasons, count: reasons.reduce((sum, { counted }) => sum + counted.count, 0) };
+    return { ...group, reasons, amount: reasons.reduce((sum, { counted }) => sum + counted.count, 0) };
   });
-}
-
-type WholeProps = {
-  readonly groups: ReadonlyArray<{ readonly title: string; readonly fill: string; readonly count: number }>;
-  readonly open: number;
-};
-
-/** One bar for all that is open. Its parts add up. */
-function Whole({ groups, open }: WholeProps): JSX.Element {
-  const shown = groups.filter(({ count }) => count > 0);
-  return (
-    <>
-      <div class="whole" aria-hidden="true">
-        {shown.map(({ title, fill, count }) => (
-          <i key={title} class={`f-${fill}`} style={{ flexGrow: count }} />
-        ))}
-      </div>
-      <ul class="legend">
-        {shown.map(({ title, fill, count }) => (
-          <li key={title}>
-            <i class={`f-${fill}`} /> {title} <b>{shownCount(count)}</b>
-          </li>
-        ))}
-        <li>
-          Open <b>{shownCount(open)}</b>
-        </li>
-      </ul>
-    </>
-  );
 }
 
 function headingOf({

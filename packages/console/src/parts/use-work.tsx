@@ -11,6 +11,8 @@ type Work = {
   readonly problem: string | undefined;
   readonly setProblem: (problem: string | undefined) => void;
   readonly perform: (work: () => Promise<void>) => Promise<void>;
+  /** For the `onSubmit` of a form. */
+  readonly submitting: (work: (event: SubmitEvent) => Promise<void>) => (event: SubmitEvent) => void;
 };
 
 export function useWork(): Work {
@@ -27,7 +29,11 @@ export function useWork(): Work {
       setIsBusy(false);
     }
   };
-  return { isBusy, problem, setProblem, perform };
+  const submitting: Work["submitting"] = (work) => (event) => {
+    event.preventDefault();
+    void perform(() => work(event));
+  };
+  return { isBusy, problem, setProblem, perform, submitting };
 }
 
 export function Problem({ text }: { readonly text: string | undefined }): JSX.Element {

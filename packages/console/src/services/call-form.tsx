@@ -1,4 +1,3 @@
-/** Calls a handler from the page, and shows what comes of it. */
 import {
   parseDuration,
   shownLine,
@@ -18,6 +17,8 @@ import { fieldOf } from "../parts/form-field.ts";
 import { sentenceOf } from "../parts/sentence.ts";
 import { StateMark, stateOf } from "../parts/state-mark.tsx";
 import { StoredValue } from "../parts/stored-value.tsx";
+/** Calls a handler from the page, and shows what comes of it. */
+import { Problem } from "../parts/use-work.tsx";
 
 const EVERY_MS = 1_000;
 
@@ -79,13 +80,7 @@ export function CallForm({ service, handler }: CallFormProps): JSX.Element {
             Call it
           </button>
         </div>
-        <p class="problem" role="alert">
-          {problem !== undefined && (
-            <>
-              <StateMark mark="fail" tone="stop" /> {shownLine(problem)}
-            </>
-          )}
-        </p>
+        <Problem text={problem} />
       </form>
       {sent !== undefined && <Outcome key={sent.id} sent={sent} />}
     </>

@@ -33,27 +33,19 @@ type RegistrationProps = { readonly onDone: (said: string) => void; readonly onL
 function Registration({ onDone, onLeave }: RegistrationProps): JSX.Element {
   const { admin } = useSession();
   const [trial, setTrial] = useState<Trial>();
-  const { isBusy, problem, perform } = useWork();
+  const { isBusy, problem, submitting } = useWork();
   const isRisky = trial !== undefined && trial.objections.length > 0;
 
-  const submit = (event: SubmitEvent): Promise<void> =>
-    perform(async () => {
-      if (trial === undefined) {
-        setTrial(await tryRegistration(admin, { url: fieldOf(event, "url") }));
-        return;
-      }
-      const { deployment, created } = await admin.deployments.register(trial.request);
-      onDone(`${created ? "Registered" : "Registered as before"}: ${deployment?.id ?? trial.request.url}.`);
-    });
+  const submit = submitting(async (event) => {
+    if (trial === undefined) {
+      setTrial(await tryRegistration(admin, { url: fieldOf(event, "url") }));
+      return;
+    }
+    const { deployment, created } = await admin.deployments.register(trial.request);
+    onDone(`${created ? "Registered" : "Registered as before"}: ${deployment?.id ?? trial.request.url}.`);
+  });
   return (
-    <form
-      class="panel"
-      aria-label="Register a deployment"
-      onSubmit={(event) => {
-        event.preventDefault();
-        void submit(event);
-      }}
-    >
+    <form class="panel" aria-label="Register a deployment" onSubmit={submit}>
       <label>
         Address of the handlers
         <input

@@ -1,4 +1,3 @@
-/** One service: its handlers with the options in force, and a form to call each. */
 import {
   formatDuration,
   shownDurations,
@@ -9,23 +8,21 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page } from "../frame/page.tsx";
+import { Page, unanswered } from "../frame/page.tsx";
 import { linkTo } from "../frame/place.ts";
-import { errorText, useSession } from "../frame/session.ts";
+import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
+/** One service: its handlers with the options in force, and a form to call each. */
+import { Facts, type Fact } from "../parts/facts.tsx";
 import { Name, shownCount } from "../parts/names.tsx";
 import { CallForm } from "./call-form.tsx";
 
 export function ServicePage({ name }: { readonly name: string }): JSX.Element {
   const { admin } = useSession();
-  const { value, error, isSlow } = useAnswer(() => admin.services.get(name), [name]);
-  if (value === undefined) {
-    return (
-      <Page title={name} heading={error === undefined ? "Service" : "This service cannot be shown"}>
-        <p class="lead">{error === undefined ? isSlow && "Reading…" : errorText(error)}</p>
-      </Page>
-    );
-  }
+  const answer = useAnswer(() => admin.services.get(name), [name]);
+  const { value } = answer;
+  if (value === undefined)
+    return unanswered(answer, { title: name, heading: "Service", failed: "This service cannot be shown" });
   const { kind, handlers, documentation, deployment, revision } = value;
   return (
     <Page
@@ -84,7 +81,7 @@ function Handler({ service, handler }: HandlerProps): JSX.Element {
         </summary>
         {isOpen && (
           <div class="inside">
-            <Options handler={handler} />
+            <Facts facts={optionsOf(handler)} />
             <CallForm service={service} handler={handler} />
           </div>
         )}
@@ -93,25 +90,15 @@ function Handler({ service, handler }: HandlerProps): JSX.Element {
   );
 }
 
-function Options({ handler }: { readonly handler: HandlerInfo }): JSX.Element {
+function optionsOf(handler: HandlerInfo): readonly Fact[] {
   const { initialIntervalMs, factor, maxIntervalMs, maxAttempts, onMaxAttempts } = handler.retryPolicy;
   const growth = factor === 1 ? "" : `, ×${factor} up to ${formatDuration(maxIntervalMs)}`;
-  const options = [
+  return [
     ["Tries again after", `${formatDuration(initialIntervalMs)}${growth}`],
     ["After the last try", `${onMaxAttempts} after ${maxAttempts ?? "any number of"} tries`],
-    ...[...shownDurations(handler).values()].map(({ words: [before, behind = ""], text }) => [
+    ...[...shownDurations(handler).values()].map(({ words: [before, behind = ""], text }): Fact => [
       before,
       text + behind,
     ]),
   ];
-  return (
-    <dl>
-      {options.map(([name, value]) => (
-        <div key={name}>
-          <dt>{name}</dt>
-          <dd>{value}</dd>
-        </div>
-      ))}
-    </dl>
-  );
 }

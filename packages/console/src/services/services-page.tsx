@@ -3,9 +3,9 @@ import type { AdminClient, DeploymentInfo, ServiceInfo } from "@holdfast/client"
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page } from "../frame/page.tsx";
+import { Page, unanswered } from "../frame/page.tsx";
 import { linkTo } from "../frame/place.ts";
-import { errorText, useSession } from "../frame/session.ts";
+import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { Moment, Name, shownCount } from "../parts/names.tsx";
 import { OPEN_STATUSES } from "../parts/open-statuses.ts";
@@ -24,15 +24,11 @@ async function askForServed(admin: AdminClient): Promise<Served> {
 
 export function ServicesPage(): JSX.Element {
   const { admin } = useSession();
-  const { value, error, at = 0, isSlow, askAgain } = useAnswer(() => askForServed(admin), [], EVERY_MS);
+  const answer = useAnswer(() => askForServed(admin), [], EVERY_MS);
+  const { value, at = 0, askAgain } = answer;
   const [said, setSaid] = useState("");
-  if (value === undefined) {
-    return (
-      <Page title="Services" heading={error === undefined ? "Services" : "The services could not be read"}>
-        <p class="lead">{error === undefined ? isSlow && "Reading…" : errorText(error)}</p>
-      </Page>
-    );
-  }
+  if (value === undefined)
+    return unanswered(answer, { title: "Services", failed: "The services could not be read" });
   const { services, deployments } = value;
   return (
     <Page

@@ -1,4 +1,3 @@
-/** One SELECT over everything that the engine knows: a field, what can be asked for, and the answer as a table. */
 import type { AdminClient, QueryResponse } from "@holdfast/client";
 import { csvOf, QUERY_EXAMPLES, rowsAsObjects } from "@holdfast/protocol";
 import type { JSX } from "preact";
@@ -9,7 +8,8 @@ import { goTo } from "../frame/place.ts";
 import { errorText, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { shownCount } from "../parts/names.tsx";
-import { StateMark } from "../parts/state-mark.tsx";
+/** One SELECT over everything that the engine knows: a field, what can be asked for, and the answer as a table. */
+import { Problem } from "../parts/use-work.tsx";
 import type { Schema } from "./completion.ts";
 import { ResultTable } from "./result-table.tsx";
 import { SqlField } from "./sql-field.tsx";
@@ -45,11 +45,7 @@ export function SqlPage({ query }: { readonly query: Readonly<Record<string, str
       <div class="sql">
         <SqlField text={text} schema={schema.value ?? []} onChange={setText} onRun={run} />
         <Examples onChoose={run} />
-        {result.error !== undefined && (
-          <p class="problem" role="alert">
-            <StateMark mark="fail" tone="stop" /> {errorText(result.error)}
-          </p>
-        )}
+        {result.error !== undefined && <Problem text={errorText(result.error)} />}
         {result.error === undefined && result.value !== undefined && <Found response={result.value} />}
         <SchemaList schema={schema.value ?? []} />
       </div>
