@@ -2,6 +2,7 @@ import type { AuditEntry } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../command.ts";
 import { instantOf } from "../invocations/filter-options.ts";
+import type { ItemColumn, Output } from "../output/output.ts";
 import { relativeTime } from "../output/time.ts";
 import { connectTo } from "../shared/connect-to.ts";
 import { readCount } from "../shared/read-option.ts";
@@ -55,29 +56,24 @@ export const audit: Command = defineCommand({
       cursor = page.nextCursor;
     } while (cursor !== undefined && items.length < limit);
     if (out.isJson) for (const entry of items) out.jsonLine(entry);
-    else if (items.length === 0)
-      out.note(Object.keys(filter).length === 0 ? "Nothing was changed." : "No entry matches.");
-    else
-      out.table(
-        [
-          { title: "WHEN" },
-          { title: "WHO" },
-          { title: "ACTION" },
-          { title: "TARGET", shrinks: true },
-          { title: "DETAIL", shrinks: true },
-          { title: "OUTCOME", shrinks: true },
-          { title: "REASON", shrinks: true },
-        ],
-        items.map((entry) => [
-          relativeTime(entry.at, out.now) ?? "",
-          entry.name ?? entry.from ?? "the server",
-          entry.action,
-          entry.target,
-          [entry.detail, entry.value].filter((text) => text !== undefined).join(": "),
-          entry.outcome,
-          entry.reason ?? "",
-        ]),
-      );
+    else show(items, Object.keys(filter).length > 0, out);
     if (!out.isJson && cursor !== undefined) out.note("There are more: --limit N shows more.");
   },
 });
+
+function show(entries: readonly AuditEntry[], isFiltered: boolean, out: Output): void {
+  const columns: ReadonlyArray<ItemColumn<AuditEntry>> = [
+    ["WHEN", ({ at }) => relativeTime(at, out.now)],
+    ["WHO", ({ name, from }) => name ?? from ?? "the server"],
+    ["ACTION", ({ action }) => action],
+    ["TARGET", ({ target }) => target, "shrinks"],
+    [
+      "DETAIL",
+      ({ detail, value }) => [detail, value].filter((text) => text !== undefined).join(": "),
+      "shrinks",
+    ],
+    ["OUTCOME", ({ outcome }) => outcome, "shrinks"],
+    ["REASON", ({ reason }) => reason, "shrinks"],
+  ];
+  out.list(entries, columns, isFiltered ? "No entry matches." : "Nothing was changed.");
+}

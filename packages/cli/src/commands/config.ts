@@ -15,20 +15,12 @@ export const config: Command = defineCommand({
     const all = await connectTo(options, environment).admin.config();
     const items = options.changed ? all.filter(({ source }) => source !== "default") : all;
     out.result(items, () =>
-      out.table(
-        [
-          { title: "SETTING" },
-          { title: "VALUE", shrinks: true },
-          { title: "FROM" },
-          { title: "MEANING", shrinks: true },
-        ],
-        items.map(({ key, value, unit, source, meaning }) => [
-          key,
-          shownSetting(value, unit),
-          source,
-          meaning,
-        ]),
-      ),
+      out.list(items, [
+        ["SETTING", ({ key }) => key],
+        ["VALUE", ({ value, unit }) => shownSetting(value, unit), "shrinks"],
+        ["FROM", ({ source }) => source],
+        ["MEANING", ({ meaning }) => meaning, "shrinks"],
+      ]),
     );
   },
 });

@@ -15,22 +15,13 @@ export const limits: Command = defineCommand({
   async run({ options, out, environment }) {
     const items = await connectTo(options, environment).admin.limits();
     out.result(items, () =>
-      out.table(
-        [
-          { title: "SETTING" },
-          { title: "VALUE", align: "right" },
-          { title: "FROM" },
-          { title: "ERROR" },
-          { title: "MEANING", shrinks: true },
-        ],
-        items.map(({ configKey, value, unit, source, code, meaning }) => [
-          configKey,
-          shownAmount(value, unit),
-          source,
-          code,
-          meaning,
-        ]),
-      ),
+      out.list(items, [
+        ["SETTING", ({ configKey }) => configKey],
+        ["VALUE", ({ value, unit }) => shownAmount(value, unit), "right"],
+        ["FROM", ({ source }) => source],
+        ["ERROR", ({ code }) => code],
+        ["MEANING", ({ meaning }) => meaning, "shrinks"],
+      ]),
     );
   },
 });

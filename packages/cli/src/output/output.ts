@@ -12,6 +12,16 @@ import { formatFields, formatTable, type Cell, type Column } from "./table.ts";
 
 export type OutputOptions = { readonly json: boolean; readonly noColour: boolean };
 
+export type ItemColumn<Item> = readonly [
+  title: string,
+  cellOf: (item: Item) => Cell | number | undefined,
+  look?: "right" | "shrinks",
+];
+
+function asCell(value: Cell | number | undefined): Cell {
+  return typeof value === "number" ? String(value) : (value ?? "");
+}
+
 export class Output {
   readonly isJson: boolean;
   /** For stdout. */
@@ -89,6 +99,20 @@ export class Output {
     const { isTTY, columns: width } = this.#environment.stdout;
     const look = { paint: this.paint, width: isTTY === true ? width : undefined };
     for (const line of formatTable(columns, rows, look)) this.print(line);
+  }
+
+  /** A table with a row for each item. `whenEmpty`: a note in place of a table without rows. */
+  list<Item>(items: readonly Item[], columns: ReadonlyArray<ItemColumn<Item>>, whenEmpty?: string): void {
+    if (items.length === 0 && whenEmpty !== undefined) {
+      this.note(whenEmpty);
+      return;
+    }
+    this.table(
+      columns.map(([title, , look]) =>
+        look === "right" ? { title, align: look } : { title, shrinks: look === "shrinks" },
+      ),
+      items.map((item) => columns.map(([, cellOf]) => asCell(cellOf(item)))),
+    );
   }
 
   fields(fields: ReadonlyArray<readonly [name: string, value: Cell | undefined]>): void {

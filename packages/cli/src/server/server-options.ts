@@ -1,5 +1,5 @@
 /** Options of the commands that start a server, and their conversion to settings. */
-import { loadConfig, type LoadedConfig } from "@holdfast/server";
+import { loadConfig, settings, type LoadedConfig } from "@holdfast/server";
 
 import type { OptionSpecs, ValuesOf } from "../command.ts";
 import type { Environment } from "../environment.ts";
@@ -15,12 +15,12 @@ export const serverOptions = {
   "ingress-port": {
     type: "string",
     value: "PORT",
-    help: "port for callers; default 8080; 0: any free one",
+    help: `port for callers; default ${settings["ingress.port"].default}; 0: any free one`,
   },
   "admin-port": {
     type: "string",
     value: "PORT",
-    help: "port for operators; default 9070; 0: any free one",
+    help: `port for operators; default ${settings["admin.port"].default}; 0: any free one`,
   },
   config: { type: "string", value: "FILE", help: "settings from a JSON file; default HOLDFAST_CONFIG" },
   set: {

@@ -25,26 +25,35 @@ export function showDeployment(deployment: DeploymentInfo, out: Output): void {
     ...Object.entries(deployment.metadata ?? {}).map(([name, value]) => [`Metadata ${name}`, value] as const),
   ]);
   out.heading("Services");
-  out.table(
-    [{ title: "NAME" }, { title: "REVISION", align: "right" }, { title: "HANDLERS", shrinks: true }],
-    deployment.services.map(({ name, revision, handlers }) => [name, String(revision), handlers.join(", ")]),
-  );
+  out.list(deployment.services, [
+    ["NAME", ({ name }) => name],
+    ["REVISION", ({ revision }) => revision, "right"],
+    ["HANDLERS", ({ handlers }) => handlers.join(", "), "shrinks"],
+  ]);
 }
+
+const CHANGE_STYLES = { added: "green", updated: "yellow", unchanged: "dim", removed: "red" } as const;
 
 /** One row for each service: what a registration changed. */
-export function changeRows(changes: readonly ServiceChange[]): ReadonlyArray<readonly Cell[]> {
-  return changes.map(({ service, change, revision, handlersAdded, handlersRemoved, warnings }) => {
-    const details = [
-      ...(handlersAdded.length > 0 && change !== "added" ? [`new: ${handlersAdded.join(", ")}`] : []),
-      ...(handlersRemoved.length > 0 ? [`gone: ${handlersRemoved.join(", ")}`] : []),
-      ...warnings,
-    ];
-    const number = change === "unchanged" ? "" : `revision ${revision}`;
-    return [changeCell(change), service, number, details.join("; ")];
-  });
+export function showChanges(changes: readonly ServiceChange[], out: Output): void {
+  out.list(changes, [
+    [
+      "CHANGE",
+      ({ change }) => ({
+        text: change === "unchanged" ? "same handlers" : change,
+        style: CHANGE_STYLES[change],
+      }),
+    ],
+    ["SERVICE", ({ service }) => service],
+    ["", ({ change, revision }) => (change === "unchanged" ? "" : `revision ${revision}`)],
+    ["", detailsOf],
+  ]);
 }
 
-function changeCell(change: ServiceChange["change"]): Cell {
-  const style = { added: "green", updated: "yellow", unchanged: "dim", removed: "red" } as const;
-  return { text: change === "unchanged" ? "same handlers" : change, style: style[change] };
+function detailsOf({ change, handlersAdded, handlersRemoved, warnings }: ServiceChange): string {
+  return [
+    ...(handlersAdded.length > 0 && change !== "added" ? [`new: ${handlersAdded.join(", ")}`] : []),
+    ...(handlersRemoved.length > 0 ? [`gone: ${handlersRemoved.join(", ")}`] : []),
+    ...warnings,
+  ].join("; ");
 }

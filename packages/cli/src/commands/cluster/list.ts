@@ -1,9 +1,8 @@
-import type { ClusterInfo, ClusterServerInfo } from "@holdfast/protocol";
+import type { ClusterInfo } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import type { Output } from "../../output/output.ts";
 import { shownLine } from "../../output/shown-text.ts";
-import type { Cell } from "../../output/table.ts";
 import { relativeTime } from "../../output/time.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 
@@ -27,17 +26,14 @@ export const list: Command = defineCommand({
 });
 
 function show({ servers, epoch, position, checkpointPosition }: ClusterInfo, out: Output): void {
-  out.table(
-    [
-      { title: "NAME" },
-      { title: "ROLE" },
-      { title: "SINCE" },
-      { title: "BEHIND", align: "right" },
-      { title: "VERSION" },
-      { title: "ADDRESS" },
-    ],
-    servers.map((server) => rowOf(server, out.now)),
-  );
+  out.list(servers, [
+    ["NAME", ({ name }) => name],
+    ["ROLE", ({ role }) => (role === "leading" ? { text: role, style: "green" } : role)],
+    ["SINCE", ({ since }) => relativeTime(since, out.now)],
+    ["BEHIND", ({ behind }) => behind, "right"],
+    ["VERSION", ({ version }) => version],
+    ["ADDRESS", ({ address }) => address],
+  ]);
   out.print();
   out.fields([
     ["Epoch", `${epoch}: how many times a server has begun to lead`],
@@ -52,12 +48,4 @@ function show({ servers, epoch, position, checkpointPosition }: ClusterInfo, out
   for (const { name, unfit } of servers)
     if (unfit !== undefined) out.note(shownLine(`${name} cannot lead well: ${unfit}.`));
   if (servers.length === 1) out.note("No other server follows: nobody takes over when this one dies.");
-}
-
-function rowOf(
-  { name, role, since, behind, version, address }: ClusterServerInfo,
-  now: number,
-): readonly Cell[] {
-  const shownRole: Cell = role === "leading" ? { text: role, style: "green" } : role;
-  return [name, shownRole, relativeTime(since, now) ?? "", String(behind), version, address];
 }

@@ -1,6 +1,6 @@
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import { connectTo } from "../../shared/connect-to.ts";
-import { changeRows } from "../../shared/deployment-view.ts";
+import { showChanges } from "../../shared/deployment-view.ts";
 
 export const activate: Command = defineCommand({
   description:
@@ -21,10 +21,7 @@ export const activate: Command = defineCommand({
     out.result(response, () => {
       const { deployment, dryRun, changes } = response;
       out.print(`New calls ${dryRun ? "would go" : "go"} to ${deployment?.id ?? args[0]}`);
-      out.table(
-        [{ title: "CHANGE" }, { title: "SERVICE" }, { title: "" }, { title: "" }],
-        changeRows(changes),
-      );
+      showChanges(changes, out);
     });
   },
 });

@@ -1,7 +1,7 @@
 import type { DeploymentInfo } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
-import type { Cell } from "../../output/table.ts";
+import type { ItemColumn } from "../../output/output.ts";
 import { relativeTime } from "../../output/time.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 import { statusCell } from "../../shared/deployment-view.ts";
@@ -18,36 +18,20 @@ export const list: Command = defineCommand({
   ],
   async run({ options, out, environment }) {
     const deployments = await connectTo(options, environment).admin.deployments.list();
-    out.result(deployments, () => {
-      if (deployments.length === 0) {
-        out.note(
-          "There are no deployments. Register one: holdfast deployments register http://localhost:9080",
-        );
-        return;
-      }
-      out.table(
-        [
-          { title: "ID" },
-          { title: "STATUS" },
-          { title: "ACTIVE", align: "right" },
-          { title: "CREATED" },
-          { title: "URL", shrinks: true },
-          { title: "SERVICES", shrinks: true },
-        ],
-        deployments.map((deployment) => rowOf(deployment, out.now)),
-      );
-    });
+    const none =
+      "There are no deployments. Register one: holdfast deployments register http://localhost:9080";
+    const columns: ReadonlyArray<ItemColumn<DeploymentInfo>> = [
+      ["ID", ({ id }) => id],
+      ["STATUS", statusCell],
+      ["ACTIVE", ({ activeInvocations }) => activeInvocations, "right"],
+      ["CREATED", ({ createdAt }) => relativeTime(createdAt, out.now)],
+      ["URL", ({ url }) => url ?? "(in the server)", "shrinks"],
+      [
+        "SERVICES",
+        ({ services }) => services.map((each) => `${each.name} r${each.revision}`).join(", "),
+        "shrinks",
+      ],
+    ];
+    out.result(deployments, () => out.list(deployments, columns, none));
   },
 });
-
-function rowOf(deployment: DeploymentInfo, now: number): readonly Cell[] {
-  const { id, url, activeInvocations, createdAt, services } = deployment;
-  return [
-    id,
-    statusCell(deployment),
-    String(activeInvocations),
-    relativeTime(createdAt, now) ?? "",
-    url ?? "(in the server)",
-    services.map(({ name, revision }) => `${name} r${revision}`).join(", "),
-  ];
-}

@@ -4,7 +4,7 @@ import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import type { Output } from "../../output/output.ts";
 import { shownLine } from "../../output/shown-text.ts";
 import { connectTo } from "../../shared/connect-to.ts";
-import { changeRows } from "../../shared/deployment-view.ts";
+import { showChanges } from "../../shared/deployment-view.ts";
 import { readHeaders, readPairs } from "../../shared/read-option.ts";
 
 const CODE_NOTE =
@@ -67,6 +67,6 @@ function show(
   const what = isSame ? "Already registered" : dryRun ? "Would register" : "Registered";
   const id = deployment === undefined ? "" : ` as ${deployment.id}`;
   out.print(`${what}: ${shownLine(url)}${id}`);
-  out.table([{ title: "CHANGE" }, { title: "SERVICE" }, { title: "" }, { title: "" }], changeRows(changes));
+  showChanges(changes, out);
   if (isSame && changes.every(({ warnings }) => warnings.length === 0)) out.print(CODE_NOTE);
 }

@@ -11,24 +11,14 @@ export const list: Command = defineCommand({
     const jobs = await connectTo(options, environment).admin.invocations.bulkActions();
     const done = jobs.filter(({ dryRun }) => !dryRun);
     out.result(done, () =>
-      out.table(
-        [
-          { title: "ID" },
-          { title: "BEGUN" },
-          { title: "BY" },
-          { title: "ACTION" },
-          { title: "STATE", shrinks: true },
-          { title: "REASON", shrinks: true },
-        ],
-        done.map((job) => [
-          job.id,
-          relativeTime(job.startedAt, out.now) ?? "",
-          job.by?.name ?? job.by?.role ?? "",
-          job.action,
-          jobState(job),
-          job.reason ?? "",
-        ]),
-      ),
+      out.list(done, [
+        ["ID", ({ id }) => id],
+        ["BEGUN", ({ startedAt }) => relativeTime(startedAt, out.now)],
+        ["BY", ({ by }) => by?.name ?? by?.role],
+        ["ACTION", ({ action }) => action],
+        ["STATE", jobState, "shrinks"],
+        ["REASON", ({ reason }) => reason, "shrinks"],
+      ]),
     );
   },
 });

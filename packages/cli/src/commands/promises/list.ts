@@ -1,10 +1,9 @@
 import type { AdminClient } from "@holdfast/client";
 import type { OpenDecision, PromiseInfo } from "@holdfast/protocol";
 
-import { readFlow } from "../../calling/flow-options.ts";
+import { readFlow } from "../../calling/call-options.ts";
 import { defineCommand, type Command } from "../../command.ts";
-import type { Output } from "../../output/output.ts";
-import type { Cell } from "../../output/table.ts";
+import type { ItemColumn, Output } from "../../output/output.ts";
 import { relativeTime } from "../../output/time.ts";
 import { previewText } from "../../output/value.ts";
 import { connectTo } from "../../shared/connect-to.ts";
@@ -33,14 +32,13 @@ export const list: Command = defineCommand({
     const { service, key } = objectAddress(args[0]);
     const promises = await admin.promises(service, key, readFlow(options));
     out.result(promises, () => {
-      if (promises.length === 0) {
-        out.note("There are no promises.");
-        return;
-      }
-      out.table(
-        [{ title: "NAME" }, { title: "STATUS" }, { title: "WHEN" }, { title: "VALUE", shrinks: true }],
-        promises.map((promise) => rowOf(promise, out.now)),
-      );
+      const columns: ReadonlyArray<ItemColumn<PromiseInfo>> = [
+        ["NAME", ({ name }) => name],
+        ["STATUS", ({ status }) => statusCell(status)],
+        ["WHEN", ({ completedAt }) => relativeTime(completedAt, out.now)],
+        ["VALUE", valueText, "shrinks"],
+      ];
+      out.list(promises, columns, "There are no promises.");
       const [first] = promises.flatMap(({ unclaimedUntil }) => unclaimedUntil ?? []).toSorted();
       const until = relativeTime(first, out.now);
       if (until !== undefined)
@@ -51,13 +49,9 @@ export const list: Command = defineCommand({
   },
 });
 
-function rowOf(
-  { name, status, value, failure, completedAt, waiting }: PromiseInfo,
-  now: number,
-): readonly Cell[] {
+function valueText({ value, failure, waiting }: PromiseInfo): string {
   const waiters = waiting.length > 0 ? `awaited by ${waiting.join(", ")}` : "";
-  const shown = failure?.message ?? (value === undefined ? waiters : previewText(value));
-  return [name, statusCell(status), relativeTime(completedAt, now) ?? "", shown];
+  return failure?.message ?? (value === undefined ? waiters : previewText(value));
 }
 
 async function listDecisions(admin: AdminClient, out: Output): Promise<void> {
@@ -68,26 +62,12 @@ async function listDecisions(admin: AdminClient, out: Output): Promise<void> {
     decisions.push(...page.items);
     cursor = page.nextCursor;
   } while (cursor !== undefined);
-  out.result(decisions, () => {
-    if (decisions.length === 0) {
-      out.note("No invocation waits for a decision.");
-      return;
-    }
-    out.table(
-      [
-        { title: "SINCE" },
-        { title: "ENDS" },
-        { title: "WAITS FOR", shrinks: true },
-        { title: "TARGET", shrinks: true },
-        { title: "ID" },
-      ],
-      decisions.map(({ promise, awakeable = "", since, until, invocation }) => [
-        relativeTime(since, out.now) ?? "",
-        relativeTime(until, out.now) ?? "",
-        promise ?? awakeable,
-        invocation.target,
-        invocation.id,
-      ]),
-    );
-  });
+  const columns: ReadonlyArray<ItemColumn<OpenDecision>> = [
+    ["SINCE", ({ since }) => relativeTime(since, out.now)],
+    ["ENDS", ({ until }) => relativeTime(until, out.now)],
+    ["WAITS FOR", ({ promise, awakeable }) => promise ?? awakeable, "shrinks"],
+    ["TARGET", ({ invocation }) => invocation.target, "shrinks"],
+    ["ID", ({ invocation }) => invocation.id],
+  ];
+  out.result(decisions, () => out.list(decisions, columns, "No invocation waits for a decision."));
 }

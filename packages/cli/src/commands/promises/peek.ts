@@ -1,4 +1,4 @@
-import { readFlow } from "../../calling/flow-options.ts";
+import { readFlow } from "../../calling/call-options.ts";
 import { defineCommand, type Command } from "../../command.ts";
 import { fullTime } from "../../output/time.ts";
 import { previewText } from "../../output/value.ts";

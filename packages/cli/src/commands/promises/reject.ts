@@ -1,4 +1,4 @@
-import { readFlow } from "../../calling/flow-options.ts";
+import { readFlow } from "../../calling/call-options.ts";
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import { connectTo } from "../../shared/connect-to.ts";

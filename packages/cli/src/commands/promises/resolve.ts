@@ -1,4 +1,4 @@
-import { readFlow } from "../../calling/flow-options.ts";
+import { readFlow } from "../../calling/call-options.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 import { JSON_HELP, readValue } from "../../shared/json-input.ts";

@@ -1,7 +1,7 @@
 import type { LimitRuleUse } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
-import type { Cell } from "../../output/table.ts";
+import type { ItemColumn } from "../../output/output.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 import { shownLimit } from "../../shared/limit-rule.ts";
 
@@ -20,28 +20,15 @@ export const list: Command = defineCommand({
   ],
   async run({ options, out, environment }) {
     const rules = await connectTo(options, environment).admin.limitRules.list();
-    out.result(rules, () => {
-      if (rules.length === 0) {
-        out.note("There are no rules: any number of invocations can run at the same time.");
-        return;
-      }
-      out.table(
-        [
-          { title: "PATTERN" },
-          { title: "LIMIT", align: "right" },
-          { title: "SCOPES", align: "right" },
-          { title: "RUNNING", align: "right" },
-          { title: "WAITING", align: "right" },
-          { title: "DESCRIPTION", shrinks: true },
-        ],
-        rules.map(rowOf),
-      );
-    });
+    const none = "There are no rules: any number of invocations can run at the same time.";
+    const columns: ReadonlyArray<ItemColumn<LimitRuleUse>> = [
+      ["PATTERN", ({ pattern }) => pattern],
+      ["LIMIT", (rule) => (rule.disabled ? { text: "disabled", style: "dim" } : shownLimit(rule)), "right"],
+      ["SCOPES", ({ lanes }) => lanes, "right"],
+      ["RUNNING", ({ running }) => running, "right"],
+      ["WAITING", ({ waiting }) => waiting, "right"],
+      ["DESCRIPTION", ({ description }) => description, "shrinks"],
+    ];
+    out.result(rules, () => out.list(rules, columns, none));
   },
 });
-
-function rowOf(rule: LimitRuleUse): readonly Cell[] {
-  const { pattern, disabled, lanes, running, waiting, description = "" } = rule;
-  const limit: Cell = disabled ? { text: "disabled", style: "dim" } : shownLimit(rule);
-  return [pattern, limit, String(lanes), String(running), String(waiting), description];
-}

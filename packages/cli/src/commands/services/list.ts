@@ -1,4 +1,7 @@
+import type { ServiceInfo } from "@holdfast/protocol";
+
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import type { ItemColumn } from "../../output/output.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 
 export const list: Command = defineCommand({
@@ -7,29 +10,15 @@ export const list: Command = defineCommand({
   examples: [{ line: "holdfast services list", help: "what can be called" }],
   async run({ options, out, environment }) {
     const services = await connectTo(options, environment).admin.services.list();
-    out.result(services, () => {
-      if (services.length === 0) {
-        out.note(
-          "There is no service. Register a deployment: holdfast deployments register http://localhost:9080",
-        );
-        return;
-      }
-      out.table(
-        [
-          { title: "NAME" },
-          { title: "KIND" },
-          { title: "REVISION", align: "right" },
-          { title: "DEPLOYMENT" },
-          { title: "HANDLERS", shrinks: true },
-        ],
-        services.map(({ name, kind, revision, deployment, handlers, public: isPublic }) => [
-          name,
-          isPublic ? kind : `${kind}, private`,
-          String(revision),
-          deployment,
-          handlers.map((handler) => handler.name).join(", "),
-        ]),
-      );
-    });
+    const none =
+      "There is no service. Register a deployment: holdfast deployments register http://localhost:9080";
+    const columns: ReadonlyArray<ItemColumn<ServiceInfo>> = [
+      ["NAME", ({ name }) => name],
+      ["KIND", ({ kind, public: isPublic }) => (isPublic ? kind : `${kind}, private`)],
+      ["REVISION", ({ revision }) => revision, "right"],
+      ["DEPLOYMENT", ({ deployment }) => deployment],
+      ["HANDLERS", ({ handlers }) => handlers.map(({ name }) => name).join(", "), "shrinks"],
+    ];
+    out.result(services, () => out.list(services, columns, none));
   },
 });

@@ -1,14 +1,22 @@
-import type { ObjectList } from "@holdfast/protocol";
+import type { ObjectInfo, ObjectList, StateKeyInfo } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
-import type { Output } from "../../output/output.ts";
-import type { Cell } from "../../output/table.ts";
+import type { ItemColumn, Output } from "../../output/output.ts";
 import { relativeTime } from "../../output/time.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 import { readCount } from "../../shared/read-option.ts";
 
 const LIMIT_DEFAULT = 100;
 const PAGE_MAX = 1_000;
+
+const KEY_COLUMNS: ReadonlyArray<ItemColumn<StateKeyInfo>> = [
+  ["KEY", ({ key }) => key, "shrinks"],
+  ["VERSION", ({ version }) => version, "right"],
+  ["ENTRIES", ({ entries }) => entries, "right"],
+  ["BYTES", ({ bytes }) => bytes, "right"],
+  ["LOCKED BY", ({ lockedBy }) => lockedBy],
+  ["QUEUED", ({ queued }) => queued, "right"],
+];
 
 export const list: Command = defineCommand({
   args: [
@@ -43,7 +51,7 @@ export const list: Command = defineCommand({
       showObjects(found, out);
       return;
     }
-    const rows: Array<readonly Cell[]> = [];
+    const keys: StateKeyInfo[] = [];
     let shown = 0;
     let cursor: string | undefined;
     do {
@@ -52,31 +60,13 @@ export const list: Command = defineCommand({
         limit: pageSize,
         ...(cursor === undefined ? {} : { cursor }),
       });
-      for (const item of page.items) {
-        const { key, version, entries, bytes, lockedBy, queued } = item;
-        if (out.isJson) out.jsonLine(item);
-        else
-          rows.push([key, String(version), String(entries), String(bytes), lockedBy ?? "", String(queued)]);
-      }
+      if (out.isJson) for (const item of page.items) out.jsonLine(item);
+      else keys.push(...page.items);
       shown += page.items.length;
       cursor = page.nextCursor;
     } while (cursor !== undefined && shown < limit);
     if (out.isJson) return;
-    if (rows.length === 0) {
-      out.note("There is no state.");
-      return;
-    }
-    out.table(
-      [
-        { title: "KEY", shrinks: true },
-        { title: "VERSION", align: "right" },
-        { title: "ENTRIES", align: "right" },
-        { title: "BYTES", align: "right" },
-        { title: "LOCKED BY" },
-        { title: "QUEUED", align: "right" },
-      ],
-      rows,
-    );
+    out.list(keys, KEY_COLUMNS, "There is no state.");
     if (cursor !== undefined) out.note("There are more: --limit N shows more, --all shows all.");
   },
 });
@@ -86,27 +76,14 @@ function showObjects({ items, hasMore }: ObjectList, out: Output): void {
     for (const item of items) out.jsonLine(item);
     return;
   }
-  if (items.length === 0) {
-    out.note("There is no such key with state, and none that an invocation holds.");
-    return;
-  }
-  out.table(
-    [
-      { title: "QUEUED", align: "right" },
-      { title: "KEY", shrinks: true },
-      { title: "SCOPE" },
-      { title: "HELD BY" },
-      { title: "SINCE" },
-      { title: "ENTRIES", align: "right" },
-    ],
-    items.map(({ queued, service, key, scope, heldBy, lockedBy, heldSince, entries }) => [
-      String(queued),
-      `${service}/${key}`,
-      scope ?? "",
-      heldBy === undefined ? "" : `${heldBy}, ${lockedBy}`,
-      relativeTime(heldSince, out.now) ?? "",
-      String(entries),
-    ]),
-  );
+  const columns: ReadonlyArray<ItemColumn<ObjectInfo>> = [
+    ["QUEUED", ({ queued }) => queued, "right"],
+    ["KEY", ({ service, key }) => `${service}/${key}`, "shrinks"],
+    ["SCOPE", ({ scope }) => scope],
+    ["HELD BY", ({ heldBy, lockedBy }) => (heldBy === undefined ? "" : `${heldBy}, ${lockedBy}`)],
+    ["SINCE", ({ heldSince }) => relativeTime(heldSince, out.now)],
+    ["ENTRIES", ({ entries }) => entries, "right"],
+  ];
+  out.list(items, columns, "There is no such key with state, and none that an invocation holds.");
   if (hasMore) out.note("There are more: name a service, or the beginning of the key with --prefix.");
 }

@@ -23,15 +23,12 @@ export const queue: Command = defineCommand({
       if (blockedBy !== undefined) showBlockers(blockedBy, out);
       if (queued === 0) return;
       out.heading(`Queue (${queued})`);
-      out.table(
-        [{ title: "ID" }, { title: "HANDLER" }, { title: "CREATED" }, { title: "CALLED BY" }],
-        first.map(({ id, handler, createdAt, invokedBy }) => [
-          id,
-          handler,
-          relativeTime(createdAt, out.now) ?? "",
-          invokedBy?.kind === "invocation" ? invokedBy.id : "",
-        ]),
-      );
+      out.list(first, [
+        ["ID", ({ id }) => id],
+        ["HANDLER", ({ handler }) => handler],
+        ["CREATED", ({ createdAt }) => relativeTime(createdAt, out.now)],
+        ["CALLED BY", ({ invokedBy }) => (invokedBy?.kind === "invocation" ? invokedBy.id : "")],
+      ]);
       if (first.length < queued) out.note(`and ${queued - first.length} more`);
     });
   },

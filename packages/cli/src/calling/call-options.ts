@@ -1,0 +1,51 @@
+/** The arguments and options that `call` and `send` share. */
+import { flowOf, flowProblem, type FlowControl } from "@holdfast/protocol";
+
+import { usageError } from "../cli-error.ts";
+import type { ArgumentSpec, Context, OptionSpecs } from "../command.ts";
+import { JSON_HELP, readValue } from "../shared/json-input.ts";
+import { readHeaders } from "../shared/read-option.ts";
+import { callTarget, TARGET_HELP } from "./call-target.ts";
+
+export const callArgs: readonly ArgumentSpec[] = [
+  { name: "target", help: TARGET_HELP },
+  { name: "input", help: JSON_HELP, optional: true },
+];
+
+export function callOptions(verb: "call" | "send") {
+  const help = `${verb}s with the same key are one invocation, so that a ${verb} can be repeated`;
+  return {
+    key: {
+      type: "string",
+      value: "KEY",
+      help: "key of the object or workflow, instead of one in the target",
+    },
+    "idempotency-key": { type: "string", value: "KEY", help },
+    header: { type: "string", value: "NAME:VALUE", multiple: true, help: "send this header" },
+    scope: { type: "string", value: "SCOPE", help: "scope of the call, e.g. a tenant" },
+    "limit-key": { type: "string", value: "KEY", help: "limit key within the scope: a or a/b" },
+  } as const satisfies OptionSpecs;
+}
+
+/** `given`: the options of the client's `call` or `send`. */
+export async function readCall({ args, options, environment }: Context<ReturnType<typeof callOptions>>) {
+  const target = callTarget(args[0] ?? "", options.key);
+  const input = await readValue(args[1], "input", environment);
+  const idempotencyKey = options["idempotency-key"];
+  const given = {
+    headers: readHeaders(options.header),
+    ...readFlow(options),
+    ...(idempotencyKey === undefined ? {} : { idempotencyKey }),
+  };
+  return { target, input, given };
+}
+
+export function readFlow(options: {
+  readonly scope?: string | undefined;
+  readonly "limit-key"?: string | undefined;
+}): FlowControl {
+  const flow = flowOf({ scope: options.scope, limitKey: options["limit-key"] });
+  const problem = flowProblem(flow);
+  if (problem === undefined) return flow;
+  throw usageError(problem, { hint: "For example: --scope acme --limit-key builds" });
+}
