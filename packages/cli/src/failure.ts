@@ -8,6 +8,8 @@ import {
   HoldfastError,
   isErrorCode,
   reasonOf,
+  shownLine,
+  shownLines,
   withCauses,
   withShownAddresses,
 } from "@holdfast/protocol";
@@ -15,7 +17,6 @@ import {
 import { CliError } from "./cli-error.ts";
 import { ExitCode } from "./exit-code.ts";
 import { plain, type Paint } from "./output/paint.ts";
-import { shownLine, shownLines } from "./output/shown-text.ts";
 
 /** An error as it is shown. With --json, this is printed on stderr. */
 export type Failure = {

@@ -1,8 +1,9 @@
+import { widthOf } from "@holdfast/protocol";
+
 /** Builds the help from the command table and the commands. */
 import { commandGroups, type CommandEntry } from "./command-table.ts";
 import { globalOptions, type ArgumentSpec, type Command, type OptionSpecs } from "./command.ts";
 import type { Paint } from "./output/paint.ts";
-import { widthOf } from "./output/shown-text.ts";
 
 const DESCRIPTION = "Holdfast runs ordinary async functions so that they survive crashes.";
 

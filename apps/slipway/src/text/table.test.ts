@@ -18,11 +18,3 @@ it("a table fits on a narrow terminal, and is whole for programs", () => {
   const whole = formatTable(TITLES, ROWS, { screen: { isTerminal: false, columns: 40 }, style });
   assert.match(whole, /a-very-long-name-of-a-deployment {2}live/);
 });
-
-it("text of users cannot move the cursor", () => {
-  const table = formatTable(["A"], [["\u001B[2Jx"]], {
-    screen: { isTerminal: false, columns: 80 },
-    style: styleOf(false),
-  });
-  assert.ok(!table.includes("\u001B"));
-});

@@ -1,7 +1,7 @@
 import { existsSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 
-import { shownBytes } from "@holdfast/protocol";
+import { shownBytes, shownLine } from "@holdfast/protocol";
 import { DirectoryLockedError } from "@holdfast/server";
 import {
   backupBucket,
@@ -17,7 +17,6 @@ import { changeOptions, defineCommand, type Command, type ConnectionValues } fro
 import type { Environment } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
-import { shownLine } from "../output/shown-text.ts";
 import { programVersion } from "../program-version.ts";
 import { backupFailure } from "../server/backup-failure.ts";
 import { checkedBackup } from "../shared/checked-backup.ts";

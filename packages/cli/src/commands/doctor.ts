@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { shownBytes } from "@holdfast/protocol";
+import { shownBytes, shownLine } from "@holdfast/protocol";
 import { inspectDataDirectory, type DataDirectoryReport } from "@holdfast/server";
 import { isS3Address, restoreBackup } from "@holdfast/server/backup";
 
@@ -11,7 +11,6 @@ import { defineCommand, type Command } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
-import { shownLine } from "../output/shown-text.ts";
 import { backupFailure } from "../server/backup-failure.ts";
 import { startFailure } from "../server/start-failure.ts";
 import { openBackup } from "../shared/open-backup.ts";

@@ -1,10 +1,11 @@
 import { createRequire } from "node:module";
 import { join, relative, resolve } from "node:path";
 
+import { shownLine } from "@holdfast/protocol";
+
 import { defineCommand, type Command } from "../command.ts";
 import { install, installationsFor } from "../init/install-tools.ts";
 import { writeProject } from "../init/write-project.ts";
-import { shownLine } from "../output/shown-text.ts";
 
 export const init: Command = defineCommand({
   description:

@@ -1,10 +1,9 @@
 import { resolve } from "node:path";
 
-import { shownBytes } from "@holdfast/protocol";
+import { shownBytes, shownLine } from "@holdfast/protocol";
 import { restoreBackup } from "@holdfast/server/backup";
 
 import { defineCommand, type Command } from "../command.ts";
-import { shownLine } from "../output/shown-text.ts";
 import { backupFailure } from "../server/backup-failure.ts";
 import { openBackup } from "../shared/open-backup.ts";
 

@@ -1,10 +1,10 @@
 import { connect } from "@holdfast/client";
+import { shownLine } from "@holdfast/protocol";
 import { startServer, type ClusterPart, type LoadedConfig, type RunningServer } from "@holdfast/server";
 
 import { defineCommand, type Command } from "../command.ts";
 import { failureLines, failureOf } from "../failure.ts";
 import type { Output } from "../output/output.ts";
-import { shownLine } from "../output/shown-text.ts";
 import { logSink } from "../server/log-sink.ts";
 import { registerWhenReachable } from "../server/register-when-reachable.ts";
 import { configOf, serverOptions } from "../server/server-options.ts";

@@ -1,14 +1,13 @@
 /** Prints what happens in `dev`: as text, or as one JSON event per line. */
 import { relative } from "node:path";
 
-import type { ServiceInfo } from "@holdfast/protocol";
+import { shownLine, shownLines, type ServiceInfo } from "@holdfast/protocol";
 import type { LogLine } from "@holdfast/server";
 
 import { curlLine } from "../calling/curl-line.ts";
 import { failureLines, type Failure } from "../failure.ts";
 import type { Output } from "../output/output.ts";
 import type { Style } from "../output/paint.ts";
-import { shownLine, shownLines } from "../output/shown-text.ts";
 import type { FileError } from "./messages.ts";
 
 export type ServerFacts = { readonly ingressUrl: string; readonly adminUrl: string; readonly data: string };

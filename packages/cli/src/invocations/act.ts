@@ -3,6 +3,7 @@ import type { Client } from "@holdfast/client";
 import {
   actionFields,
   actionInfo,
+  shownLine,
   type BulkRequest,
   type InvocationAction,
   type InvocationActionRequest,
@@ -14,7 +15,6 @@ import { confirmOption, changeOptions, type OptionSpecs, type ValuesOf } from ".
 import { ExitCode } from "../exit-code.ts";
 import { failureOf } from "../failure.ts";
 import type { Output } from "../output/output.ts";
-import { shownLine } from "../output/shown-text.ts";
 import { fullTime } from "../output/time.ts";
 import { readCount } from "../shared/read-option.ts";
 import { noteRest, runBulk, type Report } from "./bulk-run.ts";

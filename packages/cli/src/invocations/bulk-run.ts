@@ -1,9 +1,8 @@
 /** Runs a bulk action on the server, and reports its result. */
 import type { Client } from "@holdfast/client";
-import type { BulkProgress, BulkRequest } from "@holdfast/protocol";
+import { shownLine, type BulkProgress, type BulkRequest } from "@holdfast/protocol";
 
 import type { Output } from "../output/output.ts";
-import { shownLine } from "../output/shown-text.ts";
 
 /** Combined result of several bulk actions, or of their dry runs. */
 export type Report = Omit<BulkProgress, "id" | "startedAt">;

@@ -4,10 +4,11 @@
  */
 import { createInterface } from "node:readline";
 
+import { shownLine } from "@holdfast/protocol";
+
 import { usageError } from "../cli-error.ts";
 import type { Environment } from "../environment.ts";
 import { coloured, plain, wantsColour, type Paint } from "./paint.ts";
-import { shownLine } from "./shown-text.ts";
 import { formatFields, formatTable, type Cell, type Column } from "./table.ts";
 
 export type OutputOptions = { readonly json: boolean; readonly noColour: boolean };

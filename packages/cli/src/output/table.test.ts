@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { inOneLine } from "@holdfast/protocol";
+import { inOneLine, shownLine, shownLines, widthOf } from "@holdfast/protocol";
 
 import { coloured } from "./paint.ts";
-import { shortened, shownLine, shownLines, widthOf } from "./shown-text.ts";
 import { formatFields, formatTable } from "./table.ts";
 
 test("columns are as wide as their widest cell, and nothing stands behind the last", () => {
@@ -66,7 +65,7 @@ test("text of others cannot drive the terminal", () => {
 });
 
 test("a text is cut between what people see as characters", () => {
-  assert.equal(shortened("abcdef", 4), "abc…");
-  assert.equal(shortened("日本語", 4), "日…");
-  assert.equal(shortened("abcd", 4), "abcd");
+  const columns = [{ title: "K", shrinks: true }];
+  const cut = (text: string) => formatTable(columns, [[text]], { width: 12 })[1];
+  assert.deepEqual(["日本語日本語日", "abcdefghijkl"].map(cut), ["日本語日本…", "abcdefghijkl"]);
 });

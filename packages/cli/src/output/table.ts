@@ -1,5 +1,6 @@
+import { COLUMN_GAP, shownLine, tableLines, widthOf, type TableCell } from "@holdfast/protocol";
+
 import { plain, type Paint, type Style } from "./paint.ts";
-import { shortened, shownLine, widthOf } from "./shown-text.ts";
 
 export type Column = {
   readonly title: string;
@@ -8,7 +9,7 @@ export type Column = {
   readonly shrinks?: boolean;
 };
 
-export type Cell = string | { readonly text: string; readonly style: Style };
+export type Cell = TableCell<Style>;
 
 export type TableLook = {
   readonly paint?: Paint;
@@ -16,7 +17,6 @@ export type TableLook = {
   readonly width?: number | undefined;
 };
 
-const GAP = "  ";
 const SHRUNK_MIN = 12;
 
 /** Lines of an aligned table: the titles, then the rows, without trailing blanks. */
@@ -25,20 +25,8 @@ export function formatTable(
   rows: ReadonlyArray<readonly Cell[]>,
   look: TableLook = {},
 ): string[] {
-  const paint = look.paint ?? plain;
-  const cells = rows.map((row) => columns.map((_, index) => cleaned(row[index] ?? "")));
-  const widths = columns.map(({ title }, index) =>
-    cells.reduce((widest, row) => Math.max(widest, widthOf(textOf(row[index] ?? ""))), widthOf(title)),
-  );
-  if (look.width !== undefined) shrink(columns, widths, look.width);
-  const titles = columns.map(({ title }): Cell => ({ text: title, style: "dim" }));
-  return [titles, ...cells].map((row) => {
-    const padded = columns.map((column, index) => {
-      const width = widths[index] ?? 0;
-      return padCell(row[index] ?? "", { column, width, paint });
-    });
-    return padded.join(GAP).trimEnd();
-  });
+  const { paint = plain, width = Infinity } = look;
+  return tableLines(columns, rows, { paint, narrow: (widths) => shrink(columns, widths, width) });
 }
 
 /** Lines "Name   value" with aligned values. Further lines of a value are placed below its first. */
@@ -50,11 +38,11 @@ export function formatFields(
   const shown = fields.filter((field): field is readonly [string, Cell] => field[1] !== undefined);
   const width = Math.max(0, ...shown.map(([name]) => widthOf(name)));
   return shown.flatMap(([name, value]) => {
-    const [first = "", ...rest] = textOf(value).split("\n").map(shownLine);
+    const [first = "", ...rest] = (typeof value === "string" ? value : value.text).split("\n").map(shownLine);
     const lines = [first, ...rest].map((line) =>
       typeof value === "string" ? line : paint(value.style, line),
     );
-    const margin = " ".repeat(width + GAP.length);
+    const margin = " ".repeat(width + COLUMN_GAP.length);
     return lines.map((line, index) =>
       index === 0 ? `${paint("dim", name)}${margin.slice(widthOf(name))}${line}` : `${margin}${line}`,
     );
@@ -63,7 +51,7 @@ export function formatFields(
 
 /** Shortens columns from the right, because the last ones matter least. */
 function shrink(columns: readonly Column[], widths: number[], total: number): void {
-  const used = widths.reduce((sum, width) => sum + width, GAP.length * (columns.length - 1));
+  const used = widths.reduce((sum, width) => sum + width, COLUMN_GAP.length * (columns.length - 1));
   let excess = used - total;
   for (const [index, { shrinks }] of [...columns.entries()].toReversed()) {
     if (shrinks !== true || excess <= 0) continue;
@@ -72,22 +60,4 @@ function shrink(columns: readonly Column[], widths: number[], total: number): vo
     widths[index] = next;
     excess -= width - next;
   }
-}
-
-function padCell(
-  cell: Cell,
-  place: { readonly column: Column; readonly width: number; readonly paint: Paint },
-): string {
-  const text = place.column.shrinks === true ? shortened(textOf(cell), place.width) : textOf(cell);
-  const padding = " ".repeat(Math.max(0, place.width - widthOf(text)));
-  const painted = typeof cell === "string" ? text : place.paint(cell.style, text);
-  return place.column.align === "right" ? padding + painted : painted + padding;
-}
-
-function cleaned(cell: Cell): Cell {
-  return typeof cell === "string" ? shownLine(cell) : { ...cell, text: shownLine(cell.text) };
-}
-
-function textOf(cell: Cell): string {
-  return typeof cell === "string" ? cell : cell.text;
 }

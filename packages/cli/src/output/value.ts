@@ -1,8 +1,7 @@
 /** Prints results of handlers, in their stored form, which is JSON. */
-import { encodeValue, type ValuePreview } from "@holdfast/protocol";
+import { encodeValue, shownLine, shownLines, type ValuePreview } from "@holdfast/protocol";
 
 import type { Output } from "./output.ts";
-import { shownLine, shownLines } from "./shown-text.ts";
 
 /** Prints a value as JSON. No value is printed as nothing, with --json as null. */
 export function printValue(out: Output, value: unknown): void {

@@ -1,9 +1,9 @@
+import { shownLine } from "@holdfast/protocol";
 /** Where the log of a server goes that runs in this program. */
 import { logTo, type LogLine } from "@holdfast/server";
 
 import type { Environment } from "../environment.ts";
 import type { Output } from "../output/output.ts";
-import { shownLine } from "../output/shown-text.ts";
 
 /** What the command prints itself when it is watched, or as an event. */
 const ANNOUNCED = new Set(["started", "stopping", "stopped"]);

@@ -2,13 +2,18 @@
 import { isDeepStrictEqual } from "node:util";
 
 import type { PromisePeek, PromiseSettled } from "@holdfast/client";
-import { encodeValue, errorCatalogue, parseAwakeableId, type PromiseInfo } from "@holdfast/protocol";
+import {
+  encodeValue,
+  errorCatalogue,
+  parseAwakeableId,
+  shownLine,
+  type PromiseInfo,
+} from "@holdfast/protocol";
 
 import { CliError, usageError } from "../cli-error.ts";
 import { connectionOptions, type ArgumentSpec, type OptionSpecs } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
-import { shownLine } from "../output/shown-text.ts";
 import type { Cell } from "../output/table.ts";
 import { OBJECT_HELP, objectAddress, type ObjectAddress } from "./object-address.ts";
 

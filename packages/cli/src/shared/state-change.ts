@@ -1,10 +1,9 @@
 /** Shared by the commands that change state. */
-import type { StateChangeRequest, StateChangeResponse } from "@holdfast/protocol";
+import { shownLine, type StateChangeRequest, type StateChangeResponse } from "@holdfast/protocol";
 
 import type { OptionSpecs } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Output } from "../output/output.ts";
-import { shownLine } from "../output/shown-text.ts";
 import type { ObjectAddress } from "./object-address.ts";
 import { readIndex } from "./read-option.ts";
 

@@ -1,6 +1,7 @@
+import { shownLine } from "@holdfast/protocol";
+
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { shownLine } from "../../output/shown-text.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 
 export const handOver: Command = defineCommand({

@@ -1,8 +1,7 @@
-import type { ClusterInfo } from "@holdfast/protocol";
+import { shownLine, type ClusterInfo } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import type { Output } from "../../output/output.ts";
-import { shownLine } from "../../output/shown-text.ts";
 import { relativeTime } from "../../output/time.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 

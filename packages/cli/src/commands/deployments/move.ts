@@ -1,5 +1,6 @@
+import { shownLine } from "@holdfast/protocol";
+
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
-import { shownLine } from "../../output/shown-text.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 
 export const move: Command = defineCommand({

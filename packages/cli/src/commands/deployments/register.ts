@@ -1,8 +1,7 @@
-import type { RegisterDeploymentResponse } from "@holdfast/protocol";
+import { shownLine, type RegisterDeploymentResponse } from "@holdfast/protocol";
 
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import type { Output } from "../../output/output.ts";
-import { shownLine } from "../../output/shown-text.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 import { showChanges } from "../../shared/deployment-view.ts";
 import { readHeaders, readPairs } from "../../shared/read-option.ts";

@@ -1,8 +1,8 @@
 import { HoldfastClientError, type Client } from "@holdfast/client";
+import { shownLine } from "@holdfast/protocol";
 
 import { confirmOption, changeOptions, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { shownLine } from "../../output/shown-text.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 
 export const remove: Command = defineCommand({

@@ -2,6 +2,7 @@ import {
   compareRuns,
   differenceText,
   formatDuration,
+  shownLine,
   type ComparedSide,
   type InvocationDetail,
 } from "@holdfast/protocol";
@@ -10,7 +11,6 @@ import { usageError } from "../../cli-error.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import { ONE_HELP, oneInvocation } from "../../invocations/selection.ts";
 import { statusCell } from "../../invocations/summary-table.ts";
-import { shownLine } from "../../output/shown-text.ts";
 import type { Cell } from "../../output/table.ts";
 import { previewText } from "../../output/value.ts";
 import { connectTo } from "../../shared/connect-to.ts";

@@ -3,6 +3,8 @@ import { isUtf8 } from "node:buffer";
 import { HoldfastClientError, type Client } from "@holdfast/client";
 import {
   formatDuration,
+  shownLine,
+  shownLines,
   TIME_WORDS,
   TIMED_ENTRIES_MAX,
   timeSpent,
@@ -20,7 +22,6 @@ import { connectionOptions, defineCommand, type Command } from "../../command.ts
 import { ONE_HELP, oneInvocation } from "../../invocations/selection.ts";
 import { statusCell } from "../../invocations/summary-table.ts";
 import type { Output } from "../../output/output.ts";
-import { shownLine, shownLines } from "../../output/shown-text.ts";
 import type { Cell } from "../../output/table.ts";
 import { fullTime, relativeTime } from "../../output/time.ts";
 import { previewText } from "../../output/value.ts";

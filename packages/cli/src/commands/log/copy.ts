@@ -1,13 +1,12 @@
 import { resolve } from "node:path";
 
-import { shownAddress } from "@holdfast/protocol";
+import { shownAddress, shownLine } from "@holdfast/protocol";
 import { copyToDirectory, copyToShared } from "@holdfast/server";
 
 import { shellQuoted } from "../../calling/curl-line.ts";
 import { CliError } from "../../cli-error.ts";
 import { defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { shownLine } from "../../output/shown-text.ts";
 import { startFailure } from "../../server/start-failure.ts";
 
 const URL_FORM = /^[a-z]+:\/\//i;

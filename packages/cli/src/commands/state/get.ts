@@ -1,7 +1,8 @@
+import { shownLine, shownLines } from "@holdfast/protocol";
+
 import { CliError } from "../../cli-error.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { shownLine, shownLines } from "../../output/shown-text.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 import { OBJECT_HELP, objectAddress } from "../../shared/object-address.ts";
 import { showEntries } from "../../shared/state-view.ts";

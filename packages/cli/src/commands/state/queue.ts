@@ -1,5 +1,6 @@
+import { shownLine } from "@holdfast/protocol";
+
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
-import { shownLine } from "../../output/shown-text.ts";
 import { relativeTime } from "../../output/time.ts";
 import { showBlockers } from "../../shared/blockers.ts";
 import { connectTo } from "../../shared/connect-to.ts";

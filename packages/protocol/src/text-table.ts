@@ -1,0 +1,80 @@
+/** Aligned tables for terminals: those of the command line, and those of Slipway. */
+
+import { shownLine } from "./shown-text.ts";
+
+export const COLUMN_GAP = "  ";
+
+export type TableCell<Style> = string | { readonly text: string; readonly style: Style };
+
+type TableColumn = { readonly title: string; readonly align?: "right" };
+
+type TableLook<Style> = {
+  /** Titles have the style "dim". */
+  readonly paint: (style: Style | "dim", text: string) => string;
+  /** Gets the widths that the columns need, and lowers those that have to give way. What no longer fits is shortened. */
+  readonly narrow: (widths: number[]) => void;
+};
+
+/** The titles, then the rows, without trailing blanks. Control characters in cells become escapes. */
+export function tableLines<Style>(
+  columns: readonly TableColumn[],
+  rows: ReadonlyArray<ReadonlyArray<TableCell<Style>>>,
+  { paint, narrow }: TableLook<Style>,
+): string[] {
+  const titles = columns.map(({ title }) => ({ text: title, style: "dim" as const }));
+  const cells = [titles, ...rows].map((row) =>
+    columns.map((_, index) => {
+      const cell = row[index] ?? "";
+      return typeof cell === "string"
+        ? { text: shownLine(cell), style: undefined }
+        : { ...cell, text: shownLine(cell.text) };
+    }),
+  );
+  const widths = columns.map((_, index) =>
+    cells.reduce((widest, row) => Math.max(widest, widthOf(row[index]?.text ?? "")), 0),
+  );
+  narrow(widths);
+  return cells.map((row) => {
+    const padded = row.map(({ text: whole, style }, index) => {
+      const width = widths[index] ?? 0;
+      const text = shortened(whole, width);
+      const padding = " ".repeat(Math.max(0, width - widthOf(text)));
+      const painted = style === undefined ? text : paint(style, text);
+      return columns[index]?.align === "right" ? padding + painted : painted + padding;
+    });
+    return padded.join(COLUMN_GAP).trimEnd();
+  });
+}
+
+const WIDE =
+  /\p{Emoji_Presentation}|[\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6\u{20000}-\u{3fffd}]/u;
+const ASCII_ONLY = /^[\u0020-\u007e]*$/;
+
+/** Created when it is first needed, because that takes 20 ms and a server never needs it. */
+let segmenter: Intl.Segmenter | undefined;
+
+function charactersOf(text: string): Intl.Segments {
+  segmenter ??= new Intl.Segmenter();
+  return segmenter.segment(text);
+}
+
+/** Width of a text without control characters, in columns of a terminal. */
+export function widthOf(text: string): number {
+  if (ASCII_ONLY.test(text)) return text.length;
+  let width = 0;
+  for (const { segment } of charactersOf(text)) width += WIDE.test(segment) ? 2 : 1;
+  return width;
+}
+
+/** Shortens a text that is wider than allowed, and ends it with "…". */
+function shortened(text: string, widthMax: number): string {
+  if (widthOf(text) <= widthMax) return text;
+  let result = "";
+  let width = 1;
+  for (const { segment } of charactersOf(text)) {
+    width += WIDE.test(segment) ? 2 : 1;
+    if (width > widthMax) break;
+    result += segment;
+  }
+  return `${result}…`;
+}
