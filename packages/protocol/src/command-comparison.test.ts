@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import fc from "fast-check";
 
-import { commandDifference, sameCommand } from "./command-comparison.ts";
+import { commandDifference } from "./command-comparison.ts";
 import { decodeMessage, encodeMessage } from "./message-codec.ts";
 import { MessageType, type CallCommand, type Command, type Failure } from "./message.ts";
 import { commandArbitraries } from "./testing/message-arbitrary.ts";
@@ -22,6 +22,8 @@ const CALL: CallCommand = {
   invocationIdCompletionId: 1,
   completionId: 2,
 };
+
+const sameCommand = (recorded: Command, now: Command) => commandDifference(recorded, now) === undefined;
 
 const FAILURE: Failure = { code: 500, message: "no" };
 
@@ -119,7 +121,6 @@ for (const [field, recorded, now] of DIFFERENT) {
   test(`a different ${field} is found in command 0x${recorded.type.toString(16)}`, () => {
     assert.equal(commandDifference(recorded, now)?.field, field);
     assert.equal(commandDifference(now, recorded)?.field, field);
-    assert.ok(!sameCommand(recorded, now));
   });
 }
 

@@ -24,10 +24,6 @@ const SHOWN_CONTEXT_CHARACTERS = 40;
 
 const previewDecoder = new TextDecoder();
 
-export function sameCommand(recorded: Command, now: Command): boolean {
-  return commandDifference(recorded, now) === undefined;
-}
-
 /** Undefined if the commands are the same for a replay. */
 export function commandDifference(recorded: Command, now: Command): CommandDifference | undefined {
   if (recorded.type !== now.type) {

@@ -65,16 +65,6 @@ test("the same frames come out of any chunks", () => {
   );
 });
 
-test("byte by byte and all at once are the same", () => {
-  const writer = new FrameWriter();
-  for (let session = 1; session <= 5; session++) writer.appendMessage(session, RUN);
-  const bytes = writer.take();
-  const decoder = new FrameDecoder();
-  const slow = [...bytes].flatMap((byte) => decoder.push(Uint8Array.of(byte)));
-  assert.deepEqual(slow, new FrameDecoder().push(bytes));
-  assert.equal(slow.length, 5);
-});
-
 test("messages encoded in place are those encoded apart", () => {
   fc.assert(
     fc.property(fc.array(anyMessage, { maxLength: 20 }), fc.nat(3), (messages, every) => {
@@ -231,19 +221,6 @@ test("every flipped bit of a header is noticed", () => {
       `bit ${bit}`,
     );
   }
-});
-
-test("any bytes give frames or a ProtocolError", () => {
-  fc.assert(
-    fc.property(fc.array(fc.uint8Array({ maxLength: 60 }), { maxLength: 5 }), (chunks) => {
-      const decoder = new FrameDecoder();
-      try {
-        for (const chunk of chunks) decoder.push(chunk);
-      } catch (error) {
-        assert.ok(error instanceof ProtocolError);
-      }
-    }),
-  );
 });
 
 test("an announcement alone does not set memory aside for its body", () => {

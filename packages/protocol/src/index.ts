@@ -149,7 +149,7 @@ export {
   messageTypeName,
   type ControlMessage,
 } from "./message-codec.ts";
-export { commandDifference, sameCommand, type CommandDifference } from "./command-comparison.ts";
+export { commandDifference, type CommandDifference } from "./command-comparison.ts";
 export {
   FLOW_PART_CHARACTERS_MAX,
   flowOf,
@@ -251,7 +251,6 @@ export {
   type InvocationAddress,
   type LookupResponse,
   type PromiseState,
-  type RejectRequest,
   type SendResponse,
   type SettlePromiseResponse,
 } from "./ingress.ts";

@@ -40,13 +40,6 @@ export type InvocationAddress =
 /** Response of a lookup: the id follows from the address; it does not mean that the invocation exists. */
 export type LookupResponse = { readonly invocationId: string };
 
-/** Body of a request that rejects an awakeable, signal or promise. Plain text counts as the message. */
-export type RejectRequest = {
-  readonly message: string;
-  readonly code?: number;
-  readonly metadata?: Readonly<Record<string, string>>;
-};
-
 /** Response to completing an awakeable (202). */
 export type CompletionResponse = {
   /** `ignored`: it was settled before, or its invocation has ended or is unknown. */
