@@ -1,4 +1,7 @@
-/** The client against a real server, whose handlers are served by another endpoint over the native wire. */
+/**
+ * The client against a real server, whose handlers are served by another endpoint over the native wire. Most of `admin` is tested through
+ * the command line, in `packages/cli/src/operate.process.test.ts`.
+ */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -190,34 +193,6 @@ describe("operating", () => {
     assert.equal(purged.outcome, "done");
   });
 
-  test("a bulk action is started, followed and finished", async () => {
-    await client.send(counter.add, "bulk", 1, { delay: "1h" });
-    await client.send(counter.add, "bulk", 2, { delay: "1h" });
-    const started = await client.admin.invocations.bulk({ action: "cancel", filter: { key: "bulk" } });
-    const finished = await until(async () => {
-      const progress = await client.admin.invocations.bulkProgress(started.id);
-      return progress.finished ? progress : undefined;
-    });
-    assert.deepEqual([finished.matched, finished.done, finished.failedCount], [2, 2, 0]);
-    assert.equal((await client.admin.invocations.bulkActions()).length, 1);
-  });
-
-  test("state is read, patched and cleared, with a version against lost updates", async () => {
-    await client.call(counter.add, "state", 5);
-    const { entries, version } = await client.admin.state.get("counter", "state");
-    assert.deepEqual(entries, { count: 5 });
-    await client.admin.state.patch("counter", "state", { entries: { count: 9 }, expectedVersion: version });
-    assert.equal(await client.call(counter.read, "state"), 9);
-    const stale = client.admin.state.patch("counter", "state", {
-      entries: { count: 1 },
-      expectedVersion: version,
-    });
-    await assert.rejects(stale, { code: "state-version-conflict", source: "admin" });
-    await client.admin.state.clear("counter", "state");
-    assert.equal(await client.call(counter.read, "state"), undefined);
-    assert.ok((await client.admin.state.list("counter")).items.some(({ key }) => key === "a/b"));
-  });
-
   test("limit rules are set, listed and deleted, with a version against lost changes", async () => {
     const { limitRules } = client.admin;
     const { version } = await limitRules.set({ pattern: "*", concurrency: 3 });
@@ -227,23 +202,5 @@ describe("operating", () => {
     await assert.rejects(late, { code: "limit-rule-conflict", source: "admin" });
     assert.equal((await limitRules.delete("*", { expectedVersion: version })).concurrency, 3);
     assert.deepEqual(await limitRules.list(), []);
-  });
-
-  test("deployments, services, promises and the server itself can be looked at", async () => {
-    const [deployment] = await client.admin.deployments.list();
-    assert.equal((await client.admin.deployments.get(deployment?.id ?? "")).url, endpoint.url);
-    assert.deepEqual((await client.admin.services.list()).map(({ name }) => name).toSorted(), [
-      "counter",
-      "mail",
-      "release",
-    ]);
-    assert.equal((await client.admin.services.get("release")).kind, "workflow");
-    const [approval] = await client.admin.promises("release", "shop@1");
-    assert.deepEqual([approval?.name, approval?.status], ["approval", "resolved"]);
-    assert.equal((await client.admin.health()).status, "ok");
-    assert.match((await client.admin.version()).runtime, /^node\//);
-    assert.ok((await client.admin.limits()).length > 0);
-    assert.ok((await client.admin.config()).length > 0);
-    await assert.rejects(client.admin.deployments.get("dp_1nope"), { source: "admin" });
   });
 });

@@ -33,3 +33,15 @@ test("a redirect is an answer like others", async (t) => {
     [308, "/other", "moved"],
   );
 });
+
+test("a body that is too large for memory is passed on as it comes, and a cut one fails", async (t) => {
+  let cut = (): void => {};
+  const url = await serve(t, (_, response) => {
+    response.writeHead(200, { "content-length": 2 ** 40 }).write("first");
+    cut = () => response.destroy();
+  });
+  const reader = (await defaultFetch(url)).body.getReader();
+  assert.equal(Buffer.from((await reader.read()).value).toString(), "first");
+  cut();
+  await assert.rejects(reader.read());
+});
