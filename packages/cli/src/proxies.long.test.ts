@@ -1,6 +1,7 @@
 /**
- * A server and its handlers behind nginx and behind Caddy, with the configurations in deploy/. The clock of nginx runs a hundred
- * times as fast, so that a call which takes 40 seconds takes more than an hour there. That of Caddy cannot be changed.
+ * A server and its handlers behind nginx and behind Caddy, with the configurations in deploy/. The clock of nginx runs a thousand
+ * times as fast, so that a call which takes four seconds takes more than an hour there. That of Caddy cannot be changed, so its
+ * configuration is searched for time limits.
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -31,19 +32,22 @@ const FAKETIME = ["x86_64", "aarch64"]
   .find((path) => existsSync(path));
 const PATH = `${process.env["PATH"]}:/usr/sbin`;
 
-/** Limits of a minute that nginx has by itself, and that the configuration leaves as they are. They would be over within 600 ms. */
+/** Limits of about a minute that nginx has by itself, and that the configuration leaves as they are. They would be over within 60 ms. */
 const MINUTES_OF_NGINX = [
   "client_header_timeout",
   "client_body_timeout",
+  "keepalive_timeout",
+  "lingering_time",
+  "lingering_timeout",
   "send_timeout",
   "proxy_connect_timeout",
   "proxy_send_timeout",
 ]
-  .map((name) => `${name} 100m;`)
+  .map((name) => `${name} 1d;`)
   .join(" ");
 
 const HOUR_MS = 3_600_000;
-const FASTER = 100;
+const FASTER = 1_000;
 const TOKEN = "a-token-of-the-test";
 const BODY_BYTES_MAX = 10 * 1024 * 1024;
 
@@ -75,6 +79,8 @@ const nginx: Proxy = {
   file: "nginx/holdfast.conf",
   adapt: (config, ports, folder) => {
     let adapted = config.replace(/\/etc\/nginx\/tls\/\w+/g, folder.file("tls"));
+    // Operators and handlers send something every ten seconds of their own clocks. The limit for callers stays.
+    adapted = adapted.replaceAll("proxy_read_timeout 1h;", "proxy_read_timeout 7d;");
     for (const port of ports) adapted = replaced(adapted, "listen 443 ", `listen 127.0.0.1:${port} `);
     const folders = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
       (name) => `${name}_temp_path ${folder.file(name)};`,
@@ -116,6 +122,7 @@ const caddy: Proxy = {
     }),
   idleMs: (file, upstream) => {
     const { stdout } = spawnSync("caddy", ["adapt", "--config", file], { env: { PATH }, encoding: "utf8" });
+    assert.doesNotMatch(stdout, /"(?!idle_)\w*timeout"/);
     const pattern = `"idle_timeout":(\\d+)[^[]*\\[{"dial":"${upstream}"`;
     return Number(new RegExp(pattern).exec(stdout)?.[1]) / 1e6;
   },

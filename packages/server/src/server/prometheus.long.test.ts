@@ -23,6 +23,8 @@ import { startServer } from "./server.ts";
 
 const DEPLOY = fileURLToPath(new URL("../../../../deploy/", import.meta.url));
 const TOKEN = "secret";
+/** By default, Prometheus looks at its targets five seconds after its start. */
+const FINDS_AT_ONCE = "--scrape.discovery-reload-interval=100ms";
 
 const isThere = ["promtool", "prometheus"].every((tool) => spawnSync(tool, ["--version"]).status === 0);
 const needs = isThere ? false : "needs promtool and prometheus (apt-get install prometheus)";
@@ -100,7 +102,7 @@ describe("Prometheus", { skip: needs }, () => {
     const storage = `--storage.tsdb.path=${join(directory, "prometheus")}`;
     const prometheus = new Child({
       command: "prometheus",
-      args: [`--config.file=${config}`, storage, `--web.listen-address=${address}`],
+      args: [`--config.file=${config}`, storage, `--web.listen-address=${address}`, FINDS_AT_ONCE],
       logFile: join(directory, "prometheus.log"),
     });
     t.after(() => prometheus.stop());

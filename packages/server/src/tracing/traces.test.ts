@@ -198,7 +198,8 @@ it("says why attempts and invocations failed", async (t) => {
   assert.equal(only(spans, "invocation-end Greeter/stumble").status?.code, 2);
 });
 
-describe("a collector", () => {
+// At the same time, because a server that closes waits seconds for a collector.
+describe("a collector", { concurrency: true }, () => {
   for (const [what, protocol, mood] of [
     ["that refuses everything", "http", "refuses"],
     ["that refuses everything", "grpc", "refuses"],
