@@ -26,7 +26,7 @@ export function formatTable(
   look: TableLook = {},
 ): string[] {
   const { paint = plain, width = Infinity } = look;
-  return tableLines(columns, rows, { paint, narrow: (widths) => shrink(columns, widths, width) });
+  return tableLines<Style>(columns, rows, { paint, narrow: (widths) => shrink(columns, widths, width) });
 }
 
 /** Lines "Name   value" with aligned values. Further lines of a value are placed below its first. */

@@ -53,7 +53,7 @@ describe("services in the console", IN_BROWSER, () => {
 
   test("new calls are led back to the earlier version, and what is lost by that is said first", async () => {
     const page = await rig.open("/services");
-    await press(page, "Lead new calls here");
+    await press(page, "Lead new calls here…");
     const question = page.getByRole("region", { name: /^Lead new calls to dp_1/ });
     await question.getByText("no longer has: extra").waitFor();
     await question.getByLabel("Why").fill("mails bounce");
@@ -63,7 +63,7 @@ describe("services in the console", IN_BROWSER, () => {
     assert.ok(!handlers.some(({ name }) => name === "extra"));
     assert.equal((await rig.holdfast.admin.audit()).items[0]?.reason, "mails bounce");
     // The other way there is nothing to lose.
-    await press(page, "Lead new calls here");
+    await press(page, "Lead new calls here…");
     await press(question, "Lead them here");
     await until(
       async () =>
