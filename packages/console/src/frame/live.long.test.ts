@@ -9,7 +9,7 @@ import type { Page } from "playwright-core";
 import { IN_BROWSER } from "../testing/browser.ts";
 import { ConsoleRig, TOKEN } from "../testing/console-rig.ts";
 import { sampleServices } from "../testing/sample-services.ts";
-import { heading } from "../testing/tabs.ts";
+import { heading, hurried } from "../testing/tabs.ts";
 
 describe("live changes", IN_BROWSER, () => {
   const rig = new ConsoleRig(sampleServices);
@@ -65,7 +65,7 @@ describe("live changes", IN_BROWSER, () => {
       await closed;
     };
     await listen();
-    const page = await rig.newTab();
+    const page = await hurried(await rig.newTab());
     await page.goto(`http://127.0.0.1:${there}/`);
     await page.getByLabel("Admin token").fill(TOKEN);
     await page.keyboard.press("Enter");

@@ -12,7 +12,7 @@ import { EngineProcess, TemporaryDirectory, until, type EngineOptions } from "@h
 import type { Browser, Page } from "playwright-core";
 
 import { launch } from "./browser.ts";
-import { findHardToUse, openTab } from "./tabs.ts";
+import { findHardToUse, hurried, openTab } from "./tabs.ts";
 
 const ROOT = join(import.meta.dirname, "../../../..");
 export const TOKEN = "a token, with spaces";
@@ -105,7 +105,7 @@ export class ConsoleRig {
 
   /** The console at the place behind "#", signed in, as a browser shows it that has never been there. */
   async open(hash: string, token: string = TOKEN): Promise<Page> {
-    this.#tab ??= await this.newTab();
+    this.#tab ??= await hurried(await this.newTab());
     return this.#signIn(this.#tab, hash, token);
   }
 

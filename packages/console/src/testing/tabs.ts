@@ -36,6 +36,15 @@ export async function openTab({ browser, complaints, look = WIDE, blocked = [] }
   return page;
 }
 
+/** Pages rest for up to ten seconds between two answers. In this tab they rest for a fifth of that. Other timers stay as they are. */
+export async function hurried(page: Page): Promise<Page> {
+  await page.addInitScript(() => {
+    const wait = setTimeout.bind(globalThis);
+    globalThis.setTimeout = (then, ms = 0) => wait(then, ms >= 1_000 && ms <= 10_000 ? ms / 5 : ms);
+  });
+  return page;
+}
+
 /**
  * What makes pages hard to read or to hear, or wider than the window: light, dark and on a phone. `prepare` may open what is closed at
  * first.
