@@ -18,8 +18,8 @@ import { type CommandOutcome, runNode } from "./run-command.ts";
 
 /** Ends what hangs. On a busy machine the longest file takes ten minutes. */
 const FILE_TIMEOUT_MS = 3_600_000;
-/** Ends a unit test that hangs. The longest takes ten seconds, and a minute and a half on a busy machine. */
-const UNIT_TEST_TIMEOUT_MS = 600_000;
+/** Ends a unit or process test that hangs. On a busy machine the longest takes some minutes. */
+const QUICK_TEST_TIMEOUT_MS = 600_000;
 /** Ends the process of a unit test that blocks the event loop, which its own limit cannot. */
 const BLOCKED_MS_MAX = 660_000;
 /**
@@ -107,8 +107,9 @@ async function runTogether(files: readonly string[]): Promise<RunResult> {
   const started = performance.now();
   try {
     const isUnit = files.every((path) => kindOf(path) === "unit");
+    const isQuick = isUnit || files.every((path) => kindOf(path) === "process");
     const outcome = await runNode(
-      testArguments(files, events, isUnit ? UNIT_TEST_TIMEOUT_MS : FILE_TIMEOUT_MS),
+      testArguments(files, events, isQuick ? QUICK_TEST_TIMEOUT_MS : FILE_TIMEOUT_MS),
       FILE_TIMEOUT_MS,
       () => isUnit && hangs(events),
     );
