@@ -1,6 +1,6 @@
+/** Builds the help from the command table and the commands. */
 import { widthOf } from "@holdfast/protocol";
 
-/** Builds the help from the command table and the commands. */
 import { commandGroups, type CommandEntry } from "./command-table.ts";
 import { globalOptions, type ArgumentSpec, type Command, type OptionSpecs } from "./command.ts";
 import type { Paint } from "./output/paint.ts";

@@ -1,5 +1,5 @@
-import { shownLine } from "@holdfast/protocol";
 /** Where the log of a server goes that runs in this program. */
+import { shownLine } from "@holdfast/protocol";
 import { logTo, type LogLine } from "@holdfast/server";
 
 import type { Environment } from "../environment.ts";

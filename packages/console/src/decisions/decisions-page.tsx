@@ -1,3 +1,4 @@
+/** The promises and awakeables that invocations wait for, the oldest first. */
 import type { DecisionInfo, InvocationSummary, OpenDecision } from "@holdfast/client";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -9,7 +10,6 @@ import { useAnswer } from "../frame/use-answer.ts";
 import { Moment, Name, shownCount, Target } from "../parts/names.tsx";
 import { shownDuration } from "../parts/shown-time.ts";
 import { StateMark, waitState } from "../parts/state-mark.tsx";
-/** The promises and awakeables that invocations wait for, the oldest first. */
 import { Problem } from "../parts/use-work.tsx";
 import { DecisionForm } from "./decision-form.tsx";
 

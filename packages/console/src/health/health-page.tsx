@@ -1,3 +1,4 @@
+/** The server itself: its log and checkpoint, disk and memory, versions, and the settings that were changed. */
 import type { AdminClient, ClusterInfo, ConfigEntryInfo, HealthInfo, VersionInfo } from "@holdfast/client";
 import { shownBytes, shownLine, shownSetting } from "@holdfast/protocol";
 import type { JSX } from "preact";
@@ -7,7 +8,6 @@ import { linkTo } from "../frame/place.ts";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { BarWithLegend } from "../parts/bar.tsx";
-/** The server itself: its log and checkpoint, disk and memory, versions, and the settings that were changed. */
 import { Facts, type Fact } from "../parts/facts.tsx";
 import { Moment, Name, shownCount } from "../parts/names.tsx";
 import { Servers } from "./servers.tsx";

@@ -1,3 +1,4 @@
+/** The list of invocations. Its filters, order and page are in the address. */
 import type { InvocationSummary, Page as ListPage } from "@holdfast/client";
 import { INVOCATION_SORTS, shownLine, usualDirection, type InvocationSort } from "@holdfast/protocol";
 import type { JSX } from "preact";
@@ -12,7 +13,6 @@ import { Moment, shortIds, shownCount, Target } from "../parts/names.tsx";
 import { sentenceOf } from "../parts/sentence.ts";
 import { shownDuration, shownMoment } from "../parts/shown-time.ts";
 import { StateMark, stateOf } from "../parts/state-mark.tsx";
-/** The list of invocations. Its filters, order and page are in the address. */
 import { Problem } from "../parts/use-work.tsx";
 import { FilterBar } from "./filter-bar.tsx";
 import { ListKeys } from "./list-keys.tsx";

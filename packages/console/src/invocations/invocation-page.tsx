@@ -1,3 +1,4 @@
+/** One invocation: why it does not go on, what can be done about it, and all it has done. */
 import type { InvocationDetail } from "@holdfast/client";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -10,7 +11,6 @@ import { linkTo } from "../frame/place.ts";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { Blockers } from "../objects/blockers.tsx";
-/** One invocation: why it does not go on, what can be done about it, and all it has done. */
 import { Facts, type Fact } from "../parts/facts.tsx";
 import { FailureText } from "../parts/failure-text.tsx";
 import { Moment, Name, shownCount, Target } from "../parts/names.tsx";

@@ -1,3 +1,7 @@
+/**
+ * Runs an ended invocation again: from its failed step, from its input, from a step, or with another result for a step. Before
+ * something that has succeeded is repeated, this says so and asks.
+ */
 import type { InvocationActionResponse, InvocationDetail, RestartPlan, RestartStep } from "@holdfast/client";
 import type { InvocationActionRequest } from "@holdfast/protocol";
 import { shownLine } from "@holdfast/protocol";
@@ -9,10 +13,6 @@ import { errorText, useSession } from "../frame/session.ts";
 import { fieldOf } from "../parts/form-field.ts";
 import { shownCount } from "../parts/names.tsx";
 import { REASON_FIELD, ReasonField, withReason } from "../parts/reason-field.tsx";
-/**
- * Runs an ended invocation again: from its failed step, from its input, from a step, or with another result for a step. Before
- * something that has succeeded is repeated, this says so and asks.
- */
 import { Problem } from "../parts/use-work.tsx";
 
 export type Restart = {

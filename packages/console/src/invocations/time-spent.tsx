@@ -1,8 +1,8 @@
+/** One bar for the whole time of an invocation. Its parts add up. */
 import type { InvocationDetail } from "@holdfast/client";
 import { TIME_WORDS, TIMED_ENTRIES_MAX, timeSpent, type TimeKind } from "@holdfast/protocol";
 import type { JSX } from "preact";
 
-/** One bar for the whole time of an invocation. Its parts add up. */
 import { BarWithLegend } from "../parts/bar.tsx";
 import { shownDuration } from "../parts/shown-time.ts";
 import { useEntries } from "./use-entries.ts";

@@ -1,3 +1,4 @@
+/** One job: how far it is, who ordered it, and a line for each invocation that was refused. */
 import type { BulkProgress } from "@holdfast/client";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -7,7 +8,6 @@ import { linkTo } from "../frame/place.ts";
 import { errorText, useMay, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { BarWithLegend } from "../parts/bar.tsx";
-/** One job: how far it is, who ordered it, and a line for each invocation that was refused. */
 import { Facts, type Fact } from "../parts/facts.tsx";
 import { Moment, Name, shownCount } from "../parts/names.tsx";
 import { jobHeading, jobParts, jobSentence, whoOrdered } from "./job-words.ts";

@@ -1,3 +1,4 @@
+/** Actions on many invocations, the newest first. */
 import type { BulkProgress } from "@holdfast/client";
 import type { JSX } from "preact";
 
@@ -5,7 +6,6 @@ import { Page } from "../frame/page.tsx";
 import { linkTo } from "../frame/place.ts";
 import { errorText, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
-/** Actions on many invocations, the newest first. */
 import { Bar } from "../parts/bar.tsx";
 import { Moment, Name, shownCount } from "../parts/names.tsx";
 import { jobHeading, jobParts, jobSentence, whoOrdered } from "./job-words.ts";

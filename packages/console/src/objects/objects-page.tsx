@@ -1,3 +1,4 @@
+/** Keys of objects: those with the longest queues first. One is found by typing how it begins. */
 import type { ObjectInfo } from "@holdfast/client";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
@@ -9,7 +10,6 @@ import { useAnswer } from "../frame/use-answer.ts";
 import { Name, shownCount } from "../parts/names.tsx";
 import { shownDuration } from "../parts/shown-time.ts";
 import { StateMark, waitState } from "../parts/state-mark.tsx";
-/** Keys of objects: those with the longest queues first. One is found by typing how it begins. */
 import { Problem } from "../parts/use-work.tsx";
 
 const PATH = ["objects"];

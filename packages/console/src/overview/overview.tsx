@@ -1,3 +1,4 @@
+/** What is open, by what it waits for: first what needs someone, then what is held up, then what is as it should be. */
 import type { AdminClient, InvocationCounts } from "@holdfast/client";
 import type { FailureReport, WaitReason } from "@holdfast/protocol";
 import type { ComponentChildren, JSX } from "preact";
@@ -6,7 +7,6 @@ import { Page, unanswered } from "../frame/page.tsx";
 import { linkTo } from "../frame/place.ts";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
-/** What is open, by what it waits for: first what needs someone, then what is held up, then what is as it should be. */
 import { BarWithLegend } from "../parts/bar.tsx";
 import { MOVE, RESUME, TRY_NOW, type BulkOffer } from "../parts/bulk-offers.ts";
 import { useBulk, type Bulk } from "../parts/bulk.tsx";

@@ -1,3 +1,4 @@
+/** Calls a handler from the page, and shows what comes of it. */
 import {
   parseDuration,
   shownLine,
@@ -17,7 +18,6 @@ import { fieldOf } from "../parts/form-field.ts";
 import { sentenceOf } from "../parts/sentence.ts";
 import { StateMark, stateOf } from "../parts/state-mark.tsx";
 import { StoredValue } from "../parts/stored-value.tsx";
-/** Calls a handler from the page, and shows what comes of it. */
 import { Problem } from "../parts/use-work.tsx";
 
 const EVERY_MS = 1_000;

@@ -1,3 +1,4 @@
+/** One service: its handlers with the options in force, and a form to call each. */
 import {
   formatDuration,
   shownDurations,
@@ -12,7 +13,6 @@ import { Page, unanswered } from "../frame/page.tsx";
 import { linkTo } from "../frame/place.ts";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
-/** One service: its handlers with the options in force, and a form to call each. */
 import { Facts, type Fact } from "../parts/facts.tsx";
 import { Name, shownCount } from "../parts/names.tsx";
 import { CallForm } from "./call-form.tsx";

@@ -1,3 +1,4 @@
+/** One SELECT over everything that the engine knows: a field, what can be asked for, and the answer as a table. */
 import type { AdminClient, QueryResponse } from "@holdfast/client";
 import { csvOf, QUERY_EXAMPLES, rowsAsObjects } from "@holdfast/protocol";
 import type { JSX } from "preact";
@@ -8,7 +9,6 @@ import { goTo } from "../frame/place.ts";
 import { errorText, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { shownCount } from "../parts/names.tsx";
-/** One SELECT over everything that the engine knows: a field, what can be asked for, and the answer as a table. */
 import { Problem } from "../parts/use-work.tsx";
 import type { Schema } from "./completion.ts";
 import { ResultTable } from "./result-table.tsx";
