@@ -1,5 +1,5 @@
 /** Builds the help from the command table and the commands. */
-import { widthOf } from "@holdfast/protocol";
+import { widthOf } from "@holdfast/client/text-table";
 
 import { commandGroups, type CommandEntry } from "./command-table.ts";
 import { globalOptions, type ArgumentSpec, type Command, type OptionSpecs } from "./command.ts";

@@ -226,7 +226,6 @@ export { tlsFault } from "./tls-fault.ts";
 export { shownBytes } from "./shown-bytes.ts";
 export { shownSetting } from "./shown-setting.ts";
 export { inOneLine, shortText, shownLine, shownLines } from "./shown-text.ts";
-export { COLUMN_GAP, tableLines, widthOf, type TableCell } from "./text-table.ts";
 export { formatDuration, parseDuration, type Duration } from "./duration.ts";
 export { parseInstant } from "./instant.ts";
 export { decodeText } from "./file-text.ts";

@@ -1,4 +1,5 @@
-import { COLUMN_GAP, shownLine, tableLines, widthOf, type TableCell } from "@holdfast/protocol";
+import { COLUMN_GAP, tableLines, widthOf, type TableCell } from "@holdfast/client/text-table";
+import { shownLine } from "@holdfast/protocol";
 
 import { plain, type Paint, type Style } from "./paint.ts";
 

@@ -1,6 +1,6 @@
-/** Aligned tables for terminals: those of the command line, and those of Slipway. */
+/** Aligned tables for terminals: those of the command line, and those of Slipway. No part of the published client. */
 
-import { shownLine } from "./shown-text.ts";
+import { shownLine } from "@holdfast/protocol";
 
 export const COLUMN_GAP = "  ";
 
