@@ -46,7 +46,8 @@ describe("decisions in the console", IN_BROWSER, () => {
       if (path !== "/decisions") return;
       await heading(page, /^3 decisions/);
       for (const summary of await page.locator(".decisions summary").all()) await summary.click();
-      await page.getByRole("button", { name: "Resolve" }).first().click();
+      // This form complains. Another one would settle its decision, and any of them may be the first.
+      await press(page.getByRole("form", { name: "Decide approval" }), "Resolve");
     });
   });
 
