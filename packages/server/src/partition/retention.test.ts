@@ -8,6 +8,7 @@ import { MemoryStore, type RowWrite } from "@holdfast/storage";
 import { VirtualClock } from "../base/virtual-clock.ts";
 import { createTestEngine, TestEngine } from "../embedded/test-engine.ts";
 import { Retention } from "./retention.ts";
+import { turns } from "./testing/partition-rig.ts";
 
 const work = service("work", {
   go: async (ctx, size: number) => ctx.run("make", () => "x".repeat(size)),
@@ -38,7 +39,7 @@ describe("retention by time", () => {
     assert.deepEqual(checkTables(engine.engine.tables).problems, []);
   });
 
-  it("goes from step to step without a checkpoint, and takes one at the end", async () => {
+  it("tries again after a refusal, goes from step to step without a checkpoint, and takes one at the end", async () => {
     const store = await MemoryStore.open();
     const rows = Array.from({ length: 450 }, (_, index): RowWrite => ({
       table: "invocations",
@@ -58,13 +59,18 @@ describe("retention by time", () => {
       },
     }));
     await store.commit(rows, 1);
-    const did: Array<number | "checkpoint"> = [];
+    const did: Array<number | string> = [];
+    const clock = new VirtualClock(100);
     const retention = new Retention({
-      clock: new VirtualClock(100),
+      clock,
       store,
       budgetBytes: 0,
       intervalMs: 1_000,
       expire: async (ids) => {
+        if (did.length === 0) {
+          did.push("refused");
+          throw new Error("overloaded");
+        }
         did.push(ids.length);
         return { ok: true, detail: { removed: ids.length } };
       },
@@ -72,8 +78,13 @@ describe("retention by time", () => {
         did.push("checkpoint");
       },
     });
-    assert.equal(await retention.sweep(), 450);
-    assert.deepEqual(did, [200, 200, 50, "checkpoint"]);
+    retention.start();
+    for (const time of [1_100, 2_100]) {
+      clock.step(time);
+      await turns(1);
+    }
+    retention.close();
+    assert.deepEqual(did, ["refused", 200, 200, 50, "checkpoint"]);
   });
 
   it("keeps what still runs, sleeps or is paused for as long as it takes", async () => {

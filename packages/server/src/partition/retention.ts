@@ -46,19 +46,20 @@ export class Retention {
     if (this.#closed) return;
     this.#stopWaiting = this.#deps.clock.after(this.#deps.intervalMs, () => {
       // A proposal may be refused because of overload or a full disk. The next sweep tries again.
-      this.sweep().then(
+      this.#sweep().then(
         () => this.#wait(),
         () => this.#wait(),
       );
     });
   }
 
-  /** Removes everything that may be removed now. Returns how many invocations lost their row or journal. */
-  async sweep(): Promise<number> {
-    return (await this.#byTime()) + (await this.#byBudget());
+  /** Removes everything that may be removed now. */
+  async #sweep(): Promise<void> {
+    await this.#byTime();
+    await this.#byBudget();
   }
 
-  async #byTime(): Promise<number> {
+  async #byTime(): Promise<void> {
     const { store, clock, checkpoint } = this.#deps;
     let removed = 0;
     let after: InvocationPlace | undefined;
@@ -79,16 +80,14 @@ export class Retention {
       removed += await this.#expire(due, false);
     }
     if (removed > 0) await checkpoint();
-    return removed;
   }
 
-  async #byBudget(): Promise<number> {
+  async #byBudget(): Promise<void> {
     const { store, budgetBytes, checkpoint } = this.#deps;
-    let removed = 0;
     let after: InvocationPlace | undefined;
     while (budgetBytes > 0 && !this.#closed) {
       let excess = store.completedBytes() - budgetBytes;
-      if (excess <= 0) return removed;
+      if (excess <= 0) return;
       while (excess > 0) {
         const oldest = store.findInvocations({
           status: ["completed"],
@@ -98,17 +97,17 @@ export class Retention {
         });
         const chosen = worthBytes(oldest, Math.min(excess, STEP_BYTES));
         const last = chosen.at(-1);
-        if (last === undefined) return removed;
+        if (last === undefined) return;
         after = placeOf("oldest", last.id, last.columns);
-        removed += await this.#expire(chosen, true);
+        await this.#expire(chosen, true);
         for (const { columns } of chosen) excess -= columns.size;
       }
       // Only a checkpoint shows how much was freed: invocations that are still needed stay.
       await checkpoint();
     }
-    return removed;
   }
 
+  /** Returns how many invocations lost their row or journal. */
   async #expire(hits: readonly InvocationHit[], budget: boolean): Promise<number> {
     const outcome = await this.#deps.expire(
       hits.map(({ id }) => id),
