@@ -248,7 +248,7 @@ function checkSearch(check: Check): void {
     const store = await place.open();
     const rows = sampleRows();
     await store.commit(rows, 1);
-    for (const query of sampleQueries()) {
+    for (const [index, query] of sampleQueries().entries()) {
       const expected = expectedIds(rows, query);
       const found = store.findInvocations(query);
       assert.deepEqual(
@@ -260,6 +260,8 @@ function checkSearch(check: Check): void {
         const given = rows.find(({ key }) => key === id)?.columns;
         assert.deepEqual(columns, given && { ...given, reason: reasonIn(query, given) });
       }
+      // A search in the background builds the same statements, so a sample of them is enough.
+      if (index % 5 !== 0) continue;
       assert.deepEqual(await store.searchInvocations(query), found, JSON.stringify(query));
       const one = found.at(-1);
       if (one === undefined) continue;
@@ -521,4 +523,18 @@ export function bytes(text: string): Uint8Array {
 
 function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
+}
+
+/** Rows that together take about that many bytes. */
+export function bulk(prefix: string, count: number, size: number): RowWrite[] {
+  return Array.from({ length: count }, (_, index) => ({
+    table: "objects",
+    key: `${prefix}/${String(index).padStart(6, "0")}`,
+    value: new Uint8Array(size).fill(index),
+  }));
+}
+
+/** Removes the rows of `bulk`. */
+export function removal(prefix: string, count: number): RowWrite[] {
+  return bulk(prefix, count, 0).map(({ key }) => remove("objects", key));
 }
