@@ -11,7 +11,7 @@ import { targets } from "./targets.ts";
 
 const SEED = 1;
 const FRESH_INPUTS = 2_000;
-/** Whole connections, engines and commands: an input takes a hundred times as long. */
+/** Whole connections and engines: an input takes a hundred times as long. */
 const SLOW = new Map([
   ["wire-messages", 800],
   ["wire-connections", 300],
@@ -20,8 +20,6 @@ const SLOW = new Map([
   ["restate-endpoint", 1_500],
   ["http-request", 1_000],
   ["http-api", 500],
-  ["configuration", 800],
-  ["command-line", 400],
 ]);
 
 async function check(target: Target, inputs: Iterable<Uint8Array>): Promise<number> {

@@ -69,22 +69,22 @@ describe("the mutator", () => {
 
 describe("coverage", () => {
   it("says once what is new, again after it was taken back, and all of it after a reset", () => {
-    const target = findTarget("identifiers");
-    const [invocation] = target.seeds();
-    assert.ok(invocation !== undefined);
+    const target = findTarget("values");
+    const [seed] = target.seeds();
+    assert.ok(seed !== undefined);
     const coverage = new Coverage();
     const isNew = (input: Uint8Array): boolean => {
       void target.run(input);
       return coverage.look();
     };
-    assert.equal(isNew(invocation), true);
+    assert.equal(isNew(seed), true);
     coverage.undo();
-    assert.equal(isNew(invocation), true);
-    assert.equal(isNew(invocation), false);
+    assert.equal(isNew(seed), true);
+    assert.equal(isNew(seed), false);
     assert.ok(coverage.blocks > 10);
     coverage.reset();
     assert.equal(coverage.blocks, 0);
-    assert.equal(isNew(invocation), true);
+    assert.equal(isNew(seed), true);
     coverage.close();
   });
 });

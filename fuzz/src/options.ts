@@ -14,7 +14,7 @@ export type Options = {
 
 const DEFAULT_MINUTES = 10;
 
-export const HELP = `Gives every decoder inputs that nobody would send.
+export const HELP = `Gives decoders inputs that nobody would send.
 
   npm run fuzz -- [options]
 

@@ -7,7 +7,7 @@ import { supervise } from "./engine/supervisor.ts";
 test("a target is fuzzed in a worker, and what it reached and kept is reported", async () => {
   const findings: string[] = [];
   const report = await supervise({
-    target: "identifiers",
+    target: "values",
     seed: 1,
     ms: 60_000,
     runs: 1_000,

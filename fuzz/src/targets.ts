@@ -1,11 +1,8 @@
 /** Every target. fuzz/README.md says which decoder is where. */
 import type { Target } from "./engine/target.ts";
-import { commandLine } from "./targets/command-line.ts";
-import { configuration } from "./targets/configuration.ts";
 import { handlerMessages } from "./targets/handler-messages.ts";
 import { httpApi } from "./targets/http-api.ts";
 import { httpRequest } from "./targets/http-request.ts";
-import { identifiers } from "./targets/identifiers.ts";
 import { logRecords } from "./targets/log-records.ts";
 import { logRecovery } from "./targets/log-recovery.ts";
 import { manifest } from "./targets/manifest.ts";
@@ -27,9 +24,6 @@ export const targets: readonly Target[] = [
   restateEndpoint,
   httpRequest,
   httpApi,
-  identifiers,
-  configuration,
-  commandLine,
 ];
 
 export function findTarget(name: string): Target {

@@ -1,23 +1,16 @@
 /** The only source of chance: everything that a run does follows from its seed. */
+import { seededRandom } from "@holdfast/testkit";
 
 export class Random {
-  #state: number;
+  readonly #next: () => number;
 
   constructor(seed: number) {
-    this.#state = seed | 0;
-  }
-
-  /** A whole number from 0 to 2^32 - 1 (mulberry32). */
-  next(): number {
-    this.#state = (this.#state + 0x6d2b79f5) | 0;
-    let mixed = Math.imul(this.#state ^ (this.#state >>> 15), this.#state | 1);
-    mixed ^= mixed + Math.imul(mixed ^ (mixed >>> 7), mixed | 61);
-    return (mixed ^ (mixed >>> 14)) >>> 0;
+    this.#next = seededRandom(seed);
   }
 
   /** A whole number from 0 to `limit` - 1; 0 when `limit` is 0. */
   below(limit: number): number {
-    return limit <= 0 ? 0 : this.next() % limit;
+    return limit <= 0 ? 0 : (this.#next() * 2 ** 32) % limit;
   }
 
   oneIn(count: number): boolean {

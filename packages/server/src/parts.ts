@@ -27,8 +27,6 @@ export {
   encodeSegmentHeader,
   frameBytes,
   type FrameHeader,
-  isSpareFileName,
-  parseSegmentFileName,
   PLACE_BITS,
   readBatches,
   recoverLog,
@@ -52,7 +50,6 @@ export { writerOf } from "./cluster/node.ts";
 export { openReplica, type ReplicaPlace } from "./cluster/replica.ts";
 export { SharedCheckpoints } from "./cluster/shared-checkpoints.ts";
 export { standbyOf } from "./cluster/standby.ts";
-export { loadConfig } from "./server/config.ts";
 export { defaultEngineLimits, Engine, type EngineLimits, type EngineOptions } from "./engine/engine.ts";
 export type { HttpHandler, HttpRequest } from "./http/exchange.ts";
 export { ReceiveBudget } from "./http/receive-budget.ts";
@@ -74,4 +71,3 @@ export type { RestateAttempt, Session, SessionListener, WhenLeading, Wire } from
 export type { CheckpointThresholds } from "./partition/checkpointer.ts";
 export { Completions } from "./partition/completions.ts";
 export { IdSecret } from "./partition/id-secret.ts";
-export { settings } from "./server/settings.ts";

@@ -10,8 +10,6 @@ export { recoverLog, type Recovery, surveyLog } from "./log/recover.ts";
 export {
   decodeSegmentHeader,
   encodeSegmentHeader,
-  isSpareFileName,
-  parseSegmentFileName,
   SEGMENT_BYTES_DEFAULT,
   SEGMENT_HEADER_BYTES,
   segmentFileName,

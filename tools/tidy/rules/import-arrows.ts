@@ -25,7 +25,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   examples: ["sdk", "client", "server"],
   bench: ["server", "sdk", "testkit"],
   crucible: ["server", "sdk", "client", "protocol", "testkit"],
-  fuzz: ["server", "sdk", "engine", "cli", "protocol", "testkit"],
+  fuzz: ["server", "sdk", "engine", "protocol", "testkit"],
   interop: ["server", "sdk", "engine", "protocol", "testkit"],
   tools: [],
 };
