@@ -22,7 +22,6 @@ export type Exit = { readonly code: number | null; readonly signal: NodeJS.Signa
 export type Ended = Exit & { readonly stdout: string; readonly stderr: string };
 
 /** For its next word. Shorter than the time limits of tests, which say nothing of what the process printed. */
-/** As in `until`: what has not come by then never will. */
 const WORD_MS_MAX = 180_000;
 const STOP_MS_MAX = 5_000;
 /** More, and Node's timers fire at once. */

@@ -54,6 +54,15 @@ export class EngineProcess implements AsyncDisposable {
     return this.#process.output;
   }
 
+  /** Registers the handlers at `url` as a deployment. */
+  async register(url: string): Promise<void> {
+    const headers = { "content-type": "application/json" };
+    const body = JSON.stringify({ url });
+    const answer = await fetch(`${this.adminUrl}/deployments`, { method: "POST", headers, body });
+    const text = await answer.text();
+    if (!answer.ok) throw new Error(`cannot register ${url}: ${answer.status} ${text}`);
+  }
+
   async kill(): Promise<void> {
     await this.#process.kill();
   }

@@ -17,7 +17,7 @@ export {
 export { isRunning } from "./is-running.ts";
 export { natsProgram, type NatsServer, NatsServers } from "./nats-server.ts";
 export { type PostgresOptions, postgresPrograms, PostgresServer } from "./postgres-server.ts";
-export { runBuild } from "./run-build.ts";
+export { runBuild, runProgram } from "./run-program.ts";
 export { seededRandom } from "./seeded-random.ts";
 export { TemporaryDirectory, temporaryDirectory } from "./temporary-directory.ts";
 export { type Patience, until } from "./until.ts";

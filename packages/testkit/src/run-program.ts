@@ -1,6 +1,20 @@
 import { spawnSync, type SpawnSyncOptions, type SpawnSyncReturns } from "node:child_process";
 
+import { Child, type ChildOptions } from "./child.ts";
+
 const TRIES_MAX = 3;
+
+/** Runs a program to its end and returns its stdout. If it fails, the error shows what it printed. */
+export async function runProgram(
+  command: string,
+  args: readonly string[],
+  options: Omit<ChildOptions, "command" | "args"> = {},
+): Promise<string> {
+  const child = new Child({ ...options, command, args });
+  const { code, stdout } = await child.ended;
+  if (code !== 0) throw child.failure(`${[command, ...args].join(" ")} ended with exit code ${code}`);
+  return stdout;
+}
 
 /**
  * Runs a command that downloads what it builds. One that fails is run again, because the cause may have been the network. A program that
