@@ -1,6 +1,8 @@
 /** Clients that call, send and settle until they are stopped or the engine is gone. */
 import { setTimeout as wait } from "node:timers/promises";
 
+import { until } from "@holdfast/testkit";
+
 import type { Acknowledgements } from "./acknowledgements.ts";
 import { Caller } from "./caller.ts";
 import type { Answer } from "./http.ts";
@@ -63,6 +65,17 @@ export class Load {
   /** Requests that were answered with success so far. */
   get succeeded(): number {
     return this.#succeeded;
+  }
+
+  /** True if a fault has something to hit at this moment: a request has succeeded, and others wait for their answers. */
+  get isUnderWay(): boolean {
+    return this.#succeeded > 0 && this.#inFlight > 0;
+  }
+
+  /** Resolves after `ms`, or on a slow machine later, when the load is under way. */
+  async underWay(ms: number): Promise<void> {
+    await wait(ms);
+    await until(() => this.isUnderWay, "a request succeeds while others are in flight");
   }
 
   /** Requests that had no answer when they were given up. */

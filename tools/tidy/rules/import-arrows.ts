@@ -39,7 +39,6 @@ const TEST_ARROWS: Readonly<Record<string, readonly string[]>> = {
   "packages/server": ["sdk"],
   "packages/sdk": ["server", "client"],
   "packages/client": ["server", "sdk"],
-  "packages/cli": ["simulator"],
   "packages/console": ["sdk"],
   apps: ["simulator"],
   tools: ["sdk"],
