@@ -5,7 +5,7 @@ import type { Need } from "./tools.ts";
 import type { Random } from "./workload/random.ts";
 import type { Violation } from "./workload/violation.ts";
 
-/** "short" takes seconds and runs inside `npm test`; "long" takes minutes and is what is published. */
+/** "short" takes seconds and runs inside `npm run test:long`; "long" takes minutes and is what is published. */
 export type Length = "short" | "long";
 
 export type Scope = {

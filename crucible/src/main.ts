@@ -1,27 +1,16 @@
 /** `npm run crucible`. */
 import { spawnSync } from "node:child_process";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
 import { readSection, runCommand, writeSection } from "@holdfast/testkit";
 
 import { allExperiments } from "./all-experiments.ts";
-import type { Length } from "./experiment.ts";
 import { HELP, readOptions, type Options } from "./options.ts";
-import { addUp } from "./report/add-up.ts";
 import { markdownTable } from "./report/markdown-table.ts";
 import { complaintsOf, runExperiment, type Result } from "./run-experiment.ts";
 
 const BUILD = fileURLToPath(new URL("../../tools/package/library.mjs", import.meta.url));
-
-/** What is in the file of --json. */
-type Written = {
-  readonly seeds: readonly number[];
-  readonly length: Length;
-  readonly results: readonly Result[];
-};
-
-const NOTHING: Written = { seeds: [], length: "long", results: [] };
 
 await runCommand(HELP, main);
 
@@ -35,24 +24,15 @@ async function main(): Promise<number> {
     console.log(`${HELP}\n\nExperiments:\n${list.join("\n")}`);
     return 0;
   }
-  const { json, add, seed, length } = options;
-  const before: Written = add && json !== undefined && existsSync(json) ? readResults(json) : NOTHING;
+  const { json, seed, length } = options;
   const results = await runAll(options);
-  const all = addUp(before.results, results);
-  console.log(`\n${markdownTable(all)}`);
-  if (json !== undefined) {
-    const written: Written = { seeds: [...before.seeds, seed], length, results: all };
-    writeFileSync(json, `${JSON.stringify(written, null, 2)}\n`);
-  }
+  console.log(`\n${markdownTable(results)}`);
+  if (json !== undefined) writeFileSync(json, `${JSON.stringify({ seed, length, results }, null, 2)}\n`);
   // Rows of several runs have no command in common.
   if (options.write && options.only.length > 0)
-    writeSection("crucible", markdownTable(all, readSection("crucible")));
-  else if (options.write) writeSection("crucible", `${provenance(options)}\n\n${markdownTable(all)}`);
+    writeSection("crucible", markdownTable(results, readSection("crucible")));
+  else if (options.write) writeSection("crucible", `${provenance(options)}\n\n${markdownTable(results)}`);
   return results.some((result) => complaintsOf(result).length > 0) ? 1 : 0;
-}
-
-function readResults(file: string): Written {
-  return JSON.parse(readFileSync(file, "utf8")) as Written;
 }
 
 async function runAll(options: Options): Promise<Result[]> {

@@ -11,7 +11,6 @@ export type Options = {
   readonly seed: number;
   readonly rounds: number | undefined;
   readonly json: string | undefined;
-  readonly add: boolean;
   readonly write: boolean;
 };
 
@@ -19,12 +18,11 @@ export const HELP = `Runs real processes under real faults and verifies every ac
 
   npm run crucible -- [options]
 
-  --short         seconds instead of minutes for each experiment; what npm test runs
+  --short         seconds instead of minutes for each experiment; what npm run test:long runs
   --only NAME     only this experiment (repeatable); --help lists them
   --seed N        repeats the choices of an earlier run
   --rounds N      how often it is tried, for cluster and cluster-nats
   --json FILE     writes all results to FILE
-  --add           adds them to those that are in FILE, for an experiment that runs in parts
   --write         puts the table into docs/reliability.md; with --only, its row
   --help`;
 
@@ -38,7 +36,6 @@ export function readOptions(args: readonly string[], names: readonly string[]): 
     seed: { type: "string" },
     rounds: { type: "string" },
     json: { type: "string" },
-    add: { type: "boolean" },
     write: { type: "boolean" },
   });
   return {
@@ -48,7 +45,6 @@ export function readOptions(args: readonly string[], names: readonly string[]): 
     seed: readWhole("--seed", values.seed, 0, SEED_MAX) ?? Date.now() % SEED_MAX,
     rounds: readWhole("--rounds", values.rounds, 1),
     json: values.json,
-    add: values.add ?? false,
     write: values.write ?? false,
   };
 }

@@ -4,7 +4,6 @@ import { test } from "node:test";
 
 import { allExperiments } from "./all-experiments.ts";
 import type { Finding } from "./experiment.ts";
-import { addUp } from "./report/add-up.ts";
 import { markdownTable } from "./report/markdown-table.ts";
 import { complaintsOf, provesNothing, type Result } from "./run-experiment.ts";
 
@@ -58,27 +57,6 @@ test("a table with some experiments keeps the rows of the others", () => {
   const other = { ...tried({ rounds: 7 }), name: "other" };
   const present = markdownTable([tried({ rounds: 1 }), other]);
   assert.equal(markdownTable([tried({ rounds: 2 })], present), markdownTable([tried({ rounds: 2 }), other]));
-});
-
-test("parts of an experiment are added up", () => {
-  const one = tried({ counts: { kills: 2, cuts: 1 }, largest: { ms: 5 } });
-  const other = tried({
-    counts: { kills: 3 },
-    largest: { ms: 4 },
-    violations: [{ kind: "lost", text: "x" }],
-  });
-  const skipped: Result = { kind: "skipped", name: "kill", tries: "", seconds: 0, reason: "" };
-  const [sum] = addUp(addUp([one], [other]), [skipped]);
-  assert.ok(sum?.kind === "tried");
-  assert.deepEqual(sum.finding, {
-    ...clean,
-    rounds: 6,
-    faults: 6,
-    verified: 2 * clean.verified,
-    counts: { kills: 5, cuts: 1 },
-    largest: { ms: 5 },
-    violations: [{ kind: "lost", text: "x" }],
-  });
 });
 
 test("the README has a row for each experiment, as the experiment itself says it", () => {
