@@ -4,7 +4,6 @@
  */
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as wait } from "node:timers/promises";
 
 import { EngineProcess, EngineStartError } from "@holdfast/testkit";
 
@@ -88,7 +87,7 @@ async function makeTemplate(scope: Scope, trial: Trial, kind: "store" | "log"): 
   const settings = kind === "store" ? STORE_HEAVY : LOG_HEAVY;
   await withEngine({ data: trial.data, settings }, async (engine) => {
     const load = trial.load(engine, { clients: 4, pauseMsMax: 20 });
-    await wait(byLength(scope, { short: 700, long: 1_000 }));
+    await load.underWay(byLength(scope, { short: 700, long: 1_000 }));
     await load.stop(2_000);
     await trial.verifier.settle(engine.ingressUrl);
   });

@@ -58,10 +58,10 @@ async function run(scope: Scope): Promise<Finding> {
   const all = [forward, back, running];
   const sum = (read: (jumped: Jumped) => number): number =>
     all.reduce((total, jumped) => total + read(jumped), 0);
-  const [jumps, hit] = [sum((jumped) => jumped.jumps), sum((jumped) => jumped.hit)];
+  const jumps = sum((jumped) => jumped.jumps);
   return {
     rounds: jumps,
-    faults: hit,
+    faults: jumps,
     verified: sum(({ trial }) => trial.verifier.verified),
     violations: all.flatMap(({ trial }) => trial.verifier.violations),
     notes: [
@@ -69,10 +69,7 @@ async function run(scope: Scope): Promise<Finding> {
       `${running.jumps} of the jumps under a running engine`,
       "a timer set before the clock goes back fires after its time, whatever the clock says",
     ],
-    vacuous: vacuous(
-      [hit === jumps, `only ${hit} of ${jumps} jumps hit something in flight`],
-      [all.every(({ naps }) => naps > 3), "hardly any timer ran"],
-    ),
+    vacuous: vacuous([all.every(({ naps }) => naps > 3), "hardly any timer ran"]),
   };
 }
 
@@ -87,12 +84,11 @@ function offsetText(seconds: number): string {
   return `${seconds >= 0 ? "+" : ""}${seconds}`;
 }
 
-type Jumped = { readonly trial: Trial; readonly jumps: number; readonly hit: number; readonly naps: number };
+type Jumped = { readonly trial: Trial; readonly jumps: number; readonly naps: number };
 
 async function jump(scope: Scope, name: string, offsets: readonly number[]): Promise<Jumped> {
   const { directory, random } = scope;
   await using trial = await Trial.begin({ directory, random, name, checkWakeUps: false });
-  let hit = 0;
   let naps = 0;
   for (const [index, offset] of offsets.entries()) {
     const isLast = index === offsets.length - 1;
@@ -107,8 +103,7 @@ async function jump(scope: Scope, name: string, offsets: readonly number[]): Pro
       if (index === 0) await trial.register(engine);
       else await trial.verifier.look(engine.ingressUrl);
       const load = trial.load(engine);
-      await wait(LOAD_MS);
-      if (!isLast && load.succeeded > 0 && load.inFlight > 0) hit += 1;
+      await load.underWay(LOAD_MS);
       if (!isLast) await engine.kill();
       await load.stop(isLast ? 5_000 : 0);
       if (!isLast) continue;
@@ -118,7 +113,7 @@ async function jump(scope: Scope, name: string, offsets: readonly number[]): Pro
       await engine.kill();
     }
   }
-  return { trial, jumps: offsets.length - 1, hit, naps };
+  return { trial, jumps: offsets.length - 1, naps };
 }
 
 /** Engine and handlers see one clock, as on one machine. */
@@ -139,16 +134,14 @@ async function jumpWhileRunning(scope: Scope): Promise<Jumped> {
   return await withEngine(options, async (engine) => {
     await trial.register(engine);
     const load = trial.load(engine);
-    let hit = 0;
     for (const offset of RUNNING_JUMPS) {
-      await wait(RUNNING_MS);
-      if (load.succeeded > 0 && load.inFlight > 0) hit += 1;
+      await load.underWay(RUNNING_MS);
       setClock(offset);
     }
     await wait(RUNNING_MS);
     await load.stop(5_000);
     await trial.verifier.settle(engine.ingressUrl);
     const naps = await checkNapsInJournal(engine.adminUrl, trial.acknowledgements, trial.verifier);
-    return { trial, jumps: RUNNING_JUMPS.length, hit, naps };
+    return { trial, jumps: RUNNING_JUMPS.length, naps };
   });
 }

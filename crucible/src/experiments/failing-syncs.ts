@@ -93,7 +93,8 @@ async function failOne(
     for (let lived = 0; lived < LIFE_MS_MAX && injectedIn(callsIn(trace)).length === 0; lived += LOOK_MS)
       await Promise.race([engine.exited, wait(LOOK_MS)]);
     // Where the failure was the log's, it has to end.
-    if (logs(injectedIn(callsIn(trace))) !== undefined) await Promise.race([engine.exited, wait(END_MS_MAX)]);
+    if (logs(injectedIn(callsIn(trace))) !== undefined)
+      await Promise.race([engine.exited, wait(END_MS_MAX, undefined, { ref: false })]);
     else await Promise.race([engine.exited, wait(AFTERLIFE_MS)]);
     const endedAt = Date.now();
     const { exit } = engine;

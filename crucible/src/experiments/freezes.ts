@@ -41,15 +41,13 @@ async function run(scope: Scope): Promise<Finding> {
     ] as const,
   });
   const options = { data: trial.data };
-  let inFlight = 0;
   let catchUpMs = 0;
   let refusals = 0;
   await withEngine(options, async (engine) => {
     await trial.register(engine);
     for (const [who, ms] of frozen) {
       const load = trial.load(engine);
-      await wait(LOAD_MS);
-      if (load.succeeded > 0 && load.inFlight > 0) inFlight += 1;
+      await load.underWay(LOAD_MS);
       const target = who === "engine" ? engine : trial.handlers;
       target.freeze();
       // An operator who takes the frozen engine for dead starts another on its directory.
@@ -68,7 +66,7 @@ async function run(scope: Scope): Promise<Finding> {
   const engines = frozen.filter(([who]) => who === "engine").length;
   return {
     rounds: frozen.length,
-    faults: inFlight,
+    faults: frozen.length,
     verified: verifier.verified,
     violations: verifier.violations,
     notes: [
@@ -76,10 +74,7 @@ async function run(scope: Scope): Promise<Finding> {
       `caught up after at most ${(catchUpMs / 1_000).toFixed(1)} s`,
       `a second engine on the directory of the frozen one was refused ${refusals} of ${engines} times`,
     ],
-    vacuous: vacuous(
-      [inFlight === frozen.length, `only ${inFlight} of ${frozen.length} freezes hit requests in flight`],
-      [verifier.verified > frozen.length * 5, `only ${verifier.verified} acknowledgements`],
-    ),
+    vacuous: vacuous([verifier.verified > frozen.length * 5, `only ${verifier.verified} acknowledgements`]),
   };
 }
 

@@ -47,7 +47,7 @@ async function run(scope: Scope): Promise<Finding> {
     await trial.register(engine);
     for (let round = 0; round < rounds; round++) {
       const load = trial.load(engine);
-      await wait(500);
+      await load.underWay(500);
       disk.fill();
       const flood = new Flood({
         ingressUrl: engine.ingressUrl,

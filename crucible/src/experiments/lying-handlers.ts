@@ -10,7 +10,7 @@ import { HandlerProcess } from "../process/handler-process.ts";
 import { healthOf } from "../workload/health.ts";
 import { get, post } from "../workload/http.ts";
 import { between } from "../workload/random.ts";
-import { registerDeployment, Trial } from "../workload/trial.ts";
+import { Trial } from "../workload/trial.ts";
 
 const ROGUE = fileURLToPath(new URL("../workload/rogue-program.ts", import.meta.url));
 /** Liars are given up soon, and their invocations paused. */
@@ -37,7 +37,7 @@ async function run(scope: Scope): Promise<Finding> {
   try {
     await withEngine({ data: trial.data, settings: SETTINGS }, async (engine) => {
       await trial.register(engine);
-      await registerDeployment(engine, rogue.url);
+      await engine.register(rogue.url);
       const load = trial.load(engine);
       for (let round = 0; round < rounds; round++) {
         for (let i = 0; i < 20; i++) {

@@ -4,7 +4,6 @@
  */
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as wait } from "node:timers/promises";
 
 import { loadConfig, startServer } from "@holdfast/server";
 
@@ -99,7 +98,7 @@ async function record(scope: Scope, trial: Trial, root: string): Promise<readonl
     await withEngine({ data: trial.data, settings: SETTINGS, wrapper }, async (engine) => {
       if (life === "first") await trial.register(engine);
       const load = trial.load(engine);
-      await wait(loadMs);
+      await load.underWay(loadMs);
       if (life === "first") await engine.kill();
       await load.stop(1_000);
       if (life === "second") await engine.stop();

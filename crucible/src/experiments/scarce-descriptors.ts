@@ -40,7 +40,7 @@ async function run(scope: Scope): Promise<Finding> {
     await trial.register(engine);
     for (let round = 0; round < rounds; round++) {
       const load = trial.load(engine);
-      await wait(300);
+      await load.underWay(300);
       const idle = await openIdle(engine.ingressUrl);
       if ((await healthOf(engine.adminUrl)) === "silent")
         stuck("idle connections of the ingress keep operators out");

@@ -13,7 +13,6 @@ import { tracedCalls } from "../process/traced-calls.ts";
 import { watchingTracer } from "../process/tracer.ts";
 import { Acknowledgements } from "../workload/acknowledgements.ts";
 import { Caller } from "../workload/caller.ts";
-import { registerDeployment } from "../workload/trial.ts";
 import { Verifier } from "../workload/verifier.ts";
 import type { Violation } from "../workload/violation.ts";
 
@@ -120,7 +119,7 @@ class Lane {
     const lane = new Lane(scope, number);
     await lane.handlers.start();
     await withEngine({ data: lane.template, settings: SETTINGS }, (engine) =>
-      registerDeployment(engine, lane.handlers.url),
+      engine.register(lane.handlers.url),
     );
     return lane;
   }
@@ -201,6 +200,6 @@ async function tryOne(scope: Scope, lane: Lane, target: Target, index: number): 
 
 /** strace ends as what it traced did. */
 async function ended(engine: EngineProcess): Promise<Exit | undefined> {
-  await Promise.race([engine.exited, wait(END_MS_MAX)]);
+  await Promise.race([engine.exited, wait(END_MS_MAX, undefined, { ref: false })]);
   return engine.exit;
 }

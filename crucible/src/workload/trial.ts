@@ -5,7 +5,6 @@ import { type EngineProcess, type TemporaryDirectory } from "@holdfast/testkit";
 
 import { HandlerProcess } from "../process/handler-process.ts";
 import { Acknowledgements } from "./acknowledgements.ts";
-import { post } from "./http.ts";
 import { Load, type LoadOptions } from "./load.ts";
 import type { Random } from "./random.ts";
 import { Verifier } from "./verifier.ts";
@@ -66,8 +65,8 @@ export class Trial implements AsyncDisposable {
 
   /** Tells the engine of the handlers. To be done once for each data directory. */
   async register(engine: EngineProcess): Promise<void> {
-    await registerDeployment(engine, this.handlers.url);
-    if (this.#restateHandlers !== undefined) await registerDeployment(engine, this.#restateHandlers.url);
+    await engine.register(this.handlers.url);
+    if (this.#restateHandlers !== undefined) await engine.register(this.#restateHandlers.url);
   }
 
   load(engine: EngineProcess, options: Pick<LoadOptions, "clients" | "pauseMsMax" | "onFailure"> = {}): Load {
@@ -85,9 +84,4 @@ export class Trial implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all([this.handlers.kill(), this.#restateHandlers?.kill()]);
   }
-}
-
-export async function registerDeployment(engine: EngineProcess, url: string): Promise<void> {
-  const answer = await post(`${engine.adminUrl}/deployments`, { body: { url } });
-  if (answer.status >= 300) throw new Error(`cannot register ${url}: ${answer.status} ${answer.text}`);
 }

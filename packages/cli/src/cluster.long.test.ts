@@ -66,15 +66,8 @@ if (postgresPrograms() === undefined) {
       database = await PostgresServer.start();
       endpoint = await serve({ services: [steps, greeter], port: 0 });
       for (const number of [0, 1, 2]) servers.push(await start(number));
-      const url = `http://127.0.0.1:${endpoint.port}`;
-      const headers = { "content-type": "application/json" };
       // By one that follows.
-      const answer = await fetch(`${servers[2]?.adminUrl}/deployments`, {
-        method: "POST",
-        headers,
-        body: JSON.stringify({ url }),
-      });
-      assert.equal(answer.status, 201);
+      await servers[2].register(`http://127.0.0.1:${endpoint.port}`);
     });
     after(async () => {
       for (const server of servers) await server.kill();
@@ -97,9 +90,9 @@ if (postgresPrograms() === undefined) {
     });
 
     it("when the leader is killed, its work goes on, and who waits gets the answer", async () => {
-      const follower = servers[1] as EngineProcess;
+      const follower = servers[1];
       const old = await leading(follower);
-      const asked = servers[(old + 1) % 3] as EngineProcess;
+      const asked = servers[(old + 1) % 3];
       const waiting = call(asked, "/steps/killed/run");
       // This one waits at the server that dies, and knows the others.
       const urls = [...servers.slice(old), ...servers.slice(0, old)].map(({ ingressUrl }) => ingressUrl);
@@ -115,14 +108,14 @@ if (postgresPrograms() === undefined) {
       // The one that was running when the server died may run again: its result was not recorded.
       assert.ok(ours.length <= STEPS + 1, ours.join(", "));
       servers[old] = await start(old);
-      const again = (await call(servers[old] as EngineProcess, "/greeter/greet", "Ada")).status;
+      const again = (await call(servers[old], "/greeter/greet", "Ada")).status;
       assert.equal(again, 200);
     });
 
     it("a leader that was frozen follows when it comes back, and answers those who have waited there", async () => {
-      const old = await leading(servers[1] as EngineProcess);
-      const frozen = servers[old] as EngineProcess;
-      const other = servers[(old + 1) % 3] as EngineProcess;
+      const old = await leading(servers[1]);
+      const frozen = servers[old];
+      const other = servers[(old + 1) % 3];
       const waiting = call(frozen, "/steps/frozen/run");
       await until(() => executed.includes("frozen 3"));
       frozen.freeze();
@@ -139,7 +132,7 @@ if (postgresPrograms() === undefined) {
       holdfast(["cluster", ...words], { environment: { HOLDFAST_ADMIN_URL: servers[0]?.adminUrl ?? "" } });
 
     it("any of them knows the others", async () => {
-      await until(async () => (await clusterOf(servers[0] as EngineProcess)).servers.length === 3);
+      await until(async () => (await clusterOf(servers[0])).servers.length === 3);
       const { code, stdout } = await operate();
       assert.equal(code, 0);
       assert.match(stdout, /^NAME +ROLE +SINCE +BEHIND +VERSION +ADDRESS\n\S+ +leading .*\n\S+ +following /);
@@ -157,12 +150,12 @@ if (postgresPrograms() === undefined) {
       const said = (name: string) =>
         server.line(name, (line) => new RegExp(`^ +${name} +(.+)$`).exec(line)?.[1]);
       assert.equal(await said("Data"), "holdfast-data-2");
-      const [{ name }] = (await clusterOf(servers[0] as EngineProcess)).servers;
+      const [{ name }] = (await clusterOf(servers[0])).servers;
       assert.ok((await said("Shared log")).startsWith(`${name} leads, and this one, `));
     });
 
     it("a planned hand-over fails no request", async () => {
-      const [before] = (await clusterOf(servers[0] as EngineProcess)).servers;
+      const [before] = (await clusterOf(servers[0])).servers;
       const answers: number[] = [];
       let isOver = false;
       const callers = servers.map(async (server) => {
@@ -170,7 +163,7 @@ if (postgresPrograms() === undefined) {
       });
       await until(() => answers.length > 20);
       const { code, stdout } = await operate("hand-over", "--because", "a new disk");
-      const [after] = (await clusterOf(servers[0] as EngineProcess)).servers;
+      const [after] = (await clusterOf(servers[0])).servers;
       assert.deepEqual([code, stdout], [0, `${after.name} leads now\n`]);
       assert.notEqual(after.name, before.name);
       const answered = answers.length;
@@ -181,8 +174,8 @@ if (postgresPrograms() === undefined) {
     });
 
     it("a leader that is told to stop ends, and another one leads at once", async () => {
-      const old = await leading(servers[0] as EngineProcess);
-      const other = servers[(old + 1) % 3] as EngineProcess;
+      const old = await leading(servers[0]);
+      const other = servers[(old + 1) % 3];
       const { epoch } = await clusterOf(other);
       assert.deepEqual(await servers[old]?.stop(), { code: 0, signal: null });
       assert.match(servers[old]?.output ?? "", /"event":"stopped"/);
@@ -204,13 +197,7 @@ if (postgresPrograms() === undefined) {
       const data = folder.file("alone");
       const shared = database.url("moved");
       await using alone = await EngineProcess.start({ data });
-      const url = `http://127.0.0.1:${endpoint.port}`;
-      const headers = { "content-type": "application/json" };
-      await fetch(`${alone.adminUrl}/deployments`, {
-        method: "POST",
-        headers,
-        body: JSON.stringify({ url }),
-      });
+      await alone.register(`http://127.0.0.1:${endpoint.port}`);
       assert.equal((await call(alone, "/steps/moved/run/send")).status, 202);
       await until(() => executed.includes("moved 2"));
       await alone.stop();
