@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 
-import { Child, type ChildOptions, freePort, TemporaryDirectory, until } from "@holdfast/testkit";
+import { Child, type ChildOptions, freePort, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { ROOT } from "../source-files.ts";
 
@@ -74,20 +74,14 @@ describe("the pages on frameworks", () => {
   let urls: { readonly ingressUrl: string; readonly adminUrl: string };
   let key: string;
 
-  const start = (command: string, options: Partial<ChildOptions> = {}): Child =>
-    new Child({
-      command: "sh",
-      args: ["-c", command],
-      directory: directory.path,
-      ...options,
-      environment: { ...environment, ...options.environment },
-    });
-  const run = async (command: string, options: Partial<ChildOptions> = {}): Promise<string> => {
-    const child = start(command, options);
-    const { code, stdout } = await child.ended;
-    if (code !== 0) throw child.failure(`${command} failed`);
-    return stdout;
-  };
+  const here = (options: Partial<ChildOptions>) => ({
+    directory: directory.path,
+    ...options,
+    environment: { ...environment, ...options.environment },
+  });
+  const start = (command: string, options = {}) =>
+    new Child({ command: "sh", args: ["-c", command], ...here(options) });
+  const run = (command: string, options = {}) => runProgram("sh", ["-c", command], here(options));
   /** A command of the installed package, to the server of this test. */
   const holdfast = (words: string): Promise<string> =>
     run(`holdfast ${words}`, {

@@ -3,17 +3,12 @@
  * cache keeps the compilers and the test runner that come with it.
  */
 import assert from "node:assert/strict";
-import { execFile, spawn } from "node:child_process";
-import { once } from "node:events";
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
-import { createInterface } from "node:readline";
-import { after, before, describe, it } from "node:test";
+import { before, describe, it } from "node:test";
 import { pathToFileURL } from "node:url";
-import { promisify } from "node:util";
 
-import { Child, until } from "@holdfast/testkit";
+import { Child, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
 import { build } from "esbuild";
 
 import { ROOT } from "../source-files.ts";
@@ -97,42 +92,103 @@ const FILES = {
   "vitest.spec.ts": testFor("vitest"),
 };
 
-const execute = promisify(execFile);
+/** The command starts with the `node` that is found first. */
+const environment = { PATH: [dirname(process.execPath), process.env["PATH"]].join(delimiter) };
 
-// The two wait for npm most of the time.
-describe("the installed package", { timeout: TIMEOUT_MS, concurrency: 2 }, () => {
-  const tarballs = mkdtempSync(join(tmpdir(), "holdfast-tarball-"));
-  after(() => rmSync(tarballs, { recursive: true, force: true }));
-
-  describe("from a tarball", { concurrency: 1 }, () => {
-    suite(async () => {
-      await execute("npm", ["pack", "--pack-destination", tarballs], { cwd: ROOT });
-      return join(tarballs, readdirSync(tarballs)[0] ?? "");
-    });
+describe("the package from a tarball", { timeout: TIMEOUT_MS }, () => {
+  const { folder, run, binary } = suite(async () => {
+    const tarballs = new TemporaryDirectory();
+    await runProgram("npm", ["pack", "--pack-destination", tarballs.path], { directory: ROOT });
+    return tarballs.file(readdirSync(tarballs.path)[0] ?? "");
   });
 
-  const skip = !existsSync(join(ROOT, ".git")) && "this is no clone";
-  describe("from a git URL", { skip, concurrency: 1 }, () => {
-    suite(async () => `git+${pathToFileURL(ROOT).href}`);
+  it("writes a first project, whose workflow survives `kill -9`", async (t) => {
+    await run(binary(".bin/holdfast"), "init", "first", "--no-install");
+    const project = join(folder, "first");
+    const tested = await runProgram(process.execPath, ["--test", "--test-reporter=tap"], {
+      directory: project,
+    });
+    assert.match(tested, /^# pass 1$/m);
+
+    const { adminUrl, ingressUrl, ...first } = await dev(t, project);
+    const { invocationId } = await fetch(`${ingressUrl}/deploy/shop-42/run/send`).then((sent) => sent.json());
+    assert.equal(await first.logged(), "building shop-42");
+    const sleeps = async () => {
+      const journal = await fetch(`${adminUrl}/invocations/${invocationId}/journal`);
+      return (await journal.text()).includes('"type":"Sleep"');
+    };
+    await until(sleeps, "the workflow sleeps");
+    await first.child.kill();
+
+    const second = await dev(t, project);
+    assert.equal(await second.logged(), "switching traffic to image-of-shop-42");
+  });
+
+  it("is bundled with a program that embeds the engine, without the drivers of shared logs", async () => {
+    const bundle = { entryPoints: ["program.ts"], bundle: true, platform: "node", format: "esm" } as const;
+    await build({ ...bundle, absWorkingDir: folder, outfile: "bundled.mjs" });
+    const stdout = await run(process.execPath, "bundled.mjs");
+    assert.match(stdout, /^paid for a lamp, shipped$/m);
+  });
+
+  describe("with the tools of its users", () => {
+    before(() => run("npm", "install", "--no-audit", "--no-fund", "--save-dev", ...TOOLS));
+
+    for (const compiler of ["typescript-5", "typescript-7"]) {
+      for (const [module, moduleResolution] of MODULES) {
+        it(`has types for ${compiler} with "moduleResolution": "${moduleResolution}"`, async () => {
+          const compilerOptions = {
+            strict: true,
+            target: "es2022",
+            module,
+            moduleResolution,
+            types: ["node"],
+            skipLibCheck: false,
+            noEmit: true,
+            allowImportingTsExtensions: true,
+          };
+          const project = join(folder, "tsconfig.json");
+          writeFileSync(project, JSON.stringify({ compilerOptions, files: ["everything.ts"] }));
+          await run(process.execPath, binary(`${compiler}/bin/tsc`), "--pretty", "false", "-p", project);
+        });
+      }
+    }
+
+    it("runs the test engine under node:test", async () => {
+      const stdout = await run(process.execPath, "--test", "--test-reporter=tap", "node-test.ts");
+      assert.match(stdout, /^# pass 1$/m);
+    });
+
+    it("runs the test engine under Vitest", async () => {
+      const results = join(folder, "vitest.json");
+      await run(
+        process.execPath,
+        binary("vitest/vitest.mjs"),
+        "run",
+        "vitest.spec.ts",
+        "--reporter=json",
+        `--outputFile=${results}`,
+      );
+      assert.equal(JSON.parse(readFileSync(results, "utf8")).numPassedTests, 1);
+    });
   });
 });
 
-/** `source` says what to install. */
-function suite(source: () => Promise<string>): void {
-  const folder = mkdtempSync(join(tmpdir(), "holdfast-installed-"));
-  // The command starts with the `node` that is found first.
-  const env = { ...process.env, PATH: [dirname(process.execPath), process.env["PATH"]].join(delimiter) };
-  const run = (file: string, ...args: string[]) => execute(file, args, { cwd: folder, env });
+// npm builds it in a clone of its own, with the program that makes the tarball.
+const skip = !existsSync(join(ROOT, ".git")) && "this is no clone";
+describe("the package from a git URL", { skip, timeout: TIMEOUT_MS }, () => {
+  suite(async () => `git+${pathToFileURL(ROOT).href}`);
+});
+
+/** Installs what `source` names, and tests that it is whole and runs. */
+function suite(source: () => Promise<string>) {
+  const folder = new TemporaryDirectory().path;
+  const run = (file: string, ...args: string[]) => runProgram(file, args, { directory: folder, environment });
   const binary = (name: string): string => join(folder, "node_modules", name);
 
   before(async () => {
     for (const [path, text] of Object.entries(FILES)) writeFileSync(join(folder, path), text);
     await run("npm", "install", "--no-audit", "--no-fund", await source());
-  });
-  const children: Child[] = [];
-  after(async () => {
-    for (const child of children) await child.kill();
-    rmSync(folder, { recursive: true, force: true });
   });
 
   it("is small, and brings no runtime of its own", () => {
@@ -165,115 +221,33 @@ function suite(source: () => Promise<string>): void {
     assert.equal(map.sourcesContent.length, map.sources.length);
   });
 
-  it("writes a first project, whose workflow survives `kill -9`", async () => {
-    await run(binary(".bin/holdfast"), "init", "first", "--no-install");
-    const project = join(folder, "first");
-    const tested = await execute(process.execPath, ["--test", "--test-reporter=tap"], { cwd: project, env });
-    assert.match(tested.stdout, /^# pass 1$/m);
-
-    const { adminUrl, ingressUrl, ...first } = await dev(project);
-    const { invocationId } = await fetch(`${ingressUrl}/deploy/shop-42/run/send`).then((sent) => sent.json());
-    assert.equal(await first.logged(), "building shop-42");
-    const sleeps = async () => {
-      const journal = await fetch(`${adminUrl}/invocations/${invocationId}/journal`);
-      return (await journal.text()).includes('"type":"Sleep"');
-    };
-    await until(sleeps, "the workflow sleeps");
-    await first.child.kill();
-
-    const second = await dev(project);
-    assert.equal(await second.logged(), "switching traffic to image-of-shop-42");
-    await second.child.kill();
+  it("has its command", async () => {
+    assert.match(await run(binary(".bin/holdfast"), "version"), /^holdfast \d/);
   });
-
-  /** `npm run dev`, once its services are ready. */
-  async function dev(project: string) {
-    const words = ["run", "--silent", "dev", "--", "--ingress-port", "0", "--admin-port", "0", "--json"];
-    const child = new Child({ command: "npm", args: words, directory: project, environment: env });
-    children.push(child);
-    const next = (name: string) =>
-      child.line(name, (line) => {
-        const event = JSON.parse(line);
-        return event.event === name ? event : undefined;
-      });
-    const { adminUrl, ingressUrl } = await next("server");
-    await next("ready");
-    return { adminUrl, ingressUrl, child, logged: async () => (await next("log")).line };
-  }
 
   it("continues an embedded workflow after `kill -9`, without its finished steps", async () => {
-    const program = spawn(process.execPath, ["program.ts"], {
-      cwd: folder,
-      env: { ...env, HANGS: "1" },
-      stdio: ["ignore", "pipe", "inherit"],
-    });
-    const exited = once(program, "exit");
-    const lines: string[] = [];
-    for await (const line of createInterface({ input: program.stdout })) {
-      lines.push(line);
-      if (line === "shipping") break;
-    }
-    program.kill("SIGKILL");
-    await exited;
-    assert.deepEqual(lines, ["charging", "shipping"]);
-    const { stdout } = await run(process.execPath, "program.ts");
-    assert.equal(stdout, "shipping\npaid for a lamp, shipped\n");
+    const hanging = { directory: folder, environment: { HANGS: "1" } };
+    const program = new Child({ command: process.execPath, args: ["program.ts"], ...hanging });
+    await program.says(/^shipping\n/m);
+    await program.kill();
+    assert.equal((await program.ended).stdout, "charging\nshipping\n");
+    assert.equal(await run(process.execPath, "program.ts"), "shipping\npaid for a lamp, shipped\n");
   });
 
-  it("is bundled with a program that embeds the engine, without the drivers of shared logs", async () => {
-    const bundle = { entryPoints: ["program.ts"], bundle: true, platform: "node", format: "esm" } as const;
-    await build({ ...bundle, absWorkingDir: folder, outfile: "bundled.mjs" });
-    const { stdout } = await run(process.execPath, "bundled.mjs");
-    assert.match(stdout, /^paid for a lamp, shipped$/m);
-  });
+  return { folder, run, binary };
+}
 
-  describe("with the tools of its users", () => {
-    before(() => run("npm", "install", "--no-audit", "--no-fund", "--save-dev", ...TOOLS));
-
-    for (const compiler of ["typescript-5", "typescript-7"]) {
-      for (const [module, moduleResolution] of MODULES) {
-        it(`has types for ${compiler} with "moduleResolution": "${moduleResolution}"`, async () => {
-          const compilerOptions = {
-            strict: true,
-            target: "es2022",
-            module,
-            moduleResolution,
-            types: ["node"],
-            skipLibCheck: false,
-            noEmit: true,
-            allowImportingTsExtensions: true,
-          };
-          const project = join(folder, "tsconfig.json");
-          writeFileSync(project, JSON.stringify({ compilerOptions, files: ["everything.ts"] }));
-          const compile = run(
-            process.execPath,
-            binary(`${compiler}/bin/tsc`),
-            "--pretty",
-            "false",
-            "-p",
-            project,
-          );
-          await compile.catch(({ stdout }) => assert.fail(stdout));
-        });
-      }
-    }
-
-    it("runs the test engine under node:test", async () => {
-      const { stdout } = await run(process.execPath, "--test", "--test-reporter=tap", "node-test.ts");
-      assert.match(stdout, /^# pass 1$/m);
+/** `npm run dev`, once its services are ready. */
+async function dev(t, project: string) {
+  const words = ["run", "--silent", "dev", "--", "--ingress-port", "0", "--admin-port", "0", "--json"];
+  const child = new Child({ command: "npm", args: words, directory: project, environment });
+  t.after(() => child.kill());
+  const next = (name: string) =>
+    child.line(name, (line) => {
+      const event = JSON.parse(line);
+      return event.event === name ? event : undefined;
     });
-
-    it("runs the test engine under Vitest", async () => {
-      const results = join(folder, "vitest.json");
-      await run(
-        process.execPath,
-        binary("vitest/vitest.mjs"),
-        "run",
-        "vitest.spec.ts",
-        "--reporter=json",
-        `--outputFile=${results}`,
-      );
-      assert.equal(JSON.parse(readFileSync(results, "utf8")).numPassedTests, 1);
-    });
-  });
+  const { adminUrl, ingressUrl } = await next("server");
+  await next("ready");
+  return { adminUrl, ingressUrl, child, logged: async () => (await next("log")).line };
 }

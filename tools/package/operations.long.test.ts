@@ -4,11 +4,11 @@
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, renameSync } from "node:fs";
+import { copyFileSync, existsSync, mkdirSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 
-import { Child, TemporaryDirectory, until } from "@holdfast/testkit";
+import { Child, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
 import { build } from "esbuild";
 
 import { ROOT } from "../source-files.ts";
@@ -40,7 +40,7 @@ await serve({ services: [orders], port: Number(process.env.PORT ?? 9080) });
 `;
 
 const START_HANDLERS =
-  "systemd-run --quiet --same-dir --unit orders ./node orders.mjs; until curl --silent localhost:9080; do sleep 1; done";
+  "systemd-run --quiet --same-dir --unit orders ./node orders.mjs; until curl --silent localhost:9080; do sleep 0.1; done";
 
 /** The commands of docs/operations.md, which remembers those that were run. */
 class Page {
@@ -136,16 +136,13 @@ describe("docs/operations.md", { skip: !canRun && "needs root, mmdebstrap and sy
     async () => {
       if (!existsSync(SYSTEM)) {
         const made = `${SYSTEM}.${process.pid}`;
-        const args = ["--variant=minbase", `--include=${PACKAGES}`, "bookworm", made];
-        const child = new Child({ command: "mmdebstrap", args });
-        if ((await child.ended).code !== 0) throw child.failure("there is no Debian to try this on");
+        await runProgram("mmdebstrap", ["--variant=minbase", `--include=${PACKAGES}`, "bookworm", made]);
         renameSync(made, SYSTEM);
       }
       mkdirSync(folder.file("dist"));
       mkdirSync(folder.file("deploy"));
-      const copied = spawnSync("cp", [await buildExecutable(), folder.file("dist/holdfast")]);
-      assert.equal(copied.status, 0);
-      spawnSync("cp", [process.execPath, folder.file("node")]);
+      copyFileSync(await buildExecutable(), folder.file("dist/holdfast"));
+      copyFileSync(process.execPath, folder.file("node"));
       const stdin = { contents: HANDLERS, loader: "ts", resolveDir: import.meta.dirname } as const;
       const output = { outfile: folder.file("orders.mjs"), format: "esm", platform: "node" } as const;
       await build({ stdin, bundle: true, ...output });
@@ -221,14 +218,18 @@ describe("docs/operations.md", { skip: !canRun && "needs root, mmdebstrap and sy
   });
 
   it("stays away for as long as the disk is full, and comes back by itself", async () => {
+    // The starts follow each other at once. Unless the unit lifts systemd's limit, the fifth is the last.
     const full = `
       systemctl stop holdfast
+      mkdir -p /run/systemd/system/holdfast.service.d
+      printf '[Service]\\nRestartSec=100ms\\n' > /run/systemd/system/holdfast.service.d/soon.conf
+      systemctl daemon-reload
       mv /var/lib/holdfast /var/lib/holdfast.large
       mkdir /var/lib/holdfast
       mount -t tmpfs -o size=32m tmpfs /var/lib/holdfast
       cp --archive /var/lib/holdfast.large/. /var/lib/holdfast
       systemctl start holdfast
-      until holdfast health --ready; do sleep 1; done
+      until holdfast health --ready; do sleep 0.1; done
       cat /dev/zero > /var/lib/holdfast/filler || true
       systemctl kill --signal KILL holdfast
       # It may have given up files of its own meanwhile.
@@ -239,7 +240,7 @@ describe("docs/operations.md", { skip: !canRun && "needs root, mmdebstrap and sy
         Number((await machine.run("systemctl show --value --property NRestarts holdfast")).trim()) > 5,
     );
     assert.match(await machine.run("journalctl --unit holdfast --lines 30"), /disk .* is full/);
-    await machine.run("rm /var/lib/holdfast/filler; until holdfast health --ready; do sleep 1; done");
+    await machine.run("rm /var/lib/holdfast/filler; until holdfast health --ready; do sleep 0.1; done");
     assert.deepEqual(await statuses(), { completed: 5, scheduled: 1 });
   });
 
