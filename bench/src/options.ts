@@ -36,14 +36,14 @@ export const HELP = `Measures Holdfast and its peers side by side and prints med
   npm run bench -- [options]
 
 It takes about half an hour on two cores. Measured only when they are named, because they take as long alone:
-sleepers, sleepers-delayed, and cluster (servers that share a log).
+sleepers, and cluster (servers that share a log).
 
   --quick              the same, shorter and smaller: less than five minutes
   --only NAME[,NAME]   only these scenarios; --help lists them
   --contenders A[,B]   of ${CONTENDER_NAMES.join(", ")}
   --rounds N           how often every measurement is repeated; default ${ROUNDS}
   --duration MS        length of one measurement; default ${DURATION_MS}, quick ${QUICK_DURATION_MS}
-  --sleepers N         how many invocations sleep in the scenarios of that name
+  --sleepers N         how many invocations sleep in sleepers and cluster-join
   --stored N           how many completed invocations are in the store in the scenario of that name
   --postgres URL       the PostgreSQL that DBOS uses; default HOLDFAST_BENCH_POSTGRES, else one is started
   --json FILE          writes all results to FILE, after each scenario

@@ -42,8 +42,6 @@ export interface RunningContender {
   readonly ingress: Address;
   readonly admin: Address | undefined;
   readonly dataDirectory: string;
-  /** Directory of its log, if that is separate from the store. */
-  readonly logDirectory: string | undefined;
   /** Milliseconds from the newest start of the server to its first answer. */
   readonly readyMs: number;
   /** Processes of a role; their descendants belong to it too. */

@@ -56,7 +56,6 @@ class RunningDbos implements RunningContender {
   readonly #database: string;
   /** Undefined for a PostgreSQL that was running before: its processes are not known. */
   readonly #postgres: PostgresServer | undefined;
-  readonly logDirectory = undefined;
   #readyMs = 0;
   #program: Child | undefined;
   #controlPort = 0;

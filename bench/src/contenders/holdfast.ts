@@ -23,7 +23,6 @@ export const holdfastProcesses: TwoProcesses = {
     command: process.execPath,
     args: [HOLDFAST_PROGRAM, "serve", "--data", dataDirectory, ...portArguments(ingressPort, adminPort)],
   }),
-  logFolder: "log",
   registration: (url) => ({ url }),
 };
 

@@ -50,7 +50,6 @@ interface Server {
 export class RunningCluster implements RunningContender, Members {
   readonly name: ContenderName;
   readonly forceReplay = undefined;
-  readonly logDirectory = undefined;
   readonly dataDirectory: string;
   readonly #kind: ClusterKind;
   readonly #log: LogSystem | undefined;

@@ -24,14 +24,11 @@ import {
 
 export interface TwoProcesses extends HandlersProgram {
   readonly server: (places: Places) => ServerProgram;
-  /** Folder of the log in the data directory, if it is separate from the store. */
-  readonly logFolder?: string;
 }
 
 export class RunningTwoProcesses implements RunningContender {
   readonly name: ContenderName;
   readonly forceReplay = undefined;
-  readonly logDirectory: string | undefined;
   readonly ingress: Address;
   readonly admin: Address;
   readonly dataDirectory: string;
@@ -48,7 +45,6 @@ export class RunningTwoProcesses implements RunningContender {
     this.#directory = directory;
     this.#places = places;
     this.dataDirectory = places.dataDirectory;
-    this.logDirectory = kind.logFolder === undefined ? undefined : join(this.dataDirectory, kind.logFolder);
     this.ingress = { host: HOST, port: places.ingressPort };
     this.admin = { host: HOST, port: places.adminPort };
     this.#server = this.#spawnServer();

@@ -4,8 +4,7 @@ import { setTimeout as wait } from "node:timers/promises";
 import { until } from "@holdfast/testkit";
 
 import type { RunningContender } from "../contenders/contender.ts";
-import type { RequestShape } from "../http/request-template.ts";
-import { directoryBytes, LogMeter } from "../machine/directory-bytes.ts";
+import { directoryBytes } from "../machine/directory-bytes.ts";
 import { usageOf } from "../machine/usage.ts";
 import type { Cell, Stage } from "./cell.ts";
 import { measureLoad } from "./measure-load.ts";
@@ -14,7 +13,6 @@ import { post } from "./post.ts";
 
 /** How many sleep, in the full and in the quick run. */
 const SLEEPERS = { holdfast: 1_000_000, holdfastQuick: 20_000, peer: 50_000, peerQuick: 1_000 };
-const QUICK_DELAYED = 5_000;
 /** Lower than any measured rate. All sleepers must have been created, and the server killed, before the first one wakes. */
 const CREATED_PER_SECOND_MIN = { holdfast: 2_500, peer: 300 };
 const SLEEP_MS_MIN = 6_000;
@@ -28,8 +26,6 @@ const WAKE_MS_MAX = 900_000;
 const STALLED_MS = 120_000;
 const KIB = 1024;
 const MIB = KIB * KIB;
-
-type Way = "sleep" | "delay";
 
 interface Woken {
   /** How often a sleeper woke. */
@@ -47,43 +43,30 @@ export const sleeperCells: readonly Cell[] = [
     better: "lower",
     roundsMax: 1,
     isApart: true,
-    measure: (stage) => measureSleepers(stage, "sleep"),
-  },
-  {
-    scenario: "sleepers-delayed",
-    title: "sends that are delayed: KiB of resident memory per send when all wait",
-    connections: CONNECTIONS,
-    unit: "KiB",
-    better: "lower",
-    roundsMax: 1,
-    isApart: true,
-    lacks: (name, quick) => (quick && name !== "holdfast" ? "left out of the quick run" : undefined),
-    measure: (stage) => measureSleepers(stage, "delay"),
+    measure: measureSleepers,
   },
 ];
 
-function sleepersFor({ contender, quick, sleepers }: Stage, way: Way): number {
+function sleepersFor({ contender, quick, sleepers }: Stage): number {
   if (sleepers !== undefined) return sleepers;
   if (contender.name !== "holdfast") return quick ? SLEEPERS.peerQuick : SLEEPERS.peer;
-  if (!quick) return SLEEPERS.holdfast;
-  return way === "sleep" ? SLEEPERS.holdfastQuick : QUICK_DELAYED;
+  return quick ? SLEEPERS.holdfastQuick : SLEEPERS.holdfast;
 }
 
-async function measureSleepers(stage: Stage, way: Way): Promise<Measurement> {
+async function measureSleepers(stage: Stage): Promise<Measurement> {
   const running = await stage.fresh();
-  const sleepers = sleepersFor(stage, way);
+  const sleepers = sleepersFor(stage);
   const perSecond = CREATED_PER_SECOND_MIN[running.name === "holdfast" ? "holdfast" : "peer"];
   const settleMs = stage.quick ? QUICK_SETTLE_MS : SETTLE_MS;
   const sleepMs = SLEEP_MS_MIN + settleMs + Math.ceil(sleepers / perSecond) * MS_PER_SECOND;
   const residentBefore = memoryOf(running);
   const bytesBefore = directoryBytes(running.dataDirectory);
-  const log = running.logDirectory === undefined ? undefined : new LogMeter(running.logDirectory);
   // Short keys, because they are part of what is kept: no other measurement uses this server.
   const { measurement } = await measureLoad(
     { ...stage, tag: "" },
     {
       running,
-      request: requestOf(way, sleepMs),
+      request: { method: "POST", path: "/bench/sleeper/send", body: `[${sleepMs},"{key}"]` },
       connections: CONNECTIONS,
       pace: {
         kind: "closed",
@@ -97,12 +80,7 @@ async function measureSleepers(stage: Stage, way: Way): Promise<Measurement> {
   const allDueAt = performance.now() + sleepMs;
   await wait(settleMs);
   const resident = memoryOf(running);
-  const logBytes = log?.stop();
   const bytes = directoryBytes(running.dataDirectory) - bytesBefore;
-  const store =
-    running.logDirectory === undefined
-      ? undefined
-      : directoryBytes(running.dataDirectory) - directoryBytes(running.logDirectory);
   const early = await wokenOf(running);
 
   await running.killServer();
@@ -125,8 +103,6 @@ async function measureSleepers(stage: Stage, way: Way): Promise<Measurement> {
       createdPerSecond: measurement.value,
       idleMiB: residentBefore / MIB,
       bytesOfMemoryEach: (resident - residentBefore) / sleepers,
-      ...(logBytes === undefined ? {} : { bytesOfLogEach: logBytes / sleepers }),
-      ...(store === undefined ? {} : { bytesOfStoreEach: store / sleepers }),
       bytesOnDiskEach: bytes / sleepers,
       answersAfterKillMs: answersAfterMs,
       afterRestartMiB: residentAfterRestart / MIB,
@@ -136,12 +112,6 @@ async function measureSleepers(stage: Stage, way: Way): Promise<Measurement> {
       ...(lost > 0 ? {} : { missing: sleepers - woken.sleepers, doubles: woken.times - woken.sleepers }),
     },
   };
-}
-
-function requestOf(way: Way, sleepMs: number): RequestShape {
-  return way === "sleep"
-    ? { method: "POST", path: "/bench/sleeper/send", body: `[${sleepMs},"{key}"]` }
-    : { method: "POST", path: `/bench/sleeper/send?delay=${sleepMs}ms`, body: '[1,"{key}"]' };
 }
 
 /** What keeps sleepers is the server; DBOS keeps them in the process of the handlers. */
