@@ -13,8 +13,14 @@ const LIFE_MS_MIN = 5;
 const LIFE_MS_MAX = 500;
 /** Everything is brought to its end after so many kills, and at the end. */
 const SETTLE_EVERY = 100;
-/** Small segments and frequent checkpoints: in so short a life the log rolls, is trimmed, and the store is written. */
-const SETTINGS = { "log.segmentBytes": 262_144, "checkpoint.interval": 200, "checkpoint.dirtyRows": 500 };
+const SETTINGS = {
+  // Small segments and frequent checkpoints: in so short a life the log rolls, is trimmed, and the store is written.
+  "log.segmentBytes": 262_144,
+  "checkpoint.interval": 200,
+  "checkpoint.dirtyRows": 500,
+  // The kills come from outside. A workflow that waits through twenty of them would be held back as their suspected cause.
+  "retry.crashesMax": 1_000_000,
+};
 
 type Victim = "engine" | "handlers" | "both";
 
