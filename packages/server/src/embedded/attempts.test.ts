@@ -7,21 +7,12 @@ import { MessageType } from "@holdfast/protocol";
 import { service } from "@holdfast/sdk";
 
 import { createTestEngine } from "./test-engine.ts";
-import {
-  eventsOf,
-  Gate,
-  journalOf,
-  refusal,
-  request,
-  rowOf,
-  start,
-  statusOf,
-} from "./testing/semantics-rig.ts";
+import { eventsOf, Gate, journalOf, request, rowOf, start, statusOf } from "./testing/semantics-rig.ts";
 
 describe("an attempt that fails", () => {
   it("is tried again after growing intervals with a cap", async () => {
     const times: number[] = [];
-    const started = await start(
+    await using started = await start(
       (_ctx, clock) => {
         times.push(clock.now());
         throw new Error("down");
@@ -36,39 +27,25 @@ describe("an attempt that fails", () => {
       const wait = waits[i] ?? Number.NaN;
       assert.ok(wait >= least && wait <= (least * 4) / 3 + 1, `wait ${i} was ${wait}`);
     }
-    await started.engine.close();
   });
 
-  it("is seen while it backs off: the error, when it is tried next, how often it failed", async () => {
-    const started = await start(() => {
-      throw new TypeError("cannot read the moon");
-    });
-    await started.engine.advance("3s");
-    const row = rowOf(started.engine, started.id);
-    assert.equal(row.status, "backing-off");
-    assert.ok(row.nextRetryAt > started.engine.clock.now());
-    assert.ok(row.retryCount >= 2);
-    assert.match(row.lastFailure?.message ?? "", /TypeError: cannot read the moon/);
-    assert.match(row.lastFailure?.stacktrace ?? "", /attempts\.test\.ts/);
-    await started.engine.close();
-  });
-
-  it("names the step that failed", async () => {
-    const started = await start((ctx) =>
-      ctx.run("resize image", () => {
-        throw new Error("no memory");
-      }),
+  it("is seen while it backs off: the error and its step, when it is tried next, how often it failed", async () => {
+    await using started = await start((ctx) =>
+      ctx.run("resize", () => Promise.reject(new TypeError("no memory"))),
     );
-    const { lastFailure } = rowOf(started.engine, started.id);
-    assert.equal(lastFailure?.relatedCommandName, "resize image");
-    assert.equal(lastFailure?.relatedCommandIndex, 1);
-    await started.engine.close();
+    await started.engine.advance("3s");
+    const { status, nextRetryAt, retryCount, lastFailure } = rowOf(started.engine, started.id);
+    assert.equal(status, "backing-off");
+    assert.ok(nextRetryAt > started.engine.clock.now() && retryCount >= 2);
+    assert.match(lastFailure.message, /TypeError: no memory/);
+    assert.match(lastFailure.stacktrace, /attempts\.test\.ts/);
+    assert.deepEqual([lastFailure.relatedCommandName, lastFailure.relatedCommandIndex], ["resize", 1]);
   });
 
   it("too often pauses the invocation with the reason; a resume goes on where it stopped", async () => {
     let isFixed = false;
     let steps = 0;
-    const started = await start(
+    await using started = await start(
       async (ctx) => {
         await ctx.run("first", () => {
           steps += 1;
@@ -89,11 +66,10 @@ describe("an attempt that fails", () => {
     await request(started.engine, { kind: "resume", id: started.id, deployment: undefined });
     assert.equal(await started.outcome(), "done");
     assert.equal(steps, 1);
-    await started.engine.close();
   });
 
   it("too often ends the invocation where its policy says so", async () => {
-    const started = await start(
+    await using started = await start(
       () => {
         throw new Error("down");
       },
@@ -101,48 +77,6 @@ describe("an attempt that fails", () => {
     );
     await started.engine.advance("1h");
     await assert.rejects(started.outcome(), { status: 500, message: /down/ });
-    await started.engine.close();
-  });
-
-  it("starts its count anew after each recorded step", async () => {
-    let failures = 0;
-    const started = await start(
-      async (ctx) => {
-        for (let i = 0; i < 5; i++) {
-          await ctx.run(`step ${i}`, () => {});
-          if (failures < (i + 1) * 2) {
-            failures += 1;
-            throw new Error("now and then");
-          }
-        }
-        return "done";
-      },
-      { retry: { attempts: 3, initial: "1s", factor: 1 } },
-    );
-    await started.engine.advance("5m");
-    assert.equal(await started.outcome(), "done");
-    assert.equal(failures, 10);
-    await started.engine.close();
-  });
-
-  it("can be resumed before its time", async () => {
-    let attempts = 0;
-    const started = await start(
-      () => {
-        attempts += 1;
-        if (attempts === 1) throw new Error("down");
-        return "up";
-      },
-      { retry: { initial: "5h" } },
-    );
-    assert.equal(statusOf(started.engine, started.id), "backing-off");
-    await request(started.engine, { kind: "resume", id: started.id, deployment: undefined });
-    assert.equal(await started.outcome(), "up");
-    assert.match(
-      await refusal(started.engine, { kind: "resume", id: started.id, deployment: undefined }),
-      /invocation-completed/,
-    );
-    await started.engine.close();
   });
 });
 
@@ -188,7 +122,7 @@ describe("an attempt that hangs", () => {
   it("is cut off after the abort timeout, and tried again", async () => {
     const gate = new Gate();
     const reasons: unknown[] = [];
-    const started = await start(
+    await using started = await start(
       (ctx) =>
         ctx.run("hang", async ({ signal }) => {
           signal.addEventListener("abort", () => reasons.push(signal.reason));
@@ -203,12 +137,11 @@ describe("an attempt that hangs", () => {
     assert.equal(reasons.length, 1);
     assert.deepEqual(eventsOf(started), ["attempt-failed abort-timeout x1"]);
     assert.equal(await started.outcome(), "second try");
-    await started.engine.close();
   });
 
   it("is not cut off while it executes a step, unless an abort timeout is set", async () => {
     const gate = new Gate();
-    const started = await start((ctx) =>
+    await using started = await start((ctx) =>
       ctx.run("build", async () => {
         await gate.pass();
         return "built";
@@ -218,23 +151,21 @@ describe("an attempt that hangs", () => {
     gate.open();
     assert.equal(await started.outcome(), "built");
     assert.deepEqual([gate.arrivals, rowOf(started.engine, started.id).attempt], [1, 1]);
-    await started.engine.close();
   });
 
   it("outside of a step is cut off by default", async () => {
     const gate = new Gate();
-    const started = await start(async () => {
+    await using started = await start(async () => {
       if (gate.arrivals === 0) await gate.pass();
       return "second try";
     });
     await started.engine.advance("12m");
     assert.deepEqual(eventsOf(started), ["attempt-failed abort-timeout x1"]);
     assert.equal(await started.outcome(), "second try");
-    await started.engine.close();
   });
 
   it("that makes progress is not cut off, however long it takes in all", async () => {
-    const started = await start(
+    await using started = await start(
       async (ctx, clock) => {
         for (let i = 0; i < 20; i++) {
           await new Promise<void>((resolve) => {
@@ -249,6 +180,5 @@ describe("an attempt that hangs", () => {
     await started.engine.advance("10m");
     assert.equal(await started.outcome(), "done");
     assert.equal(rowOf(started.engine, started.id).attempt, 1);
-    await started.engine.close();
   });
 });

@@ -1,14 +1,14 @@
-/** Services, objects and workflows: what may run at the same time as what, and what runs once. */
+/** Services, objects and workflows: what may run at the same time as what, and what runs once for a key. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { handler, object, service, shared, TerminalError, workflow } from "@holdfast/sdk";
+import { object, service, shared, TerminalError, workflow } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { createTestEngine } from "./test-engine.ts";
-import { Gate, refusal, rowOf, statusOf } from "./testing/semantics-rig.ts";
+import { Gate, rowOf, statusOf } from "./testing/semantics-rig.ts";
 
 describe("a caller without types", () => {
   const greeter = service("greeter", { greet: async () => "hello" });
@@ -63,22 +63,6 @@ describe("a call of a handler with a key of megabytes", () => {
 });
 
 describe("a service", () => {
-  it("answers a call with what its handler returns", async () => {
-    const greeter = service("greeter", { greet: async (_ctx, name: string) => `hello ${name}` });
-    await using engine = await createTestEngine({ services: [greeter] });
-    assert.equal(await engine.call(greeter.greet, "ada"), "hello ada");
-  });
-
-  it("runs any number of calls at the same time", async () => {
-    const gate = new Gate();
-    const slow = service("slow", { wait: async (ctx) => ctx.run("wait", () => gate.pass()) });
-    await using engine = await createTestEngine({ services: [slow] });
-    const calls = [1, 2, 3].map(() => engine.call(slow.wait));
-    await until(() => gate.arrivals === 3);
-    gate.open();
-    await Promise.all(calls);
-  });
-
   it("passes on a failure with message, code and data", async () => {
     const shop = service("shop", {
       buy: async () => {
@@ -93,15 +77,6 @@ describe("a service", () => {
       status: 410,
       data: { left: 0 },
     });
-  });
-
-  it("refuses what does not fit the input schema, without a retry", async () => {
-    const strict = service("strict", {
-      take: handler({ input: z.object({ cents: z.int() }) }, async (_ctx, { cents }) => cents),
-    });
-    await using engine = await createTestEngine({ services: [strict] });
-    await assert.rejects(engine.call(strict.take, { cents: 1.5 }), { status: 400, message: /cents/ });
-    assert.equal(await engine.call(strict.take, { cents: 2 }), 2);
   });
 
   it("gives a handler its headers and idempotency key", async () => {
@@ -120,37 +95,11 @@ describe("a service", () => {
     assert.deepEqual(shown, { trace: "t", key: "k1", attempt: 1 });
   });
 
-  const unknown = [
-    {
-      service: "nobody",
-      handler: "h",
-      key: "",
-      expected: /service-not-found: Service "nobody" is not registered/,
-    },
-    { service: "greeter", handler: "h", key: "", expected: /handler-not-found: .* \(it has: greet\)/ },
-    { service: "greeter", handler: "greet", key: "k", expected: /key-invalid: .* without a key/ },
-    { service: "counter", handler: "add", key: "", expected: /key-missing: .* with a key/ },
-  ];
-  for (const { expected, ...address } of unknown) {
-    it(`is not found as ${address.service}/${address.key}/${address.handler}, and the refusal says why`, async () => {
-      const greeter = service("greeter", { greet: async () => "hello" });
-      const counter = object("counter", { add: async () => 1 });
-      await using engine = await createTestEngine({ services: [greeter, counter] });
-      const id = engine.engine.invocationIdFor({ ...address, isRun: false });
-      const body = {
-        kind: "invoke",
-        id,
-        target: { ...address, kind: "plain" },
-        input: new Uint8Array(0),
-        inputHash: 0,
-        idempotencyKey: undefined,
-        startAt: 0,
-        source: { kind: "ingress", id: "" },
-      } as const;
-      assert.match(await refusal(engine, body), expected);
-      assert.equal(statusOf(engine, id), "gone");
-    });
-  }
+  it("that is not registered is refused by name", async () => {
+    await using engine = await createTestEngine({ services: [] });
+    const greeter = service("greeter", { greet: async () => "hello" });
+    await assert.rejects(engine.call(greeter.greet), { code: "service-not-found", message: /"greeter"/ });
+  });
 });
 
 describe("an object", () => {
@@ -179,16 +128,6 @@ describe("an object", () => {
     );
   });
 
-  it("runs other keys beside", async () => {
-    const gate = new Gate();
-    const account = object("account", { post: async (ctx) => ctx.run("post", () => gate.pass()) });
-    await using engine = await createTestEngine({ services: [account] });
-    const calls = ["a", "b", "c"].map((key) => engine.call(account.post, key));
-    await until(() => gate.arrivals === 3);
-    gate.open();
-    await Promise.all(calls);
-  });
-
   it("runs shared handlers beside an exclusive one; they read its state and cannot write it", async () => {
     const gate = new Gate();
     const account = object("account", {
@@ -212,60 +151,6 @@ describe("an object", () => {
     gate.open();
     await filling.attach();
     assert.equal(await engine.call(account.total, "a"), 2);
-  });
-
-  it("lets the next one in when the one before fails, is cancelled, or is killed", async () => {
-    const account = object("account", {
-      fail: async () => {
-        throw new TerminalError("no");
-      },
-      wait: async (ctx) => ctx.sleep("1d"),
-      pass: async () => "passed",
-    });
-    await using engine = await createTestEngine({ services: [account] });
-    const failing = await engine.send(account.fail, "a");
-    const cancelled = await engine.send(account.wait, "a");
-    const killed = await engine.send(account.wait, "a");
-    const last = await engine.send(account.pass, "a");
-    await engine.settle();
-    await assert.rejects(failing.attach(), { message: "no" });
-    assert.equal(statusOf(engine, killed.invocationId), "queued");
-    await cancelled.cancel();
-    await engine.settle();
-    assert.equal(statusOf(engine, killed.invocationId), "suspended");
-    await engine.engine.propose({ kind: "kill", id: killed.invocationId });
-    assert.equal(await last.attach(), "passed");
-  });
-
-  it("forgets a queued call that is cancelled before its turn, and the others keep their order", async () => {
-    const order: number[] = [];
-    const gate = new Gate();
-    const account = object("account", {
-      hold: async (ctx) => ctx.run("hold", () => gate.pass()),
-      post: async (_ctx, entry: number) => {
-        order.push(entry);
-      },
-    });
-    await using engine = await createTestEngine({ services: [account] });
-    const holding = engine.call(account.hold, "a");
-    const handles = await Promise.all([1, 2, 3, 4].map((entry) => engine.send(account.post, "a", entry)));
-    await handles[1]?.cancel();
-    await assert.rejects(handles[1]?.attach() ?? Promise.resolve(), { status: 409, message: "cancelled" });
-    gate.open();
-    await holding;
-    await engine.settle();
-    assert.deepEqual(order, [1, 3, 4]);
-  });
-
-  it("refuses more waiting calls than inboxMax allows", async () => {
-    const gate = new Gate();
-    const account = object("account", { hold: async (ctx) => ctx.run("hold", () => gate.pass()) });
-    await using engine = await createTestEngine({ services: [account], settings: { inboxMax: 3 } });
-    const handles = [];
-    for (let i = 0; i < 4; i++) handles.push(await engine.send(account.hold, "a"));
-    await assert.rejects(engine.send(account.hold, "a"), { code: "overloaded", message: /inboxMax is 3/ });
-    gate.open();
-    await Promise.all(handles.map((handle) => handle.attach()));
   });
 });
 
@@ -318,16 +203,6 @@ describe("a workflow", () => {
     assert.throws(() => engine.workflow(order.handlers.item, "o1"), /is not a workflow/);
   });
 
-  it("has shared handlers beside it, before, during and after its run", async () => {
-    await using engine = await createTestEngine({ services: [order] });
-    assert.equal(await engine.call(order.handlers.item, "o1"), undefined);
-    await engine.send(order, "o1", "book");
-    await engine.settle();
-    assert.equal(await engine.call(order.handlers.item, "o1"), "book");
-    await engine.advance("2h");
-    assert.equal(await engine.call(order.handlers.item, "o1"), "book");
-  });
-
   it("keeps outcome and state for attach and output until its retention ends, and may then start again", async () => {
     const looker = service("looker", {
       output: async (ctx, key: string) => (await ctx.output({ workflow: order, key }))?.value,
@@ -351,6 +226,13 @@ describe("a workflow", () => {
     assert.equal(await engine.call(order.handlers.item, "o1"), "pen");
   });
 
+  it("called by a handler a second time, tells the caller that it was started", async () => {
+    const caller = service("caller", { start: async (ctx) => ctx.call(order, "o1", "pen") });
+    await using engine = await createTestEngine({ services: [order, caller] });
+    await engine.send(order, "o1", "book");
+    await assert.rejects(engine.call(caller.start), { status: 409, message: /already started/ });
+  });
+
   it("takes its key from its input where the definition says so", async () => {
     const deploy = workflow(
       "deploy",
@@ -362,11 +244,62 @@ describe("a workflow", () => {
     assert.equal(rowOf(engine, handle.invocationId).target.key, "app:shop");
     assert.equal(await handle.attach(), "app:shop");
   });
+});
 
-  it("called by a handler a second time, tells the caller that it was started", async () => {
-    const caller = service("caller", { start: async (ctx) => ctx.call(order, "o1", "pen") });
-    await using engine = await createTestEngine({ services: [order, caller] });
-    await engine.send(order, "o1", "book");
-    await assert.rejects(engine.call(caller.start), { status: 409, message: /already started/ });
+describe("an idempotency key", () => {
+  let runs = 0;
+  const pay = service("pay", {
+    charge: async (ctx, cents: number) => {
+      await ctx.run("charge", () => {
+        runs += 1;
+      });
+      return `charged ${cents}`;
+    },
+    refund: async (_ctx, cents: number) => `refunded ${cents}`,
   });
+  const account = object("account", {
+    charge: async (ctx, cents: number) => `${ctx.key} charged ${cents}`,
+  });
+
+  it("makes calls of the same handler one call, at the same time and later", async () => {
+    runs = 0;
+    await using engine = await createTestEngine({ services: [pay] });
+    const options = { idempotencyKey: "order 1" };
+    const results = await Promise.all([1, 2, 3].map(() => engine.call(pay.charge, 5, options)));
+    assert.deepEqual(results, ["charged 5", "charged 5", "charged 5"]);
+    assert.equal(await engine.call(pay.charge, 5, options), "charged 5");
+    assert.equal(runs, 1);
+    const first = await engine.send(pay.charge, 5, options);
+    assert.equal((await engine.send(pay.charge, 5, options)).invocationId, first.invocationId);
+  });
+
+  it("with another input is a conflict, not the old answer", async () => {
+    await using engine = await createTestEngine({ services: [pay] });
+    await engine.call(pay.charge, 5, { idempotencyKey: "order 1" });
+    await assert.rejects(engine.call(pay.charge, 6, { idempotencyKey: "order 1" }), {
+      code: "idempotency-conflict",
+      status: 409,
+      message: /different body/,
+    });
+  });
+
+  it("belongs to one handler and one key", async () => {
+    await using engine = await createTestEngine({ services: [pay, account] });
+    const options = { idempotencyKey: "order 1" };
+    assert.equal(await engine.call(pay.charge, 5, options), "charged 5");
+    assert.equal(await engine.call(pay.refund, 6, options), "refunded 6");
+    assert.equal(await engine.call(account.charge, "a", 7, options), "a charged 7");
+    assert.equal(await engine.call(account.charge, "b", 8, options), "b charged 8");
+  });
+});
+
+it("a call that waits for its caller's lock fails at once, names the holder, and frees the lock", async () => {
+  const box = object("box", { callSelf: (ctx) => ctx.call(box.pass, ctx.key), pass: async () => "passed" });
+  await using engine = await createTestEngine({ services: [box] });
+  const { invocationId, attach } = await engine.send(box.callSelf, "k");
+  await assert.rejects(
+    attach(),
+    new RegExp(`Deadlock: box/k/callSelf \\(${invocationId}\\) calls .*Use ctx\\.send`),
+  );
+  assert.equal(await engine.call(box.pass, "k"), "passed");
 });

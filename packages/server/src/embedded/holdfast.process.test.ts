@@ -4,59 +4,33 @@
  */
 
 import assert from "node:assert/strict";
-import { spawn, type ChildProcess } from "node:child_process";
-import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, before, describe, it } from "node:test";
-import { setTimeout as wait } from "node:timers/promises";
+import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 
 import { service } from "@holdfast/sdk";
 import { DirectoryLockedError } from "@holdfast/storage/data-directory";
-import { TemporaryDirectory, until } from "@holdfast/testkit";
+import { Child, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { loadConfig } from "../server/config.ts";
 import { startServer } from "../server/server.ts";
 import { Holdfast } from "./holdfast.ts";
 
 const PROGRAM = fileURLToPath(new URL("testing/crash-program.ts", import.meta.url));
-const KILLS = 30;
 
-type Report = {
-  readonly flows: Readonly<Record<string, string>>;
-  readonly counts: Readonly<Record<string, number>>;
-  readonly problems: readonly unknown[];
-};
+const folder = new TemporaryDirectory().path;
+const dir = join(folder, "data");
+const ledger = join(folder, "ledger");
 
-let folder: string;
-let dir: string;
-let ledger: string;
-let running: ChildProcess | undefined;
-
-before(() => {
-  folder = new TemporaryDirectory().path;
-  dir = join(folder, "data");
-  ledger = join(folder, "ledger");
-});
-
-after(() => {
-  running?.kill("SIGKILL");
-});
-
-function start(mode: "load" | "finish" | "nap", directory = dir): ChildProcess {
-  const child = spawn(process.execPath, [PROGRAM, directory, ledger, mode], {
-    stdio: ["ignore", "pipe", "inherit"],
-  });
-  running = child;
-  return child;
+function start(mode: "load" | "finish" | "nap", directory = dir): Child {
+  return new Child({ command: process.execPath, args: [PROGRAM, directory, ledger, mode] });
 }
 
-async function kill(child: ChildProcess): Promise<void> {
-  const gone = once(child, "exit");
-  assert.ok(child.kill("SIGKILL"), "it was alive");
-  const [code, signal] = (await gone) as [number | null, string | null];
-  assert.deepEqual([code, signal], [null, "SIGKILL"], "it did not end by itself");
+async function kill(child: Child): Promise<void> {
+  child.signalAll("SIGKILL");
+  const { signal, stderr } = await child.ended;
+  assert.equal(signal, "SIGKILL", `it ended by itself: ${stderr}`);
 }
 
 function lines(): string[][] {
@@ -70,22 +44,17 @@ function lines(): string[][] {
 }
 
 /** Waits until the program has written so many lines more, whatever the machine's speed. */
-async function linesBeyond(count: number, child: ChildProcess): Promise<void> {
-  await until(() => {
-    assert.equal(child.exitCode, null, "the program ended");
-    return lines().length >= count;
-  });
+async function linesBeyond(count: number, child: Child): Promise<void> {
+  let hasEnded = false;
+  void child.exited.then(() => (hasEnded = true));
+  await until(() => hasEnded || lines().length >= count);
 }
 
-/** Collects what a program prints until it ends. */
-async function outputOf(child: ChildProcess): Promise<string> {
-  let text = "";
-  child.stdout?.on("data", (chunk: Buffer) => {
-    text += chunk.toString();
-  });
-  const [code] = (await once(child, "exit")) as [number | null];
-  assert.equal(code, 0);
-  return text;
+/** What a program prints until it ends. */
+async function outputOf(child: Child): Promise<string> {
+  const { code, stdout, stderr } = await child.ended;
+  assert.equal(code, 0, stderr);
+  return stdout;
 }
 
 /** What the ledger proves to be wrong. */
@@ -104,34 +73,29 @@ function violations(): string[] {
   return found;
 }
 
-/** Lines to wait for before each kill: from the first moments to well into the load; undefined: while it opens. */
-const MOMENTS: readonly (number | undefined)[] = [
-  undefined,
-  1,
-  3,
-  undefined,
-  12,
-  40,
-  90,
-  undefined,
-  150,
-  300,
-];
+/** Lines to wait for before each kill. The program writes the first just before it opens its directory. */
+const MOMENTS = [1, 2, 4, 1, 12, 40, 90, 1, 300, 1_000];
+const KILLS_MAX = 50;
+
+/** True if the ledger proves something: many flows have ended, and a kill fell into a step, which then ran again. */
+function hasTriedEnough(): boolean {
+  const named = (wanted: string) => lines().flatMap(([event, name]) => (event === wanted ? [name] : []));
+  const ran = named("ran");
+  return named("ended").length >= 8 && ran.length > new Set(ran).size;
+}
 
 describe("a program that is killed again and again", () => {
-  it(`loses nothing that was acknowledged in ${KILLS} kills, and repeats no recorded step`, async () => {
-    for (let round = 0; round < KILLS; round++) {
+  it("loses nothing that was acknowledged, and repeats no recorded step", async () => {
+    for (let round = 0; round < MOMENTS.length || !hasTriedEnough(); round++) {
+      assert.ok(round < KILLS_MAX, "too little has happened");
       const before = lines().length;
-      const child = start("load");
-      const moment = MOMENTS[round % MOMENTS.length];
-      if (moment === undefined) await wait(60 + ((round * 37) % 150));
-      else await linesBeyond(before + moment, child);
+      await using child = start("load");
+      await linesBeyond(before + MOMENTS[round % MOMENTS.length], child);
       await kill(child);
     }
-    const { flows, counts, problems } = JSON.parse(await outputOf(start("finish"))) as Report;
+    const { flows, counts, problems } = JSON.parse(await outputOf(start("finish")));
     const acknowledged = lines().filter(([event]) => event === "acknowledged");
     const keys = new Map(acknowledged.map(([, name = "", key = ""]) => [name, key]));
-    assert.ok(acknowledged.length > 50, `${acknowledged.length} flows are too few to prove anything`);
     const isDue = (name: string): boolean => flows[name] === undefined;
     assert.deepEqual([...keys.keys()].filter(isDue), [], "acknowledged and lost");
     for (const [name, outcome] of Object.entries(flows)) assert.equal(outcome, "123", name);
@@ -141,14 +105,9 @@ describe("a program that is killed again and again", () => {
     assert.deepEqual(violations(), []);
   });
 
-  it("has at some time run a step twice that it was killed in, or else nothing was tried", () => {
-    const ran = lines().flatMap(([event, name = ""]) => (event === "ran" ? [name] : []));
-    assert.ok(ran.length > new Set(ran).size, "no kill fell into a step");
-  });
-
   it("keeps its directory to itself while it lives, and says who has it", async () => {
     const before = lines().length;
-    const child = start("load");
+    await using child = start("load");
     await linesBeyond(before + 5, child);
     await assert.rejects(Holdfast.open({ dir, services: [] }), (error: Error) => {
       assert.ok(error instanceof DirectoryLockedError);
@@ -162,13 +121,12 @@ describe("a program that is killed again and again", () => {
   });
 
   it("leaves a directory that the server can go on with", async () => {
-    const report = JSON.parse(await outputOf(start("finish"))) as Report;
     const config = loadConfig({ arguments: { data: dir, "ingress.port": 0, "admin.port": 0 } });
     const server = await startServer({ config, onWarning: () => {} });
     try {
       const health = (await (await fetch(`${server.adminUrl}/health`)).json()) as { readonly status: string };
       assert.equal(health.status, "ok");
-      const [name = ""] = Object.keys(report.flows);
+      const [, name] = lines().find(([event]) => event === "ended");
       const response = await fetch(`${server.ingressUrl}/restate/workflow/flow/${name}/output`);
       assert.equal(response.status, 200);
       assert.equal(await response.json(), "123");

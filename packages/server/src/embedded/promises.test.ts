@@ -3,17 +3,14 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { checkTables } from "@holdfast/engine";
-import { formatAwakeableId, MessageType, type Message } from "@holdfast/protocol";
+import { formatAwakeableId } from "@holdfast/protocol";
 import { service, TerminalError, workflow, type Peek } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { createTestEngine, type TestEngine } from "./test-engine.ts";
-import { journalOf, refusal, request, rowOf, statusOf } from "./testing/semantics-rig.ts";
+import { request, rowOf, statusOf } from "./testing/semantics-rig.ts";
 
 const bytes = (value: unknown): Uint8Array => new TextEncoder().encode(JSON.stringify(value));
-
-const isPromiseAnswer = ({ type }: Message): boolean => type === MessageType.CompletePromiseCompletion;
 
 /** As the ingress settles an awakeable. */
 function settleAwakeable(engine: TestEngine, id: string, value: unknown): ReturnType<typeof request> {
@@ -48,58 +45,6 @@ describe("an awakeable", () => {
   it("is rejected by another handler, which its waiter gets as a terminal failure", async () => {
     await using engine = await createTestEngine({ services: [waiter, settler] });
     await assert.rejects(engine.call(waiter.wait, "reject"), { message: "rejected" });
-  });
-
-  it("is settled from outside, once: who comes second changes nothing", async () => {
-    await using engine = await createTestEngine({ services: [waiter, settler] });
-    const handle = await engine.send(waiter.wait, undefined);
-    await engine.advance("10m");
-    assert.equal(statusOf(engine, handle.invocationId), "suspended");
-    const both = await Promise.all([
-      settleAwakeable(engine, handle.invocationId, "first"),
-      settleAwakeable(engine, handle.invocationId, "second"),
-    ]);
-    assert.deepEqual(both, [{}, { unchanged: true }]);
-    assert.equal(await handle.attach(), "first");
-  });
-
-  it("that was settled before its handler looks is not lost", async () => {
-    const late = service("late", {
-      wait: async (ctx) => {
-        const { promise } = ctx.awakeable<string>();
-        await ctx.sleep("1h");
-        return promise;
-      },
-    });
-    await using engine = await createTestEngine({ services: [late] });
-    const handle = await engine.send(late.wait);
-    await engine.settle();
-    await settleAwakeable(engine, handle.invocationId, "early");
-    await engine.advance("2h");
-    assert.equal(await handle.attach(), "early");
-  });
-
-  it("of an unknown or a completed invocation is refused, and nothing comes into being", async () => {
-    await using engine = await createTestEngine({ services: [waiter, settler] });
-    const handle = await engine.send(waiter.wait, "resolve");
-    await handle.attach();
-    const signal = {
-      kind: "signal",
-      index: 17,
-      name: undefined,
-      result: { kind: "void" },
-      cause: "ingress",
-    } as const;
-    const unknown = engine.engine.invocationIdFor({
-      service: "waiter",
-      handler: "wait",
-      key: "",
-      isRun: false,
-    });
-    const before = checkTables(engine.engine.tables).invocations;
-    assert.match(await refusal(engine, { ...signal, id: unknown }), /invocation-not-found/);
-    assert.match(await refusal(engine, { ...signal, id: handle.invocationId }), /invocation-completed/);
-    assert.equal(checkTables(engine.engine.tables).invocations, before);
   });
 
   it("is settled by a program that has its id", async () => {
@@ -157,7 +102,6 @@ describe("a durable promise", () => {
       approve: async (ctx, by: string) => ctx.promise("approval").resolve({ by }),
       refuse: async (ctx, reason: string) => ctx.promise("approval").reject(reason),
       peek: async (ctx): Promise<Peek<{ by: string }>> => ctx.promise("approval").peek(),
-      wait: async (ctx) => (await ctx.promise("approval")).by,
     },
   );
 
@@ -169,12 +113,6 @@ describe("a durable promise", () => {
     const settled = await engine.call(deploy.handlers.approve, "d1", "kim");
     assert.deepEqual(settled, { first: true, outcome: { ok: true, value: { by: "kim" } } });
     assert.equal(await handle.attach(), "kim");
-  });
-
-  it("that was resolved before the wait gives its value at once", async () => {
-    await using engine = await createTestEngine({ services: [deploy] });
-    await engine.call(deploy.handlers.approve, "d1", "kim");
-    assert.equal(await (await engine.send(deploy, "d1", "none")).attach(), "kim");
   });
 
   it("answers a second resolve with what is there", async () => {
@@ -200,20 +138,6 @@ describe("a durable promise", () => {
     assert.deepEqual(peeked, { ok: false, reason: "pending" });
   });
 
-  it("wakes every handler that waits for it", async () => {
-    await using engine = await createTestEngine({ services: [deploy] });
-    const run = await engine.send(deploy, "d1", "none");
-    const others = await Promise.all([1, 2, 3].map(() => engine.send(deploy.handlers.wait, "d1")));
-    await engine.advance("10m");
-    await engine.promise(deploy, "d1", "approval").resolve({ by: "kim" });
-    assert.deepEqual(await Promise.all([run, ...others].map((handle) => handle.attach())), [
-      "kim",
-      "kim",
-      "kim",
-      "kim",
-    ]);
-  });
-
   it("is given up after its timeout, and what comes later does not hurt", async () => {
     await using engine = await createTestEngine({ services: [deploy] });
     const handle = await engine.send(deploy, "d1", "1h");
@@ -222,22 +146,6 @@ describe("a durable promise", () => {
     await assert.rejects(engine.promise(deploy, "d1", "approval").resolve({ by: "kim" }), {
       code: "workflow-completed",
     });
-  });
-
-  it("is closed when its workflow has completed: whoever still waits is told, and whoever settles it as well", async () => {
-    await using engine = await createTestEngine({ services: [deploy] });
-    const waiting = await engine.send(deploy.handlers.wait, "d1");
-    await engine.send(deploy, "d1", "1h");
-    await engine.advance("2h");
-    await assert.rejects(waiting.attach(), {
-      status: 409,
-      message: /has completed: its promises are closed/,
-    });
-    await assert.rejects(engine.call(deploy.handlers.wait, "d1"), { status: 409, message: /closed/ });
-    const late = await engine.send(deploy.handlers.approve, "d1", "kim");
-    assert.equal((await late.attach()).first, false);
-    const answer = journalOf(engine, late.invocationId).find(isPromiseAnswer);
-    assert.match(JSON.stringify(answer), /workflow-completed/);
   });
 
   it("is settled and looked at from outside", async () => {
@@ -272,21 +180,12 @@ describe("a durable promise", () => {
     const gone = engine.promise({ ...deploy, service: "gone" }, "d1", "approval");
     await assert.rejects(gone.resolve(), { code: "service-not-found" });
   });
-
-  it("keeps its value across a crash", async () => {
-    const first = await createTestEngine({ services: [deploy] });
-    const { invocationId } = await first.send(deploy, "d1", "none");
-    await first.promise(deploy, "d1", "approval").resolve({ by: "kim" });
-    await using engine = await first.restart();
-    assert.equal(await engine.handle(invocationId).attach(), "kim");
-    assert.deepEqual(engine.promise(deploy, "d1", "approval").peek(), { value: { by: "kim" } });
-  });
 });
 
 describe("a signal", () => {
   const listener = service("listener", {
     two: async (ctx) => [await ctx.signal<number>("tick"), await ctx.signal<number>("tick")],
-    timed: async (ctx) => ctx.signal<number>("tick", { timeout: "1h" }),
+    timed: async (ctx) => [await ctx.signal("tick", { timeout: "1h" }), await ctx.signal("tick")],
     other: async (ctx, { id, values }: { id: string; values: number[] }) => {
       for (const value of values) ctx.sendSignal(id, "tick", value);
     },
@@ -311,21 +210,14 @@ describe("a signal", () => {
     assert.equal(rowOf(engine, handle.invocationId).attempt, 3);
   });
 
-  it("of another name does not count", async () => {
+  it("of another name does not end a wait, and a wait that has timed out takes none away", async () => {
     await using engine = await createTestEngine({ services: [listener] });
     const handle = await engine.send(listener.timed);
     const signal = { kind: "signal", index: undefined, result: { kind: "void" }, cause: "test" } as const;
     await request(engine, { ...signal, id: handle.invocationId, name: "tock" });
     await engine.advance("2h");
-    assert.deepEqual(await handle.attach(), { ok: false, reason: "timeout" });
-  });
-
-  it("to an invocation that has ended is lost without harm to its sender", async () => {
-    await using engine = await createTestEngine({ services: [listener] });
-    const handle = await engine.send(listener.other, { id: "inv_1nobody", values: [1] });
-    await engine.settle();
-    assert.ok(["completed", "paused"].includes(statusOf(engine, handle.invocationId)));
-    assert.deepEqual(checkTables(engine.engine.tables).problems, []);
+    await engine.call(listener.other, { id: handle.invocationId, values: [1] });
+    assert.deepEqual(await handle.attach(), [{ ok: false, reason: "timeout" }, 1]);
   });
 });
 

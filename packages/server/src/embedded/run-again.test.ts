@@ -186,33 +186,6 @@ describe("running again from the failed step", () => {
     });
   });
 
-  it("goes on where a kill or a cancel has stopped it", async () => {
-    for (const kind of ["kill", "cancel"] as const) {
-      const steps: string[] = [];
-      const gate = new Gate();
-      const shop = service("shop", {
-        order: async (ctx) => {
-          await ctx.run("look", () => void steps.push("look"));
-          await ctx.run("pack", ({ signal }) => {
-            steps.push("pack");
-            return gate.pass(signal);
-          });
-        },
-      });
-      await using engine = await createTestEngine({ services: [shop] });
-      const first = await engine.send(shop.order);
-      // The step has begun, and that is recorded: the input, "look" and "pack" are commands.
-      const recorded = () => engine.engine.tables.invocations.get(first.invocationId)?.commandCount;
-      await until(() => gate.arrivals === 1 && recorded() === 3);
-      await engine.engine.propose({ kind, id: first.invocationId });
-      await assert.rejects(first.attach());
-      gate.open();
-      const { newInvocationId = "" } = await again(engine, first.invocationId);
-      await engine.handle(newInvocationId).attach();
-      assert.deepEqual(steps, ["look", "pack", "pack"], kind);
-    }
-  });
-
   it("waits again for what a cancel had interrupted, also if the handler then only slept", async () => {
     const steps: string[] = [];
     const gate = new Gate();

@@ -160,7 +160,10 @@ describe("a schema runs once", () => {
   });
 
   it("and the time that it takes decides no race", async () => {
-    const slow = z.string().refine(() => new Promise((resolve) => setTimeout(resolve, 5, true)));
+    const slow = z.string().refine(async () => {
+      for (let turn = 0; turn < 10; turn++) await new Promise(setImmediate);
+      return true;
+    });
     const race = service("race", {
       go: async (ctx) => {
         for (const name of ["slow", "quick"]) ctx.sendSignal(ctx.invocationId, name, name);

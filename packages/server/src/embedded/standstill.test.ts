@@ -42,6 +42,7 @@ async function start() {
   return { engine, warnings };
 }
 
+// The warning comes after real time, so these tests wait for it together.
 describe("a call that is awaited while the clock stands still", { concurrency: true }, () => {
   for (const [how, expected] of [
     ["fail", /^waits for its next attempt, due in [23]s, but the test's clock stands still\. Move it: await/],
@@ -73,37 +74,37 @@ describe("a call that is awaited while the clock stands still", { concurrency: t
     await engine.advance("6d");
     assert.equal(await outcome, "done");
   });
-});
 
-it("a call of a handler that is paused says so", async () => {
-  const warnings: string[] = [];
-  const worker = service("worker", {
-    go: async () => {
-      throw new PauseError("our token has expired");
-    },
+  it("says so if its handler is paused", async () => {
+    const warnings: string[] = [];
+    const worker = service("worker", {
+      go: async () => {
+        throw new PauseError("our token has expired");
+      },
+    });
+    const log = ({ level, message }: LogEntry) => void (level === "warn" && warnings.push(message));
+    await using engine = await createTestEngine({ services: [worker], log });
+    void engine.call(worker.go);
+    await until(() => warnings.length > 0);
+    assert.match(
+      warnings[0] ?? "",
+      /^a test awaits this, but it waits for someone to resume, .*token has expired/,
+    );
   });
-  const log = ({ level, message }: LogEntry) => void (level === "warn" && warnings.push(message));
-  await using engine = await createTestEngine({ services: [worker], log });
-  void engine.call(worker.go);
-  await until(() => warnings.length > 0);
-  assert.match(
-    warnings[0] ?? "",
-    /^a test awaits this, but it waits for someone to resume, .*token has expired/,
-  );
-});
 
-it("a call is not warned about if the test moves the clock or closes the engine", async () => {
-  const { engine, warnings } = await start();
-  const outcome = engine.call(fragile.sleep);
-  await engine.advance("3d");
-  assert.equal(await outcome, "done");
-  void engine.call(fragile.sleep);
-  await engine.settle();
-  await engine.close();
-  // A warning about the first engine would come before that about the second.
-  const next = await start();
-  await using _ = next.engine;
-  void next.engine.call(fragile.sleep);
-  await until(() => next.warnings.length > 0);
-  assert.deepEqual(warnings, []);
+  it("is not warned about if the test moves the clock or closes the engine", async () => {
+    const { engine, warnings } = await start();
+    const outcome = engine.call(fragile.sleep);
+    await engine.advance("3d");
+    assert.equal(await outcome, "done");
+    void engine.call(fragile.sleep);
+    await engine.settle();
+    await engine.close();
+    // A warning about the first engine would come before that about the second.
+    const next = await start();
+    await using _ = next.engine;
+    void next.engine.call(fragile.sleep);
+    await until(() => next.warnings.length > 0);
+    assert.deepEqual(warnings, []);
+  });
 });

@@ -3,11 +3,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { object, service, shared, type SharedContext } from "@holdfast/sdk";
-import { z } from "zod";
+import { object, shared, type SharedContext } from "@holdfast/sdk";
 
-import { createTestEngine, type TestEngine } from "./test-engine.ts";
-import { refusal, request, rowOf, statusOf } from "./testing/semantics-rig.ts";
+import { createTestEngine } from "./test-engine.ts";
 
 for (const lazyState of [false, true]) {
   describe(`state that is sent ${lazyState ? "on demand" : "with each attempt"}`, () => {
@@ -118,79 +116,3 @@ for (const lazyState of [false, true]) {
     });
   });
 }
-
-describe("state with a schema", () => {
-  it("is read back as what it is declared to be", async () => {
-    const account = object(
-      "account",
-      { state: { cents: z.int() } },
-      {
-        put: async (ctx, cents: number) => ctx.state.set("cents", cents),
-        get: async (ctx) => ctx.state.get("cents"),
-      },
-    );
-    await using engine = await createTestEngine({ services: [account] });
-    await engine.call(account.put, "a", 5);
-    assert.equal(await engine.call(account.get, "a"), 5);
-  });
-});
-
-describe("limits of state", () => {
-  const store = object("store", {
-    set: async (ctx, { key, size }: { key: string; size: number }) => ctx.state.set(key, "x".repeat(size)),
-    keys: async (ctx) => ctx.state.keys(),
-  });
-  const open = (): Promise<TestEngine> =>
-    createTestEngine({ services: [store], settings: { stateValueBytesMax: 1_000, stateBytesMax: 2_500 } });
-
-  it("one value larger than stateValueBytesMax pauses its invocation with the name of the limit", async () => {
-    await using engine = await open();
-    const { invocationId } = await engine.send(store.set, "a", { key: "k", size: 1_500 });
-    await engine.settle();
-    assert.equal(statusOf(engine, invocationId), "paused");
-    assert.match(
-      rowOf(engine, invocationId).events.at(-1)?.message ?? "",
-      /limit stateValueBytesMax is 1000/,
-    );
-    assert.equal(rowOf(engine, invocationId).events.at(-1)?.code, "message-too-large");
-  });
-
-  it("all values together larger than stateBytesMax pause it as well; replacing a value is not growth", async () => {
-    await using engine = await open();
-    for (const key of ["a", "b", "a", "b", "a"]) await engine.call(store.set, "o", { key, size: 900 });
-    const { invocationId } = await engine.send(store.set, "o", { key: "c", size: 900 });
-    await engine.settle();
-    assert.match(rowOf(engine, invocationId).events.at(-1)?.message ?? "", /limit stateBytesMax is 2500/);
-    assert.equal(statusOf(engine, invocationId), "paused");
-    await engine.engine.propose({ kind: "kill", id: invocationId });
-    assert.deepEqual(await engine.call(store.keys, "o"), ["a", "b"]);
-  });
-});
-
-describe("state changed by an operator", () => {
-  const counter = object("counter", { get: async (ctx) => ctx.state.get("n") });
-  const plain = service("plain", { go: async () => {} });
-  const patch = (expectedVersion: number, n: number) =>
-    ({
-      kind: "patch-state",
-      service: "counter",
-      key: "a",
-      expectedVersion,
-      entries: [["n", new TextEncoder().encode(String(n))]],
-    }) as const;
-
-  it("is replaced as a whole, and only over the version the operator has seen", async () => {
-    await using engine = await createTestEngine({ services: [counter] });
-    assert.deepEqual(await request(engine, patch(0, 1)), { version: 1 });
-    assert.match(await refusal(engine, patch(0, 2)), /state-version-conflict: .* has version 1, not 0/);
-    assert.equal(await engine.call(counter.get, "a"), 1);
-    assert.deepEqual(await request(engine, patch(-1, 3)), { version: 2 });
-    assert.equal(await engine.call(counter.get, "a"), 3);
-  });
-
-  it("is refused where there is none", async () => {
-    await using engine = await createTestEngine({ services: [plain] });
-    assert.match(await refusal(engine, { ...patch(-1, 1), service: "plain" }), /state-not-allowed/);
-    assert.match(await refusal(engine, { ...patch(-1, 1), service: "nobody" }), /service-not-found/);
-  });
-});

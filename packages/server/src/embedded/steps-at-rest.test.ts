@@ -162,7 +162,7 @@ describe("a step that fails", () => {
   it("is tried again as often as its handler's policy says, whatever wait has lost a race before", async () => {
     const options = { retry: { attempts: 3, initial: "1s", factor: 1 } } as const;
     let executions = 0;
-    const started = await start(async (ctx) => {
+    await using started = await start(async (ctx) => {
       await Promise.race([ctx.run("quote", () => 1), ctx.sleep("30d"), ctx.signal("stop")]);
       await ctx.run("buy", () => {
         executions += 1;
@@ -171,18 +171,16 @@ describe("a step that fails", () => {
     }, options);
     await started.engine.advance("1m");
     assert.deepEqual([statusOf(started.engine, started.id), executions], ["paused", 3]);
-    await started.engine.close();
   });
 
   it("does not keep a handler from its time limit, also when it has used up its attempts", async () => {
     const options = { retry: { attempts: 3, initial: "1s", factor: 1 } } as const;
     const limited = (ctx: Context): Promise<string> =>
       Promise.race([ctx.run("buy", fail), ctx.sleep("20s").then(() => "too late")]);
-    const started = await start(limited, options);
+    await using started = await start(limited, options);
     await started.engine.advance("10s");
     assert.equal(statusOf(started.engine, started.id), "paused");
     await started.engine.advance("10s");
     assert.equal(await started.outcome(), "too late");
-    await started.engine.close();
   });
 });

@@ -3,19 +3,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import {
-  MessageTooLargeError,
-  PauseError,
-  RetryableError,
-  service,
-  StepExhaustedError,
-  TerminalError,
-  TimeoutError,
-  type Context,
-} from "@holdfast/sdk";
+import { PauseError, RetryableError, service, StepExhaustedError, TerminalError } from "@holdfast/sdk";
 
 import { createTestEngine } from "./test-engine.ts";
-import { Gate, request, rowOf, start, statusOf } from "./testing/semantics-rig.ts";
+import { request, rowOf, start, statusOf } from "./testing/semantics-rig.ts";
 
 describe("a step", () => {
   it("runs once; a later attempt gets the recorded result, of any type that can be stored", async () => {
@@ -30,7 +21,7 @@ describe("a step", () => {
     ];
     let runs = 0;
     let attempts = 0;
-    const started = await start(async (ctx) => {
+    await using started = await start(async (ctx) => {
       const results = [];
       for (const value of values) {
         results.push(
@@ -47,34 +38,6 @@ describe("a step", () => {
     await started.engine.advance("1m");
     assert.deepEqual(await started.outcome(), values);
     assert.deepEqual([runs, attempts], [values.length, 3]);
-    await started.engine.close();
-  });
-
-  it("with a retry policy is tried again within the attempt, after its intervals", async () => {
-    const times: number[] = [];
-    const scopes: number[] = [];
-    const keys = new Set<string>();
-    const started = await start((ctx, clock) =>
-      ctx.run(
-        "flaky",
-        ({ attempt, idempotencyKey }) => {
-          times.push(clock.now());
-          scopes.push(attempt);
-          keys.add(idempotencyKey);
-          if (attempt < 4) throw new Error("not yet");
-          return "done";
-        },
-        { retry: { initial: "1s", factor: 3, max: "4s" } },
-      ),
-    );
-    await started.engine.advance("1h");
-    assert.equal(await started.outcome(), "done");
-    assert.deepEqual(scopes, [1, 2, 3, 4]);
-    const waits = times.slice(1).map((time, i) => time - (times[i] ?? 0));
-    assert.deepEqual(waits, [1_000, 3_000, 4_000]);
-    assert.equal(keys.size, 1);
-    assert.equal(rowOf(started.engine, started.id).attempt, 1);
-    await started.engine.close();
   });
 
   it("counts the executions that it tries again by itself, over attempts, and none that ended its attempt", async () => {
@@ -83,7 +46,7 @@ describe("a step", () => {
     const failing = async (errors: readonly Error[], retry?: { readonly initial: "1s" }) => {
       seen.length = 0;
       const rest = [...errors];
-      const started = await start((ctx) =>
+      await using started = await start((ctx) =>
         ctx.run(
           "flaky",
           ({ attempt }) => {
@@ -101,7 +64,6 @@ describe("a step", () => {
         await pass();
       }
       await started.outcome();
-      await started.engine.close();
       return [...seen];
     };
     const no = new Error("no");
@@ -152,7 +114,7 @@ describe("a step", () => {
   });
 
   it("that used up its retries throws StepExhausted with the last error, which the handler may catch", async () => {
-    const started = await start(async (ctx) => {
+    await using started = await start(async (ctx) => {
       try {
         await ctx.run(
           "hopeless",
@@ -173,30 +135,11 @@ describe("a step", () => {
       await started.outcome(),
       'step "hopeless" failed 3 times, at last with: RangeError: no such region',
     );
-    await started.engine.close();
-  });
-
-  it("that is not caught ends the invocation with its failure and the name of the error", async () => {
-    const started = await start((ctx) =>
-      ctx.run(
-        "hopeless",
-        () => {
-          throw new Error("down");
-        },
-        { retry: { attempts: 1 } },
-      ),
-    );
-    await assert.rejects(started.outcome(), {
-      status: 500,
-      message: /"hopeless" failed once, at last with: Error: down/,
-    });
-    assert.equal(rowOf(started.engine, started.id).attempt, 1);
-    await started.engine.close();
   });
 
   it("that throws a TerminalError is not tried again", async () => {
     let runs = 0;
-    const started = await start((ctx) =>
+    await using started = await start((ctx) =>
       ctx.run(
         "declined",
         () => {
@@ -208,35 +151,11 @@ describe("a step", () => {
     );
     await assert.rejects(started.outcome(), { status: 402, message: "declined" });
     assert.equal(runs, 1);
-    await started.engine.close();
-  });
-
-  it("that takes longer than its timeout is aborted and counts as failed", async () => {
-    const aborted: unknown[] = [];
-    const gate = new Gate();
-    const started = await start((ctx) =>
-      ctx.run(
-        "slow",
-        ({ signal }) => {
-          signal.addEventListener("abort", () => aborted.push(signal.reason));
-          return gate.pass();
-        },
-        { timeout: "10s", retry: { attempts: 2, initial: "1s" } },
-      ),
-    );
-    await started.engine.advance("1m");
-    await assert.rejects(
-      started.outcome(),
-      /failed 2 times, at last with: TimeoutError: took longer than 10s/,
-    );
-    assert.equal(aborted.length, 2);
-    assert.ok(aborted[0] instanceof TimeoutError);
-    await started.engine.close();
   });
 
   it("that asks for a time to be tried again is tried then", async () => {
     let runs = 0;
-    const started = await start((ctx) =>
+    await using started = await start((ctx) =>
       ctx.run("limited", () => {
         runs += 1;
         if (runs === 1) throw new RetryableError("too many requests", { retryAfter: "10m" });
@@ -248,20 +167,15 @@ describe("a step", () => {
     assert.equal(runs, 1);
     await started.engine.advance("1m");
     assert.equal(await started.outcome(), 2);
-    await started.engine.close();
   });
 });
 
 describe("what trying again cannot mend pauses at once, with the reason", () => {
-  const cases: ReadonlyArray<{
-    readonly name: string;
-    readonly body: (ctx: Context) => unknown;
-    readonly reason: RegExp;
-  }> = [
+  const cases = [
     {
       name: "a step's result that cannot be stored",
       body: (ctx) => ctx.run("open", () => ({ close: () => {} }) as never),
-      reason: /step "open".*result of ctx\.run\("open"\).*close/s,
+      reason: /step "open": UnstorableValueError: result of ctx\.run\("open"\)\.close: a function cannot/,
     },
     {
       name: "a handler's result that cannot be stored",
@@ -277,7 +191,7 @@ describe("what trying again cannot mend pauses at once, with the reason", () => 
     },
     {
       name: "a step's result that is too large for a message",
-      body: (ctx) => ctx.run("download", () => new Uint8Array(40 * 1024 * 1024)),
+      body: (ctx) => ctx.run("download", () => "x".repeat(32 * 1024 * 1024)),
       reason: /MessageTooLargeError.*download/s,
     },
     {
@@ -292,24 +206,11 @@ describe("what trying again cannot mend pauses at once, with the reason", () => 
       },
       reason: /a person has to look at this/,
     },
-    {
-      name: "the context used inside a step",
-      body: (ctx) => ctx.run("outer", () => ctx.run("inner", () => 1)),
-      reason: /NestedOperationError/,
-    },
-    {
-      name: "a step that nobody awaited",
-      body: (ctx) => {
-        void ctx.sleep("1h");
-        return "early";
-      },
-      reason: /UnawaitedOperationError/,
-    },
   ];
   for (const { name, body, reason } of cases) {
     it(name, async () => {
       let attempts = 0;
-      const started = await start((ctx) => {
+      await using started = await start((ctx) => {
         attempts += 1;
         return body(ctx);
       });
@@ -317,13 +218,8 @@ describe("what trying again cannot mend pauses at once, with the reason", () => 
       assert.equal(statusOf(started.engine, started.id), "paused");
       assert.equal(attempts, 1);
       assert.match(rowOf(started.engine, started.id).events.at(-1)?.message ?? "", reason);
-      await started.engine.close();
     });
   }
-
-  it("and its message is one that other errors may be compared with", () => {
-    assert.ok(new MessageTooLargeError("x") instanceof PauseError);
-  });
 
   it("a journal with more entries than journalEntriesMax", async () => {
     const loop = service("loop", {

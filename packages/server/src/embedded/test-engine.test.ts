@@ -32,3 +32,19 @@ describe("the test engine", () => {
     await assert.rejects(engine.handle(sent.invocationId).attach(), { code: "invocation-not-found" });
   });
 });
+
+it("fake timers and microtasks of a user's test do not stop the engine", async (t) => {
+  const mail = service("mail", {
+    remind: async (ctx, to: string) => {
+      await ctx.sleep("3d");
+      return ctx.run("send", () => `sent to ${to}`);
+    },
+  });
+  t.mock.timers.enable();
+  t.mock.method(performance, "now", () => 0);
+  t.mock.method(globalThis, "queueMicrotask", () => {});
+  await using engine = await createTestEngine({ services: [mail] });
+  const reminder = engine.call(mail.remind, "Ada");
+  await engine.advance("3d");
+  assert.equal(await reminder, "sent to Ada");
+});

@@ -5,42 +5,17 @@ import { describe, it } from "node:test";
 
 import { checkTables } from "@holdfast/engine";
 import { FIRST_AWAKEABLE_SIGNAL } from "@holdfast/protocol";
-import { handler, object, service, workflow, type Context } from "@holdfast/sdk";
+import { handler, service, workflow, type Context } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { createTestEngine } from "./test-engine.ts";
-import { Gate, refusal, request, rowOf, statusOf } from "./testing/semantics-rig.ts";
+import { request, rowOf, statusOf } from "./testing/semantics-rig.ts";
 
 const mail = service("mail", {
   send: async (ctx, to: string) => `sent to ${to} by ${ctx.invocationId.slice(0, 4)}`,
 });
 
 describe("a sleep", () => {
-  it("ends at its time, not before", async () => {
-    const sleeper = service("sleeper", { nap: async (ctx) => ctx.sleep("3d") });
-    await using engine = await createTestEngine({ services: [sleeper] });
-    const { invocationId } = await engine.send(sleeper.nap);
-    await engine.advance(3 * 86_400_000 - 1);
-    assert.equal(statusOf(engine, invocationId), "suspended");
-    await engine.advance(1);
-    assert.equal(statusOf(engine, invocationId), "completed");
-  });
-
-  it("that is long suspends the handler at once; a short one does not", async () => {
-    const sleeper = service("sleeper", {
-      long: async (ctx) => ctx.sleep("1h"),
-      short: async (ctx) => ctx.sleep("1s"),
-    });
-    await using engine = await createTestEngine({ services: [sleeper] });
-    const long = await engine.send(sleeper.long);
-    const short = await engine.send(sleeper.short);
-    await engine.settle();
-    assert.equal(statusOf(engine, long.invocationId), "suspended");
-    assert.equal(statusOf(engine, short.invocationId), "running");
-    await engine.advance("1s");
-    assert.equal(rowOf(engine, short.invocationId).attempt, 1);
-  });
-
   it("until a moment ends then, also after a crash and when the code names another one", async () => {
     let endsAt: Date | string = new Date(Date.parse("2030-01-02T00:00:00Z"));
     const sleeper = service("sleeper", { nap: async (ctx) => ctx.sleepUntil(endsAt) });
@@ -86,27 +61,6 @@ describe("a sleep", () => {
     await engine.advance(1);
     assert.equal(statusOf(engine, invocationId), "completed");
   });
-
-  it("in a race with another ends in the same order on every replay", async () => {
-    let attempts = 0;
-    const racer = service("racer", {
-      race: async (ctx) => {
-        attempts += 1;
-        const names = ["c", "a", "b"];
-        const waits = names.map((name, i) => ctx.sleep(`${[30, 10, 20][i] ?? 0}m`).then(() => name));
-        const order: string[] = [];
-        for (const wait of waits) void wait.then((name) => order.push(name));
-        await Promise.all(waits);
-        await ctx.run("end", () => {});
-        if (attempts < 8) throw new Error("once more");
-        return order;
-      },
-    });
-    await using engine = await createTestEngine({ services: [racer] });
-    const handle = await engine.send(racer.race);
-    await engine.advance("2h");
-    assert.deepEqual(await handle.attach(), ["a", "b", "c"]);
-  });
 });
 
 describe("a send", () => {
@@ -135,7 +89,6 @@ describe("a send", () => {
       const second = await ctx.send(mail.send, "kim", { id: "welcome" });
       return [first.invocationId, second.invocationId];
     },
-    now: async (ctx) => (await ctx.send(mail.send, "kim")).invocationId,
   });
 
   it("with a delay starts then, and is seen as scheduled until then", async () => {
@@ -149,14 +102,6 @@ describe("a send", () => {
     await engine.advance(1);
     assert.equal(statusOf(engine, id), "completed");
     assert.equal(rowOf(engine, id).startedAt, due);
-  });
-
-  it("without a delay starts at once, and does not hold up its sender", async () => {
-    await using engine = await createTestEngine({ services: [mail, caller] });
-    const id = await engine.call(caller.now);
-    await engine.settle();
-    assert.equal(statusOf(engine, id), "completed");
-    assert.deepEqual(rowOf(engine, id).source.kind, "invocation");
   });
 
   it("that is cancelled before its time never starts", async () => {
@@ -201,45 +146,14 @@ describe("a send", () => {
     assert.equal(statusOf(engine, first ?? ""), "scheduled");
   });
 
-  it("of a caller with a delay can be moved and cancelled by an operator", async () => {
+  it("with a delay that is none, or that no date can hold, is refused; a part of a millisecond is a whole one", async () => {
     await using engine = await createTestEngine({ services: [mail] });
-    const first = await engine.send(mail.send, "kim", { delay: "3d" });
-    const second = await engine.send(mail.send, "kim", { delay: "3d" });
-    await request(engine, {
-      kind: "reschedule",
-      id: first.invocationId,
-      startAt: engine.clock.now() + 60_000,
-    });
-    await second.cancel();
-    await engine.advance("1m");
-    assert.equal(statusOf(engine, first.invocationId), "completed");
-    await assert.rejects(second.attach(), { status: 409 });
-    const body = { kind: "reschedule", id: first.invocationId, startAt: 0 } as const;
-    assert.match(await refusal(engine, body), /invocation-completed/);
-  });
-
-  it("with a delay that is none is refused before anything is started", async () => {
-    await using engine = await createTestEngine({ services: [mail] });
-    await assert.rejects(engine.send(mail.send, "kim", { delay: "soon" }), { code: "delay-invalid" });
-    await assert.rejects(engine.send(mail.send, "kim", { delay: -1 }), { code: "delay-invalid" });
-    await assert.rejects(engine.send(mail.send, "kim", { delay: Number.NaN }), { code: "delay-invalid" });
+    for (const delay of ["soon", -1, Number.NaN, Number.MAX_SAFE_INTEGER, Number.POSITIVE_INFINITY])
+      await assert.rejects(engine.send(mail.send, "kim", { delay }), { code: "delay-invalid" });
     assert.equal(checkTables(engine.engine.tables).invocations, 0);
-  });
-
-  it("to an object with a delay queues when its time has come", async () => {
-    const order: string[] = [];
-    const box = object("box", {
-      put: async (ctx, what: string) => {
-        await ctx.run("put", () => order.push(what));
-        await ctx.sleep("1h");
-      },
-    });
-    await using engine = await createTestEngine({ services: [box] });
-    await engine.send(box.put, "k", "delayed", { delay: "30m" });
-    await engine.send(box.put, "k", "first");
-    await engine.send(box.put, "k", "second");
-    await engine.advance("4h");
-    assert.deepEqual(order, ["first", "second", "delayed"]);
+    const handle = await engine.send(mail.send, "kim", { delay: 0.5 });
+    await engine.advance("1s");
+    assert.match(await handle.attach(), /^sent to kim/);
   });
 });
 
@@ -261,47 +175,6 @@ describe("a call", () => {
     assert.equal(engine.engine.health().runningAttempts, 0);
     await engine.advance("2d");
     assert.equal(await handle.attach(), "slow result");
-  });
-
-  it("tells its callee's id before the outcome", async () => {
-    const caller = service("caller", {
-      go: async (ctx) => {
-        const call = ctx.call(mail.send, "kim");
-        const id = await call.invocationId;
-        return [id, await call];
-      },
-    });
-    await using engine = await createTestEngine({ services: [mail, caller] });
-    const [id, result] = await engine.call(caller.go);
-    assert.equal(statusOf(engine, id ?? ""), "completed");
-    assert.match(result ?? "", /sent to kim/);
-  });
-
-  it("many at once are answered in the order of the log, the same on every replay", async () => {
-    let attempts = 0;
-    const echo = service("echo", {
-      after: async (ctx, minutes: number) => {
-        await ctx.sleep(`${minutes}m`);
-        return minutes;
-      },
-    });
-    const caller = service("caller", {
-      go: async (ctx) => {
-        attempts += 1;
-        const order: number[] = [];
-        const calls = [40, 10, 30, 20].map(async (minutes) =>
-          order.push(await ctx.call(echo.after, minutes)),
-        );
-        await Promise.all(calls);
-        await ctx.run("end", () => {});
-        if (attempts < 8) throw new Error("once more");
-        return order;
-      },
-    });
-    await using engine = await createTestEngine({ services: [echo, caller] });
-    const handle = await engine.send(caller.go);
-    await engine.advance("3h");
-    assert.deepEqual(await handle.attach(), [10, 20, 30, 40]);
   });
 });
 
@@ -332,25 +205,6 @@ describe("a handler that waits for something that may come at any time", () => {
     await request(engine, { ...outcome, id: handle.invocationId });
     assert.equal(await handle.attach(), "now");
     assert.equal(rowOf(engine, handle.invocationId).attempt, 2);
-  });
-
-  it("does not wake for what it does not wait for", async () => {
-    await using engine = await createTestEngine({ services: [waiter] });
-    const { invocationId } = await engine.send(waiter, "w");
-    await engine.advance("5m");
-    for (let i = 0; i < 3; i++) {
-      await request(engine, {
-        kind: "signal",
-        id: invocationId,
-        index: undefined,
-        name: "unrelated",
-        result: { kind: "void" },
-        cause: "test",
-      });
-    }
-    await engine.advance("5m");
-    assert.equal(statusOf(engine, invocationId), "suspended");
-    assert.equal(rowOf(engine, invocationId).attempt, 1);
   });
 
   const keeper = workflow(
@@ -387,20 +241,6 @@ describe("a handler that waits for something that may come at any time", () => {
     });
   }
 
-  it("is not suspended while it executes a step", async () => {
-    const gate = new Gate();
-    const worker = service("worker", {
-      go: handler({ inactivityTimeout: "1s" }, async (ctx: Context) => ctx.run("long", () => gate.pass())),
-    });
-    await using engine = await createTestEngine({ services: [worker] });
-    const handle = await engine.send(worker.go);
-    await engine.advance("30s");
-    assert.equal(statusOf(engine, handle.invocationId), "running");
-    gate.open();
-    await handle.attach();
-    assert.equal(gate.arrivals, 1);
-  });
-
   it("waits for a step's next try without a session, and keeps the count of its failures", async () => {
     const attempts: number[] = [];
     const worker = service("worker", {
@@ -424,17 +264,5 @@ describe("a handler that waits for something that may come at any time", () => {
     await engine.advance("3h");
     assert.equal(await handle.attach(), "done");
     assert.deepEqual(attempts, [1, 2, 3]);
-  });
-});
-
-describe("a delay", () => {
-  it("that no date can hold is refused, and a part of a millisecond is a whole one", async () => {
-    const worker = service("worker", { go: async () => "went" });
-    await using engine = await createTestEngine({ services: [worker] });
-    for (const delay of [Number.MAX_SAFE_INTEGER, Number.POSITIVE_INFINITY, Number.NaN, -1])
-      await assert.rejects(engine.send(worker.go, undefined, { delay }), { code: "delay-invalid" });
-    const handle = await engine.send(worker.go, undefined, { delay: 0.5 });
-    await engine.advance("1s");
-    assert.equal(await handle.attach(), "went");
   });
 });

@@ -65,6 +65,7 @@ const napper = service("napper", {
   },
 });
 
+note("opening", process.pid);
 const engine = await Holdfast.open({
   dir,
   services: [counter, later, flow, napper],

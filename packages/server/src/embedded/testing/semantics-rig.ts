@@ -35,13 +35,6 @@ export async function request(engine: TestEngine, body: RecordBody): Promise<Out
   return outcome.detail ?? {};
 }
 
-/** Asserts that a record is refused. Returns "code: message". */
-export async function refusal(engine: TestEngine, body: RecordBody): Promise<string> {
-  const outcome = await engine.engine.propose(body);
-  assert.ok(!outcome.ok, `accepted: ${JSON.stringify(outcome)}`);
-  return `${outcome.code}: ${outcome.message}`;
-}
-
 /** A step waits here until the test opens it. */
 export class Gate {
   readonly #promise: Promise<void>;
@@ -68,7 +61,7 @@ export class Gate {
 }
 
 /** An engine with one invocation, whose handler the test provides. */
-export type Started = {
+export type Started = AsyncDisposable & {
   readonly engine: TestEngine;
   readonly id: string;
   readonly outcome: () => Promise<unknown>;
@@ -86,7 +79,12 @@ export async function start(
   clock.current = engine.clock;
   const handle = await engine.send(flow.go);
   await engine.settle();
-  return { engine, id: handle.invocationId, outcome: () => handle.attach() };
+  return {
+    engine,
+    id: handle.invocationId,
+    outcome: () => handle.attach(),
+    [Symbol.asyncDispose]: () => engine.close(),
+  };
 }
 
 /** Events of the invocation that are not in its journal: "<kind> <code> x<times>". */
