@@ -76,10 +76,16 @@ function fail(error: unknown): never {
   throw error;
 }
 
+/** Another back-off for each step: the test engine waits in real time while a further step is due at the same moment. */
+let lastBackOffMs = 0;
+const backOff = () => ({ initial: (lastBackOffMs += 7) });
+
 /** Fails in its first execution alone. */
 function failOnce(error: (value: never) => unknown): Verb {
   return (ctx, value) =>
-    ctx.run("step", ({ attempt }) => (attempt === 1 ? fail(error(value)) : 1), { retry: { attempts: 2 } });
+    ctx.run("step", ({ attempt }) => (attempt === 1 ? fail(error(value)) : 1), {
+      retry: { ...backOff(), attempts: 2 },
+    });
 }
 
 const odd = (value: never): Error =>
@@ -96,7 +102,7 @@ const VERBS: Readonly<Record<string, Verb>> = {
     Promise.allSettled(
       ["attempts", "factor", "initial", "max"].map((name) =>
         ctx.run(name, ({ attempt }) => (attempt < 4 ? fail(new Error("no")) : 1), {
-          retry: { [name]: value },
+          retry: { ...backOff(), [name]: value },
         }),
       ),
     ),

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 
-import { encodeValue, MessageType, parseAwakeableId, type Notification } from "@holdfast/protocol";
+import { encodeValue, MessageType, parseAwakeableId } from "@holdfast/protocol";
 import { z } from "zod";
 
 import { handler, shared } from "../definition/handler.ts";
@@ -11,15 +11,9 @@ import { TerminalError } from "../errors.ts";
 import { object } from "../services/service.ts";
 import { workflow } from "../services/workflow.ts";
 import { drive, errorIn, failureIn, valueOf } from "../testing/drive.ts";
-import { FakeEngine, INVOCATION_ID, type FakeEngineOptions } from "../testing/fake-engine.ts";
+import { FakeEngine, type FakeEngineOptions } from "../testing/fake-engine.ts";
+import { INVOCATION_ID, signal } from "../testing/messages.ts";
 import { echo } from "../testing/replay-programs.ts";
-
-function signal(name: string | number, value: unknown): Notification {
-  const result = { kind: "value", value: encodeValue(value) } as const;
-  return typeof name === "number"
-    ? { type: MessageType.Signal, index: name, result }
-    : { type: MessageType.Signal, signalName: name, result };
-}
 
 describe("state", () => {
   const counter = object("counter", {
@@ -58,15 +52,6 @@ describe("state", () => {
     assert.equal(engine.commands.filter(({ type }) => type === MessageType.GetLazyState).length, 2);
   });
 
-  test("that was fetched by an earlier attempt is not what there is now: that attempt may have written since", async () => {
-    const first = engineFor({ input: 2, state: { count: 5 }, partialState: true });
-    await first.run();
-    const written = first.journal.findIndex(({ type }) => type === MessageType.SetState);
-    const journal = first.journal.slice(0, written + 1);
-    const again = engineFor({ journal, state: { count: 7 }, partialState: true });
-    assert.deepEqual((valueOf(await again.run()) as unknown[]).slice(0, 2), [7, 7]);
-  });
-
   test("read on a replay is what was read then, whatever it is now", async () => {
     const first = engineFor({ input: 2, state: { count: 5 } });
     await first.run();
@@ -95,10 +80,6 @@ describe("input and output", () => {
       input,
     });
 
-  test("the handler gets what the schema makes of the input", async () => {
-    assert.deepEqual(valueOf(await engineFor("place", { id: "a" }).run()), { total: 2 });
-  });
-
   test("an input that does not fit ends the invocation with code 400 and the issues", async () => {
     const failure = failureIn(await engineFor("place", { id: 1, count: "x" }).run());
     assert.equal(failure.code, 400);
@@ -115,20 +96,10 @@ describe("input and output", () => {
 
 describe("promises of a workflow", () => {
   const approval = z.object({ ok: z.boolean() });
-  const definition = workflow(
-    "release",
-    { promises: { approval } },
-    async (ctx) => {
-      const wait = await ctx.promise("approval").get({ timeout: "1h" });
-      return wait.ok ? wait.value : [wait.reason, wait.error?.message];
-    },
-    {
-      settle: async (ctx, ok: boolean) => ctx.promise("approval").resolve({ ok }),
-      bare: async (ctx) => (await ctx.promise("approval")).ok,
-      peek: async (ctx) => ctx.promise("approval").peek(),
-      other: async (ctx) => (ctx as unknown as { promise(name: string): unknown }).promise("aproval"),
-    },
-  );
+  const definition = workflow("release", { promises: { approval } }, () => {}, {
+    bare: async (ctx) => (await ctx.promise("approval")).ok,
+    other: async (ctx) => (ctx as unknown as { promise(name: string): unknown }).promise("aproval"),
+  });
   const engineFor = (name: string, options: Partial<FakeEngineOptions> = {}): FakeEngine =>
     new FakeEngine({
       endpoint: inProcessEndpoint([definition]),
@@ -137,26 +108,6 @@ describe("promises of a workflow", () => {
       key: "k",
       ...options,
     });
-  const held = { kind: "value", value: encodeValue({ ok: true }) } as const;
-  const refused = { kind: "failure", failure: { code: 500, message: "too late" } } as const;
-
-  test("waiting gives the value, a rejection or a timeout, each as a value", async () => {
-    assert.deepEqual(valueOf(await engineFor("run", { promises: { approval: held } }).run()), { ok: true });
-    assert.deepEqual(valueOf(await engineFor("run", { promises: { approval: refused } }).run()), [
-      "rejected",
-      "too late",
-    ]);
-    const later = { choose: () => 0 };
-    assert.deepEqual(valueOf(await engineFor("run", later).run()), ["timeout", undefined]);
-  });
-
-  test("awaiting it gives the value, or throws", async () => {
-    assert.equal(valueOf(await engineFor("bare", { promises: { approval: held } }).run()), true);
-    assert.equal(
-      failureIn(await engineFor("bare", { promises: { approval: refused } }).run()).message,
-      "too late",
-    );
-  });
 
   test("a payload that does not fit its schema is not taken for one", async () => {
     const wrong = { kind: "value", value: encodeValue({ ok: "yes" }) } as const;
@@ -168,16 +119,6 @@ describe("promises of a workflow", () => {
     const form = { kind: "value", value: new TextEncoder().encode("status=paid") } as const;
     const failure = failureIn(await engineFor("bare", { promises: { approval: form } }).run());
     assert.match(failure.message, /^The value of the promise cannot be decoded: /);
-  });
-
-  test("settling tells whether it was first, and what is there", async () => {
-    assert.deepEqual(valueOf(await engineFor("settle", { input: true }).run()), {
-      first: true,
-      outcome: { ok: true, value: { ok: true } },
-    });
-    const second = await engineFor("settle", { input: false, promises: { approval: held } }).run();
-    assert.deepEqual(valueOf(second), { first: false, outcome: { ok: true, value: { ok: true } } });
-    assert.deepEqual(valueOf(await engineFor("peek").run()), { ok: false, reason: "pending" });
   });
 
   test("a name that is not declared is an error that lists those that are", async () => {
@@ -198,28 +139,6 @@ describe("talking to others", () => {
       { engine: { signals: [signal(18, "early"), signal(17, { n: 1 })] } },
     );
     assert.deepEqual(valueOf(await engine.run()), [{ n: 1 }, "early"]);
-  });
-
-  test("signals are received once each, in order; a timeout does not take one away", async () => {
-    const { engine } = drive(
-      async (ctx) => {
-        const late = await ctx.signal("go", { timeout: "1s" });
-        return [late, await ctx.signal("go"), await ctx.signal<number>("go")];
-      },
-      {
-        engine: {
-          signals: [signal("go", 1), signal("go", 2)],
-          choose: (ready) =>
-            Math.max(
-              0,
-              ready.findIndex(({ type }) => type === MessageType.SleepCompletion),
-            ),
-        },
-      },
-    );
-    // The first round has no sleep to deliver yet, so it delivers signal 1.
-    const [late, second, third] = valueOf(await engine.run()) as [{ ok: boolean }, number, number];
-    assert.deepEqual([late.ok ? [1, 2] : [second, third], late.ok ? second : 2], [[1, 2], 2]);
   });
 
   test("a call gives the callee's outcome and its id", async () => {

@@ -2,20 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import {
-  decodeAtWork,
-  encodeValue,
-  FrameDecoder,
-  FrameType,
-  FrameWriter,
-  MessageType,
-  type StartMessage,
-} from "@holdfast/protocol";
+import { decodeAtWork, FrameDecoder, FrameType, FrameWriter, MessageType } from "@holdfast/protocol";
 
 import { definitionsIn } from "../definition/definition.ts";
 import { systemEnvironment } from "../replay/environment.ts";
 import { Execution, LeftExecutions } from "../replay/executions.ts";
 import { service } from "../services/service.ts";
+import { INPUT, startOf } from "../testing/messages.ts";
 import { NativeConnection } from "./native-connection.ts";
 import { ProgramTable } from "./program-table.ts";
 
@@ -52,8 +45,8 @@ test("an engine hears before an attempt's failure that functions of its steps ar
   left.add(new Execution({ ...execution, startedAt: 0, stopTimeoutMs: 0 }), 0);
   for (const [index, invocationId] of [QUICK, SLOW].entries()) {
     const writer = new FrameWriter();
-    writer.appendMessage(index + 1, startOf(invocationId));
-    writer.appendMessage(index + 1, { type: MessageType.Input, headers: [], value: encodeValue(undefined) });
+    writer.appendMessage(index + 1, startOf({ invocationId, service: "failing", handler: "go" }));
+    writer.appendMessage(index + 1, INPUT);
     connection.receive(writer.take());
     while (heard.at(-1)?.[0] !== index + 1) await new Promise(setImmediate);
   }
@@ -64,23 +57,3 @@ test("an engine hears before an attempt's failure that functions of its steps ar
     [2, MessageType.Error, []],
   ]);
 });
-
-function startOf(invocationId: string): StartMessage {
-  return {
-    type: MessageType.Start,
-    invocationId,
-    knownEntries: 1,
-    state: [],
-    partialState: false,
-    key: "",
-    retryCount: 0,
-    sinceLastEntryMs: 0,
-    randomSeed: 1n,
-    service: "failing",
-    handler: "go",
-    attempt: 1,
-    stepFailures: [],
-    recordedOn: "",
-    deployment: "dp_1",
-  };
-}

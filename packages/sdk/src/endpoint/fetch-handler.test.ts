@@ -15,32 +15,13 @@ import {
 } from "@holdfast/protocol";
 
 import { service } from "../services/service.ts";
+import { rounds } from "../testing/fake-engine.ts";
+import { startOf } from "../testing/messages.ts";
 import { fetchHandler, type FetchHandlerOptions } from "./fetch-handler.ts";
 
 type Handle = (request: Request) => Promise<Response>;
 
 const INPUT: JournalMessage = { type: MessageType.Input, headers: [], value: encodeValue("hi") };
-
-function startOf(change: Partial<StartMessage>): StartMessage {
-  return {
-    type: MessageType.Start,
-    invocationId: "inv_1foAirY4KKzi4tTP0Tg6aeuiRBSQFCQt9k",
-    knownEntries: 1,
-    state: [],
-    partialState: true,
-    key: "",
-    retryCount: 0,
-    sinceLastEntryMs: 0,
-    randomSeed: 1n,
-    service: "tested",
-    handler: "run",
-    attempt: 1,
-    stepFailures: [],
-    recordedOn: "",
-    deployment: "dp_1",
-    ...change,
-  };
-}
 
 function attemptRequest(
   journal: readonly JournalMessage[] = [INPUT],
@@ -160,23 +141,17 @@ test("results are sent as they come, and a step that failed waits for those besi
   const begun = [MessageType.Run, MessageType.ProposeRunCompletion, MessageType.Run, MessageType.Run];
   assert.deepEqual(await read(), begun);
   const rest = read();
-  assert.equal(await Promise.race([rest, soon("nothing")]), "nothing");
+  assert.equal(await Promise.race([rest, rounds().then(() => "nothing")]), "nothing");
   slow.end("done");
   assert.deepEqual(await rest, [MessageType.ProposeRunCompletion, MessageType.Error]);
   assert.ok((await reader.read()).done);
 });
 
-function soon<Value>(value: Value): Promise<Value> {
-  return new Promise((resolve) => {
-    setTimeout(resolve, 20, value);
-  });
-}
-
 test("a request that is closed stops the attempt, and one that comes twice does not begin it again", async (t) => {
   const slow = heldStep(t);
   const handle = fetchHandler([service("tested", { run: (ctx) => ctx.run("slow", slow.run) })]);
   const first = await handle(attemptRequest([INPUT], { attempt: 2 }));
-  await soon(undefined);
+  await rounds();
   assert.match(await refusal(handle, attemptRequest([INPUT], { attempt: 2 })), /^409: /);
   assert.match(await refusal(handle, attemptRequest([INPUT], { attempt: 1 })), /^409: /);
   assert.equal(slow.signal()?.aborted, false);
@@ -257,7 +232,7 @@ test("a handler that fails beside a running step ends its attempt behind that", 
     run: (ctx) => Promise.all([ctx.run("slow", slow.run), Promise.reject(new Error("a mistake"))]),
   });
   const messages = sent(fetchHandler([tested], { log: () => {} }), attemptRequest());
-  assert.equal(await Promise.race([messages, soon("nothing")]), "nothing");
+  assert.equal(await Promise.race([messages, rounds().then(() => "nothing")]), "nothing");
   assert.equal(slow.signal()?.aborted, false);
   slow.end("done");
   const types = (await messages).map(({ type }) => type);

@@ -4,6 +4,7 @@ import { it } from "node:test";
 import { FrameDecoder, FrameType, FrameWriter } from "@holdfast/protocol";
 
 import { systemEnvironment } from "../replay/environment.ts";
+import { rounds } from "../testing/fake-engine.ts";
 import { NativeConnection } from "./native-connection.ts";
 import { ProgramTable } from "./program-table.ts";
 
@@ -34,13 +35,13 @@ it("an engine that pings without reading is owed one pong, for its newest ping",
     connection.receive(writer.take());
   };
   ping(0);
-  await quiet();
+  await rounds(5);
   assert.equal(written.length, 1, "what the pipe takes in its buffer");
   for (let count = 1; count <= PINGS; count++) ping(count);
-  await quiet();
+  await rounds(5);
   isReading = true;
   connection.resume();
-  await quiet();
+  await rounds(5);
   const decoder = new FrameDecoder();
   const pongs = written.flatMap((bytes) => decoder.push(bytes).map(({ type, body }) => [type, body[0]]));
   assert.deepEqual(pongs, [
@@ -48,11 +49,7 @@ it("an engine that pings without reading is owed one pong, for its newest ping",
     [FrameType.Pong, PINGS % 256],
   ]);
   ping(7);
-  await quiet();
+  await rounds(5);
   assert.equal(written.length, 3, "each is answered again");
   connection.close("over");
 });
-
-async function quiet(): Promise<void> {
-  for (let turn = 0; turn < 5; turn++) await new Promise(setImmediate);
-}

@@ -4,6 +4,7 @@ import { it } from "node:test";
 import { FrameWriter, MessageType } from "@holdfast/protocol";
 
 import { systemEnvironment } from "../replay/environment.ts";
+import { rounds } from "../testing/fake-engine.ts";
 import { NativeConnection } from "./native-connection.ts";
 import { ProgramTable } from "./program-table.ts";
 
@@ -33,17 +34,13 @@ it("an engine that opens session after session and does not read loses the conne
     }
   };
   open(1);
-  await quiet();
+  await rounds(5);
   open(9_000);
   connection.resume();
-  await quiet();
+  await rounds(5);
   open(9_000);
   assert.equal(isDestroyed, false, "what was opened before the engine read again does not count");
   open(2_000);
   assert.equal(isDestroyed, true);
   assert.match(problems.join("\n"), /10000 sessions .* without reading/);
 });
-
-async function quiet(): Promise<void> {
-  for (let turn = 0; turn < 5; turn++) await new Promise(setImmediate);
-}

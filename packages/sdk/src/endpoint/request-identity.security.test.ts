@@ -16,6 +16,7 @@ import {
 } from "@holdfast/protocol";
 
 import { service } from "../services/service.ts";
+import { startOf } from "../testing/messages.ts";
 import { fetchHandler } from "./fetch-handler.ts";
 
 const { privateKey, publicKey } = generateKeyPairSync("ed25519");
@@ -40,23 +41,7 @@ const URL_SIGNED = "https://app.example/api/holdfast/invoke/tested/run?zone=a";
 
 function attempt(): Uint8Array<ArrayBuffer> {
   const writer = new FrameWriter();
-  writer.appendMessage(1, {
-    type: MessageType.Start,
-    invocationId: "inv_1foAirY4KKzi4tTP0Tg6aeuiRBSQFCQt9k",
-    knownEntries: 1,
-    state: [],
-    partialState: true,
-    key: "",
-    retryCount: 0,
-    sinceLastEntryMs: 0,
-    randomSeed: 1n,
-    service: "tested",
-    handler: "run",
-    attempt: 1,
-    stepFailures: [],
-    recordedOn: "",
-    deployment: "dp_1",
-  });
+  writer.appendMessage(1, startOf());
   writer.appendMessage(1, { type: MessageType.Input, headers: [], value: encodeValue(1) });
   return writer.take() as Uint8Array<ArrayBuffer>;
 }

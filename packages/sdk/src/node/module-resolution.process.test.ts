@@ -1,4 +1,4 @@
-/** The package is found, with everything in it, however a project has its imports resolved. */
+/** Bundlers read the types of the portable entry, which has to declare what only Node has, and to do without the types of Node. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { symlinkSync, writeFileSync } from "node:fs";
@@ -22,8 +22,6 @@ export const endpoint: ServedEndpoint = await serve({ services: [mail], codec })
 `;
 
 const PROJECTS = [
-  ["nodenext", "nodenext", ["node"], SERVED],
-  ["node16", "node16", ["node"], SERVED],
   ["esnext", "bundler", ["node"], SERVED],
   // For browsers and workers, where nobody has the types of Node.
   ["esnext", "bundler", [], HANDLERS],

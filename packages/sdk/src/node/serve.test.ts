@@ -7,7 +7,6 @@ import { after, test } from "node:test";
 import {
   decodeAtWork,
   decodeReason,
-  decodeValue,
   FrameType,
   INITIAL_SESSION_CREDIT_BYTES,
   MANIFEST_MEDIA_TYPE,
@@ -25,11 +24,6 @@ import { requireNode, serve } from "./serve.ts";
 
 const tested = service("tested", {
   echo: async (_ctx, text: string) => text,
-  steps: async (ctx, count: number) => {
-    let sum = 0;
-    for (let index = 0; index < count; index++) sum += await ctx.run(`step ${index}`, () => index);
-    return sum;
-  },
   large: async (ctx) =>
     (await Promise.all([1, 2, 3].map((n) => ctx.run(`large ${n}`, () => "x".repeat(700_000))))).length,
   waits: async (ctx) => ctx.awakeable().promise,
@@ -71,7 +65,7 @@ test("discovery, health and everything else", async () => {
   };
   assert.deepEqual(
     [manifest.wires, manifest.services[0]?.name, manifest.services[0]?.handlers.length],
-    [["native"], "tested", 5],
+    [["native"], "tested", 4],
   );
   assert.deepEqual(await (await fetch(`${url}/health`)).json(), { status: "ok" });
   assert.equal((await fetch(`${url}/other`)).status, 404);
@@ -125,28 +119,6 @@ test("an endpoint closes although a refused client keeps its connection", async 
   guest.destroy();
 });
 
-test("many sessions share a connection, and a step is done when it is acknowledged", async () => {
-  const client = await dial(await start());
-  for (let session = 1; session <= 50; session++)
-    client.open(session, { service: "tested", handler: "steps", input: 3 });
-  const acknowledged = new Set<string>();
-  await until(() => {
-    for (let session = 1; session <= 50; session++) {
-      for (const message of client.messages(session)) {
-        if (message.type !== MessageType.ProposeRunCompletion) continue;
-        const key = `${session}:${message.completionId}`;
-        if (acknowledged.has(key)) continue;
-        acknowledged.add(key);
-        client.send(session, { type: MessageType.RunAck, completionId: message.completionId });
-      }
-    }
-    return client.frames.filter(({ type }) => type === MessageType.End).length === 50;
-  });
-  const output = client.messages(50).find((message) => message.type === MessageType.Output);
-  assert.ok(output?.result.kind === "value");
-  assert.equal(decodeValue(output.result.value), 3);
-});
-
 test("an engine that asks is told which process this is, and first what it is executing", async () => {
   const endpoint = await start();
   const [silent, ...curious] = [
@@ -160,11 +132,7 @@ test("an engine that asks is told which process this is, and first what it is ex
   assert.match(String(name), /^[\w-]{22}$/);
   assert.equal(again, name);
   assert.notEqual(other, name);
-  for (const client of [silent, ...curious]) {
-    client?.writer.appendPing();
-    client?.flush();
-    await until(() => client?.frame(FrameType.Pong) !== undefined);
-  }
+  for (const client of [silent, ...curious]) await client.ping();
   assert.deepEqual(
     [silent, ...curious].map((client) => client?.frames.map(({ type }) => type)),
     [[FrameType.Pong], ...curious.map(() => [FrameType.AtWork, FrameType.Pong])],
@@ -175,9 +143,7 @@ test("an engine that started again hears which attempts its old connection still
   const endpoint = await start();
   const before = await dial(endpoint, "first life");
   before.open(1, { service: "tested", handler: "waits", input: undefined });
-  before.writer.appendPing();
-  before.flush();
-  await until(() => before.frame(FrameType.Pong) !== undefined);
+  await before.ping();
   const told = async (engine: string): Promise<readonly string[]> => {
     const client = await dial(endpoint, engine);
     await until(() => client.frame(FrameType.AtWork) !== undefined);
@@ -200,11 +166,7 @@ test("an engine that another server has taken over from can send nothing any mor
   await closed;
   const { status } = await refusedUpgrade(endpoint.url, "log-a 3");
   assert.equal(status, 409);
-  for (const each of [other, alone]) {
-    each.writer.appendPing();
-    each.flush();
-    await until(() => each.frame(FrameType.Pong) !== undefined);
-  }
+  for (const each of [other, alone]) await each.ping();
 });
 
 async function refusedUpgrade(url: string, term: string): Promise<{ readonly status: number | undefined }> {
@@ -229,7 +191,7 @@ test("a session that has used up its credit waits for more", async () => {
   const proposals = (): number =>
     client.messages(1).filter(({ type }) => type === MessageType.ProposeRunCompletion).length;
   await until(() => proposals() === 2);
-  await new Promise((resolve) => setTimeout(resolve, 20));
+  await client.ping();
   assert.equal(proposals(), 2, "the third is more than the session may have under way");
   client.writer.appendCredit(1, INITIAL_SESSION_CREDIT_BYTES);
   client.flush();

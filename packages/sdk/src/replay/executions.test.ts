@@ -1,19 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { ErrorBehavior, MessageType, type Notification } from "@holdfast/protocol";
+import { ErrorBehavior } from "@holdfast/protocol";
 
 import type { Context } from "../context.ts";
 import { PauseError, TerminalError } from "../errors.ts";
 import { drive, errorIn, failureIn, valueOf, type DriveOptions } from "../testing/drive.ts";
+import { rounds } from "../testing/fake-engine.ts";
+import { CANCEL } from "../testing/messages.ts";
 import { Execution, FencingTokens, LeftExecutions } from "./executions.ts";
-
-const CANCEL: Notification = { type: MessageType.Signal, index: 1, result: { kind: "void" } };
-
-/** Rounds of the event loop, so that everything in motion has run. */
-async function rounds(count = 10): Promise<void> {
-  for (let round = 0; round < count; round++) await new Promise((resolve) => setImmediate(resolve));
-}
 
 /** A function that ends when the test says so, whatever its signal says. */
 class Stubborn {
@@ -127,17 +122,11 @@ test("a step that failed for good after a time-out is undone: its function may h
   await rounds();
   assert.deepEqual(events, ["begins"]);
   eu.end();
-  assert.match(failureIn(await end).message, /failed once, at last with: TimeoutError/);
-  assert.deepEqual(events, ["begins", "ends", "undone"]);
-});
-
-test("a step that failed by itself is not undone", async () => {
-  const undone: string[] = [];
-  const { engine } = drive((ctx) =>
-    ctx.run("eu", () => Promise.reject(new TerminalError("refused")), { undo: () => void undone.push("eu") }),
+  assert.match(
+    failureIn(await end).message,
+    /"eu" failed once, at last with: TimeoutError: took longer than 10s/,
   );
-  assert.equal(failureIn(await engine.run()).message, "refused");
-  assert.deepEqual(undone, []);
+  assert.deepEqual(events, ["begins", "ends", "undone"]);
 });
 
 test("after a time-out the next execution waits for the end of the last one, as long as that was allowed to take", async () => {

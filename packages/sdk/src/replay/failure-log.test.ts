@@ -112,15 +112,3 @@ test("calls of ctx in an attempt that goes on later are no news", async () => {
   void early?.run("late", () => 1);
   assert.equal(logged.length, 1);
 });
-
-test("steps that could not be undone are logged", async () => {
-  const { engine, logged } = drive(async (ctx) => {
-    await ctx.run("book", () => 1, { undo: () => Promise.reject(new TerminalError("too late")) });
-    throw new TerminalError("over");
-  });
-  await engine.run();
-  assert.deepEqual(
-    logged.map(({ message }) => message),
-    ["not undone, and left as it is: book: too late"],
-  );
-});

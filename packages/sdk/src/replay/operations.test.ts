@@ -1,15 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { encodeValue, MessageType, type Notification } from "@holdfast/protocol";
+import { MessageType, type Notification } from "@holdfast/protocol";
 
 import type { Context } from "../context.ts";
 import { drive, valueOf } from "../testing/drive.ts";
+import { rounds } from "../testing/fake-engine.ts";
+import { signal } from "../testing/messages.ts";
 
-function signal(signalName: string, value?: unknown): Notification {
-  const result = { kind: "value", value: encodeValue(value) } as const;
-  return { type: MessageType.Signal, signalName, result, toNewest: true };
-}
+const newest = (name: string, value?: unknown) => signal(name, value, { toNewest: true });
 
 /** What a handler makes of signals, whether they come while it waits, all before that, or on a replay. */
 async function outcomes(
@@ -20,7 +19,7 @@ async function outcomes(
   const value = valueOf(await live.engine.run());
   const early = drive(
     async (ctx) => {
-      await ctx.run("busy", () => new Promise((resolve) => setTimeout(resolve, 20)));
+      await ctx.run("busy", () => rounds(20));
       return run(ctx);
     },
     { engine: { signals } },
@@ -50,14 +49,14 @@ test("a loop over races sees every signal, in the order in which they came", asy
   assert.deepEqual(
     await outcomes(
       watch,
-      names.map((name) => signal(name)),
+      names.map((name) => newest(name)),
     ),
     alike(names),
   );
 });
 
 test("waits that begin together get signals in their order, and one that is awaited goes first", async () => {
-  const votes = [signal("vote", 1), signal("vote", 2), signal("vote", 3)];
+  const votes = [newest("vote", 1), newest("vote", 2), newest("vote", 3)];
   const together = (ctx: Context): unknown =>
     Promise.all([ctx.signal("vote"), ctx.signal("vote"), ctx.signal("vote")]);
   assert.deepEqual(await outcomes(together, votes), alike([1, 2, 3]));
@@ -80,15 +79,14 @@ function indexOfAnswer(ready: readonly Notification[]): number {
 }
 
 test("a signal that an older engine recorded goes to the oldest wait, as it did then", async () => {
-  const { toNewest: _, ...old } = signal("tick", 1) as Extract<Notification, { toNewest?: boolean }>;
-  const rounds = async (ctx: Context): Promise<unknown> => {
+  const twice = async (ctx: Context): Promise<unknown> => {
     const first = ctx.signal("tick").then((value) => ["first", value]);
     await ctx.run("a", () => 1);
     return Promise.race([first, ctx.signal("tick").then((value) => ["second", value])]);
   };
   const choose = indexOfAnswer;
-  const before = drive(rounds, { engine: { signals: [old as Notification], choose } });
+  const before = drive(twice, { engine: { signals: [signal("tick", 1)], choose } });
   assert.deepEqual(valueOf(await before.engine.run()), ["first", 1]);
-  const now = drive(rounds, { engine: { signals: [signal("tick", 1)], choose } });
+  const now = drive(twice, { engine: { signals: [newest("tick", 1)], choose } });
   assert.deepEqual(valueOf(await now.engine.run()), ["second", 1]);
 });

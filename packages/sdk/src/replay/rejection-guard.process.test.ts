@@ -14,7 +14,7 @@ function program(after: string): string {
       await both;
     }, { engine: { signals: [{ type: 0xfbff, index: 1, result: { kind: "void" } }] } });
     const end = await engine.run();
-    await new Promise((resolve) => setTimeout(resolve, 10));
+    await new Promise(setImmediate);
     console.log(end.kind, end.result.failure.message);
     ${after}
   `;
@@ -52,7 +52,7 @@ test("nor with an error that the handler has made of the cancel, which is logged
       for (const one of both) await one;
     }, { engine: { signals: [{ type: 0xfbff, index: 1, result: { kind: "void" } }] } });
     await engine.run(2);
-    await new Promise((resolve) => setTimeout(resolve, 10));
+    await new Promise(setImmediate);
     console.log(logged.map(({ message }) => message).join());
   `);
   assert.match(stdout, /a promise was rejected that nothing awaits: Error: no deployment in us/, stderr);

@@ -1,25 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 
-import {
-  encodeValue,
-  ErrorBehavior,
-  MessageType,
-  type Command,
-  type JournalMessage,
-  type Notification,
-} from "@holdfast/protocol";
+import { encodeValue, ErrorBehavior, MessageType, type Command, type Notification } from "@holdfast/protocol";
 
 import { CancelledError, TerminalError } from "../errors.ts";
 import { drive, errorIn, failureIn, valueOf } from "../testing/drive.ts";
+import { rounds } from "../testing/fake-engine.ts";
+import { CANCEL, INPUT } from "../testing/messages.ts";
 import { echo } from "../testing/replay-programs.ts";
-
-const INPUT: JournalMessage = {
-  type: MessageType.Input,
-  headers: [["X-Tenant", "t1"]],
-  value: encodeValue("in"),
-};
-const CANCEL: Notification = { type: MessageType.Signal, index: 1, result: { kind: "void" } };
 
 function run(completionId: number, name: string, callSite?: string): Command {
   return { type: MessageType.Run, completionId, name, ...(callSite === undefined ? {} : { callSite }) };
@@ -34,21 +22,6 @@ function ran(completionId: number, value: unknown): Notification {
 }
 
 describe("what a handler is told", () => {
-  test("its input, headers in lower case, and who it is", async () => {
-    const { engine } = drive(
-      (ctx, input) => [
-        input,
-        ctx.headers.get("x-tenant"),
-        ctx.key,
-        ctx.attempt,
-        ctx.idempotencyKey,
-        ctx.invocationId.length,
-      ],
-      { engine: { journal: [INPUT] } },
-    );
-    assert.deepEqual(valueOf(await engine.run()), ["in", "t1", "", 1, undefined, 38]);
-  });
-
   test("logs are written once: silent while it replays", async () => {
     const journal = [INPUT, run(1, "a"), ran(1, 1)];
     const { engine, logged } = drive(
@@ -178,7 +151,7 @@ describe("a journal that the code does not match", () => {
     const { engine } = drive(
       async (ctx) => {
         const first = await ctx.run("a", () => 0);
-        await new Promise((resolve) => setTimeout(resolve, 5));
+        await rounds();
         return first + (await ctx.run("b", () => 0));
       },
       { engine: { journal } },
@@ -219,20 +192,6 @@ describe("the end of a handler", () => {
     });
     assert.equal(valueOf(await engine.run()), "fast");
     assert.equal(signals[0]?.aborted, true);
-  });
-
-  test("an ordinary throw ends the attempt, a result that cannot be stored pauses", async () => {
-    const thrown = drive(() => {
-      throw new RangeError("odd");
-    });
-    const error = errorIn(await thrown.engine.attempt());
-    assert.deepEqual(
-      [error.code, error.behavior, error.message],
-      [500, ErrorBehavior.Retry, "RangeError: odd"],
-    );
-
-    const unstorable = drive(() => Symbol("x"));
-    assert.equal(errorIn(await unstorable.engine.attempt()).behavior, ErrorBehavior.Pause);
   });
 
   test("an attempt that died between output and end records the same output again", async () => {
@@ -280,7 +239,7 @@ describe("undo", () => {
   });
 
   test("tells in the failure what could not be undone, and goes on with the rest", async () => {
-    const { engine } = drive(async (ctx) => {
+    const { engine, logged } = drive(async (ctx) => {
       await ctx.run("a", () => 1, { undo: () => undefined });
       await ctx.run("b", () => 1, { undo: () => Promise.reject(new TerminalError("gone")) });
       throw new TerminalError("over");
@@ -288,6 +247,10 @@ describe("undo", () => {
     const failure = failureIn(await engine.run());
     assert.equal(new Map(failure.metadata).get("holdfast.not-undone"), "b: gone");
     assert.equal(engine.commands.length, 6);
+    assert.deepEqual(
+      logged.map(({ message }) => message),
+      ["not undone, and left as it is: b: gone"],
+    );
   });
 
   test("leaves out what is recorded to have done nothing while it is being undone", async () => {
@@ -358,7 +321,7 @@ describe("cancelling", () => {
   test("that finds nothing under way is thrown by the next wait, once", async () => {
     const { engine } = drive(
       async (ctx) => {
-        await new Promise((resolve) => setTimeout(resolve, 10));
+        await rounds();
         const first = await ctx.run("a", () => 1).catch((error: Error) => error.name);
         return [first, await ctx.run("b", () => 2)];
       },
@@ -391,7 +354,7 @@ describe("cancelling", () => {
   test("a second cancel does not interrupt the undoing", async () => {
     const { engine } = drive(
       async (ctx) => {
-        await ctx.run("a", () => 1, { undo: () => new Promise((resolve) => setTimeout(resolve, 10)) });
+        await ctx.run("a", () => 1, { undo: () => rounds() });
         await ctx.sleep("1h");
       },
       {

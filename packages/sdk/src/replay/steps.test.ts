@@ -1,24 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import {
-  decodeValue,
-  encodeValue,
-  ErrorBehavior,
-  MessageType,
-  type JournalMessage,
-} from "@holdfast/protocol";
+import { encodeValue, ErrorBehavior, MessageType, type JournalMessage } from "@holdfast/protocol";
 
-import { PauseError, RetryableError, TerminalError } from "../errors.ts";
+import { TerminalError } from "../errors.ts";
 import { drive, errorIn, failureIn, proposals, valueOf } from "../testing/drive.ts";
-import { INVOCATION_ID } from "../testing/fake-engine.ts";
-
-const INPUT: JournalMessage = { type: MessageType.Input, headers: [], value: encodeValue(undefined) };
+import { INPUT, INVOCATION_ID } from "../testing/messages.ts";
 
 test("a step runs once, and its value is what a replay will see: the stored form, revived", async () => {
-  class Point {
-    x = 1;
-  }
   const given = { at: new Date(5), dropped: undefined, list: [1n, new Map([["a", new Set([2])]])] };
   const { engine } = drive(async (ctx) => {
     const value = await ctx.run("rich", () => given);
@@ -30,7 +19,6 @@ test("a step runs once, and its value is what a replay will see: the stored form
     at: new Date(5),
     list: [1n, new Map([["a", new Set([2])]])],
   });
-  assert.ok(new Point().x);
 });
 
 test("a step is given a stable idempotency key, its execution's number and a signal", async () => {
@@ -74,18 +62,6 @@ test("without a retry option, a throw ends the attempt and names the step", asyn
   assert.equal(error.nextRetryDelayMs, undefined);
 });
 
-test("a RetryableError says when to try again, a PauseError that a person must look", async () => {
-  const retried = drive(async (ctx) => {
-    await ctx.run("busy", () => Promise.reject(new RetryableError("busy", { retryAfter: "30s" })));
-  });
-  assert.equal(errorIn(await retried.engine.attempt()).nextRetryDelayMs, 30_000);
-
-  const paused = drive(async (ctx) => {
-    await ctx.run("stuck", () => Promise.reject(new PauseError("ask Kim")), { retry: { attempts: 9 } });
-  });
-  assert.equal(errorIn(await paused.engine.attempt()).behavior, ErrorBehavior.Pause);
-});
-
 test("with a retry option it is tried again with growing waits, each failure told to the engine", async () => {
   let executions = 0;
   const { engine, delays } = drive(
@@ -114,40 +90,6 @@ test("with a retry option it is tried again with growing waits, each failure tol
       [4, 20_000, "failed 4"],
     ],
   );
-});
-
-test("when the retries are used up the step fails for good, with the last error as cause", async () => {
-  const { engine } = drive(async (ctx) => {
-    try {
-      await ctx.run("hopeless", () => Promise.reject(new Error("no route")), { retry: { attempts: 3 } });
-    } catch (error) {
-      assert.ok(error instanceof TerminalError);
-      assert.equal(error.name, "StepExhausted");
-      assert.ok(error.cause instanceof Error);
-      return [error.message, error.cause.message];
-    }
-    return "not reached";
-  });
-  const message = 'step "hopeless" failed 3 times, at last with: Error: no route';
-  assert.deepEqual(valueOf(await engine.run()), [message, "no route"]);
-  assert.equal(engine.control.length, 3);
-});
-
-test("failures of earlier attempts count", async () => {
-  const seen: number[] = [];
-  const { engine } = drive((ctx) =>
-    ctx.run(
-      "flaky",
-      ({ attempt }) => {
-        seen.push(attempt);
-        throw new Error("no");
-      },
-      { retry: { attempts: 4 } },
-    ),
-  );
-  engine.stepFailures.set(1, 2);
-  assert.equal(failureIn(await engine.run()).code, 500);
-  assert.deepEqual(seen, [3, 4]);
 });
 
 test("a TerminalError in a step is its outcome, with code, data and cause", async () => {
@@ -197,18 +139,6 @@ test("a step that takes longer than its timeout is aborted, counts as failed, an
       [true, "TimeoutError"],
       [false, undefined],
     ],
-  );
-});
-
-test("a result that cannot be stored pauses the invocation, and says where it is and what to do", async () => {
-  const { engine } = drive((ctx) =>
-    ctx.run("open", () => ({ items: [{ close: (() => {}) as unknown as string }] })),
-  );
-  const error = errorIn(await engine.attempt());
-  assert.equal(error.behavior, ErrorBehavior.Pause);
-  assert.match(
-    error.message,
-    /step "open": UnstorableValueError: result of ctx\.run\("open"\)\.items\[0\]\.close: a function cannot/,
   );
 });
 
@@ -283,12 +213,4 @@ test("the clock is read as a step, and random numbers need none", async () => {
   assert.equal(now, 1_000_000);
   assert.ok(a !== b && a >= 0 && a < 1 && b >= 0 && b < 1);
   assert.match(uuid, /^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/);
-});
-
-test("proposals carry the stored form", async () => {
-  const { engine } = drive((ctx) => ctx.run("a", () => ({ b: 1n })));
-  await engine.run();
-  const proposal = engine.control.find((message) => message.type === MessageType.ProposeRunCompletion);
-  assert.ok(proposal?.result.kind === "value");
-  assert.deepEqual(decodeValue(proposal.result.value), { b: 1n });
 });

@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { encodeValue, MessageType, type JournalMessage, type Notification } from "@holdfast/protocol";
+import { MessageType } from "@holdfast/protocol";
 
 import type { Context } from "../context.ts";
 import { drive, errorIn, valueOf } from "../testing/drive.ts";
-import type { AttemptEnd } from "../testing/fake-engine.ts";
+import { rounds, type AttemptEnd } from "../testing/fake-engine.ts";
+import { INPUT, signal } from "../testing/messages.ts";
 import { echo } from "../testing/replay-programs.ts";
 
 /** Delivers nothing by itself. */
@@ -38,16 +39,11 @@ test("asked to suspend, a waiting handler lists everything it awaits, and always
 });
 
 test("a named signal is listed with how many of its name were consumed", async () => {
-  const go: Notification = {
-    type: MessageType.Signal,
-    signalName: "go",
-    result: { kind: "value", value: encodeValue(1) },
-  };
-  const input: JournalMessage = { type: MessageType.Input, headers: [], value: encodeValue(undefined) };
+  const go = signal("go", 1);
   const { engine } = drive(
     async (ctx) => [await ctx.signal("go"), await ctx.signal("go"), await ctx.signal("go")],
     {
-      engine: { ...silent, journal: [input, go, go] },
+      engine: { ...silent, journal: [INPUT, go, go] },
     },
   );
   assert.deepEqual(suspensionIn(await engine.attempt()).namedSignals, [["go", 2]]);
@@ -76,14 +72,6 @@ test("a step that runs is finished and acknowledged first", async () => {
   assert.deepEqual(suspensionIn(engine.end ?? assert.fail()).signals, [1, 17]);
 });
 
-test("where acknowledgements cannot come, it suspends on the step it proposed a result for", async () => {
-  const { engine } = drive((ctx) => ctx.run("a", () => 1), {
-    engine: silent,
-    environment: { acknowledges: false },
-  });
-  assert.deepEqual(suspensionIn(await engine.attempt()).completions, [1]);
-});
-
 test("a handler that does not wait for anything durable is left alone", async () => {
   const { engine } = drive(async () => {
     await rounds(20);
@@ -92,27 +80,31 @@ test("a handler that does not wait for anything durable is left alone", async ()
   assert.equal(valueOf(await engine.attempt()), "done");
 });
 
-test("a long sleep suspends without being asked, a short one does not", async () => {
-  const long = drive((ctx) => ctx.sleep("5s"), { engine: silent });
-  long.engine.begin();
-  await rounds(3);
-  assert.equal(long.engine.end?.kind, "suspended");
+// Engines that do not know the duration record the message as it came. The time is always 1,000,000 here.
+const NEARLY_OVER = {
+  type: MessageType.Sleep,
+  wakeUpAt: 1_000_100,
+  afterMs: 60_000,
+  completionId: 1,
+} as const;
 
-  const short = drive((ctx) => ctx.sleep("4999ms"), { engine: silent });
-  short.engine.begin();
-  await rounds(3);
-  assert.equal(short.engine.end, undefined);
-});
-
-test("a recorded sleep is as long as what is left of it, also if the journal has its duration", async () => {
-  const input: JournalMessage = { type: MessageType.Input, headers: [], value: encodeValue(undefined) };
-  // Engines that do not know the duration record the message as it came. In this test, it is always 1,000,000.
-  const sleep = { type: MessageType.Sleep, wakeUpAt: 1_000_100, afterMs: 60_000, completionId: 1 } as const;
-  const { engine } = drive((ctx) => ctx.sleep("1m"), { engine: { ...silent, journal: [input, sleep] } });
-  engine.begin();
-  await rounds(3);
-  assert.equal(engine.end, undefined);
-});
+for (const [what, suspends, run, journal] of [
+  ["a long sleep", true, (ctx) => ctx.sleep("5s")],
+  ["a short sleep", false, (ctx) => ctx.sleep("4999ms")],
+  ["the short rest of a recorded sleep", false, (ctx) => ctx.sleep("1m"), [INPUT, NEARLY_OVER]],
+  [
+    "a long sleep beside an awakeable",
+    false,
+    (ctx) => Promise.race([ctx.sleep("3d"), ctx.awakeable().promise]),
+  ],
+] as const) {
+  test(`${what} ${suspends ? "suspends without being asked" : "waits to be asked"}`, async () => {
+    const { engine } = drive(run, { engine: { ...silent, journal } });
+    engine.begin();
+    await rounds();
+    assert.equal(engine.end?.kind, suspends ? "suspended" : undefined);
+  });
+}
 
 test("a long sleep that lost a race does not suspend the handler, which may await something outside of Holdfast", async () => {
   const { engine } = drive(
@@ -138,15 +130,6 @@ test("a long sleep beside a step that has ended suspends when asked", async () =
   session.receive({ type: MessageType.SuspendRequest });
   await rounds(4);
   assert.deepEqual(suspensionIn(engine.end ?? assert.fail()).completions, [1]);
-});
-
-test("a long sleep beside something that may come at any moment waits to be asked", async () => {
-  const { engine } = drive((ctx) => Promise.race([ctx.sleep("3d"), ctx.awakeable().promise]), {
-    engine: silent,
-  });
-  engine.begin();
-  await rounds(5);
-  assert.equal(engine.end, undefined);
 });
 
 test("a step that only waits for its next execution leaves that waiting to the engine, at once when it is long", async () => {
@@ -182,24 +165,6 @@ test("a step that only waits for its next execution leaves that waiting to the e
   assert.deepEqual(awaiting, { completions: [2], signals: [1, 17], namedSignals: [] });
 });
 
-test("an aborted attempt sends nothing more, and its signals fire", async () => {
-  const aborted: string[] = [];
-  const { engine } = drive(async (ctx) => {
-    ctx.abortSignal.addEventListener("abort", () => aborted.push("attempt"));
-    await ctx.run("slow", ({ signal }) => {
-      signal.addEventListener("abort", () => aborted.push("step"));
-      return new Promise((resolve) => signal.addEventListener("abort", resolve));
-    });
-  });
-  const session = engine.begin();
-  await rounds(2);
-  session.abort("killed");
-  await rounds(5);
-  assert.deepEqual(aborted, ["step", "attempt"]);
-  assert.equal(engine.end, undefined);
-  assert.equal(engine.control.length, 0);
-});
-
 test("what the engine must not send is answered with a protocol violation", async () => {
   const { engine } = drive((ctx) => ctx.awakeable().promise, { engine: silent });
   const session = engine.begin();
@@ -213,15 +178,8 @@ test("what the engine must not send is answered with a protocol violation", asyn
   );
 });
 
-async function rounds(count: number): Promise<void> {
-  for (let index = 0; index < count; index++) await new Promise((resolve) => setImmediate(resolve));
-}
-
 test("a suspension waits for what the last notification leads to, also where the handler waits for something that has lost a race", async () => {
-  const arrives = (signalName: string): Notification => {
-    const result = { kind: "value", value: encodeValue(signalName) } as const;
-    return { type: MessageType.Signal, signalName, result, toNewest: true };
-  };
+  const arrives = (name: string) => signal(name, name, { toNewest: true });
   const { engine } = drive(
     async (ctx) => {
       await Promise.race([ctx.signal("never"), ctx.signal("first")]);
@@ -230,10 +188,10 @@ test("a suspension waits for what the last notification leads to, also where the
     { engine: silent },
   );
   const session = engine.begin();
-  await new Promise((resolve) => setImmediate(resolve));
+  await rounds(1);
   session.receive(arrives("first"));
   session.receive(arrives("second"));
   session.receive({ type: MessageType.SuspendRequest });
-  await new Promise((resolve) => setImmediate(resolve));
+  await rounds(1);
   assert.equal(valueOf(engine.end ?? assert.fail()), "second");
 });

@@ -19,7 +19,7 @@ import {
   type SuspensionMessage,
 } from "@holdfast/protocol";
 
-export const INVOCATION_ID = "inv_1foAirY4KKzi4tTP0Tg6aeuiRBSQFCQt9k";
+import { startOf } from "./messages.ts";
 
 export interface FakeEngineOptions {
   readonly endpoint: HandlerEndpoint;
@@ -53,7 +53,7 @@ export type AttemptEnd =
 
 /** Rounds of the event loop without a delivery, after which a handler counts as waiting. */
 const IDLE_ROUNDS = 5;
-/** So many rounds that a timer of a few milliseconds fires in between. */
+/** Rounds without a message, after which a session counts as stuck. */
 const IDLE_ROUNDS_MAX = 20_000;
 
 export class FakeEngine {
@@ -121,7 +121,7 @@ export class FakeEngine {
     let idle = 0;
     let seen = -1;
     while (this.#end === undefined) {
-      await round();
+      await rounds(1);
       idle = this.#activity === seen ? idle + 1 : 0;
       seen = this.#activity;
       if (this.#end !== undefined) break;
@@ -163,24 +163,20 @@ export class FakeEngine {
 
   #start(knownEntries: number): StartMessage {
     const { service, handler, key, partialState, deployments } = this.#options;
-    return {
-      type: MessageType.Start,
-      invocationId: INVOCATION_ID,
+    return startOf({
       knownEntries,
       // Like the real engine: all of the state, or none.
       state: partialState === true ? [] : [...this.#state()],
       partialState: partialState ?? false,
       key: key ?? "",
       retryCount: this.attempts - 1,
-      sinceLastEntryMs: 0,
-      randomSeed: 7n,
       service,
       handler,
       attempt: this.attempts,
       stepFailures: [...this.stepFailures],
       recordedOn: deployments?.recordedOn ?? "",
       deployment: deployments?.deployment ?? "dp_now",
-    };
+    });
   }
 
   /** The state after the commands of the journal. */
@@ -343,10 +339,7 @@ export function identity(notification: Notification): string {
   return `signal ${notification.index ?? notification.signalName} ${JSON.stringify(notification.result)}`;
 }
 
-function round(): Promise<void> {
-  const { setImmediate } = globalThis as { readonly setImmediate?: (callback: () => void) => void };
-  return new Promise((resolve) => {
-    if (setImmediate === undefined) setTimeout(resolve, 0);
-    else setImmediate(resolve);
-  });
+/** Lets rounds of the event loop pass, so that everything in motion has run. */
+export async function rounds(count = 10): Promise<void> {
+  for (let round = 0; round < count; round++) await new Promise((resolve) => setImmediate(resolve));
 }

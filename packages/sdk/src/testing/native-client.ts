@@ -7,6 +7,7 @@ import {
   decodeMessage,
   encodeValue,
   FrameDecoder,
+  FrameType,
   FrameWriter,
   INSTANCE_HEADER,
   MessageType,
@@ -15,8 +16,10 @@ import {
   TERM_HEADER,
   type Frame,
   type Message,
-  type StartMessage,
 } from "@holdfast/protocol";
+import { until } from "@holdfast/testkit";
+
+import { startOf } from "./messages.ts";
 
 export class NativeClient {
   readonly frames: Frame[] = [];
@@ -61,12 +64,21 @@ export class NativeClient {
     this.socket.write(this.writer.take());
   }
 
+  /** Resolves when the endpoint has answered a ping, and so has read all that was sent before. */
+  async ping(): Promise<void> {
+    const pongs = (): number => this.frames.filter(({ type }) => type === FrameType.Pong).length;
+    const before = pongs();
+    this.writer.appendPing();
+    this.flush();
+    await until(() => pongs() > before);
+  }
+
   /** Opens a session for a first attempt. */
   open(
     session: number,
     call: { readonly service: string; readonly handler: string; readonly input: unknown },
   ): void {
-    this.send(session, startOf(call), {
+    this.send(session, startOf({ service: call.service, handler: call.handler }), {
       type: MessageType.Input,
       headers: [],
       value: encodeValue(call.input),
@@ -102,24 +114,4 @@ export function upgradeRequest(
   });
   upgrade.end();
   return upgrade;
-}
-
-function startOf({ service, handler }: { readonly service: string; readonly handler: string }): StartMessage {
-  return {
-    type: MessageType.Start,
-    invocationId: "inv_1foAirY4KKzi4tTP0Tg6aeuiRBSQFCQt9k",
-    knownEntries: 1,
-    state: [],
-    partialState: false,
-    key: "",
-    retryCount: 0,
-    sinceLastEntryMs: 0,
-    randomSeed: 1n,
-    service,
-    handler,
-    attempt: 1,
-    stepFailures: [],
-    recordedOn: "",
-    deployment: "dp_1",
-  };
 }

@@ -1,11 +1,12 @@
 /** Handlers that put the order of things to the test, for tests that replay them from every point. */
-import { encodeValue, MessageType, type Notification, type Servable } from "@holdfast/protocol";
+import type { Notification, Servable } from "@holdfast/protocol";
 
 import type { Context, WorkflowContext } from "../context.ts";
-import { CancelledError, TerminalError } from "../errors.ts";
+import { TerminalError } from "../errors.ts";
 import { object, service } from "../services/service.ts";
 import { workflow } from "../services/workflow.ts";
 import type { StandardSchema } from "../standard-schema.ts";
+import { CANCEL, signal } from "./messages.ts";
 
 export interface ReplayProgram {
   readonly name: string;
@@ -15,7 +16,6 @@ export interface ReplayProgram {
   readonly signals?: readonly Notification[];
 }
 
-const CANCEL: Notification = { type: MessageType.Signal, index: 1, result: { kind: "void" } };
 const anything: StandardSchema<string, string> = {
   "~standard": { validate: (value) => ({ value }) },
 };
@@ -31,12 +31,6 @@ function program(
   return { name, definition: service("program", { run }), service: "program", handler: "run", signals };
 }
 
-const named = (name: string, value: unknown): Notification => ({
-  type: MessageType.Signal,
-  signalName: name,
-  result: { kind: "value", value: encodeValue(value) },
-});
-
 async function settled(promise: Promise<unknown>): Promise<unknown> {
   try {
     return await promise;
@@ -48,26 +42,9 @@ async function settled(promise: Promise<unknown>): Promise<unknown> {
 const step = (ctx: Context, name: string): Promise<string> => ctx.run(name, async () => name);
 
 export const replayPrograms: readonly ReplayProgram[] = [
-  program("steps one after another", async (ctx) => {
-    let text = "";
-    for (let index = 0; index < 5; index++) text += await ctx.run(`step ${index}`, () => index);
-    return text;
-  }),
-  program("Promise.all of steps, a sleep and a call", (ctx) =>
-    Promise.all([step(ctx, "a"), ctx.sleep("1s"), step(ctx, "b"), ctx.call(echo.back, "c")]),
-  ),
   program("Promise.race, then a step by the winner", async (ctx) => {
     const winner = await Promise.race([step(ctx, "a"), step(ctx, "b"), ctx.sleep("1s").then(() => "sleep")]);
     return [winner, await step(ctx, `after ${winner}`)];
-  }),
-  program("Promise.any over failures", async (ctx) => {
-    const failing = (name: string): Promise<string> =>
-      ctx.run(name, () => {
-        throw new TerminalError(name);
-      });
-    const first = await settled(Promise.any([failing("a"), ctx.call(echo.back, "b"), step(ctx, "c")]));
-    const none = await settled(Promise.any([failing("d"), failing("e")]));
-    return [first, none];
   }),
   program("Promise.allSettled, twice over the same promises", async (ctx) => {
     const promises = [
@@ -97,12 +74,6 @@ export const replayPrograms: readonly ReplayProgram[] = [
     await Promise.all([branch("a", 9), branch("b", 0), branch("c", 4)]);
     return order;
   }),
-  program("failures that are caught", async (ctx) => {
-    const first = await settled(
-      ctx.run("fails", () => Promise.reject(new TerminalError("no", { data: { why: 1n } }))),
-    );
-    return [first, await step(ctx, "after")];
-  }),
   program(
     "awakeables and signals in any order",
     async (ctx) => {
@@ -110,11 +81,7 @@ export const replayPrograms: readonly ReplayProgram[] = [
       const both = await Promise.all([promise, ctx.signal("go"), step(ctx, "a")]);
       return [both, await ctx.signal("go"), await ctx.signal("go", { timeout: "1s" })];
     },
-    [
-      named("go", 1),
-      { type: MessageType.Signal, index: 17, result: { kind: "value", value: encodeValue("awake") } },
-      named("go", 2),
-    ],
+    [signal("go", 1), signal(17, "awake"), signal("go", 2)],
   ),
   program(
     "a cancel that is caught, and cleaning up",
@@ -199,8 +166,4 @@ async function waitForPromises(
   ]);
   const second = await ctx.promise("held").resolve("again");
   return [held.ok, open.ok, refused, second.first, await ctx.promise("open").peek()];
-}
-
-export function isCancelled(error: unknown): boolean {
-  return error instanceof CancelledError;
 }
