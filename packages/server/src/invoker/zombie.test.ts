@@ -12,7 +12,7 @@ import {
   type StartMessage,
 } from "@holdfast/protocol";
 import { inProcessEndpoint, service } from "@holdfast/sdk";
-import { LeftExecutions } from "@holdfast/sdk/parts";
+import { LeftExecutions } from "@holdfast/sdk/internals";
 import { LogMemory, MemoryLog, MemoryStore } from "@holdfast/storage";
 import { until } from "@holdfast/testkit";
 

@@ -11,7 +11,7 @@ import {
   LeftExecutions,
   systemEnvironment,
   Terms,
-} from "@holdfast/sdk/parts";
+} from "@holdfast/sdk/internals";
 
 import type { Lifetime } from "./lifetime.ts";
 import type { Network } from "./network.ts";
