@@ -1,7 +1,9 @@
 import type { EndpointManifest } from "@holdfast/protocol";
 
 import { serviceManifest, type Definition } from "../definition/definition.ts";
-import { SDK_NAME } from "./sdk-name.ts";
+
+/** Name and version in manifests. A test compares the version with package.json. */
+export const SDK_NAME = "holdfast-sdk-typescript/0.1.0";
 
 /** Manifest of an endpoint that serves these definitions. */
 export function endpointManifest(

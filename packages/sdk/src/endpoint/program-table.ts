@@ -1,12 +1,23 @@
-/** Finds the handler that an attempt runs. */
-import type { EngineEnd, SdkEnd, StartMessage } from "@holdfast/protocol";
+/** Finds the handler that an attempt runs, and calls it with its checked input. */
+import {
+  INPUT_REFUSED,
+  type EngineEnd,
+  type InputCommand,
+  type SdkEnd,
+  type StartMessage,
+} from "@holdfast/protocol";
 
+import { HandlerContext } from "../context/handler-context.ts";
+import { readThroughSchema, waitForPerson } from "../context/schema-value.ts";
 import type { DefinedHandler, Definition } from "../definition/definition.ts";
+import { traitsOf } from "../definition/schema-traits.ts";
+import { CancelledError, PauseError, TerminalError } from "../errors.ts";
 import { guardRejections } from "../replay/async-contexts.ts";
 import { CallSites } from "../replay/commands.ts";
-import type { Environment } from "../replay/environment.ts";
+import type { Environment, ValuePlace } from "../replay/environment.ts";
 import { Session, type Program } from "../replay/session.ts";
-import { programOf } from "./program.ts";
+import { scopeOf } from "../replay/stored-values.ts";
+import { describeIssues, type StandardIssue, type StandardSchema } from "../standard-schema.ts";
 
 export class ProgramTable {
   readonly #programs = new Map<string, Map<string, Program>>();
@@ -39,4 +50,90 @@ function absent({ service, handler }: StartMessage): Program {
       );
     },
   };
+}
+
+const CANNOT_TELL =
+  " It may also never have fitted: the handlers were started again or registered anew while the call waited, and a schema without " +
+  "`~standard.jsonSchema` does not show whether it changed. In that case cancel the call, which also frees its key.";
+
+function programOf(handler: DefinedHandler): Program {
+  return {
+    callSites: new CallSites(),
+    output: handler.output,
+    isExclusive: handler.kind === "exclusive",
+    invoke(session, input): unknown {
+      const { service, handler: name, key } = session.start;
+      const place = { kind: "input", service, handler: name, key, ...scopeOf(session.start) } as const;
+      const { input: schema } = handler;
+      if (schema === undefined) return call(session, handler, input, decodeInput(session, input, place));
+      const decode = (): unknown => decodeInput(session, input, place);
+      const what = `the input of ${service}/${name}`;
+      const value = readThroughSchema(session, {
+        schema,
+        subject: "input",
+        isAwaited: false,
+        what,
+        bytes: input.value,
+        place,
+        decode,
+        refused: (issues) => {
+          const hasBegun = session.notes.isReplaying;
+          if (!hasBegun && !mayHaveFitted(session, schema)) return misfit(handler, issues);
+          if (!session.isCancelAhead)
+            waitForPerson(session, what, issues, hasBegun || traitsOf(schema).isDescribed ? "" : CANNOT_TELL);
+          // An earlier SDK left no note. The bare input is the nearest to what the steps were done with.
+          return hasBegun ? { value: decode() } : new CancelledError();
+        },
+      });
+      if (!(value instanceof Promise)) return call(session, handler, input, value);
+      return value.then((late) => call(session, handler, input, late));
+    },
+  };
+}
+
+function call(session: Session, handler: DefinedHandler, input: InputCommand, value: unknown): unknown {
+  const context = new HandlerContext(session, handler, input);
+  try {
+    return handler.run(context as never, value as never);
+  } finally {
+    session.handlerStarted();
+  }
+}
+
+/** True if the call waited while the code was replaced, and the schema may have been another one when the call was accepted. */
+function mayHaveFitted({ start, environment, notes }: Session, schema: StandardSchema): boolean {
+  const { fingerprint, isDescribed } = traitsOf(schema);
+  if (notes.isOutputNext || (isDescribed && start.acceptedBy?.input === fingerprint)) return false;
+  // The engine does not learn of a process that starts with other code at the same address.
+  return (
+    start.isCodeReplaced === true ||
+    start.sinceLastEntryMs > environment.elapsed() - environment.process.startedAt
+  );
+}
+
+function decodeInput(session: Session, input: InputCommand, place: ValuePlace): unknown {
+  try {
+    return session.environment.codec.decode(input.value, place);
+  } catch (cause) {
+    // The key may be missing only for now, so this pauses the invocation instead of failing the caller.
+    if (cause instanceof PauseError) throw cause;
+    throw inputError("the input cannot be decoded", cause);
+  }
+}
+
+function misfit(handler: DefinedHandler, issues: readonly StandardIssue[]): TerminalError {
+  return inputError(
+    `the input does not fit ${handler.service}/${handler.name}: ${describeIssues(issues)}`,
+    undefined,
+    {
+      issues: issues.map(({ message, path }) => ({
+        message,
+        path: (path ?? []).map((part) => String(typeof part === "object" ? part.key : part)),
+      })),
+    },
+  );
+}
+
+function inputError(message: string, cause: unknown, data?: object): TerminalError {
+  return new TerminalError(message, { status: 400, code: INPUT_REFUSED, cause, data });
 }

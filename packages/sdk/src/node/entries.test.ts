@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
-import { SDK_NAME } from "../endpoint/sdk-name.ts";
+import { SDK_NAME } from "../endpoint/manifest.ts";
 import * as portable from "../index.ts";
 import * as node from "./index.ts";
 
