@@ -17,6 +17,7 @@ import { AttemptOver } from "./failure.ts";
 export class DurablePromise<Value> extends Promise<Value> {
   /** Whether `then` was called: by await, by a combinator, or by hand. */
   awaited = false;
+  onAwaited: (() => void) | undefined = undefined;
 
   /** `then` and the combinators return plain promises, which need no such flag. */
   static override get [Symbol.species](): PromiseConstructor {
@@ -29,6 +30,7 @@ export class DurablePromise<Value> extends Promise<Value> {
     onRejected?: ((reason: unknown) => Rejected | PromiseLike<Rejected>) | null,
   ): Promise<Fulfilled | Rejected> {
     this.awaited = true;
+    this.onAwaited?.();
     return super.then(onFulfilled, onRejected);
   }
 }

@@ -462,6 +462,7 @@ export class Session implements SdkEnd {
       this.#noteWait(operation.endsAt);
     }
     this.#operations.add(operation as Operation);
+    this.#reconsiderEnd();
     return operation;
   }
 
@@ -471,6 +472,7 @@ export class Session implements SdkEnd {
     if (!this.#isOver && !this.#rejectIfCancelled(operation as Operation)) {
       this.#operations.add(operation as Operation);
       if (awaits.kind === "named signal") this.#continueDeliveries();
+      this.#reconsiderEnd();
     }
     return operation;
   }
@@ -809,6 +811,10 @@ export class Session implements SdkEnd {
     else if (decision.kind === "hand over") this.#handOver(awaited);
     else if (decision.kind === "end") this.#endForStep(decision);
     else if (decision.lookAgainMs !== undefined) this.#decideIn(decision.lookAgainMs);
+    else if (awaited.length === 0) {
+      // The handler is busy with a promise of its own, and nothing else tells when it waits for us again.
+      for (const { promise } of this.#operations.unsettled()) promise.onAwaited = () => this.#reconsiderEnd();
+    }
   }
 
   #decideIn(ms: number): void {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 
 import { MessageType } from "@holdfast/protocol";
 
@@ -37,6 +38,27 @@ test("asked to suspend, a waiting handler lists everything it awaits, and always
     ],
   });
 });
+
+const LATE_WAITS = {
+  "a signal": async (ctx, own) => (await own, ctx.signal("go")),
+  "a short sleep": async (ctx, own) => (await own, ctx.sleep("2s")),
+  "an awakeable that it made before": async (ctx, own) => {
+    const { promise } = ctx.awakeable();
+    await own;
+    return promise;
+  },
+};
+for (const [what, handler] of Object.entries(LATE_WAITS)) {
+  test(`asked to suspend while busy with a promise of its own, a handler does so when it waits for ${what}`, async () => {
+    const own = Promise.withResolvers();
+    const { engine } = drive((ctx) => handler(ctx, own.promise), { engine: silent });
+    engine.begin().receive({ type: MessageType.SuspendRequest });
+    await setImmediate();
+    own.resolve();
+    await setImmediate();
+    assert.equal(engine.end?.kind, "suspended");
+  });
+}
 
 test("a named signal is listed with how many of its name were consumed", async () => {
   const go = signal("go", 1);
