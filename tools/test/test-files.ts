@@ -126,14 +126,14 @@ async function runTogether(files: readonly string[]): Promise<RunResult> {
 
 /** For a Node that writes what happens to `events`. */
 export function testArguments(files: readonly string[], events: string, testTimeoutMs: number): string[] {
-  const preloaded = ["running-tests.ts", "loopback-only.ts"];
+  const preloaded = ["tools/test/running-tests.ts", "packages/testkit/src/loopback-only.ts"];
   // Loading fast-check takes longer than most of the other tests' processes need to start.
-  if (files.every((path) => kindOf(path) === "unit")) preloaded.push("seeded-properties.ts");
+  if (files.every((path) => kindOf(path) === "unit")) preloaded.push("tools/test/seeded-properties.ts");
   return [
     "--test",
     "--test-isolation=none",
     `--test-timeout=${testTimeoutMs}`,
-    ...preloaded.map((file) => `--import=${pathToFileURL(join(ROOT, "tools/test", file))}`),
+    ...preloaded.map((file) => `--import=${pathToFileURL(join(ROOT, file))}`),
     `--test-reporter=${join(ROOT, "tools/test/event-reporter.ts")}`,
     `--test-reporter-destination=${events}`,
     ...files,

@@ -10,6 +10,7 @@ import { after, before, beforeEach, describe, it } from "node:test";
 
 import { HoldfastError, MANIFEST_MEDIA_TYPE, type StartMessage } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
+import "@holdfast/testkit/loopback-only";
 
 import { systemClock } from "../base/clock.ts";
 import { discover } from "./discovery.ts";

@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { connect, createServer } from "node:net";
 import { test } from "node:test";
 
+import "./loopback-only.ts";
+
 test("a test reaches this machine and no other", async (t) => {
   const server = createServer().listen(0, "127.0.0.1");
   t.after(() => server.close());

@@ -1,5 +1,5 @@
-// Loaded before the test files. A test process connects to this machine only: the tests of refused addresses name real hosts, and
-// must not reach one when the refusal they test is broken.
+// A test process connects to this machine only: the tests of refused addresses name real hosts, and must not reach one when the
+// refusal they test is broken. `npm test` loads this before the test files; such tests also import it, for a run with `node --test`.
 
 import { BlockList, Socket } from "node:net";
 
