@@ -20,7 +20,7 @@ import { lockHosts, lockPlatforms } from "./rules/lock-files.ts";
 import { pagePaths } from "./rules/page-paths.ts";
 import { fileSizes, functionSizes, type Ratchet, type Size, sizes } from "./rules/sizes.ts";
 import { starExports } from "./rules/star-exports.ts";
-import { contracts, testFiles } from "./rules/test-files.ts";
+import { contracts, sharedHooks, testFiles } from "./rules/test-files.ts";
 import { readSource, type SourceFile } from "./source-file.ts";
 
 const READ = /\.([cm]?[jt]sx?|json|ya?ml|lock|md)$/;
@@ -37,6 +37,7 @@ const rules: readonly Rule[] = [
   importCycles,
   testFiles,
   contracts,
+  sharedHooks,
   determinism,
   fileNames,
   fileComments,

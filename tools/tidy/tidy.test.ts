@@ -16,7 +16,7 @@ import { lockHosts, lockPlatforms } from "./rules/lock-files.ts";
 import { pagePaths } from "./rules/page-paths.ts";
 import { type Ratchet, sizes } from "./rules/sizes.ts";
 import { starExports } from "./rules/star-exports.ts";
-import { contracts, testFiles } from "./rules/test-files.ts";
+import { contracts, sharedHooks, testFiles } from "./rules/test-files.ts";
 import { readSource } from "./source-file.ts";
 
 /** A small repository: paths and what is written there. */
@@ -296,6 +296,13 @@ describe("file-names", () => {
   ]) {
     it(`rejects ${path}`, () => rejects(fileNames, { [path]: "" }, `${path}:1`));
   }
+});
+
+describe("shared-hooks", () => {
+  it("rejects a hook outside of a suite, where files share a process", () => {
+    const text = 'describe("a", () => {\n  beforeEach(a);\n});\nafterEach(b);';
+    rejects(sharedHooks, { "tools/a.test.ts": text, "tools/a.process.test.ts": text }, "tools/a.test.ts:4");
+  });
 });
 
 describe("star-exports", () => {

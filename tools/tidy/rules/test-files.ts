@@ -42,3 +42,15 @@ export const contracts: Rule = {
 function pathFrom(file: SourceFile, specifier: string): string {
   return posix.join(posix.dirname(file.path), specifier);
 }
+
+/** The unit tests of a workspace share a process. There, such a hook runs for the tests of all files. */
+export const sharedHooks: Rule = {
+  name: "shared-hooks",
+  applies: (file) => /(?<!\.(process|long|build))\.test\.ts$/.test(file.path),
+  check: (files) =>
+    files.flatMap((file) =>
+      Array.from(file.text.matchAll(/^(before|after)Each\(/gm), ({ index }) =>
+        findingAt(file, index, "this hook runs for every test of the workspace: move it into a describe"),
+      ),
+    ),
+};

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createServer, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
-import { afterEach, beforeEach, test } from "node:test";
+import { afterEach, beforeEach, describe, test } from "node:test";
 
 import { connect, type AdminClient } from "../index.ts";
 
@@ -9,40 +9,42 @@ let server: Server;
 let admin: AdminClient;
 let answer: (res: ServerResponse) => void;
 
-beforeEach(async () => {
-  server = createServer((_req, res) => {
-    res.writeHead(200, { "content-type": "application/x-ndjson" });
-    answer(res);
+describe("the stream of changes", () => {
+  beforeEach(async () => {
+    server = createServer((_req, res) => {
+      res.writeHead(200, { "content-type": "application/x-ndjson" });
+      answer(res);
+    });
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    admin = connect({ url, adminUrl: url }).admin;
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  admin = connect({ url, adminUrl: url }).admin;
-});
-afterEach(async () => {
-  server.closeAllConnections();
-  await new Promise((resolve) => server.close(resolve));
-});
+  afterEach(async () => {
+    server.closeAllConnections();
+    await new Promise((resolve) => server.close(resolve));
+  });
 
-test("changes come as they happen, in pieces of any size, and lines that only say that it works are left out", async () => {
-  const text = [0, 0, 1, 1, 2].map((changes) => `${JSON.stringify({ changes })}\n`).join("");
-  answer = (res) => {
-    for (const piece of text) res.write(piece);
-  };
-  let count = 0;
-  for await (const _change of admin.changes()) if (++count === 3) break;
-  assert.equal(count, 3);
-});
+  test("changes come as they happen, in pieces of any size, and lines that only say that it works are left out", async () => {
+    const text = [0, 0, 1, 1, 2].map((changes) => `${JSON.stringify({ changes })}\n`).join("");
+    answer = (res) => {
+      for (const piece of text) res.write(piece);
+    };
+    let count = 0;
+    for await (const _change of admin.changes()) if (++count === 3) break;
+    assert.equal(count, 3);
+  });
 
-test("a connection that ends is an error, unless the caller has ended it", async () => {
-  answer = (res) => res.end('{"changes":0}\n');
-  const stream = admin.changes();
-  assert.equal((await stream.next()).done, false);
-  await assert.rejects(stream.next(), { code: "unreachable", message: /was lost/ });
+  test("a connection that ends is an error, unless the caller has ended it", async () => {
+    answer = (res) => res.end('{"changes":0}\n');
+    const stream = admin.changes();
+    assert.equal((await stream.next()).done, false);
+    await assert.rejects(stream.next(), { code: "unreachable", message: /was lost/ });
 
-  answer = (res) => void res.write('{"changes":0}\n');
-  const stop = new AbortController();
-  const stopped = admin.changes({ signal: stop.signal });
-  await stopped.next();
-  setImmediate(() => stop.abort());
-  assert.equal((await stopped.next()).done, true);
+    answer = (res) => void res.write('{"changes":0}\n');
+    const stop = new AbortController();
+    const stopped = admin.changes({ signal: stop.signal });
+    await stopped.next();
+    setImmediate(() => stop.abort());
+    assert.equal((await stopped.next()).done, true);
+  });
 });

@@ -73,140 +73,142 @@ async function untilRunning(...names: readonly string[]): Promise<void> {
   await until(() => names.length === running.size && names.every((name) => running.has(name)));
 }
 
-beforeEach(async () => {
-  for (const { pattern } of await listed()) await admin("DELETE", `/limits/rules?pattern=${pattern}`);
-});
-
-describe("under a rule of two", () => {
-  const names = ["1", "2", "3", "4"];
-
-  it("two of four run, and the others say what they wait for", async () => {
-    await setRule({ pattern: "s", concurrency: 2, description: "small machine" });
-    const [, , third = ""] = await hold("s", names, "a/b");
-    await untilRunning("1", "2");
-    assert.deepEqual(await statuses("s"), ["running", "running", "ready", "ready"]);
-    const [rule] = await listed();
-    const { pattern, concurrency, description, disabled, lanes, running: now, waiting } = rule;
-    assert.deepEqual(
-      [pattern, concurrency, description, disabled, lanes, now, waiting],
-      ["s", 2, "small machine", false, 1, 2, 2],
-    );
-    const detail = (await admin("GET", `/invocations/${third}`)).json;
-    assert.deepEqual([detail.scope, detail.limitKey], ["s", "a/b"]);
-    assert.match(detail.waitingFor[0].detail, /^a concurrency slot in s: the rule "s" allows 2 at once$/);
-    running.get("1")?.();
-    await untilRunning("2", "3");
-    for (const name of ["2", "3", "4"]) {
-      await until(() => running.has(name));
-      running.get(name)?.();
-    }
-    await until(async () => (await statuses("s")).length === 0);
+describe("limits on scopes", () => {
+  beforeEach(async () => {
+    for (const { pattern } of await listed()) await admin("DELETE", `/limits/rules?pattern=${pattern}`);
   });
 
-  const changes: ReadonlyArray<readonly [what: string, change: () => Promise<unknown>, now: string[]]> = [
-    ["raising it lets one more begin", () => setRule({ pattern: "t", concurrency: 3 }), ["1", "2", "3"]],
-    ["disabling it lets all begin", () => setRule({ pattern: "t", concurrency: 2, disabled: true }), names],
-    ["removing it lets all begin", () => admin("DELETE", "/limits/rules?pattern=t"), names],
-    ["lowering it stops nobody", () => setRule({ pattern: "t", concurrency: 1 }), ["1", "2"]],
-  ];
-  for (const [what, change, now] of changes) {
-    it(what, async () => {
-      await setRule({ pattern: "t", concurrency: 2 });
-      await hold("t", names);
+  describe("under a rule of two", () => {
+    const names = ["1", "2", "3", "4"];
+
+    it("two of four run, and the others say what they wait for", async () => {
+      await setRule({ pattern: "s", concurrency: 2, description: "small machine" });
+      const [, , third = ""] = await hold("s", names, "a/b");
       await untilRunning("1", "2");
-      await change();
-      await untilRunning(...now);
-      assert.equal((await statuses("t")).filter((status) => status === "running").length, now.length);
-      for (const name of names) {
+      assert.deepEqual(await statuses("s"), ["running", "running", "ready", "ready"]);
+      const [rule] = await listed();
+      const { pattern, concurrency, description, disabled, lanes, running: now, waiting } = rule;
+      assert.deepEqual(
+        [pattern, concurrency, description, disabled, lanes, now, waiting],
+        ["s", 2, "small machine", false, 1, 2, 2],
+      );
+      const detail = (await admin("GET", `/invocations/${third}`)).json;
+      assert.deepEqual([detail.scope, detail.limitKey], ["s", "a/b"]);
+      assert.match(detail.waitingFor[0].detail, /^a concurrency slot in s: the rule "s" allows 2 at once$/);
+      running.get("1")?.();
+      await untilRunning("2", "3");
+      for (const name of ["2", "3", "4"]) {
         await until(() => running.has(name));
         running.get(name)?.();
       }
-      await until(async () => (await statuses("t")).length === 0);
+      await until(async () => (await statuses("s")).length === 0);
     });
-  }
 
-  it("two run after a restart too, whether or not a checkpoint was written", async () => {
-    await setRule({ pattern: "*", concurrency: 2 });
-    await hold("r", names);
-    await untilRunning("1", "2");
-    const before = await listed();
-    for (const isStored of [false, true]) {
-      if (isStored) await server.engine.checkpoint();
-      await server.close();
-      running.clear();
-      server = await start();
-      await until(() => running.size === 2);
-      assert.deepEqual(await listed(), before);
-      assert.deepEqual((await statuses("r")).toSorted(), ["ready", "ready", "running", "running"]);
+    const changes: ReadonlyArray<readonly [what: string, change: () => Promise<unknown>, now: string[]]> = [
+      ["raising it lets one more begin", () => setRule({ pattern: "t", concurrency: 3 }), ["1", "2", "3"]],
+      ["disabling it lets all begin", () => setRule({ pattern: "t", concurrency: 2, disabled: true }), names],
+      ["removing it lets all begin", () => admin("DELETE", "/limits/rules?pattern=t"), names],
+      ["lowering it stops nobody", () => setRule({ pattern: "t", concurrency: 1 }), ["1", "2"]],
+    ];
+    for (const [what, change, now] of changes) {
+      it(what, async () => {
+        await setRule({ pattern: "t", concurrency: 2 });
+        await hold("t", names);
+        await untilRunning("1", "2");
+        await change();
+        await untilRunning(...now);
+        assert.equal((await statuses("t")).filter((status) => status === "running").length, now.length);
+        for (const name of names) {
+          await until(() => running.has(name));
+          running.get(name)?.();
+        }
+        await until(async () => (await statuses("t")).length === 0);
+      });
     }
-    while ((await statuses("r")).length > 0) for (const end of running.values()) end();
-  });
-});
 
-describe("rules", () => {
-  it("are known by their pattern without blanks and without a slash at its end", async () => {
-    await setRule({ pattern: " a/b/ ", concurrency: 1 });
-    assert.equal((await setRule({ pattern: "a/b" })).concurrency, undefined);
-    assert.deepEqual(
-      (await listed()).map(({ pattern }: { readonly pattern: string }) => pattern),
-      ["a/b"],
-    );
-  });
-
-  it("may be changed on the condition that nobody else has", async () => {
-    const { version } = await setRule({ pattern: "a", concurrency: 1, expectedVersion: 0 });
-    const late = await admin("PUT", "/limits/rules", { pattern: "a", concurrency: 9, expectedVersion: 0 });
-    assertProblem(late, 409, "limit-rule-conflict", "admin");
-    assert.deepEqual(late.json.details.patterns, ["a"]);
-    const wrong = await admin("DELETE", `/limits/rules?pattern=a&expectedVersion=${version + 1}`);
-    assertProblem(wrong, 409, "limit-rule-conflict", "admin");
-    assert.equal((await listed())[0].concurrency, 1);
-    const removed = await admin("DELETE", `/limits/rules?pattern=a&expectedVersion=${version}`);
-    assert.deepEqual([removed.status, removed.json.version], [200, version]);
-  });
-
-  const refused: ReadonlyArray<readonly [what: string, rule: object, status: number, error: string]> = [
-    ["no pattern", { concurrency: 1 }, 400, "request-invalid"],
-    ["an empty pattern", { pattern: "" }, 400, "limit-rule-invalid"],
-    ["an empty part", { pattern: "a//b" }, 400, "limit-rule-invalid"],
-    ["four parts", { pattern: "a/b/c/d" }, 400, "limit-rule-invalid"],
-    ["half a wildcard", { pattern: "a*" }, 400, "limit-rule-invalid"],
-    ["a part that no scope can be", { pattern: "é" }, 400, "limit-rule-invalid"],
-    ["a part that is too long", { pattern: "a".repeat(37) }, 400, "limit-rule-invalid"],
-    ["a limit of nobody", { pattern: "a", concurrency: 0 }, 400, "request-invalid"],
-    ["half an invocation", { pattern: "a", concurrency: 1.5 }, 400, "request-invalid"],
-    ["a novel", { pattern: "a", description: "x".repeat(501) }, 400, "request-invalid"],
-    ["a misspelt field", { pattern: "a", concurency: 1 }, 400, "request-invalid"],
-  ];
-  for (const [what, rule, status, error] of refused) {
-    it(`are refused with ${what}`, async () => {
-      assertProblem(await admin("PUT", "/limits/rules", rule), status, error, "admin");
-      assert.deepEqual(await listed(), []);
+    it("two run after a restart too, whether or not a checkpoint was written", async () => {
+      await setRule({ pattern: "*", concurrency: 2 });
+      await hold("r", names);
+      await untilRunning("1", "2");
+      const before = await listed();
+      for (const isStored of [false, true]) {
+        if (isStored) await server.engine.checkpoint();
+        await server.close();
+        running.clear();
+        server = await start();
+        await until(() => running.size === 2);
+        assert.deepEqual(await listed(), before);
+        assert.deepEqual((await statuses("r")).toSorted(), ["ready", "ready", "running", "running"]);
+      }
+      while ((await statuses("r")).length > 0) for (const end of running.values()) end();
     });
-  }
-
-  it("that are not there cannot be removed", async () => {
-    assertProblem(
-      await admin("DELETE", "/limits/rules?pattern=nobody"),
-      404,
-      "limit-rule-not-found",
-      "admin",
-    );
-    assertProblem(await admin("DELETE", "/limits/rules?pattern=a*"), 400, "limit-rule-invalid", "admin");
-    assertProblem(await admin("DELETE", "/limits/rules"), 400, "request-invalid", "admin");
   });
 
-  it("are as many as can be written with each change of one, and no more", async () => {
-    const all = Array.from({ length: LIMIT_RULES_MAX }, (_, index) => ({ pattern: `s${index}` }));
-    assert.equal((await admin("PUT", "/limits/rules", all)).json.length, LIMIT_RULES_MAX);
-    assertProblem(
-      await admin("PUT", "/limits/rules", { pattern: "more" }),
-      400,
-      "limit-rule-invalid",
-      "admin",
-    );
-    assert.equal((await setRule({ pattern: "s1", concurrency: 3 })).concurrency, 3);
-    const removed = await admin("POST", "/limits/rules/bulk-delete", all);
-    assert.equal(removed.json.length, LIMIT_RULES_MAX);
+  describe("rules", () => {
+    it("are known by their pattern without blanks and without a slash at its end", async () => {
+      await setRule({ pattern: " a/b/ ", concurrency: 1 });
+      assert.equal((await setRule({ pattern: "a/b" })).concurrency, undefined);
+      assert.deepEqual(
+        (await listed()).map(({ pattern }: { readonly pattern: string }) => pattern),
+        ["a/b"],
+      );
+    });
+
+    it("may be changed on the condition that nobody else has", async () => {
+      const { version } = await setRule({ pattern: "a", concurrency: 1, expectedVersion: 0 });
+      const late = await admin("PUT", "/limits/rules", { pattern: "a", concurrency: 9, expectedVersion: 0 });
+      assertProblem(late, 409, "limit-rule-conflict", "admin");
+      assert.deepEqual(late.json.details.patterns, ["a"]);
+      const wrong = await admin("DELETE", `/limits/rules?pattern=a&expectedVersion=${version + 1}`);
+      assertProblem(wrong, 409, "limit-rule-conflict", "admin");
+      assert.equal((await listed())[0].concurrency, 1);
+      const removed = await admin("DELETE", `/limits/rules?pattern=a&expectedVersion=${version}`);
+      assert.deepEqual([removed.status, removed.json.version], [200, version]);
+    });
+
+    const refused: ReadonlyArray<readonly [what: string, rule: object, status: number, error: string]> = [
+      ["no pattern", { concurrency: 1 }, 400, "request-invalid"],
+      ["an empty pattern", { pattern: "" }, 400, "limit-rule-invalid"],
+      ["an empty part", { pattern: "a//b" }, 400, "limit-rule-invalid"],
+      ["four parts", { pattern: "a/b/c/d" }, 400, "limit-rule-invalid"],
+      ["half a wildcard", { pattern: "a*" }, 400, "limit-rule-invalid"],
+      ["a part that no scope can be", { pattern: "é" }, 400, "limit-rule-invalid"],
+      ["a part that is too long", { pattern: "a".repeat(37) }, 400, "limit-rule-invalid"],
+      ["a limit of nobody", { pattern: "a", concurrency: 0 }, 400, "request-invalid"],
+      ["half an invocation", { pattern: "a", concurrency: 1.5 }, 400, "request-invalid"],
+      ["a novel", { pattern: "a", description: "x".repeat(501) }, 400, "request-invalid"],
+      ["a misspelt field", { pattern: "a", concurency: 1 }, 400, "request-invalid"],
+    ];
+    for (const [what, rule, status, error] of refused) {
+      it(`are refused with ${what}`, async () => {
+        assertProblem(await admin("PUT", "/limits/rules", rule), status, error, "admin");
+        assert.deepEqual(await listed(), []);
+      });
+    }
+
+    it("that are not there cannot be removed", async () => {
+      assertProblem(
+        await admin("DELETE", "/limits/rules?pattern=nobody"),
+        404,
+        "limit-rule-not-found",
+        "admin",
+      );
+      assertProblem(await admin("DELETE", "/limits/rules?pattern=a*"), 400, "limit-rule-invalid", "admin");
+      assertProblem(await admin("DELETE", "/limits/rules"), 400, "request-invalid", "admin");
+    });
+
+    it("are as many as can be written with each change of one, and no more", async () => {
+      const all = Array.from({ length: LIMIT_RULES_MAX }, (_, index) => ({ pattern: `s${index}` }));
+      assert.equal((await admin("PUT", "/limits/rules", all)).json.length, LIMIT_RULES_MAX);
+      assertProblem(
+        await admin("PUT", "/limits/rules", { pattern: "more" }),
+        400,
+        "limit-rule-invalid",
+        "admin",
+      );
+      assert.equal((await setRule({ pattern: "s1", concurrency: 3 })).concurrency, 3);
+      const removed = await admin("POST", "/limits/rules/bulk-delete", all);
+      assert.equal(removed.json.length, LIMIT_RULES_MAX);
+    });
   });
 });

@@ -12,9 +12,6 @@ let rig: AdminRig;
 before(async () => {
   rig = await AdminRig.start();
 });
-beforeEach(() => {
-  rig.engine.healthNow = {};
-});
 after(() => rig.close());
 
 async function statusNow(): Promise<string> {
@@ -22,6 +19,10 @@ async function statusNow(): Promise<string> {
 }
 
 describe("problems of a server", () => {
+  beforeEach(() => {
+    rig.engine.healthNow = {};
+  });
+
   it("are none while everything is in order", async () => {
     assert.deepEqual(problemsOf(rig.engine), []);
     assert.equal(await statusNow(), "ok");
@@ -59,6 +60,10 @@ describe("problems of a server", () => {
 });
 
 describe("problems of a certificate", () => {
+  beforeEach(() => {
+    rig.engine.healthNow = {};
+  });
+
   const now = Date.parse("2030-06-01T00:00:00Z");
   const files = { certFile: "/tls/a.crt", keyFile: "/tls/a.key" };
   const found = (validFor: readonly [number, number], failure?: string) => {
@@ -85,6 +90,10 @@ describe("problems of a certificate", () => {
 });
 
 describe("the log of problems", () => {
+  beforeEach(() => {
+    rig.engine.healthNow = {};
+  });
+
   it("has each one once, and its end", () => {
     const told: string[] = [];
     const down = { code: "deployment-unavailable", message: "1 waits", deployment: "dp_1" };

@@ -10,15 +10,16 @@ import { ServerLog } from "./server-log.ts";
 const HOSTILE = "a\nb\u001b[2J\u0085\u202e\u2028c";
 
 let lines: LogLine[];
-beforeEach(() => {
-  lines = [];
-});
 
 function logOf(level: "error" | "warn" | "info" = "info"): ServerLog {
   return new ServerLog(level, (line) => lines.push(line));
 }
 
 describe("the server's log", () => {
+  beforeEach(() => {
+    lines = [];
+  });
+
   it("has only what its level allows", () => {
     const log = logOf("warn");
     log.write("info", "started", "ready");
@@ -103,6 +104,10 @@ describe("the server's log", () => {
 });
 
 describe("the writer of lines", () => {
+  beforeEach(() => {
+    lines = [];
+  });
+
   const line: LogLine = { time: 0, level: "info", kind: "started", message: "ready", fields: { pid: 7 } };
 
   it("writes text on a terminal and JSON elsewhere, unless it is told", () => {

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
 import { connect, type IncomingHttpHeaders, type IncomingHttpStatusHeader } from "node:http2";
 import { request } from "node:https";
-import { afterEach, beforeEach, it } from "node:test";
+import { afterEach, beforeEach, describe, it } from "node:test";
 
 import { makeCertificate, type TestCertificate } from "@holdfast/testkit";
 
@@ -13,16 +13,6 @@ import { EdgeRig } from "./testing/edge-rig.ts";
 const HOST = "shop.example";
 const authority = makeCertificate({ names: ["Test Authority"] });
 let rig: EdgeRig;
-
-beforeEach(async () => {
-  rig = await EdgeRig.open({ tlsPort: 0 });
-  const say = (incoming: IncomingMessage): string =>
-    `${String(incoming.headers["x-forwarded-proto"])} ${incoming.url}`;
-  rig.fra.serve("shop-1", await rig.serve((incoming, response) => response.end(say(incoming))));
-  for (const host of [HOST, `www.${HOST}`, "blog.example"])
-    rig.edge.route(host, { deployment: "shop-1", version: 1 });
-});
-afterEach(() => rig[Symbol.asyncDispose]());
 
 function use(...certificates: readonly (readonly [host: string, TestCertificate])[]): void {
   rig.edge.certificates(certificates.map(([host, { cert, key }]) => ({ host, certificate: cert, key })));
@@ -46,65 +36,77 @@ function visit(host: string): Promise<{ readonly body: string; readonly names: s
   });
 }
 
-it("visitors get the certificate of their host name, also one that has just come", async () => {
-  const names = (host: string): readonly [string, TestCertificate] => [
-    host,
-    makeCertificate({ names: [host], issuer: authority }),
-  ];
-  use(names(HOST), names(`*.${HOST}`));
-  assert.deepEqual(await visit(HOST), { body: "https /a?b", names: `DNS:${HOST}` });
-  assert.equal((await visit(`www.${HOST}`)).names, `DNS:*.${HOST}`);
-  await assert.rejects(visit("blog.example"));
-  use(names("blog.example"));
-  assert.equal((await visit("blog.example")).names, "DNS:blog.example");
-  await assert.rejects(visit(HOST));
-});
-
-it("host names with a certificate lead to https", async () => {
-  assert.equal((await fetchPage(rig.port, HOST, "/a?b")).body, "http /a?b");
-  use([HOST, makeCertificate({ names: [HOST], issuer: authority })]);
-  const { status, headers } = await fetchPage(rig.port, HOST, "/a?b");
-  assert.equal(status, 308);
-  assert.equal(headers["location"], `https://${HOST}:${rig.edge.tlsPort}/a?b`);
-  assert.equal((await fetchPage(rig.port, "blog.example")).status, 200);
-  // A proxy in front may end TLS itself, and Slipway looks at a new version before visitors come.
-  const head = `GET /a HTTP/1.1\r\nHost: ${HOST}\r\nConnection: close\r\nX-Forwarded-Proto: https\r\n\r\n`;
-  assert.match(await rig.talk(head), /https \/a/);
-  assert.equal((await rig.edge.visit(HOST, AbortSignal.timeout(60_000), "shop-1")).status, 200);
-});
-
-it("visitors may choose HTTP/2, which applications do not notice", async () => {
-  use([HOST, makeCertificate({ names: [HOST], issuer: authority })]);
-  rig.fra.clear();
-  const serving = await rig.serve((request, response) => {
-    let body = "";
-    request.setEncoding("utf8").on("data", (text: string) => (body += text));
-    request.once("end", () => {
-      response.writeHead(201, { "Set-Cookie": ["a=1", "b=2"], Connection: "keep-alive" });
-      response.end(`${request.httpVersion} ${request.headers.host} ${request.headers.cookie} ${body}`);
-    });
+describe("the edge with TLS", () => {
+  beforeEach(async () => {
+    rig = await EdgeRig.open({ tlsPort: 0 });
+    const say = (incoming: IncomingMessage): string =>
+      `${String(incoming.headers["x-forwarded-proto"])} ${incoming.url}`;
+    rig.fra.serve("shop-1", await rig.serve((incoming, response) => response.end(say(incoming))));
+    for (const host of [HOST, `www.${HOST}`, "blog.example"])
+      rig.edge.route(host, { deployment: "shop-1", version: 1 });
   });
-  rig.fra.serve("shop-1", serving);
-  const session = connect(`https://${HOST}:${rig.edge.tlsPort}`, { host: "127.0.0.1", ca: authority.cert });
-  const ask = async (method: string, body: string): Promise<readonly unknown[]> => {
-    const stream = session.request(
-      { ":method": method, ":path": "/", cookie: ["c=3", "d=4"] },
-      { endStream: body === "" },
-    );
-    const answered = once(stream, "response");
-    if (body !== "") stream.end(body);
-    const [headers] = (await answered) as [IncomingHttpHeaders & IncomingHttpStatusHeader];
-    const answer = Buffer.concat(await stream.toArray()).toString();
-    return [headers[":status"], headers["set-cookie"], answer];
-  };
-  const host = `${HOST}:${rig.edge.tlsPort}`;
-  const expected = (body: string) => [201, ["a=1", "b=2"], `1.1 ${host} c=3; d=4 ${body}`];
-  assert.deepEqual(await Promise.all([ask("GET", ""), ask("POST", "boat")]), [
-    expected(""),
-    expected("boat"),
-  ]);
-  // Closing the edge asks for the end of the session, and does not wait for its visitor.
-  const closed = once(session, "close");
-  await rig.edge.close();
-  await closed;
+  afterEach(() => rig[Symbol.asyncDispose]());
+
+  it("visitors get the certificate of their host name, also one that has just come", async () => {
+    const names = (host: string): readonly [string, TestCertificate] => [
+      host,
+      makeCertificate({ names: [host], issuer: authority }),
+    ];
+    use(names(HOST), names(`*.${HOST}`));
+    assert.deepEqual(await visit(HOST), { body: "https /a?b", names: `DNS:${HOST}` });
+    assert.equal((await visit(`www.${HOST}`)).names, `DNS:*.${HOST}`);
+    await assert.rejects(visit("blog.example"));
+    use(names("blog.example"));
+    assert.equal((await visit("blog.example")).names, "DNS:blog.example");
+    await assert.rejects(visit(HOST));
+  });
+
+  it("host names with a certificate lead to https", async () => {
+    assert.equal((await fetchPage(rig.port, HOST, "/a?b")).body, "http /a?b");
+    use([HOST, makeCertificate({ names: [HOST], issuer: authority })]);
+    const { status, headers } = await fetchPage(rig.port, HOST, "/a?b");
+    assert.equal(status, 308);
+    assert.equal(headers["location"], `https://${HOST}:${rig.edge.tlsPort}/a?b`);
+    assert.equal((await fetchPage(rig.port, "blog.example")).status, 200);
+    // A proxy in front may end TLS itself, and Slipway looks at a new version before visitors come.
+    const head = `GET /a HTTP/1.1\r\nHost: ${HOST}\r\nConnection: close\r\nX-Forwarded-Proto: https\r\n\r\n`;
+    assert.match(await rig.talk(head), /https \/a/);
+    assert.equal((await rig.edge.visit(HOST, AbortSignal.timeout(60_000), "shop-1")).status, 200);
+  });
+
+  it("visitors may choose HTTP/2, which applications do not notice", async () => {
+    use([HOST, makeCertificate({ names: [HOST], issuer: authority })]);
+    rig.fra.clear();
+    const serving = await rig.serve((request, response) => {
+      let body = "";
+      request.setEncoding("utf8").on("data", (text: string) => (body += text));
+      request.once("end", () => {
+        response.writeHead(201, { "Set-Cookie": ["a=1", "b=2"], Connection: "keep-alive" });
+        response.end(`${request.httpVersion} ${request.headers.host} ${request.headers.cookie} ${body}`);
+      });
+    });
+    rig.fra.serve("shop-1", serving);
+    const session = connect(`https://${HOST}:${rig.edge.tlsPort}`, { host: "127.0.0.1", ca: authority.cert });
+    const ask = async (method: string, body: string): Promise<readonly unknown[]> => {
+      const stream = session.request(
+        { ":method": method, ":path": "/", cookie: ["c=3", "d=4"] },
+        { endStream: body === "" },
+      );
+      const answered = once(stream, "response");
+      if (body !== "") stream.end(body);
+      const [headers] = (await answered) as [IncomingHttpHeaders & IncomingHttpStatusHeader];
+      const answer = Buffer.concat(await stream.toArray()).toString();
+      return [headers[":status"], headers["set-cookie"], answer];
+    };
+    const host = `${HOST}:${rig.edge.tlsPort}`;
+    const expected = (body: string) => [201, ["a=1", "b=2"], `1.1 ${host} c=3; d=4 ${body}`];
+    assert.deepEqual(await Promise.all([ask("GET", ""), ask("POST", "boat")]), [
+      expected(""),
+      expected("boat"),
+    ]);
+    // Closing the edge asks for the end of the session, and does not wait for its visitor.
+    const closed = once(session, "close");
+    await rig.edge.close();
+    await closed;
+  });
 });

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { after, before, beforeEach, it } from "node:test";
+import { after, before, beforeEach, describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
@@ -39,9 +39,6 @@ before(async () => {
     onWarning: () => {},
   });
 });
-beforeEach(() => {
-  asked = 0;
-});
 after(async () => {
   await server.close();
   endpoint.closeAllConnections();
@@ -52,34 +49,40 @@ const admin = (method: string, path: string, json: unknown): Promise<Answer> =>
   send(server.adminUrl + path, { method, json });
 const uri = (): string => `http://127.0.0.1:${(endpoint.address() as AddressInfo).port}`;
 
-it("an endpoint that fails twice is registered, in either form", async () => {
-  refusals = [503, 502];
-  const registered = await admin("POST", "/deployments", { uri: uri() });
-  assert.deepEqual([registered.status, asked], [201, 3], registered.text);
-  refusals = [500, 429];
-  const again = await admin("POST", "/deployments", { url: uri() });
-  assert.deepEqual([again.status, asked], [200, 6], again.text);
-});
+describe("an endpoint that is not ready", () => {
+  beforeEach(() => {
+    asked = 0;
+  });
 
-it("an endpoint that fails twice is asked anew for a change of its deployment", async () => {
-  const { id } = (await admin("POST", "/deployments", { uri: uri() })).json;
-  asked = 0;
-  refusals = [504, 408];
-  const changed = await admin("PATCH", `/deployments/${id}`, { overwrite: true });
-  assert.deepEqual([changed.status, asked], [200, 3], changed.text);
-});
+  it("an endpoint that fails twice is registered, in either form", async () => {
+    refusals = [503, 502];
+    const registered = await admin("POST", "/deployments", { uri: uri() });
+    assert.deepEqual([registered.status, asked], [201, 3], registered.text);
+    refusals = [500, 429];
+    const again = await admin("POST", "/deployments", { url: uri() });
+    assert.deepEqual([again.status, asked], [200, 6], again.text);
+  });
 
-it("an endpoint that has nothing there is asked once, for a registration and for a change", async () => {
-  const { id } = (await admin("POST", "/deployments", { uri: uri() })).json;
-  asked = 0;
-  for (const [method, path, body] of [
-    ["POST", "/deployments", { uri: `${uri()}/elsewhere` }],
-    ["PATCH", `/deployments/${id}`, { overwrite: true }],
-  ] as const) {
-    refusals = [404];
-    const refused = await admin(method, path, body);
-    assert.deepEqual([refused.status, refused.json.restate_code], [500, "META0013"]);
-    assert.match(refused.json.message, /answered 404; is this .*endpoint\? Check/);
-  }
-  assert.equal(asked, 2);
+  it("an endpoint that fails twice is asked anew for a change of its deployment", async () => {
+    const { id } = (await admin("POST", "/deployments", { uri: uri() })).json;
+    asked = 0;
+    refusals = [504, 408];
+    const changed = await admin("PATCH", `/deployments/${id}`, { overwrite: true });
+    assert.deepEqual([changed.status, asked], [200, 3], changed.text);
+  });
+
+  it("an endpoint that has nothing there is asked once, for a registration and for a change", async () => {
+    const { id } = (await admin("POST", "/deployments", { uri: uri() })).json;
+    asked = 0;
+    for (const [method, path, body] of [
+      ["POST", "/deployments", { uri: `${uri()}/elsewhere` }],
+      ["PATCH", `/deployments/${id}`, { overwrite: true }],
+    ] as const) {
+      refusals = [404];
+      const refused = await admin(method, path, body);
+      assert.deepEqual([refused.status, refused.json.restate_code], [500, "META0013"]);
+      assert.match(refused.json.message, /answered 404; is this .*endpoint\? Check/);
+    }
+    assert.equal(asked, 2);
+  });
 });
