@@ -81,7 +81,6 @@ export class Foreground {
     let onDeployment = (deployment: BegunDeployment): void => void early.push(deployment);
     const platform = await Platform.open(config, {
       onDeployment: (deployment) => onDeployment(deployment),
-      onStep: () => undefined,
       onBuildOutput: (_deployment, line) => view.printOutput(line),
       onWarning,
     });

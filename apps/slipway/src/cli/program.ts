@@ -93,6 +93,6 @@ function addSharedOptions(program: Command): void {
   }
 }
 
-export function everyCommand(command: Command): readonly Command[] {
+function everyCommand(command: Command): readonly Command[] {
   return command.commands.flatMap((each) => [each, ...everyCommand(each)]);
 }

@@ -96,7 +96,7 @@ function leftAlone(context: CommandContext, id: string, signal: AbortSignal): Ex
   return ExitCode.interrupted;
 }
 
-export function exitCodeOf({ status }: Pick<DeploymentDetail, "status">): ExitCode {
+function exitCodeOf({ status }: Pick<DeploymentDetail, "status">): ExitCode {
   if (status === "failed") return ExitCode.failed;
   return status === "cancelled" || status === "superseded" ? ExitCode.overtaken : ExitCode.ok;
 }

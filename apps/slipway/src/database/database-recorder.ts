@@ -1,5 +1,4 @@
 import type { Clock } from "../model/interfaces/clock.ts";
-import type { StepNews } from "../model/interfaces/step-news.ts";
 import type { StepExecution, StepRecorder } from "../model/interfaces/step-recorder.ts";
 import type { Change, Database } from "./database.ts";
 import { appendEvent } from "./event-log.ts";
@@ -7,7 +6,6 @@ import { appendEvent } from "./event-log.ts";
 export interface DatabaseRecorderOptions {
   readonly database: Database;
   readonly clock: Clock;
-  readonly onNews: (news: StepNews) => void;
 }
 
 /**
@@ -27,10 +25,8 @@ export class DatabaseRecorder implements StepRecorder {
     describe: (result: Result) => string = () => "",
   ): Promise<Result> {
     const finished = await this.#finished(step);
-    if (finished !== undefined) {
-      this.#tell(step, "recalled", finished.note ?? undefined);
+    if (finished !== undefined)
       return (finished.result === null ? undefined : JSON.parse(finished.result)) as Result;
-    }
     const attempt = await this.#begin(step);
     try {
       const result = await work();
@@ -45,17 +41,17 @@ export class DatabaseRecorder implements StepRecorder {
   #finished({ deployment, key }: StepExecution) {
     return this.#options.database.read
       .selectFrom("step")
-      .select(["result", "note"])
+      .select("result")
       .where("deploymentId", "=", deployment)
       .where("stepKey", "=", key)
       .where("status", "=", "done")
       .executeTakeFirst();
   }
 
-  async #begin(step: StepExecution): Promise<number> {
+  #begin(step: StepExecution): Promise<number> {
     const { database, clock } = this.#options;
     const { deployment, name, key } = step;
-    const attempt = await database.change(async (change) => {
+    return database.change(async (change) => {
       const earlier = await change
         .selectFrom("step")
         .select(({ fn }) => fn.max("attempt").as("latest"))
@@ -80,8 +76,6 @@ export class DatabaseRecorder implements StepRecorder {
       await this.#appendEvent(change, step, "begun");
       return next;
     });
-    this.#tell(step, "begin");
-    return attempt;
   }
 
   async #end(
@@ -102,7 +96,6 @@ export class DatabaseRecorder implements StepRecorder {
         .execute();
       await this.#appendEvent(change, step, status);
     });
-    this.#tell(step, status, note);
   }
 
   /** For pages that show the deployment. */
@@ -117,10 +110,5 @@ export class DatabaseRecorder implements StepRecorder {
     const at = this.#options.clock.now();
     const detail = { name, status };
     await appendEvent(change, { at, ...place, deploymentId: deployment, kind: "step", detail });
-  }
-
-  #tell({ deployment, name, key }: StepExecution, event: StepNews["event"], note?: string): void {
-    const { clock, onNews } = this.#options;
-    onNews({ deployment, at: clock.now(), step: name, key, event, ...(note === undefined ? {} : { note }) });
   }
 }

@@ -15,7 +15,6 @@ import { Repositories } from "../machine/repositories.ts";
 import { DirectoryStore } from "../machine/store/directory-store.ts";
 import { FolderObjects } from "../machine/store/folder-objects.ts";
 import { systemClock } from "../machine/system-clock.ts";
-import type { StepNews } from "../model/interfaces/step-news.ts";
 import type { BegunDeployment } from "../operations/deployments.ts";
 import { DesiredState } from "../workflows/desired-state.ts";
 import type { Machine } from "../workflows/machine.ts";
@@ -25,7 +24,6 @@ import type { Config } from "./config.ts";
 export interface PlatformEvents {
   /** Somebody has begun a deployment, in whatever way. */
   readonly onDeployment: (deployment: BegunDeployment) => void;
-  readonly onStep: (news: StepNews) => void;
   readonly onBuildOutput: (deployment: string, line: string) => void;
   readonly onWarning: (message: string) => void;
 }
@@ -55,7 +53,7 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
   const database = await Database.open(sqliteDialect(join(owner, "slipway.db")));
   const secrets = FileSecrets.open(join(owner, "secrets.key"));
   const store = await DirectoryStore.open(join(owner, "store"));
-  const recorder = new DatabaseRecorder({ database, clock, onNews: events.onStep });
+  const recorder = new DatabaseRecorder({ database, clock });
   const { regions, folders } = openRegions({
     names: config.regions,
     clock,

@@ -157,7 +157,3 @@ export function sourceText(source: DeploymentView["source"]): string {
       return source.deployment;
   }
 }
-
-export function quote(path: string): string {
-  return /^[\w./-]+$/.test(path) ? path : JSON.stringify(path);
-}

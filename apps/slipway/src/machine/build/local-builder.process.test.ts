@@ -7,7 +7,7 @@ import { TerminalError } from "@holdfast/sdk";
 import { until, TemporaryDirectory } from "@holdfast/testkit";
 
 import type { BuildRequest } from "../../model/interfaces/builder.ts";
-import { findLeftovers, killLeftovers } from "../process/leftovers.ts";
+import { findAllWithin, killLeftovers } from "../process/leftovers.ts";
 import { DirectoryStore } from "../store/directory-store.ts";
 import type { BuildLimits } from "./build-limits.ts";
 import { FolderCaches } from "./folder-caches.ts";
@@ -122,7 +122,7 @@ describe("the builder", () => {
     const scripts = { build: "node leave.cjs && echo built", start: "x" };
     await build({ "package.json": JSON.stringify({ scripts }), "leave.cjs": leave });
     assert.ok(output.includes("built"));
-    assert.deepEqual(findLeftovers(root), []);
+    assert.deepEqual(findAllWithin(root), []);
   });
 
   it("ends the build and all it has started when it is no longer wanted", async () => {
@@ -132,7 +132,7 @@ describe("the builder", () => {
     await until(() => output.includes("rowing"));
     abort.abort(new Error("no longer wanted"));
     await assert.rejects(outcome, /no longer wanted/);
-    assert.deepEqual(findLeftovers(root), []);
+    assert.deepEqual(findAllWithin(root), []);
   });
 
   it("uses what was built before from the same source with the same variables", async () => {
@@ -181,7 +181,7 @@ describe("the builder", () => {
         build(command(line)),
         (error) => error instanceof TerminalError && error.code === code,
       );
-      assert.deepEqual(findLeftovers(root), []);
+      assert.deepEqual(findAllWithin(root), []);
       assert.deepEqual(readdirSync(join(root, "work")), []);
     };
     await exceeds({ timeMs: 500 }, "sleep 1000", "build_timeout");

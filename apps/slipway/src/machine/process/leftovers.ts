@@ -16,11 +16,6 @@ export const OWNER_VARIABLE = "SLIPWAY_OWNER";
 const ROUNDS_MAX = 200;
 const PAUSE_MS = 5;
 
-/** Process ids of what belongs to exactly this folder, without this process. */
-export function findLeftovers(owner: string): readonly number[] {
-  return findByVariable((variable) => variable === `${OWNER_VARIABLE}=${owner}`);
-}
-
 /** Process ids of what belongs to the folder or to any folder in it, without this process. */
 export function findAllWithin(directory: string): readonly number[] {
   const mark = `${OWNER_VARIABLE}=${directory}`;

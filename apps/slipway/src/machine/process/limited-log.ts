@@ -2,7 +2,7 @@ import { closeSync, fstatSync, mkdirSync, openSync, renameSync, writeSync } from
 import { dirname } from "node:path";
 
 /** Size at which a log file is put aside. Together with the file that was put aside before, a log has at most twice as much. */
-export const LOG_BYTES_MAX = 10 * 1024 * 1024;
+const LOG_BYTES_MAX = 10 * 1024 * 1024;
 
 /** Begins the lines in a log that are not the program's. */
 export const OWN_LINE = "[slipway] ";

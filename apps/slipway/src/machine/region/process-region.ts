@@ -243,7 +243,7 @@ export class ProcessRegion implements Region {
 }
 
 /** Each instance has a log of its own: `fra.log`, `fra-1.log`, … */
-export function logOfInstance(first: string, index: number): string {
+function logOfInstance(first: string, index: number): string {
   if (index === 0) return first;
   const ending = extname(first);
   return `${first.slice(0, first.length - ending.length)}-${index}${ending}`;

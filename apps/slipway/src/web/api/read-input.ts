@@ -4,7 +4,7 @@ import { ApiError } from "./problem.ts";
 import type { Route } from "./route.ts";
 
 /** Of a JSON body. Variables are the longest that people send. */
-export const BODY_BYTES_MAX = 1024 * 1024;
+const BODY_BYTES_MAX = 1024 * 1024;
 
 /** Reads and checks query and body of a request. */
 export async function readInput(
