@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { properties } from "../model/schema.ts";
+import { properties } from "../model/properties.ts";
 import { findInstances } from "../testing/find-instances.ts";
 import { controlOf, fetchPage, startLive, TestData, untilNothingRuns } from "../testing/slipway-process.ts";
 import { sendCommand } from "../web/api/testing/old-client.ts";

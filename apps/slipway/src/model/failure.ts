@@ -1,4 +1,4 @@
-import { properties } from "./schema.ts";
+import { properties } from "./properties.ts";
 
 export interface Failure {
   readonly message: string;

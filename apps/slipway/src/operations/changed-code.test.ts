@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { workflow } from "@holdfast/sdk";
+import { z } from "zod";
 
-import { schema } from "../model/schema.ts";
 import { World } from "../testing/world.ts";
 import { servablesOf } from "../workflows/services.ts";
 import { beginAgainAfterUpdate } from "./changed-code.ts";
@@ -12,8 +12,7 @@ it("a deployment under way begins again when Slipway's code has changed, and is 
   await using world = await World.open();
   const { services } = world.core;
   // What this Slipway did before: another step came first.
-  const anything = schema("a tree", (value): value is object => typeof value === "object");
-  const before = workflow("deployment", { promises: { uploaded: anything } }, async (ctx) => {
+  const before = workflow("deployment", { promises: { uploaded: z.unknown() } }, async (ctx) => {
     await ctx.run("greet", () => "hello");
     await ctx.promise("uploaded").get();
     await ctx.sleep("2s");

@@ -7,7 +7,7 @@ import { chmodSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 
-import { properties } from "../model/schema.ts";
+import { properties } from "../model/properties.ts";
 
 const LOCK_FILE = "lock.db";
 const RUN_FILE = "run.json";

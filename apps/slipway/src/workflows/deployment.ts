@@ -1,13 +1,14 @@
 import { TerminalError, workflow, type RetryOptions, type WorkflowContext } from "@holdfast/sdk";
+import { z } from "zod";
 
 import type { ActivationRequest } from "../database/activate.ts";
 import { transition } from "../database/transition.ts";
+import type { DeploymentSource } from "../model/deployment-source.ts";
 import type { DeploymentStatus } from "../model/deployment-status.ts";
 import type { Built } from "../model/interfaces/builder.ts";
 import { shownFiles, type Tree } from "../model/interfaces/tree-store.ts";
 import { parsePlan, planOf } from "../model/plan.ts";
 import { PRODUCTION } from "../model/production.ts";
-import { properties, schema } from "../model/schema.ts";
 import { bringUp } from "./bring-up.ts";
 import { readVariables } from "./desired-state.ts";
 import { failureOf, giveUp } from "./give-up.ts";
@@ -37,15 +38,8 @@ const SHOWN_DIGEST = "sha256:".length + 12;
 
 type Ctx = WorkflowContext<{ readonly uploaded: typeof uploadedTree }>;
 
-const deployRequest = schema<DeployRequest>(
-  "a request for a deployment",
-  (value): value is DeployRequest => typeof properties(value)["deployment"] === "string",
-);
-
-const uploadedTree = schema<Tree>("the description of a stored source", (value): value is Tree => {
-  const { digest, files, bytes } = properties(value);
-  return typeof digest === "string" && typeof files === "number" && typeof bytes === "number";
-});
+const deployRequest = z.object({ deployment: z.string() });
+const uploadedTree = z.object({ digest: z.string(), files: z.number(), bytes: z.number() });
 
 /**
  * Brings a deployment on its way, from its source to its visitors. Every step is recorded, so after any interruption it goes on behind
@@ -139,7 +133,7 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
         .select(["deployment.trigger", "environment.id as environment", "environment.name"])
         .where("deployment.id", "=", deployment)
         .executeTakeFirstOrThrow();
-      const { folder } = properties(JSON.parse(row.source));
+      const { folder } = JSON.parse(row.source) as DeploymentSource;
       const built = await builder.build(
         {
           deployment,
@@ -150,7 +144,7 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
           priority: row.name === PRODUCTION ? "production" : "preview",
           onBegin: () =>
             database.change((change) => advance(change, deployment, "queued", "building", clock.now())),
-          ...(typeof folder === "string" ? { folder } : {}),
+          ...(folder === undefined ? {} : { folder }),
         },
         signal,
       );

@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { properties } from "../../model/schema.ts";
+import { properties } from "../../model/properties.ts";
 
 /** A folder's package.json. What it does not have, or has with another type, is empty. */
 export interface Manifest {

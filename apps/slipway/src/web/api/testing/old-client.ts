@@ -2,7 +2,7 @@
 
 import { request } from "node:http";
 
-import { properties } from "../../../model/schema.ts";
+import { properties } from "../../../model/properties.ts";
 import { PID_HEADER, STATUS_SOMEBODY_ELSE } from "../guard.ts";
 
 export interface ControlAnswer {
