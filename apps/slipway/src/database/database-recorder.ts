@@ -1,3 +1,5 @@
+import { reasonOf } from "@holdfast/protocol";
+
 import type { Clock } from "../model/interfaces/clock.ts";
 import type { StepExecution, StepRecorder } from "../model/interfaces/step-recorder.ts";
 import type { Change, Database } from "./database.ts";
@@ -33,7 +35,7 @@ export class DatabaseRecorder implements StepRecorder {
       await this.#end(step, attempt, "done", describe(result), result);
       return result;
     } catch (error) {
-      await this.#end(step, attempt, "failed", error instanceof Error ? error.message : String(error));
+      await this.#end(step, attempt, "failed", reasonOf(error));
       throw error;
     }
   }

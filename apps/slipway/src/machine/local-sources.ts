@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
+import { reasonOf } from "@holdfast/protocol";
 import { TerminalError } from "@holdfast/sdk";
 
 import type { Database } from "../database/database.ts";
@@ -135,8 +136,7 @@ async function unpackSource(file: string, folder: string): Promise<void> {
   try {
     await unpackFrom(file, folder);
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new TerminalError(`The source cannot be unpacked: ${reason}`, {
+    throw new TerminalError(`The source cannot be unpacked: ${reasonOf(error)}`, {
       code: "source_invalid",
       status: 422,
     });

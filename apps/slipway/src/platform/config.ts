@@ -4,6 +4,8 @@ import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 
+import { reasonOf } from "@holdfast/protocol";
+
 import { FRONT_DEFAULTS } from "../machine/edge/front.ts";
 import type { EdgeConfig } from "../machine/edge/open-edge.ts";
 import { trustProxies } from "../machine/edge/origin.ts";
@@ -218,7 +220,7 @@ function edgeConfig(given: (name: EdgeSetting) => string | undefined, from: stri
   try {
     trustProxies(trustedProxies);
   } catch (error) {
-    throw new UsageError(`--trust-proxies: ${error instanceof Error ? error.message : String(error)}.`);
+    throw new UsageError(`--trust-proxies: ${reasonOf(error)}.`);
   }
   return {
     host,

@@ -1,3 +1,5 @@
+import { reasonOf } from "@holdfast/protocol";
+
 import type { Database } from "../database/database.ts";
 import { RUNNING } from "../model/deployment-status.ts";
 import type { Edge, EdgeRoute } from "../model/interfaces/edge.ts";
@@ -99,7 +101,7 @@ export class DesiredState {
         };
         return [{ where, spec }];
       } catch (error) {
-        onWarning(`${row.id} cannot run: ${error instanceof Error ? error.message : String(error)}`);
+        onWarning(`${row.id} cannot run: ${reasonOf(error)}`);
         return [];
       }
     });

@@ -1,3 +1,4 @@
+import { reasonOf } from "@holdfast/protocol";
 import type { Command } from "commander";
 
 import { UsageError } from "../../platform/config.ts";
@@ -35,7 +36,7 @@ export function addDemo(program: Command, run: Runner): void {
           try {
             await play(demo, print);
           } catch (error) {
-            print(`  ✗ ${error instanceof Error ? error.message : String(error)}`);
+            print(`  ✗ ${reasonOf(error)}`);
             code = ExitCode.failed;
           }
         }

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 
-import { shownLine } from "@holdfast/protocol";
+import { reasonOf, shownLine } from "@holdfast/protocol";
 import type { Command } from "commander";
 
 import type { CertificateState } from "../../model/interfaces/certificates.ts";
@@ -165,7 +165,7 @@ function readFile({ caller }: CommandContext, path: string): string {
   try {
     return readFileSync(resolve(caller.folder, path), "utf8");
   } catch (error) {
-    throw new UsageError(`${path} cannot be read: ${error instanceof Error ? error.message : String(error)}`);
+    throw new UsageError(`${path} cannot be read: ${reasonOf(error)}`);
   }
 }
 

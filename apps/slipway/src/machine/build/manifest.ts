@@ -1,6 +1,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
+import { reasonOf } from "@holdfast/protocol";
 import { TerminalError } from "@holdfast/sdk";
 
 import { properties } from "../../model/properties.ts";
@@ -54,8 +55,7 @@ function parseManifest(content: string): unknown {
   try {
     return JSON.parse(content);
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    throw detectFailed(`package.json is not valid JSON: ${reason}`);
+    throw detectFailed(`package.json is not valid JSON: ${reasonOf(error)}`);
   }
 }
 

@@ -1,5 +1,6 @@
 import { extname } from "node:path";
 
+import { reasonOf } from "@holdfast/protocol";
 import { TerminalError } from "@holdfast/sdk";
 
 import type {
@@ -141,8 +142,10 @@ export class ProcessRegion implements Region {
       await this.#options.folders.prepare(version);
     } catch (error) {
       if (isDiskFull(error)) throw diskFull(`The disk was full when ${version.deployment} was unpacked.`);
-      const reason = error instanceof Error ? error.message : String(error);
-      throw this.#unhealthy(version.deployment, `it could not be unpacked: ${reason.replace(/\.$/, "")}`);
+      throw this.#unhealthy(
+        version.deployment,
+        `it could not be unpacked: ${reasonOf(error).replace(/\.$/, "")}`,
+      );
     }
   }
 

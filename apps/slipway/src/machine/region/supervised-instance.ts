@@ -1,6 +1,8 @@
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 
+import { reasonOf } from "@holdfast/protocol";
+
 import type { Clock } from "../../model/interfaces/clock.ts";
 import type {
   Address,
@@ -142,7 +144,7 @@ export class SupervisedInstance {
     // What an earlier Slipway has left running has to be ended even if nobody wants the instance any more.
     do {
       const healthyMs = await this.#live(endTurn).catch((error: unknown) => {
-        this.#noteExit(clock.now(), `it could not be started: ${textOf(error)}`);
+        this.#noteExit(clock.now(), `it could not be started: ${reasonOf(error)}`);
         return 0;
       });
       endTurn();
@@ -281,8 +283,4 @@ export function versionOf({ artifact, start, folder, variables, files }: Instanc
   const sorted = Object.entries(variables ?? {}).toSorted(([one], [other]) => (one < other ? -1 : 1));
   const parts = [artifact, start, folder ?? "", files ?? "", sorted];
   return createHash("sha256").update(JSON.stringify(parts)).digest("hex");
-}
-
-function textOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

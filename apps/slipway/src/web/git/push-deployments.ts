@@ -1,3 +1,5 @@
+import { reasonOf } from "@holdfast/protocol";
+
 import type { Repositories } from "../../machine/repositories.ts";
 import { PRODUCTION } from "../../model/production.ts";
 import type { Deployments } from "../../operations/deployments.ts";
@@ -72,7 +74,7 @@ export class PushDeployments implements PushTarget {
       await deployments.bringSource(begun.id);
       return await ended;
     } catch (error) {
-      say(`${error instanceof Error ? error.message : String(error)}\n`);
+      say(`${reasonOf(error)}\n`);
       return "it was not deployed";
     }
   }
