@@ -133,7 +133,7 @@ export class Foreground {
       .filter(({ liveAt }) => liveAt === undefined)
       .map(async (deployment) => {
         const ended = this.#show(deployment, "resuming deployment");
-        await platform.resume(deployment);
+        await platform.deployments.resume(deployment.id);
         return ended;
       });
     try {
@@ -170,7 +170,7 @@ export class Foreground {
     const { platform } = this.#parts;
     const deployment = await platform.deploy({ directory, trigger: "command", actor: "local" });
     const shown = this.#shown.get(deployment.id);
-    await platform.resume(deployment);
+    await platform.deployments.resume(deployment.id);
     return (await shown) === true;
   }
 
@@ -281,7 +281,7 @@ export class Foreground {
 
   async #rollBack(project: string): Promise<void> {
     const { platform, view } = this.#parts;
-    const { host, environmentId } = await platform.place(project);
+    const { host, environmentId } = await platform.views.place(project);
     const { outcome, from, to } = await platform.environments.rollBack(environmentId, { actor: "local" });
     if (outcome === "switch") view.print(`${host} leads to ${to} again, in place of ${from}.`);
   }

@@ -78,6 +78,13 @@ export class Deployments {
     return { ended };
   }
 
+  /** Begins a deployment, or goes on with it after an interruption, and fetches its source. Resolves with a promise for its end. */
+  async resume(id: string): Promise<{ readonly ended: Promise<DeployResult> }> {
+    const begun = await this.begin(id);
+    await this.bringSource(id);
+    return begun;
+  }
+
   /** Its workflow may begin again after an update: then the end is that of the new one. */
   async #end(id: string, invocationId: string): Promise<DeployResult> {
     const { engine, database } = this.#core;

@@ -5,26 +5,14 @@ import { Holdfast } from "@holdfast/server";
 import { findSource } from "../machine/build/source.ts";
 import { killLeftovers } from "../machine/process/leftovers.ts";
 import type { Repositories } from "../machine/repositories.ts";
-import type { Secrets } from "../model/interfaces/secrets.ts";
-import { listDeeds } from "../operations/audit.ts";
 import { beginAgainAfterUpdate } from "../operations/changed-code.ts";
 import type { Core } from "../operations/core.ts";
-import { Deletions } from "../operations/deletions.ts";
-import { Deployments, type BegunDeployment } from "../operations/deployments.ts";
-import { Domains } from "../operations/domains.ts";
-import { Environments } from "../operations/environments.ts";
-import { Events } from "../operations/events.ts";
+import type { BegunDeployment } from "../operations/deployments.ts";
 import { InstanceNews } from "../operations/instance-news.ts";
-import { Logs } from "../operations/logs.ts";
 import { viewMachine, type MachineView } from "../operations/machine.ts";
-import type { Place } from "../operations/places.ts";
-import { Tokens } from "../operations/tokens.ts";
-import { UploadRequests } from "../operations/upload-requests.ts";
-import { Variables } from "../operations/variables.ts";
-import { Views } from "../operations/views.ts";
+import { Operations } from "../operations/operations.ts";
 import { Watch } from "../operations/watch.ts";
 import { whenServed } from "../operations/when-served.ts";
-import type { DeployResult } from "../workflows/deployment.ts";
 import { defineServices, servablesOf } from "../workflows/services.ts";
 import type { Config } from "./config.ts";
 import { openMachine, type LocalMachine, type PlatformEvents } from "./local-machine.ts";
@@ -45,28 +33,8 @@ export interface FolderDeployment {
   readonly actor: string;
 }
 
-type Begun = Pick<BegunDeployment, "id" | "number" | "project" | "source">;
-
-/** A deployment that is under way or has just ended. */
-export interface RunningDeployment {
-  readonly deployment: Begun;
-  /** Rejects with the reason when it fails. */
-  readonly ended: Promise<DeployResult>;
-}
-
 /** A running Slipway: the durable part on Holdfast, and regions, edge and builder on this machine. */
-export class Platform {
-  readonly views: Views;
-  readonly deployments: Deployments;
-  readonly environments: Environments;
-  readonly deletions: Deletions;
-  readonly variables: Variables;
-  readonly domains: Domains;
-  readonly logs: Logs;
-  readonly tokens: Tokens;
-  readonly secrets: Secrets;
-  readonly uploads: UploadRequests;
-  readonly events: Events;
+export class Platform extends Operations {
   /** What was pushed with Git. */
   readonly repositories: Repositories;
   /** Number of processes of an earlier run that had to be ended. */
@@ -85,41 +53,28 @@ export class Platform {
     readonly machine: LocalMachine;
     readonly leftovers: number;
     readonly edgePort: number;
-    readonly watch: Watch;
-    readonly news: InstanceNews;
-    readonly onWarning: PlatformEvents["onWarning"];
-    readonly onDeployment: PlatformEvents["onDeployment"];
+    readonly events: PlatformEvents;
   }) {
     const { core } = parts;
+    const { onDeployment, onWarning } = parts.events;
+    super(core, parts.machine.deploymentsDirectory, onDeployment);
     this.#core = core;
     this.#engine = parts.engine;
     this.#machine = parts.machine;
-    this.#watch = parts.watch;
-    this.#news = parts.news;
+    this.#watch = new Watch(core, onWarning);
+    this.#news = new InstanceNews(core, onWarning);
     this.leftovers = parts.leftovers;
     this.edgePort = parts.edgePort;
-    this.views = new Views(core);
-    this.events = new Events(core);
-    this.deployments = new Deployments(core, parts.onDeployment);
-    this.environments = new Environments(core);
-    this.deletions = new Deletions(core);
-    this.variables = new Variables(core);
-    this.domains = new Domains(core);
-    this.tokens = new Tokens(core);
-    this.secrets = core.secrets;
-    this.uploads = new UploadRequests(core);
-    const names = core.regions.map(({ name }) => name);
-    this.logs = new Logs(parts.machine.deploymentsDirectory, names, core.clock);
     this.repositories = parts.machine.repositories;
     core.certificates?.onChange((hosts) => {
       this.domains
         .certificatesChanged(hosts)
-        .catch((error: unknown) => parts.onWarning(`News of certificates were not noted: ${String(error)}`));
+        .catch((error: unknown) => onWarning(`News of certificates were not noted: ${String(error)}`));
     });
     core.edge.onWanted((_, deployment) => {
       this.environments
         .wakeForVisitor(deployment)
-        .catch((error: unknown) => parts.onWarning(`A visitor cannot be served: ${String(error)}`));
+        .catch((error: unknown) => onWarning(`A visitor cannot be served: ${String(error)}`));
     });
   }
 
@@ -157,10 +112,7 @@ export class Platform {
     // 3. Start what has to run, and serve what is live.
     await machine.desired.apply();
     const edgePort = await machine.edge.listen(config.edgePort);
-    const watch = new Watch(core, events.onWarning);
-    const news = new InstanceNews(core, events.onWarning);
-    const { onDeployment, onWarning } = events;
-    return new Platform({ core, engine, machine, leftovers, edgePort, watch, news, onWarning, onDeployment });
+    return new Platform({ core, engine, machine, leftovers, edgePort, events });
   }
 
   /** Aborts when `close` begins. */
@@ -182,24 +134,14 @@ export class Platform {
     return join(this.#machine.deploymentsDirectory, deployment);
   }
 
-  /** The production of a project. Without a name, of the only one there is. */
-  place(project?: string): Promise<Place & { readonly host: string }> {
-    return this.views.place(project);
-  }
-
-  /** What people did, newest first. */
-  deeds(page: { readonly before?: number; readonly limit?: number }): ReturnType<typeof listDeeds> {
-    return listDeeds(this.#core, page);
-  }
-
   /** Digest of a folder's present source. */
   digestOf(directory: string): Promise<string> {
     return this.#machine.uploads.digestOf(directory);
   }
 
   /**
-   * Records a deployment of the application in a folder of this machine. It is carried out from here on. `resume` uploads the source,
-   * and waits.
+   * Records a deployment of the application in a folder of this machine. It is carried out from here on. `Deployments.resume`
+   * uploads the source.
    *
    * @throws TerminalError that says why, if there is nothing that can be deployed.
    */
@@ -212,13 +154,6 @@ export class Platform {
   /** Takes a source that is sent from another machine. */
   async acceptUpload(upload: string, pass: string, content: AsyncIterable<Uint8Array>): Promise<void> {
     await this.#machine.objects.accept(upload, pass, content);
-  }
-
-  /** Begins a deployment, or goes on with it after an interruption. */
-  async resume(deployment: Begun): Promise<RunningDeployment> {
-    const { ended } = await this.deployments.begin(deployment.id);
-    await this.deployments.bringSource(deployment.id);
-    return { deployment, ended };
   }
 
   /** Resolves when the live deployment of an environment is healthy, and answers its visitors. */

@@ -46,7 +46,7 @@ async function detailOf({ views }: Product, id: string): Promise<DeploymentDetai
 
 /** Answers as soon as it is recorded. Its failure is in its status. */
 async function answerBegun(product: Product, deployment: BegunDeployment): Promise<DeploymentDetail> {
-  if (!deployment.isOld) product.resume(deployment).catch(() => undefined);
+  if (!deployment.isOld) product.deployments.resume(deployment.id).catch(() => undefined);
   return detailOf(product, deployment.id);
 }
 

@@ -62,7 +62,7 @@ async function statusOf(product: Product): Promise<object> {
 async function deploy(product: Product, directory: string | undefined, actor: string): Promise<object> {
   if (directory === undefined) throw new ApiError(400, "invalid", 'Which one? {"directory": "/path/to/app"}');
   const deployment = await product.deploy({ directory, trigger: "command", actor });
-  const { ended } = await product.resume(deployment);
+  const { ended } = await product.deployments.resume(deployment.id);
   const result = await ended;
   const { project: app, number } = deployment;
   return { ...result, app, number, url: product.urlOf(result.host) };

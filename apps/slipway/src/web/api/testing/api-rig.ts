@@ -3,14 +3,9 @@ import { join } from "node:path";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { systemClock } from "../../../machine/system-clock.ts";
-import { listDeeds } from "../../../operations/audit.ts";
-import { Domains } from "../../../operations/domains.ts";
 import { Logs } from "../../../operations/logs.ts";
 import { viewMachine } from "../../../operations/machine.ts";
-import { Tokens } from "../../../operations/tokens.ts";
-import { UploadRequests } from "../../../operations/upload-requests.ts";
-import { Variables } from "../../../operations/variables.ts";
-import type { RunningDeployment } from "../../../platform/platform.ts";
+import { Operations } from "../../../operations/operations.ts";
 import { World } from "../../../testing/world.ts";
 import { ApiServer, type ApiOptions } from "../api-server.ts";
 import { SlipwayClient } from "../client.ts";
@@ -54,41 +49,23 @@ export class ApiRig implements AsyncDisposable {
   }
 }
 
-export function productOf(
-  world: World,
-  logs: string = join(new TemporaryDirectory().path, "deployments"),
-): Product {
-  const { views, events, deployments, environments, deletions } = world;
-  return {
-    views,
-    events,
-    deployments,
-    environments,
-    deletions,
-    variables: new Variables(world.core),
-    tokens: new Tokens(world.core),
-    uploads: new UploadRequests(world.core),
+export function productOf(world: World, logs: string): Product {
+  const operations = new Operations(world.core, logs);
+  const urlOf = (host: string): string => `http://${host}`;
+  const own: Omit<Product, keyof Operations> = {
+    urlOf,
     acceptUpload: async (_upload, _pass, content) => {
       for await (const _ of content); // The test says when a source has arrived.
     },
-    secrets: world.core.secrets,
-    domains: new Domains(world.core),
-    logs: new Logs(logs, ["fra", "iad"], systemClock),
-    deeds: (page) => listDeeds(world.core, page),
-    urlOf: (host) => `http://${host}`,
-    machine: () =>
-      viewMachine(world.core, { dataDirectory: import.meta.dirname, urlOf: (host) => `http://${host}` }),
+    machine: () => viewMachine(world.core, { dataDirectory: import.meta.dirname, urlOf }),
     deploy: ({ directory, ...wanted }) =>
-      deployments.create({
+      operations.deployments.create({
         ...wanted,
         name: "shop",
         origin: directory,
         source: { kind: "directory", directory },
       }),
-    resume: async (deployment): Promise<RunningDeployment> => {
-      const { ended } = await deployments.begin(deployment.id);
-      await deployments.bringSource(deployment.id);
-      return { deployment, ended };
-    },
   };
+  // Logs are followed in real time.
+  return Object.assign(operations, own, { logs: new Logs(logs, ["fra", "iad"], systemClock) });
 }

@@ -1,0 +1,47 @@
+import type { Secrets } from "../model/interfaces/secrets.ts";
+import { listDeeds, type DeedView } from "./audit.ts";
+import type { Core } from "./core.ts";
+import { Deletions } from "./deletions.ts";
+import { Deployments, type BegunDeployment } from "./deployments.ts";
+import { Domains } from "./domains.ts";
+import { Environments } from "./environments.ts";
+import { Events } from "./events.ts";
+import { Logs } from "./logs.ts";
+import { Tokens } from "./tokens.ts";
+import { UploadRequests } from "./upload-requests.ts";
+import { Variables } from "./variables.ts";
+import { Views } from "./views.ts";
+
+/** Everything that people can do and see. Commands, API and pages use nothing else. */
+export class Operations {
+  readonly views: Views;
+  readonly events: Events;
+  readonly deployments: Deployments;
+  readonly environments: Environments;
+  readonly deletions: Deletions;
+  readonly variables: Variables;
+  readonly domains: Domains;
+  readonly logs: Logs;
+  readonly tokens: Tokens;
+  readonly secrets: Secrets;
+  readonly uploads: UploadRequests;
+  /** What people did, newest first. */
+  readonly deeds: (page: Parameters<typeof listDeeds>[1]) => Promise<readonly DeedView[]>;
+
+  /** `logs` has a folder for each deployment. */
+  constructor(core: Core, logs: string, onDeployment?: (deployment: BegunDeployment) => void) {
+    this.views = new Views(core);
+    this.events = new Events(core);
+    this.deployments = new Deployments(core, onDeployment);
+    this.environments = new Environments(core);
+    this.deletions = new Deletions(core);
+    this.variables = new Variables(core);
+    this.domains = new Domains(core);
+    const regions = core.regions.map(({ name }) => name);
+    this.logs = new Logs(logs, regions, core.clock);
+    this.tokens = new Tokens(core);
+    this.secrets = core.secrets;
+    this.uploads = new UploadRequests(core);
+    this.deeds = (page) => listDeeds(core, page);
+  }
+}
