@@ -7,10 +7,15 @@ import { promisify } from "node:util";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { properties } from "../model/properties.ts";
 import { findInstances } from "../testing/find-instances.ts";
-import { controlOf, fetchPage, startLive, TestData, untilNothingRuns } from "../testing/slipway-process.ts";
-import { sendCommand } from "../web/api/testing/old-client.ts";
+import {
+  askOldRoute,
+  controlOf,
+  fetchPage,
+  startLive,
+  TestData,
+  untilNothingRuns,
+} from "../testing/slipway-process.ts";
 
 const HOST = "sample-app.localhost";
 const SAMPLE = new URL("../../sample-app", import.meta.url).pathname;
@@ -32,16 +37,14 @@ describe("npm start", () => {
     await using data = new TestData();
     const { slipway, port } = await startLive(data);
     const where = async (): Promise<unknown> =>
-      properties(JSON.parse((await fetchPage(port, HOST, "/where")).body))["deployment"];
+      JSON.parse((await fetchPage(port, HOST, "/where")).body).deployment;
     assert.match((await fetchPage(port, HOST)).body, /It floats/);
 
     const first = await where();
-    const again = await sendCommand(controlOf(data), "POST", "/deploy", { directory: SAMPLE });
-    assert.equal(again.ok, true, JSON.stringify(again.body));
-    assert.equal(again.body["previous"], first);
-    assert.equal(await where(), again.body["deployment"]);
-    const back = await sendCommand(controlOf(data), "POST", "/rollback", {});
-    assert.equal(back.ok, true, JSON.stringify(back.body));
+    const again = await askOldRoute(data, "/deploy", { directory: SAMPLE });
+    assert.equal(again.previous, first);
+    assert.equal(await where(), again.deployment);
+    await askOldRoute(data, "/rollback", {});
     assert.equal(await where(), first);
 
     const failed = data.start("deploy", BROKEN);
@@ -99,7 +102,7 @@ it("git push deploys, says how it goes on, and fails with its deployment", async
     await git("commit", "--quiet", "--message", "a version");
   };
   await git("init", "--quiet", "--initial-branch=main");
-  await git("remote", "add", "slipway", `${controlOf(data).url}/git/shop`);
+  await git("remote", "add", "slipway", `${controlOf(data)}/git/shop`);
   const server = 'require("http").createServer((_, answer) => answer.end("open")).listen(process.env.PORT);';
   await commit({ "server.js": server });
   const pushed = await git("push", "slipway", "main");

@@ -5,8 +5,7 @@ import { fileURLToPath } from "node:url";
 
 import { createRandom } from "@holdfast/simulator/random";
 
-import { sendCommand } from "../web/api/testing/old-client.ts";
-import { controlOf, fetchPage, TestData, untilNothingRuns, type StepRow } from "./slipway-process.ts";
+import { askOldRoute, fetchPage, TestData, untilNothingRuns, type StepRow } from "./slipway-process.ts";
 
 const HOST = "sample-app.localhost";
 const SAMPLE = fileURLToPath(new URL("../../sample-app", import.meta.url));
@@ -130,9 +129,8 @@ async function assertLive(
   const steps = data.steps(deployment ?? "");
   t.diagnostic(`${kills} kills, ${steps.length} executions of steps`);
   assertEveryStepOnce(steps, kills);
-  const { body } = await sendCommand(controlOf(data), "GET", "/status");
-  const [app] = body["apps"] as readonly { readonly history: readonly { readonly to: string }[] }[];
-  const switches = app?.history.map(({ to }) => to);
+  const { apps } = await askOldRoute(data, "/status");
+  const switches = apps[0].history.map(({ to }) => to);
   assert.deepEqual(switches, [...earlier, deployment], "the host name was switched once for each deployment");
 
   assert.equal(await slipway.terminate(), 0);

@@ -1,5 +1,6 @@
 /** Slipway as its users run it: a process of its own, on a data directory and ports of its own. */
 
+import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { request } from "node:http";
 import { join } from "node:path";
@@ -10,7 +11,6 @@ import { until, TemporaryDirectory, Child } from "@holdfast/testkit";
 
 import { findAllWithin } from "../machine/process/leftovers.ts";
 import { readRunFacts } from "../platform/data-lock.ts";
-import type { Control } from "../web/api/testing/old-client.ts";
 import { endAll } from "./end-all.ts";
 
 const MAIN = fileURLToPath(new URL("../main.ts", import.meta.url));
@@ -145,10 +145,20 @@ export async function untilNothingRuns(data: TestData): Promise<void> {
   );
 }
 
-export function controlOf(data: TestData): Control {
-  const { control: url, pid = 0 } = readRunFacts(data.directory) ?? {};
+/** Address of the API. */
+export function controlOf(data: TestData): string {
+  const url = readRunFacts(data.directory)?.control;
   if (url === undefined) throw new Error("Slipway takes no commands yet.");
-  return { url, pid };
+  return url;
+}
+
+/** Asks a route of the first version, with POST if there is a body. Fails unless the answer is 200. */
+export async function askOldRoute(data: TestData, path: string, body?: object) {
+  const sent = body === undefined ? {} : { method: "POST", body: JSON.stringify(body) };
+  const response = await fetch(`${controlOf(data)}${path}`, sent);
+  const text = await response.text();
+  assert.equal(response.status, 200, text);
+  return JSON.parse(text);
 }
 
 export interface Page {

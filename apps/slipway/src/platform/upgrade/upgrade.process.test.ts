@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { controlOf, fetchPage, TestData } from "../../testing/slipway-process.ts";
+import { askOldRoute, fetchPage, TestData } from "../../testing/slipway-process.ts";
 import { unpackGolden } from "./testing/golden.ts";
 
 test("what an earlier Slipway served is served again, and what it had begun is finished", async () => {
@@ -28,8 +28,6 @@ test("what an earlier Slipway served is served again, and what it had begun is f
   // The application had written it into the folder that it runs in.
   assert.match((await fetchPage(port, "shop.localhost")).body, /written%20by%20a%20visitor/);
 
-  const body = JSON.stringify({ app: "shop" });
-  const back = await fetch(`${controlOf(data).url}/rollback`, { method: "POST", body });
-  assert.equal(back.status, 200, await back.text());
+  await askOldRoute(data, "/rollback", { app: "shop" });
   assert.equal(await versionOf("shop"), "shop one");
 });

@@ -1,8 +1,8 @@
 import { ApiError } from "./problem.ts";
 
 /** Header with the process that a request is for. Optional, for requests that are typed by hand. */
-export const PID_HEADER = "x-slipway-pid";
-export const STATUS_SOMEBODY_ELSE = 421;
+const PID_HEADER = "x-slipway-pid";
+const STATUS_SOMEBODY_ELSE = 421;
 
 /**
  * Refuses requests of foreign web pages. A page in the user's browser can reach this machine, too, but cannot hide where it is from.
