@@ -1,7 +1,11 @@
 // Slipway, a deployment platform. `npm start -- --help` says what it takes.
 
-import { callerOf } from "./cli/caller.ts";
-import { runCommandLine } from "./cli/program.ts";
+import { enableCompileCache } from "node:module";
+
+// `npm start` has done this already. The line is for programs that start this file directly, and comes before what it speeds up.
+enableCompileCache();
+const { callerOf } = await import("./cli/caller.ts");
+const { runCommandLine } = await import("./cli/program.ts");
 
 /** Time for writing the last output, ms. */
 const EXIT_MS = 500;

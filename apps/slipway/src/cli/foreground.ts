@@ -1,4 +1,5 @@
 import { randomBytes } from "node:crypto";
+import { flushCompileCache } from "node:module";
 
 import { UNDER_WAY } from "../model/deployment-status.ts";
 import { PRODUCTION } from "../model/production.ts";
@@ -72,6 +73,7 @@ export class Foreground {
 
   /** Runs until it is done or told to quit. Returns the exit code. Throws `DataLockedError`. */
   static async run(config: Config, command: StartCommand, terminal: Terminal): Promise<number> {
+    flushCompileCache(); // This process may be killed, and would not write it then.
     const facts = { pid: process.pid, startedAt: new Date().toISOString() };
     const lock = lockData(config.dataDirectory, facts);
     const view = new ProgressView({ screen: terminal.screen, style: terminal.style, now: () => Date.now() });

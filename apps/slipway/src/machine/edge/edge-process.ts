@@ -1,8 +1,7 @@
 import { createHash } from "node:crypto";
 import { closeSync, mkdirSync, openSync, readdirSync, readFileSync } from "node:fs";
-import { getCompileCacheDir } from "node:module";
 import type { Socket } from "node:net";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
@@ -177,7 +176,7 @@ export class EdgeProcess implements Front {
       args: [this.#version],
       file: this.#file,
       directory,
-      environment: { [OWNER_VARIABLE]: directory, ...compileCache() },
+      environment: { [OWNER_VARIABLE]: directory },
       stdio: ["ignore", log, log],
       ...(launch === undefined ? {} : { launch }),
     }).finally(() => closeSync(log));
@@ -218,12 +217,6 @@ export class EdgeProcess implements Front {
   #send(order: Order): void {
     if (this.#connection !== undefined) sendMessage(this.#connection, order);
   }
-}
-
-/** Where this process keeps compiled code, if it does. With that, another one starts in less than half the time. */
-function compileCache(): Readonly<Record<string, string>> {
-  const folder = getCompileCacheDir(); // That of this version of Node, in the folder to name.
-  return folder === undefined ? {} : { NODE_COMPILE_CACHE: dirname(folder) };
 }
 
 /** Changes with the source code of the edge, and with Node. */

@@ -8,7 +8,6 @@
 // listens, so no connection is refused.
 
 import { spawn } from "node:child_process";
-import { flushCompileCache } from "node:module";
 import { Server, type Socket } from "node:net";
 
 import { Lifeline } from "../process/lifeline.ts";
@@ -55,7 +54,6 @@ const line = await Lifeline.open({ socket, lingerMs: Number(lingerMs), onHolder:
 // Slipway ends it through the socket. A Ctrl-C in its terminal is for Slipway, which may still have something to say.
 for (const signal of ["SIGINT", "SIGHUP"] as const) process.on(signal, () => undefined);
 process.on("SIGTERM", end);
-flushCompileCache(); // It may be killed, and would not write it then.
 
 /** Resolves when this process listens on the ports of the one that started it. */
 function inherit(): Promise<void> {

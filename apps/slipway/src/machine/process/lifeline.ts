@@ -13,6 +13,7 @@
 import { spawn, type StdioOptions } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { mkdtempSync, readFileSync, renameSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
+import { flushCompileCache, getCompileCacheDir } from "node:module";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -57,6 +58,7 @@ export class Lifeline {
 
   /** Resolves when holders can connect. */
   static async open(options: LifelineOptions): Promise<Lifeline> {
+    flushCompileCache(); // This process may be killed, and would not write it then.
     const line = new Lifeline(options);
     await new Promise<void>((resolve, reject) => {
       line.#server.once("error", reject).listen(options.socket, resolve);
@@ -139,7 +141,7 @@ function launch(
 ): void {
   const child = spawn(process.execPath, args, {
     cwd: directory,
-    env: environment,
+    env: { ...compileCache(), ...environment },
     stdio,
     detached: true,
     windowsHide: true,
@@ -147,6 +149,12 @@ function launch(
   child.once("error", (error) => fail(error.message));
   child.once("exit", (code, signal) => fail(`it ended with ${signal ?? `exit code ${code}`}`));
   child.unref();
+}
+
+/** Where this process keeps compiled code, if it does. With that, another one starts in less than half the time. */
+function compileCache(): Readonly<Record<string, string>> {
+  const folder = getCompileCacheDir(); // That of this version of Node, in the folder to name.
+  return folder === undefined ? {} : { NODE_COMPILE_CACHE: dirname(folder) };
 }
 
 /** Holds the program that `startHeld` started with this file, maybe in an earlier process. Undefined when it has ended. */

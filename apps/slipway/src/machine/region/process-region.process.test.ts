@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
+import { enableCompileCache } from "node:module";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, it } from "node:test";
 
@@ -14,6 +15,8 @@ import { systemClock } from "../system-clock.ts";
 import { lastWords } from "./last-words.ts";
 import { openRegions, type RegionsOptions } from "./open-regions.ts";
 import type { ProcessRegion } from "./process-region.ts";
+
+enableCompileCache(); // Keepers inherit it, as they do from Slipway.
 
 const HOST = "shop.localhost";
 /** Long enough for a busy machine; only what waits for a failure waits this long. */
