@@ -92,7 +92,3 @@ function addSharedOptions(program: Command): void {
     program.addOption(new Option(`${name} <${value}>`, `${help} (${variable}${usual})`));
   }
 }
-
-function everyCommand(command: Command): readonly Command[] {
-  return command.commands.flatMap((each) => [each, ...everyCommand(each)]);
-}
