@@ -11,10 +11,12 @@ export const lostRegion: Demo = {
     const first = await stage.awaitThat("Visitors are served by one of two regions.", () => visitors.latest);
     stage.tell(`The instance in ${first.region} is killed with kill -9.`);
     signal(first.pid, "SIGKILL");
-    await stage.awaitThat("They go to the other region.", () => visitors.latest?.region !== first.region);
+    await stage.awaitThat("They go to the other region.", () =>
+      visitors.visits.some(({ answer }) => answer !== undefined && answer.region !== first.region),
+    );
     const healed = await stage.awaitThat(
       "They come back when another instance has taken its place.",
-      () => visitors.latest?.region === first.region && visitors.latest,
+      () => visitors.latest?.region === first.region && visitors.latest.pid !== first.pid && visitors.latest,
     );
     stage.tell("Slipway is killed, and started again.");
     await stage.kill();

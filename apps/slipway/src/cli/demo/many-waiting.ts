@@ -1,10 +1,9 @@
 import type { Demo } from "./demo.ts";
-import type { Stage } from "./stage.ts";
 
 const PROJECTS = 12;
-/** How much longer than a crash and a start the time until the deletion is. */
-const AWAY_SHARE = 3;
-const LATE_MS = 2_000;
+const AFTER = "5s";
+/** Slipway makes up for a deletion that is later than this, so only an earlier one shows that the plan has survived. */
+const LATE_MS = 60_000;
 
 export const manyWaiting: Demo = {
   number: 5,
@@ -13,24 +12,18 @@ export const manyWaiting: Demo = {
   play: async (stage) => {
     const names = Array.from({ length: PROJECTS }, (_, index) => `shop-${index}`);
     await Promise.all(names.map((name) => stage.deploy(name, { version: "one" })));
-    const awayMs = await crash(stage);
-    const after = `${Math.ceil((LATE_MS + AWAY_SHARE * awayMs) / 1_000)}s`;
-    const planned = await Promise.all(names.map((name) => stage.client.deleteProject(name, { after })));
-    stage.tell(`${PROJECTS} projects are to be deleted in ${after}. Slipway is killed, and started again.`);
-    await crash(stage);
-    stage.see("Nothing was deleted too early.", (await stage.client.projects()).length, PROJECTS);
+    const planned = await Promise.all(
+      names.map((name) => stage.client.deleteProject(name, { after: AFTER })),
+    );
+    const times = planned.map(({ dueAt }) => dueAt);
+    stage.tell(`${PROJECTS} projects are to be deleted in ${AFTER}. Slipway is killed, and started again.`);
+    await stage.kill();
+    await stage.start();
+    const { length: left } = await stage.client.projects();
+    stage.see("Nothing was deleted too early.", left >= times.filter((time) => time > Date.now()).length);
     await stage.awaitThat("All are deleted.", async () => (await stage.client.projects()).length === 0);
-    const last = Math.max(...planned.map(({ dueAt }) => dueAt));
-    const lateMs = Date.now() - last;
+    const lateMs = Date.now() - Math.max(...times);
     stage.tell(`The last one was gone ${lateMs} ms after its time.`);
-    stage.see("None was late.", lateMs < LATE_MS + awayMs);
+    stage.see("None was forgotten.", lateMs >= 0 && lateMs < LATE_MS);
   },
 };
-
-/** Returns how long it took, ms. On a busy machine, everything takes longer. */
-async function crash(stage: Stage): Promise<number> {
-  const begun = performance.now();
-  await stage.kill();
-  await stage.start();
-  return performance.now() - begun;
-}

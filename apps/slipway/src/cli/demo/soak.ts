@@ -6,7 +6,7 @@ const DEPLOYMENTS = 10;
 const VISITS_PER_SECOND = 500;
 const MINUTE_MS = 60_000;
 
-/** Ten deployments under load, of which every second one is interrupted by a crash of Slipway. */
+/** Ten deployments under load, of which every second one is interrupted by a crash of Slipway. It takes at least `minutes`. */
 export function soak(minutes: number): Demo {
   const pauseMs = (minutes * MINUTE_MS) / DEPLOYMENTS;
   return {
@@ -25,17 +25,15 @@ export function soak(minutes: number): Demo {
           await stage.kill();
           await stage.start();
         }
-        const { isLive } = await stage.ended(id);
-        stage.see(`Version ${number} is live${number % 2 === 0 ? ", after a crash" : ""}.`, isLive);
+        const { isLive, failure } = await stage.ended(id);
+        stage.see(
+          `Version ${number} is live${number % 2 === 0 ? ", after a crash" : ""}.`,
+          failure?.message ?? isLive,
+        );
+        await stage.awaitThat("Visitors see it.", () => visitors.latest?.version === String(number));
         await next;
       }
       await visitors.leave();
-      const versions = Array.from({ length: DEPLOYMENTS + 1 }, (_, number) => String(number));
-      stage.see(
-        "Visitors have seen every version.",
-        versions.filter((version) => !visitors.versions.includes(version)),
-        [],
-      );
       const times = visitors.visits.map(({ ms }) => ms).toSorted((a, b) => a - b);
       const slowest = times.at(-1) ?? 0;
       stage.tell(

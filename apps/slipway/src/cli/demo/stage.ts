@@ -20,6 +20,8 @@ const MAIN = fileURLToPath(new URL("../../main.ts", import.meta.url));
 const PATIENCE_MS = 300_000;
 const LOOK_MS = 50;
 
+type Look<Value> = () => Promise<Value | false | undefined> | Value | false | undefined;
+
 /**
  * A Slipway for one demonstration: a process of its own, on a data directory and ports of its own. What the demonstration does and sees
  * is told in sentences. The first thing that is not as it should be ends it.
@@ -41,27 +43,17 @@ export class Stage implements AsyncDisposable {
     this.#tell(`  ${sentence}`);
   }
 
-  /** Says what is seen. Fails, with what was there instead, if it is not so. */
+  /** Says what is seen. Fails, with what was there instead and what Slipway has said, if it is not so. */
   see(sentence: string, actual: unknown, expected: unknown = true): void {
-    assert.deepEqual(actual, expected, `It is not so: ${sentence}`);
+    assert.deepEqual(actual, expected, `It is not so: ${sentence}\n${this.#output}`);
     this.#tell(`  ✓ ${sentence}`);
   }
 
   /** Waits until it is so, and says it. */
-  async awaitThat<Value>(
-    sentence: string,
-    look: () => Promise<Value | false | undefined> | Value | false | undefined,
-  ): Promise<Value> {
-    const deadline = Date.now() + PATIENCE_MS;
-    for (;;) {
-      const found = await look();
-      if (found !== false && found !== undefined) {
-        this.#tell(`  ✓ ${sentence}`);
-        return found;
-      }
-      if (Date.now() > deadline) throw new Error(`It did not come to this: ${sentence}\n${this.#output}`);
-      await sleep(LOOK_MS);
-    }
+  async awaitThat<Value>(sentence: string, look: Look<Value>): Promise<Value> {
+    const found = await this.#until(sentence, look);
+    this.#tell(`  ✓ ${sentence}`);
+    return found;
   }
 
   /** Starts Slipway, or starts it again. Returns when it takes commands. */
@@ -72,12 +64,10 @@ export class Stage implements AsyncDisposable {
     this.#slipway = slipway;
     for (const stream of [slipway.stdout, slipway.stderr])
       stream.setEncoding("utf8").on("data", (text: string) => (this.#output += text));
-    const deadline = Date.now() + PATIENCE_MS;
-    while (!/visitors on port \d+/.test(this.#output)) {
-      if (slipway.exitCode !== null || Date.now() > deadline)
-        throw new Error(`Slipway did not start:\n${this.#output}`);
-      await sleep(LOOK_MS);
-    }
+    await this.#until("Slipway has started.", () => {
+      if (slipway.exitCode !== null) throw new Error(`Slipway did not start:\n${this.#output}`);
+      return /visitors on port \d+/.test(this.#output);
+    });
   }
 
   /** `kill -9`, as a crash. What it started goes on. */
@@ -121,7 +111,10 @@ export class Stage implements AsyncDisposable {
       ...(environment === undefined ? {} : { environment }),
     });
     // The source is packed before the folder may change again.
-    await this.#until(async () => (await this.client.deployment(id)).status !== "awaiting_upload");
+    await this.#until(
+      `The source of ${id} has arrived.`,
+      async () => (await this.client.deployment(id)).status !== "awaiting_upload",
+    );
     return id;
   }
 
@@ -131,18 +124,18 @@ export class Stage implements AsyncDisposable {
   }
 
   async ended(id: string): Promise<DeploymentDetail> {
-    return this.#until(async () => {
+    return this.#until(`${id} has ended.`, async () => {
       const detail = await this.client.deployment(id);
       return UNDER_WAY.includes(detail.status) ? undefined : detail;
     });
   }
 
-  async #until<Value>(look: () => Promise<Value | false | undefined>): Promise<Value> {
+  async #until<Value>(sentence: string, look: Look<Value>): Promise<Value> {
     const deadline = Date.now() + PATIENCE_MS;
     for (;;) {
       const found = await look();
       if (found !== false && found !== undefined) return found;
-      if (Date.now() > deadline) throw new Error(`Nothing has come of it. Slipway said:\n${this.#output}`);
+      if (Date.now() > deadline) throw new Error(`It did not come to this: ${sentence}\n${this.#output}`);
       await sleep(LOOK_MS);
     }
   }

@@ -44,12 +44,6 @@ export class Visitors {
     return this.visits.filter(({ status }) => status !== 200);
   }
 
-  /** Versions in the order in which visitors began to see them. */
-  get versions(): readonly string[] {
-    const seen = this.visits.flatMap(({ answer }) => (answer === undefined ? [] : [answer.version]));
-    return seen.filter((version, index) => version !== seen[index - 1]);
-  }
-
   /** The application's latest response. */
   get latest(): Answer | undefined {
     return this.visits.findLast(({ answer }) => answer !== undefined)?.answer;
