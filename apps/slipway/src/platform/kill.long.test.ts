@@ -5,10 +5,9 @@ import { buildsBegun, killDeployments } from "../testing/kill-deployments.ts";
 import { TestData, untilNothingRuns } from "../testing/slipway-process.ts";
 
 describe("a deployment under kill -9", () => {
-  // Short advances: many kills in one deployment. Long ones: kills also in the middle of what takes long.
+  // Short advances, for many kills in one deployment. kill.process.test.ts has long ones, which also hit what takes long.
   for (const { name, ...scenario } of [
     { name: "after every few steps", eventsMax: 2, lateMsMax: 8, isSecond: false },
-    { name: "at any moment", eventsMax: 8, lateMsMax: 300, isSecond: false },
     { name: "in place of another one", eventsMax: 4, lateMsMax: 50, isSecond: true },
   ]) {
     it(`${name} ends live, and no finished step runs twice`, (t) =>
