@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
 import { enableCompileCache } from "node:module";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, it } from "node:test";
+import { describe, it, type TestContext } from "node:test";
 
 import { until, TemporaryDirectory } from "@holdfast/testkit";
 
@@ -30,24 +30,20 @@ const SERVER = `
     response.end(String(process.pid));
   }).listen(process.env.PORT, "127.0.0.1");`;
 
-describe("a region on this machine", () => {
-  let root = "";
-  let store: DirectoryStore;
-  let region: ProcessRegion;
-  const { signal } = new AbortController();
+const { signal } = new AbortController();
 
-  beforeEach(async () => {
-    root = new TemporaryDirectory().path;
-    store = await DirectoryStore.open(join(root, "store"));
-    region = openRegion();
-  });
-  afterEach(async () => {
-    await region.close();
+/** A region on a data directory of its own. */
+async function open(t: TestContext, options: Partial<RegionsOptions> = {}) {
+  const root = new TemporaryDirectory().path;
+  const store = await DirectoryStore.open(join(root, "store"));
+  const opened: ProcessRegion[] = [];
+  t.after(async () => {
+    await opened.at(-1)?.close();
     endAll(root);
   });
 
   /** A Slipway's view of the data directory. Another one takes over what the last has left. */
-  function openRegion(options: Partial<RegionsOptions> = {}): ProcessRegion {
+  function openRegion(): ProcessRegion {
     const { regions } = openRegions({
       names: ["fra"],
       clock: systemClock,
@@ -56,11 +52,11 @@ describe("a region on this machine", () => {
       logPath: (_, deployment) => logOf(deployment),
       environment: process.env,
       healthTimeoutMs: HEALTH_TIMEOUT_MS,
-      graceMs: 2_000,
       ...options,
     });
     const [first] = regions;
     assert.ok(first !== undefined);
+    opened.push(first);
     return first;
   }
 
@@ -83,24 +79,31 @@ describe("a region on this machine", () => {
     return { deployment, host: HOST, artifact: digest, start: "node server.cjs" };
   }
 
-  function get({ host, port }: Address, path: string): Promise<string> {
-    return new Promise((resolve) => {
-      const visit = request({ host, port, path, agent: false }, (response) => {
-        let body = "";
-        response.setEncoding("utf8").on("data", (text: string) => (body += text));
-        response.once("end", () => resolve(body));
-      });
-      visit.once("error", (error) => resolve(error.message));
-      visit.end();
-    });
-  }
+  return { root, region: openRegion(), openRegion, untilNothingRuns, logOf, specOf };
+}
 
-  it("runs what is wanted, and stops what no longer is", async () => {
-    const spec = await specOf("shop-1", SERVER);
+function get({ host, port }: Address, path: string): Promise<string> {
+  return new Promise((resolve) => {
+    const visit = request({ host, port, path, agent: false }, (response) => {
+      let body = "";
+      response.setEncoding("utf8").on("data", (text: string) => (body += text));
+      response.once("end", () => resolve(body));
+    });
+    visit.once("error", (error) => resolve(error.message));
+    visit.end();
+  });
+}
+
+// Most of their time, these wait for processes and for the pauses between restarts.
+describe("a region on this machine", { concurrency: 4 }, () => {
+  it("runs what is wanted, keeps what it prints, and stops what no longer is", async (t) => {
+    const { root, region, untilNothingRuns, specOf } = await open(t);
+    const spec = await specOf("shop-1", `console.log("ahoy"); ${SERVER}`);
     region.apply({ generation: 1, instances: [spec] });
     const address = await region.whenHealthy("shop-1", signal);
     const pid = await get(address, "/");
     assert.match(pid, /^\d+$/);
+    assert.equal(readFileSync(join(root, "shop-1.log"), "utf8"), "ahoy\n");
 
     region.apply({ generation: 1, instances: [] });
     region.apply({ generation: 0, instances: [] });
@@ -117,17 +120,8 @@ describe("a region on this machine", () => {
     );
   });
 
-  it("starts again what exits", async () => {
-    region.apply({ generation: 1, instances: [await specOf("shop-1", SERVER)] });
-    const before = await region.whenHealthy("shop-1", signal);
-    const pid = await get(before, "/");
-    await get(before, "/die");
-    await until(() => (region.list()[0]?.restarts ?? 0) > 0);
-    const after = await region.whenHealthy("shop-1", signal);
-    assert.notEqual(await get(after, "/"), pid);
-  });
-
-  it("gives up on a deployment that exits again and again, with its last words", async () => {
+  it("gives up on a deployment that exits again and again, with its last words", async (t) => {
+    const { region, specOf } = await open(t);
     const spec = await specOf("shop-1", `console.log("no anchor"); process.exit(3);`);
     region.apply({ generation: 1, instances: [spec] });
     await assert.rejects(region.whenHealthy("shop-1", signal), (error) => {
@@ -142,7 +136,8 @@ describe("a region on this machine", () => {
     await assert.rejects(region.whenHealthy("shop-2", signal), /exit code 0\. It has to go on running\.$/);
   });
 
-  it("tells an accident from an instance that ends again and again", async () => {
+  it("tells an accident from an instance that ends again and again", async (t) => {
+    const { region, specOf } = await open(t);
     region.apply({ generation: 1, instances: [await specOf("shop-1", SERVER)] });
     for (let end = 1; end <= 3; end++) {
       assert.equal(region.list()[0]?.trouble, undefined);
@@ -154,7 +149,8 @@ describe("a region on this machine", () => {
     assert.deepEqual(region.list()[0]?.trouble, { kind: "end", reason });
   });
 
-  it("forgets starts that failed as soon as one does not", async () => {
+  it("forgets starts that failed as soon as one does not", async (t) => {
+    const { region, specOf } = await open(t);
     const rest = `
       const { appendFileSync, statSync } = require("node:fs");
       appendFileSync("starts", "x");
@@ -165,8 +161,8 @@ describe("a region on this machine", () => {
     assert.equal(region.list()[0]?.trouble, undefined);
   });
 
-  it("gives up on what does not answer in time, answers 500, or speaks another protocol", async () => {
-    region = openRegion({ healthTimeoutMs: 500 });
+  it("gives up on what does not answer in time, answers 500, or speaks another protocol", async (t) => {
+    const { region, specOf } = await open(t, { healthTimeoutMs: 500 });
     const parrot = `
       require("node:net").createServer((socket) => {
         socket.on("error", () => {}).once("data", () => {
@@ -194,27 +190,31 @@ describe("a region on this machine", () => {
     }
   });
 
-  it("rejects a wait for health when the instance is no longer wanted", async () => {
+  it("rejects a wait for health when the instance is no longer wanted", async (t) => {
+    const { region, specOf } = await open(t);
     region.apply({ generation: 1, instances: [await specOf("shop-1", "setInterval(() => {}, 1000)")] });
     const outcome = assert.rejects(region.whenHealthy("shop-1", signal), /it is no longer wanted/);
     region.apply({ generation: 2, instances: [] });
     await outcome;
   });
 
-  it("does not wait for what it has never been told to run, once it has been told anything", async () => {
+  it("does not wait for what it has never been told to run, once it has been told anything", async (t) => {
+    const { region } = await open(t);
     const asked = assert.rejects(region.whenHealthy("shop-1", signal), /it is no longer wanted/);
     region.apply({ generation: 1, instances: [] });
     await asked;
   });
 
-  it("rejects a wait for health when the region is closed, and keeps no program from ending", async () => {
+  it("rejects a wait for health when the region is closed, and keeps no program from ending", async (t) => {
+    const { region, specOf } = await open(t);
     region.apply({ generation: 1, instances: [await specOf("shop-1", "setInterval(() => {}, 1000)")] });
     const outcome = assert.rejects(region.whenHealthy("shop-1", signal), /fra has been closed/);
     await region.close();
     await outcome;
   });
 
-  it("ends a program that does not listen to requests to end, with all it has started", async () => {
+  it("ends a program that does not listen to requests to end, with all it has started", async (t) => {
+    const { region, untilNothingRuns, specOf } = await open(t, { graceMs: 100 });
     const stubborn = `
       process.on("SIGTERM", () => {});
       require("node:child_process").spawn("sleep", ["1000"], { stdio: "ignore" });
@@ -226,7 +226,8 @@ describe("a region on this machine", () => {
     await untilNothingRuns();
   });
 
-  it("gives a program time to finish", async () => {
+  it("gives a program time to finish", async (t) => {
+    const { root, region, specOf } = await open(t);
     const note = join(root, "note.txt");
     const careful = `
       const finish = () => { require("node:fs").writeFileSync(${JSON.stringify(note)}, "finished"); process.exit(0); };
@@ -239,7 +240,8 @@ describe("a region on this machine", () => {
     assert.equal(readFileSync(note, "utf8"), "finished");
   });
 
-  it("leaves its instances to the next Slipway, which ends those that are no longer wanted", async () => {
+  it("leaves its instances to the next Slipway, which ends those that are no longer wanted", async (t) => {
+    const { region, openRegion, untilNothingRuns, logOf, specOf } = await open(t);
     const specs = [
       await specOf("shop-1", SERVER),
       await specOf("blog-1", SERVER),
@@ -257,30 +259,30 @@ describe("a region on this machine", () => {
     assert.equal(await get(before, "/"), pid, "visitors notice nothing");
     for (const address of others) await get(address, "/die");
 
-    region = openRegion();
-    region.apply({ generation: 1, instances: [shop, { ...blog, variables: { COLOUR: "blue" } }, wiki] });
-    const after = await region.whenHealthy("shop-1", signal);
+    const next = openRegion();
+    next.apply({ generation: 1, instances: [shop, { ...blog, variables: { COLOUR: "blue" } }, wiki] });
+    const after = await next.whenHealthy("shop-1", signal);
     assert.deepEqual([after, await get(after, "/")], [before, pid]);
     await get(after, "/say?ahoy");
     await until(() => lastWords(logOf("shop-1")).includes("ahoy"), "the log to go on");
-    await region.whenHealthy("wiki-1", signal);
-    const exit = region.list().find(({ deployment }) => deployment === "wiki-1")?.lastExit;
+    await next.whenHealthy("wiki-1", signal);
+    const exit = next.list().find(({ deployment }) => deployment === "wiki-1")?.lastExit;
     assert.match(exit?.reason ?? "", /exit code 7/, "it ended while no Slipway was there");
-    region.apply({ generation: 2, instances: [] });
-    await Promise.all(specs.map(({ deployment }) => region.whenStopped(deployment)));
+    next.apply({ generation: 2, instances: [] });
+    await Promise.all(specs.map(({ deployment }) => next.whenStopped(deployment)));
     await untilNothingRuns();
   });
 
-  it("ends an instance by itself when no Slipway comes back", async () => {
-    region = openRegion({ lingerMs: 100 });
+  it("ends an instance by itself when no Slipway comes back", async (t) => {
+    const { region, untilNothingRuns, specOf } = await open(t, { lingerMs: 100 });
     region.apply({ generation: 1, instances: [await specOf("shop-1", SERVER)] });
     await region.whenHealthy("shop-1", signal);
     await region.close({ keep: true });
     await untilNothingRuns();
   });
 
-  it("restarts an instance that hangs, and says so", async () => {
-    region = openRegion({ checkMs: 50 });
+  it("restarts an instance that hangs, and says so", async (t) => {
+    const { region, specOf } = await open(t, { checkMs: 50 });
     const program = SERVER.replace("/die", "/hang").replace("process.exit(7)", "for (;;);");
     region.apply({ generation: 1, instances: [await specOf("shop-1", program)] });
     const address = await region.whenHealthy("shop-1", signal);
@@ -295,7 +297,7 @@ describe("a region on this machine", () => {
       t.skip("ports are found in /proc");
       return;
     }
-    region = openRegion({ otherPortMs: 100 });
+    const { region, specOf } = await open(t, { otherPortMs: 100 });
     const program = SERVER.replace("process.env.PORT", "0");
     region.apply({ generation: 1, instances: [await specOf("shop-1", program)] });
     await assert.rejects(
@@ -304,7 +306,8 @@ describe("a region on this machine", () => {
     );
   });
 
-  it("runs as many instances as are asked for, which see the same files", async () => {
+  it("runs as many instances as are asked for, which see the same files", async (t) => {
+    const { region, specOf } = await open(t);
     const program = SERVER.replace(
       "response.end(",
       'require("node:fs").appendFileSync("visits", "x"); response.end(',
@@ -321,7 +324,8 @@ describe("a region on this machine", () => {
     await region.runOnce({ ...spec, deployment: "shop-2" }, 'test -s visits && test -d "$DATA_DIR"', signal);
   });
 
-  it("runs a release command once, with the variables of its version, and says how it failed", async () => {
+  it("runs a release command once, with the variables of its version, and says how it failed", async (t) => {
+    const { root, region, specOf } = await open(t);
     const spec = { ...(await specOf("shop-1", SERVER)), variables: { SHOP: "Bakery" } };
     region.apply({ generation: 1, instances: [] });
     await region.runOnce(spec, 'echo "migrated $SHOP"', signal);
@@ -332,11 +336,5 @@ describe("a region on this machine", () => {
       assert.match(JSON.stringify(error.data), /no table/);
       return true;
     });
-  });
-
-  it("keeps what instances print", async () => {
-    region.apply({ generation: 1, instances: [await specOf("shop-1", `console.log("ahoy"); ${SERVER}`)] });
-    await region.whenHealthy("shop-1", signal);
-    assert.equal(readFileSync(join(root, "shop-1.log"), "utf8"), "ahoy\n");
   });
 });
