@@ -41,6 +41,12 @@ describe("the command line", () => {
     assert.equal(JSON.parse(forPrograms).code, "not_running");
   });
 
+  it("says that a token is missing", async () => {
+    await using rig = await CommandRig.open({ host: "127.0.0.1" });
+    for (const command of ["status", "list"])
+      assert.match((await rig.run(command)).errors, /token is needed/);
+  });
+
   it("finds the Slipway at the port that it was started with", async () => {
     await using rig = await CommandRig.open();
     await using other = await CommandRig.open();

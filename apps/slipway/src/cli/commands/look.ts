@@ -69,13 +69,14 @@ export function addLook(program: Command, run: Runner): void {
 
 async function showAll(context: CommandContext): Promise<void> {
   const { options, caller, client } = context;
+  // First, because the route of the status tells a refusal in an older form, without a code or a hint.
+  const projects = await client.projects();
   const status = await client.status();
   // Programs have always got this.
   if (options.json === true || !caller.terminal.screen.isTerminal) {
     context.print(JSON.stringify(status, null, 2));
     return;
   }
-  const projects = await client.projects();
   const now = Date.now();
   const rows = projects.flatMap((project) =>
     project.environments.map((environment) => [

@@ -27,8 +27,8 @@ export class CommandRig implements AsyncDisposable {
     writeFileSync(this.folder.file("shop/server.js"), "");
   }
 
-  static async open(): Promise<CommandRig> {
-    return new CommandRig(await ApiRig.open());
+  static async open(options: Parameters<typeof ApiRig.open>[0] = {}): Promise<CommandRig> {
+    return new CommandRig(await ApiRig.open(options));
   }
 
   run(...words: readonly string[]): Promise<Outcome> {
