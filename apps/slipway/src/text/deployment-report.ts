@@ -117,6 +117,6 @@ function instanceLines({ instances }: DeploymentDetail, now: number, { dim }: St
   ];
 }
 
-function environmentFlag(environment: string): string {
+export function environmentFlag(environment: string): string {
   return environment === PRODUCTION ? "" : ` --env ${environment}`;
 }

@@ -3,6 +3,7 @@ import type { Command } from "commander";
 import type { Activation } from "../../database/activate.ts";
 import { UNDER_WAY } from "../../model/deployment-status.ts";
 import { UsageError } from "../../platform/config.ts";
+import { environmentFlag } from "../../text/deployment-report.ts";
 import type { CommandContext } from "../command-context.ts";
 import type { Runner } from "../runner.ts";
 import { findPlace, findTarget, sayWhatComesFirst } from "../target.ts";
@@ -111,9 +112,10 @@ function addStopAndWake(program: Command, run: Runner): void {
         if (target.kind === "deployment") await context.client.stopDeployment(target.id);
         else await context.client.stop(target.place);
         const name = target.kind === "deployment" ? target.id : target.place.project;
+        const wake = `wake ${name}${target.kind === "deployment" ? "" : environmentFlag(target.place.environment)}`;
         context.answer(
           { stopped: name },
-          () => `${name} has stopped. To start it again: ${context.command(`wake ${name}`)}`,
+          () => `${name} has stopped. To start it again: ${context.command(wake)}`,
         );
       }),
     );
