@@ -90,6 +90,15 @@ describe("the command line", () => {
     const failed = await third.running;
     assert.equal(failed.code, 1);
     assert.match(failed.output, /failed: There is no folder\.\n.*Look at the path/);
+
+    await world.deploy({ project: "shop" });
+    const fourth = await deploy();
+    await rig.run("rollback");
+    await world.deployments.sourceArrived(fourth.id, SOURCE);
+    await world.advance("10s");
+    const held = await fourth.running;
+    assert.match(held.output, /is built, and not live/);
+    assert.equal(held.code, 3);
   });
 
   it("waits for a Slipway that starts again, but not for ever", async () => {

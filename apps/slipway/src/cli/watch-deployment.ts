@@ -96,9 +96,9 @@ function leftAlone(context: CommandContext, id: string, signal: AbortSignal): Ex
   return ExitCode.interrupted;
 }
 
-function exitCodeOf({ status }: Pick<DeploymentDetail, "status">): ExitCode {
+function exitCodeOf({ status, liveAt }: DeploymentDetail): ExitCode {
   if (status === "failed") return ExitCode.failed;
-  return status === "cancelled" || status === "superseded" ? ExitCode.overtaken : ExitCode.ok;
+  return liveAt === undefined ? ExitCode.overtaken : ExitCode.ok;
 }
 
 interface Patience {
