@@ -41,8 +41,8 @@ export const FAILURES = {
     isRetryable: false,
   },
   build_detect_failed: {
-    meaning: "Nothing in the source says how it is built.",
-    hint: 'Give slipway.json a "build" and a "start" command.',
+    meaning: "The source lacks something that its build or its start needs.",
+    hint: "The message says what. Commands that Slipway does not find by itself go into slipway.json.",
     isRetryable: false,
   },
   build_command_failed: {
