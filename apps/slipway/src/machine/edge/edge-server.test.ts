@@ -47,12 +47,21 @@ describe("the edge", () => {
     assert.equal((await fetchPage(port, HOST)).body, "one");
   });
 
-  it("names what is deployed, without the host names of single versions", async () => {
+  it("names what is deployed, without the host names of single versions, and not to those behind a proxy", async () => {
     route("shop-1", 1);
     edge.route("shop-1.localhost", { deployment: "shop-1", version: 1 });
     const { body } = await fetchPage(port, "gone.localhost");
     assert.match(body, new RegExp(`http://${HOST}`));
     assert.doesNotMatch(body, /shop-1/);
+    for (const header of [
+      "X-Forwarded-For: 203.0.113.9",
+      "Forwarded: for=203.0.113.9",
+      "X-Real-IP: 203.0.113.9",
+    ]) {
+      const page = await rig.talk(`GET / HTTP/1.1\r\nHost: localhost\r\n${header}\r\n\r\n`);
+      assert.match(page, /^HTTP\/1\.1 200/);
+      assert.doesNotMatch(page, /shop/);
+    }
   });
 
   it("says what is wrong when there is nothing to ask", async () => {

@@ -16,6 +16,7 @@ const SENT_MAX = 2;
 const LOOK_MS = 500;
 /** Methods that can safely be repeated. */
 const REPEATABLE = new Set(["GET", "HEAD", "OPTIONS"]);
+const PROXY_HEADERS = ["forwarded", "x-forwarded-for", "x-real-ip", "via"];
 
 /** A request on its way to an application. */
 export interface Call {
@@ -132,7 +133,7 @@ export class Routing {
   }
 
   #placeOf(call: Call): Place {
-    const { host, visit, request } = call;
+    const { host, visit } = call;
     const wanted = this.#isOurs(call) ? visit.split(" ")[1] : undefined;
     const route = wanted === undefined ? this.#hosts?.get(host) : { deployment: wanted };
     const { deployment = "", state = "open", reason }: Partial<EdgeRoute> = route ?? {};
@@ -141,7 +142,7 @@ export class Routing {
       const page = pages.heldTooLong(host);
       return { kind: "deployment", deployment, targets: [], isAsleep: false, page };
     }
-    if (deployment === "") return { kind: "page", page: this.#nothingAt(host, request) };
+    if (deployment === "") return { kind: "page", page: this.#nothingAt(call) };
     const { targets = [], states, isBroken } = this.#deployments.get(deployment) ?? {};
     if (isBroken === true) return { kind: "page", page: pages.broken(host) };
     const page = pages.noInstance(host, deployment, states);
@@ -155,7 +156,7 @@ export class Routing {
   }
 
   /** What is deployed here is nobody's business but that of the people at this machine. */
-  #nothingAt(host: string, { headers, socket }: IncomingMessage): EdgePage {
+  #nothingAt({ host, request: { headers, socket } }: Call): EdgePage {
     const isBare = /^(localhost|127\.0\.0\.1|\[::1\]|)$/.test(host);
     const isNear = isBare || host.endsWith(".localhost");
     const port = /:\d+$/.exec(headers.host ?? "")?.[0] ?? "";
@@ -165,7 +166,10 @@ export class Routing {
         deployment !== undefined && state !== "offline" && !known.startsWith(`${deployment}.`),
     );
     const links = open.map(([known]) => `http://${known}${port}/`).toSorted();
-    const shown = isNear && /^(::1|(::ffff:)?127\..*)$/.test(socket.remoteAddress ?? "") ? links : [];
+    // A proxy on this machine passes on the requests of strangers, with any host name, whether it is trusted or not.
+    const isPassedOn = PROXY_HEADERS.some((name) => name in headers);
+    const isFromHere = !isPassedOn && /^(::1|(::ffff:)?127\..*)$/.test(socket.remoteAddress ?? "");
+    const shown = isNear && isFromHere ? links : [];
     return isBare ? pages.index(shown) : pages.unknownHost(host, shown);
   }
 
