@@ -118,6 +118,27 @@ describe("files that an application creates where it runs", () => {
     assert.equal(has("v1", "dist/notes.db"), "beside the program");
   });
 
+  it("count whatever their names, in folders that are there to be filled", async (t) => {
+    const source = {
+      ...SOURCE,
+      "inbox/.gitkeep": "",
+      "media/logo.png": "",
+      "logs/.gitkeep": "",
+      "app/media/views.py": "",
+    };
+    const { start, stop, app } = open(t, { v1: source, v2: source });
+    await start("v1");
+    const kept = ["uploads/error.log", "inbox/build/plan.pdf", "media/customer.lock"];
+    const all = [...kept, "logs/app.log", "app/media/__pycache__/views.pyc"];
+    write(app("v1"), Object.fromEntries(all.map((path) => [path, "x"])));
+    await stop("v1");
+    await start("v2");
+    assert.deepEqual(
+      all.filter((path) => existsSync(join(app("v2"), path))),
+      kept,
+    );
+  });
+
   it("are not touched while the next version is unpacked", async (t) => {
     const { start, stop, app, has, folders } = open(t);
     await start("v1");

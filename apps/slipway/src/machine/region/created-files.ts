@@ -3,7 +3,8 @@
  *
  * What an application creates in a folder of its artifact is judged by its name: it is data, unless the name says that it can be
  * made again. A folder that it creates is data as a whole, because names mean something else in there: the `000005.log` of a LevelDB
- * is no log. A file of its artifact that it changes is not data, unless it is an SQLite database.
+ * is no log. So is a folder that the artifact only has to be filled: one that came empty, or is named for uploads. A file of its
+ * artifact that it changes is not data, unless it is an SQLite database.
  */
 
 import { closeSync, type Dirent, openSync, readSync, type Stats } from "node:fs";
@@ -24,6 +25,11 @@ const MADE_AGAIN = [
   /\.(log|pid|sock|lock|tmp|pyc|tsbuildinfo|heapsnapshot|cpuprofile)$/i,
   /^(core\.\d+|staticfiles|next-env\.d\.ts|.*\.egg-info)$/,
 ];
+/** Folders in which visitors choose the names. */
+const FOR_UPLOADS = /(^|\/)(uploads?|media|attachments)(\/|$)/i;
+const CODE = /\.(py|go|[cm]?[jt]sx?)$|^package\.json$/;
+/** Folders for what a process leaves about itself. */
+const FOR_PROCESSES = /^(run|pids?)$/;
 /** Hold no data, and are too large to look through. */
 const DEPENDENCIES = new Set(["node_modules", ".venv", "venv"]);
 const SQLITE = "SQLite format 3\0";
@@ -51,10 +57,15 @@ export async function listContents(root: string): Promise<Contents> {
 export async function findCreated(root: string, contents: Contents): Promise<readonly string[]> {
   const created = new Set<string>();
   const look = async (folder: string): Promise<void> => {
-    for (const entry of await entriesOf(join(root, folder))) {
+    const entries = await entriesOf(join(root, folder));
+    const isWhole = isToBeFilled(
+      folder,
+      entries.filter((entry) => contents.has(within(folder, entry))),
+    );
+    for (const entry of entries) {
       const path = within(folder, entry);
       const stamp = contents.get(path);
-      if (stamp === undefined && isData(entry)) {
+      if (stamp === undefined && isMovable(entry) && (isWhole || !canBeMadeAgain(entry.name))) {
         created.add(path);
         // An unchanged database belongs to the changes beside it.
         const database = BESIDE_DATABASE.find((ending) => path.endsWith(ending));
@@ -124,9 +135,20 @@ function within(folder: string, { name }: Dirent): string {
   return folder === "" ? name : `${folder}/${name}`;
 }
 
-function isData(entry: Dirent): boolean {
-  if (!entry.isFile() && !entry.isDirectory() && !entry.isSymbolicLink()) return false;
-  return !MADE_AGAIN.some((name) => name.test(entry.name));
+function isMovable(entry: Dirent): boolean {
+  return entry.isFile() || entry.isDirectory() || entry.isSymbolicLink();
+}
+
+function canBeMadeAgain(name: string): boolean {
+  return MADE_AGAIN.some((pattern) => pattern.test(name));
+}
+
+/** `brought` is what came with the artifact. A `.gitkeep` only keeps the folder in Git. A folder for uploads may hold code instead. */
+function isToBeFilled(folder: string, brought: readonly Dirent[]): boolean {
+  if (folder === "" || folder.split("/").some((name) => canBeMadeAgain(name) || FOR_PROCESSES.test(name)))
+    return false;
+  if (FOR_UPLOADS.test(folder)) return !brought.some(({ name }) => CODE.test(name));
+  return brought.every(({ name }) => name.startsWith("."));
 }
 
 function stampOf({ size, mtimeMs }: Stats): string {
