@@ -16,8 +16,11 @@ export const productionFirst: Demo = {
       () => stage.buildsOf("previews").length === 2,
     );
     const production = await stage.begin("shop", { version: "production" });
-    const { queuePlace } = await stage.client.deployment(production);
-    stage.see("A production comes last, and is the first of those that wait.", queuePlace, 1);
+    const place = await stage.awaitThat(
+      "A production comes last.",
+      async () => (await stage.client.deployment(production)).queuePlace,
+    );
+    stage.see("It is the first of those that wait.", place, 1);
     stage.release("previews");
     stage.see("It is live.", (await stage.ended(production)).isLive);
     const ends = await Promise.all(previews.map((id) => stage.ended(id)));
