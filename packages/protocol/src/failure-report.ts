@@ -1,6 +1,6 @@
 /** `GET /invocations/failures`: what goes wrong, in groups of one cause. Of the last 24 hours, unless another time is asked for. */
 
-import type { BulkRequest } from "./admin-actions.ts";
+import type { BulkRequest } from "./admin/actions.ts";
 import type { InvocationFilter } from "./invocation-filter.ts";
 
 export type FailureReport = {

@@ -254,59 +254,59 @@ export {
   type SettlePromiseResponse,
 } from "./ingress.ts";
 export type {
-  ClusterInfo,
-  ClusterServerInfo,
-  ConfigEntryInfo,
-  DeploymentInfo,
-  DeploymentReachability,
-  FailureInfo,
-  HandlerInfo,
-  HealthInfo,
-  InvocationEvent,
-  InvocationReason,
-  InvocationSummary,
-  InvokedBy,
-  JournalEntryInfo,
-  LimitInfo,
-  LimitRuleInfo,
-  LimitRuleRequest,
-  LimitRuleUse,
-  Page,
-  PartitionInfo,
-  PromiseInfo,
-  QueryRequest,
-  QueryResponse,
-  QueryValue,
-  RegisterDeploymentRequest,
-  RegisterDeploymentResponse,
-  ServiceChange,
-  ServiceInfo,
-  StateChangeRequest,
-  StateChangeResponse,
-  StateInfo,
-  StateKeyInfo,
-  ValuePreview,
-  VersionInfo,
-  WaitInfo,
-  Wire,
-} from "./admin.ts";
-export type {
-  BlockedBy,
-  Blocker,
-  DecisionInfo,
-  InvocationDetail,
-  KeyQueue,
-  ObjectInfo,
-  ObjectList,
-  OpenDecision,
-} from "./admin-details.ts";
-export type {
   BulkProgress,
   BulkRequest,
   InvocationActionResponse,
   RestartPlan,
   RestartStep,
-} from "./admin-actions.ts";
+} from "./admin/actions.ts";
+export type {
+  DeploymentInfo,
+  DeploymentReachability,
+  HandlerInfo,
+  RegisterDeploymentRequest,
+  RegisterDeploymentResponse,
+  ServiceChange,
+  ServiceInfo,
+  Wire,
+} from "./admin/deployments.ts";
+export type {
+  BlockedBy,
+  Blocker,
+  DecisionInfo,
+  FailureInfo,
+  InvocationDetail,
+  InvocationEvent,
+  InvocationReason,
+  InvocationSummary,
+  InvokedBy,
+  JournalEntryInfo,
+  OpenDecision,
+  ValuePreview,
+  WaitInfo,
+} from "./admin/invocations.ts";
+export type { LimitRuleInfo, LimitRuleRequest, LimitRuleUse } from "./admin/limit-rules.ts";
+export type { Page } from "./admin/page.ts";
+export type { QueryRequest, QueryResponse, QueryValue } from "./admin/query.ts";
+export type {
+  ClusterInfo,
+  ClusterServerInfo,
+  ConfigEntryInfo,
+  HealthInfo,
+  LimitInfo,
+  PartitionInfo,
+  VersionInfo,
+} from "./admin/server.ts";
+export type {
+  KeyQueue,
+  ObjectInfo,
+  ObjectList,
+  PromiseInfo,
+  StateChangeRequest,
+  StateChangeResponse,
+  StateInfo,
+  StateKeyInfo,
+} from "./admin/state.ts";
 export {
   ACTION_NAMES,
   actionFields,

@@ -3,7 +3,7 @@
  * take them from this table. docs/hacking.md has the recipe for another one.
  */
 
-import type { InvocationDetail } from "./admin-details.ts";
+import type { InvocationDetail } from "./admin/invocations.ts";
 import type { InvocationStatus } from "./invocation-filter.ts";
 import type { Role } from "./roles.ts";
 

@@ -1,5 +1,5 @@
 /** Says in one sentence why an invocation does not run, or with which failure it ended. The command line and the console show it. */
-import type { InvocationSummary } from "./admin.ts";
+import type { InvocationSummary } from "./admin/invocations.ts";
 
 /** Empty if there is nothing to say. */
 export function invocationNote({ failure, reason, waitingFor, cancelRequested }: InvocationSummary): string {

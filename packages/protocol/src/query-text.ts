@@ -1,6 +1,6 @@
 /** Results of queries as people and other programs read them. */
 
-import type { QueryResponse, QueryValue } from "./admin.ts";
+import type { QueryResponse, QueryValue } from "./admin/query.ts";
 
 export function queryText(value: QueryValue): string {
   if (value === null) return "";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import type { JournalEntryInfo } from "./admin.ts";
+import type { JournalEntryInfo } from "./admin/invocations.ts";
 import { compareRuns, differenceText } from "./run-comparison.ts";
 
 type Step = {

@@ -1,6 +1,5 @@
 /** Compares the journals of two runs, step by step. The command line and the console show it. */
-import type { InvocationDetail } from "./admin-details.ts";
-import type { FailureInfo, JournalEntryInfo, ValuePreview } from "./admin.ts";
+import type { FailureInfo, InvocationDetail, JournalEntryInfo, ValuePreview } from "./admin/invocations.ts";
 
 /** What differs: only one run has the step, or its input, its failure, its result or its duration. */
 export type StepDifference = "missing" | "input" | "failure" | "result" | "duration";

@@ -3,8 +3,7 @@ import { test } from "node:test";
 
 import fc from "fast-check";
 
-import type { InvocationDetail } from "./admin-details.ts";
-import type { JournalEntryInfo } from "./admin.ts";
+import type { InvocationDetail, JournalEntryInfo } from "./admin/invocations.ts";
 import { attemptsOf, timeSpent, type TimeKind } from "./time-spent.ts";
 
 type Detail = Parameters<typeof timeSpent>[0];

@@ -1,7 +1,6 @@
 /** Where the time of one invocation went. The console shows it as a bar, the command line as a line. */
 
-import type { InvocationDetail } from "./admin-details.ts";
-import type { JournalEntryInfo } from "./admin.ts";
+import type { InvocationDetail, JournalEntryInfo } from "./admin/invocations.ts";
 
 export const TIME_KINDS = [
   /** Steps were executed. A step with a `retry` of its own also waits between its tries. */

@@ -1,9 +1,9 @@
 /** Bodies of the admin API for actions on one invocation, and on many. */
 
-import type { JournalEntryInfo } from "./admin.ts";
-import type { InvocationAction, InvocationActionRequest } from "./invocation-actions.ts";
-import type { InvocationFilter } from "./invocation-filter.ts";
-import type { Identity } from "./roles.ts";
+import type { InvocationAction, InvocationActionRequest } from "../invocation-actions.ts";
+import type { InvocationFilter } from "../invocation-filter.ts";
+import type { Identity } from "../roles.ts";
+import type { JournalEntryInfo } from "./invocations.ts";
 
 export type InvocationActionResponse = {
   readonly id: string;

@@ -1,0 +1,10 @@
+/**
+ * This folder has the bodies of the admin API, the HTTP API for operators and the command line. Unsuccessful responses have a
+ * `ProblemJson` body. Times are ISO dates in UTC with milliseconds; durations are whole milliseconds with the unit in the name.
+ */
+
+/** One page of a list. Pass `nextCursor` as `cursor` to get the next page. It is absent on the last page. */
+export type Page<Item> = {
+  readonly items: readonly Item[];
+  readonly nextCursor?: string;
+};
