@@ -141,6 +141,7 @@ export { decodeBase64, decodeBase64Url, encodeBase64, encodeBase64Url } from "./
 
 export {
   completionIdOf,
+  completionIdsOf,
   completionTypeOf,
   decodeJournalMessage,
   decodeMessage,

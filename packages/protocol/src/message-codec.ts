@@ -13,6 +13,7 @@ import {
   MessageType,
   isCommandType,
   isNotificationType,
+  type Command,
   type CompletionType,
   type JournalMessage,
   type Message,
@@ -78,6 +79,14 @@ export function decodeJournalMessage(type: number, body: Uint8Array): JournalMes
 export function completionIdOf(message: Message): number | undefined {
   if ("completionId" in message) return message.completionId;
   return message.type === MessageType.OneWayCall ? message.invocationIdCompletionId : undefined;
+}
+
+/** All completion ids that a command claims: a call has two, the first for the id of its callee. */
+export function completionIdsOf(command: Command): number[] {
+  const ids: number[] = [];
+  if ("invocationIdCompletionId" in command) ids.push(command.invocationIdCompletionId);
+  if ("completionId" in command) ids.push(command.completionId);
+  return ids;
 }
 
 /** The type of the completion for a command's completion id, or undefined if it has none. */

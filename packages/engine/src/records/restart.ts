@@ -6,6 +6,7 @@
 import {
   CANCEL_SIGNAL,
   completionIdOf,
+  completionIdsOf,
   completionTypeOf,
   decodeMessage,
   encodeMessage,
@@ -282,11 +283,4 @@ function noteCallee(unanswered: Map<number, Unanswered>, answered: Unanswered, m
 function countSignal(row: Invocation, entry: JournalEntry): void {
   const message = decodeMessage(entry.type, entry.body);
   if (message.type === MessageType.Signal) noteSignal(row, message);
-}
-
-function completionIdsOf(command: Command): number[] {
-  const ids: number[] = [];
-  if ("invocationIdCompletionId" in command) ids.push(command.invocationIdCompletionId);
-  if ("completionId" in command) ids.push(command.completionId);
-  return ids;
 }

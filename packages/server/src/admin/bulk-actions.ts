@@ -220,9 +220,7 @@ export class BulkActions {
     if (reasons.size > 0) progress.reasons = mostFrequent(reasons);
     progress.leftOutCount = plan.leftOut.length;
     progress.leftOut = plan.leftOut.slice(0, SHOWN_MAX);
-    // End the waiting invocations first. Otherwise each would start when the one before it has ended.
-    const isEnding = ["cancel", "kill", "pause"].includes(order.request.action);
-    const steps = { alone: isEnding ? plan.alone.toReversed() : plan.alone, through: plan.through };
+    const steps = { alone: plan.alone, through: plan.through };
     if (order.dryRun) return steps;
     for (const part of planDocuments(progress.id, steps)) await this.#keep([part]);
     job.isPlanned = true;

@@ -51,25 +51,10 @@ export async function planBulk(ids: ReadonlySet<string>, options: PlanOptions): 
     else if (action === "restart" && isJoined(tables, ids, id)) joined.push(id);
     else plan.alone.push(id);
   }
+  // Waiting invocations are ended first. Otherwise each would start when the one before it has ended.
+  if (action === "cancel" || action === "kill" || action === "pause") plan.alone.reverse();
   // The newest first, because it may be called by the others.
   return { ...plan, alone: [...joined.toReversed(), ...plan.alone] };
-}
-
-/**
- * Carries out the plan. `perform` returns the ids for which it succeeded. Invocations that are reached through one of those are
- * not changed directly, and are returned here.
- */
-export async function followPlan(
-  { alone, through }: BulkPlan,
-  action: InvocationAction,
-  perform: (ids: readonly string[]) => Promise<ReadonlySet<string>>,
-): Promise<readonly string[]> {
-  // End the waiting invocations first. Otherwise each would start when the one before it has ended.
-  const isEnding = ["cancel", "kill", "pause"].includes(action);
-  const done = await perform(isEnding ? alone.toReversed() : alone);
-  // Their caller has ended by itself meanwhile, so end them directly.
-  await perform(through.filter(({ top }) => !done.has(top)).map(({ id }) => id));
-  return through.filter(({ top }) => done.has(top)).map(({ id }) => id);
 }
 
 // -- restarting ------------------------------------------------------------------------------------------------------

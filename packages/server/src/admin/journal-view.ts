@@ -3,11 +3,12 @@
 import type { Invocation, JournalEntry } from "@holdfast/engine";
 import {
   CANCEL_SIGNAL,
+  completionIdsOf,
   decodeJournalMessage,
   formatAwakeableId,
   isCommandType,
-  messageTypeName,
   MessageType,
+  messageTypeName,
   type Command,
   type InvocationTarget,
   type JournalEntryInfo,
@@ -151,13 +152,6 @@ export function decodeEntry(entry: JournalEntry): JournalMessage | undefined {
   } catch {
     return undefined; // Shown as undecodable. One bad entry must not hide the others.
   }
-}
-
-export function completionIdsOf(command: Command): readonly number[] {
-  return [
-    ...("invocationIdCompletionId" in command ? [command.invocationIdCompletionId] : []),
-    ...("completionId" in command ? [command.completionId] : []),
-  ];
 }
 
 function completes(index: number, name: string | undefined): string {

@@ -2,6 +2,7 @@
 import { keptKeysOf, restartOf, type Invocation, type JournalEntry, type Tables } from "@holdfast/engine";
 import {
   CANCEL_SIGNAL,
+  completionIdsOf,
   decodeJournalMessage,
   isCommandType,
   MessageType,
@@ -9,8 +10,6 @@ import {
   type Command,
   type Failure,
 } from "@holdfast/protocol";
-
-import { completionIdsOf } from "../journal-view.ts";
 
 /** Positions are those of entries in the journal. */
 export type Step = {

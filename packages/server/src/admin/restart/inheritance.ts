@@ -10,9 +10,15 @@ import {
   type Invocation,
   type Tables,
 } from "@holdfast/engine";
-import { ALL_STEPS, MessageType, stepKey, StepKeys, type KeptKeys } from "@holdfast/protocol";
+import {
+  ALL_STEPS,
+  completionIdsOf,
+  MessageType,
+  stepKey,
+  StepKeys,
+  type KeptKeys,
+} from "@holdfast/protocol";
 
-import { completionIdsOf } from "../journal-view.ts";
 import {
   failureOf,
   hasEffect,

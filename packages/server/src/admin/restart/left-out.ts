@@ -8,6 +8,7 @@ import { failureOf, newestOf, readHistory } from "./history.ts";
 const STOPPED: ReadonlySet<string> = new Set(["cancelled", "killed"]);
 const CONFLICT = 409;
 
+/** True if it was cancelled or killed itself. Unlike for `endedByRequest`, a handler that throws on the cancel of its callee was not. */
 function wasStopped(row: Readonly<Invocation>): boolean {
   const failure = failureOf(row);
   return row.cancelledInAttempt > 0 || (failure?.code === CONFLICT && STOPPED.has(failure.message));

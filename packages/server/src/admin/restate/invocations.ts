@@ -7,7 +7,7 @@ import { HoldfastError } from "@holdfast/protocol";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { invalid, list, required, text } from "../../http/json-request.ts";
 import { pathNotFound } from "../../http/request-path.ts";
-import { followPlan, planBulk } from "../bulk-plan.ts";
+import { planBulk } from "../bulk-plan.ts";
 import { param } from "../exchange.ts";
 import type { RestateAnswer, RestateExchange, RestateRoute } from "./exchange.ts";
 import {
@@ -113,7 +113,7 @@ async function changeAll(
     const error = `Left out, so that nothing is done twice: ${reason}. ${ALONE}`;
     results.set(id, { invocation_id: id, error });
   }
-  await followPlan(plan, actionOf(change), async (some) => {
+  const changeEach = async (some: readonly string[]): Promise<void> => {
     for (let at = 0; at < some.length; at += SLICE) {
       const slice = some.slice(at, at + SLICE);
       await Promise.all(
@@ -121,8 +121,10 @@ async function changeAll(
       );
       await nextTurn();
     }
-    return new Set(some.filter((id) => !isFailed(results.get(id) ?? id)));
-  });
+  };
+  await changeEach(plan.alone);
+  // Their caller has ended by itself meanwhile, so end them directly.
+  await changeEach(plan.through.filter(({ top }) => isFailed(results.get(top) ?? top)).map(({ id }) => id));
   return results;
 }
 
