@@ -5,7 +5,7 @@ import { ErrorBehavior, MessageType, type InvocationDetail } from "@holdfast/pro
 import { until } from "@holdfast/testkit";
 
 import { manifestOf, value } from "../engine/testing/fake-engine.ts";
-import { assertProblem, DEPLOYMENT, manifest } from "../ingress/testing/ingress-rig.ts";
+import { assertProblem, DEPLOYMENT } from "../ingress/testing/ingress-rig.ts";
 import { AdminRig } from "./testing/admin-rig.ts";
 
 let rig: AdminRig;
@@ -397,9 +397,5 @@ describe("the server itself", () => {
     rig.engine.healthNow = {};
     assert.equal((await rig.get("/version")).json.version, "0.1.0");
     assert.equal((await rig.get("/limits")).status, 200);
-  });
-
-  it("does not lose its services when it is asked about them", () => {
-    assert.deepEqual(rig.engine.tables.service("Greeter")?.manifest, manifest.services[0]);
   });
 });

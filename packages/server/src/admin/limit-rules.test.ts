@@ -31,7 +31,9 @@ let server: RunningServer;
 
 const start = (): Promise<RunningServer> =>
   startServer({
-    config: loadConfig({ arguments: { data: directory, "ingress.port": 0, "admin.port": 0 } }),
+    config: loadConfig({
+      arguments: { data: directory, "ingress.port": 0, "admin.port": 0, "session.drainTimeout": "1ms" },
+    }),
     services: [work],
     onWarning: () => {},
   });

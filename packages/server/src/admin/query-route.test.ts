@@ -11,6 +11,16 @@ import { AdminRig } from "./testing/admin-rig.ts";
 const MIB = 1024 * 1024;
 const limits = { timeMs: 50, rowsMax: 10, resultBytesMax: MIB, memoryBytesMax: 256 * MIB };
 
+/** An admin API whose store is said to be in a file that is not there. */
+async function withoutStore(t, options = {}): Promise<AdminRig> {
+  const queries = new QueryHost({ limits, runningMax: 1, waitingMax: 1, ...options });
+  const rig = await AdminRig.start({ queries });
+  t.after(() => rig.close());
+  t.after(() => queries.close());
+  Object.defineProperty(rig.engine.store, "filePath", { value: "/nowhere/checkpoint.db" });
+  return rig;
+}
+
 test("an engine that keeps its data in memory says that it has no queries", async (t) => {
   const rig = await AdminRig.start();
   t.after(() => rig.close());
@@ -19,11 +29,7 @@ test("an engine that keeps its data in memory says that it has no queries", asyn
 });
 
 test("a query whose store cannot be written is refused when its time is over, with the reason", async (t) => {
-  const queries = new QueryHost({ limits, runningMax: 1, waitingMax: 1 });
-  const rig = await AdminRig.start({ queries });
-  t.after(() => rig.close());
-  t.after(() => queries.close());
-  Object.defineProperty(rig.engine.store, "filePath", { value: "/nowhere/checkpoint.db" });
+  const rig = await withoutStore(t);
   rig.engine.checkpoint = () => new Promise(() => undefined);
   const answer = await rig.send("POST", "/query", { query: "SELECT 1" });
   assertProblem(answer, 503, "query-unavailable", "admin");
@@ -31,22 +37,14 @@ test("a query whose store cannot be written is refused when its time is over, wi
 });
 
 test("a store that cannot be opened fails the query and nothing else", async (t) => {
-  const queries = new QueryHost({ limits: { ...limits, timeMs: 60_000 }, runningMax: 1, waitingMax: 1 });
-  const rig = await AdminRig.start({ queries });
-  t.after(() => rig.close());
-  t.after(() => queries.close());
-  Object.defineProperty(rig.engine.store, "filePath", { value: "/nowhere/checkpoint.db" });
+  const rig = await withoutStore(t, { limits: { ...limits, timeMs: 60_000 } });
   assertProblem(await rig.send("POST", "/query", { query: "SELECT 1" }), 500, "query-failed", "admin");
   assert.equal((await rig.get("/health")).status, 200);
 });
 
 test("a program that cannot be started fails the query and nothing else", async (t) => {
   const program = { file: "/nowhere/node", args: [] };
-  const queries = new QueryHost({ limits, runningMax: 1, waitingMax: 1, program });
-  const rig = await AdminRig.start({ queries });
-  t.after(() => rig.close());
-  t.after(() => queries.close());
-  Object.defineProperty(rig.engine.store, "filePath", { value: "/nowhere/checkpoint.db" });
+  const rig = await withoutStore(t, { program });
   const answer = await rig.send("POST", "/query", { query: "SELECT 1" });
   assertProblem(answer, 500, "query-failed", "admin");
 });
