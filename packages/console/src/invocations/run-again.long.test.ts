@@ -31,7 +31,14 @@ const orders = service("orders", {
     return item;
   },
 });
-const services: readonly Servable[] = [release, orders];
+const bills = service(
+  "bills",
+  { retry: { attempts: 1 } },
+  {
+    pay: (ctx) => ctx.run("transfer", () => Promise.reject(new Error("the bank is down"))),
+  },
+);
+const services: readonly Servable[] = [release, orders, bills];
 
 describe("running again in the console", IN_BROWSER, () => {
   const rig = new ConsoleRig(services);
@@ -117,5 +124,19 @@ describe("running again in the console", IN_BROWSER, () => {
     await press(page, "Run it again");
     await heading(page, /^Done after/);
     assert.deepEqual([executed.get("reserve"), executed.get("charge")], [2, 2]);
+  });
+
+  test("a paused run's step is given its result, and a text that is no JSON is not taken", async () => {
+    const id = await rig.send(["bills", "pay"]);
+    const page = await rig.open(`/invocations/${id}`);
+    const give = async (text: string): Promise<void> => {
+      await press(page, "Give a step its result…");
+      await page.getByLabel("Result, as JSON").fill(text);
+      await press(page, "Give it");
+    };
+    await give("paid");
+    await page.getByText("paid is not JSON").waitFor();
+    await give('"paid"');
+    assert.equal(await rig.holdfast.invocation(id).attach(), "paid");
   });
 });

@@ -1,0 +1,33 @@
+/** An operator gives a step of a handler of Restate's SDK its result. */
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { until } from "@holdfast/testkit";
+import * as restate from "@restatedev/restate-sdk";
+
+import { serveOverHttp1, serveOverHttp2 } from "./restate-endpoint.ts";
+import { ref, World } from "./world.ts";
+
+const shop = restate.service({
+  name: "shop",
+  options: { retryPolicy: { maxAttempts: 1, onMaxAttempts: "pause" } },
+  handlers: {
+    order: async (ctx: restate.Context) => [
+      await ctx.run("charge", () => Promise.reject(new Error("the bank is down"))),
+      await ctx.run("ship", () => "shipped"),
+    ],
+  },
+});
+
+for (const serve of [serveOverHttp2, serveOverHttp1]) {
+  it(`a paused handler of Restate's SDK goes on behind a step that was given its result (${serve.name})`, async () => {
+    const world = await World.open([await serve({ services: [shop] })]);
+    const run = await world.client.send(ref("shop/order"));
+    await until(
+      () => world.engine.tables.invocations.get(run.invocationId)?.status === "paused",
+      "the pause",
+    );
+    await run.act("complete-step", { step: "charge", value: { receipt: 17 } });
+    assert.deepEqual(await run.attach(), [{ receipt: 17 }, "shipped"]);
+  });
+}
