@@ -189,7 +189,10 @@ export type Invocation = {
   result: Result | undefined;
   /** In order. Of many, some are joined. */
   readonly breaks: Break[];
-  /** Time at which retention next removes something (the journal, or everything); 0 until it completes. */
+  /**
+   * Time at which retention next removes something: the end of the journal or `keptUntil`, whichever is first. 0 until it completes.
+   * `retain` in rules/completion.ts sets both.
+   */
   nextRemovalAt: number;
   /** Time until which the outcome is kept for attaching and idempotency; 0 until it completes. */
   keptUntil: number;

@@ -8,7 +8,7 @@ import type { InvocationStatus } from "./invocation-filter.ts";
 import type { Role } from "./roles.ts";
 
 export type ActionInfo = {
-  /** In the console's list of jobs: "Cancel". */
+  /** In the console's list of jobs, in front of "3 invocations": "Cancel". */
   readonly title: string;
   /** One line, for the list of commands and the pages. */
   readonly summary: string;

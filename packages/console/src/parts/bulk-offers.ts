@@ -1,11 +1,11 @@
 /** What can be done with many invocations at once. */
 import type { BulkRequest, InvocationFilter } from "@holdfast/client";
-import { actionInfo, type InvocationStatus } from "@holdfast/protocol";
+import { actionInfo, type InvocationAction, type InvocationStatus } from "@holdfast/protocol";
 
 export type BulkOffer = {
   /** On the button. */
   readonly name: string;
-  readonly request: Pick<BulkRequest, "action" | "deployment" | "delay">;
+  readonly request: Omit<BulkRequest, "filter">;
   /** Those of others stay as they are. */
   readonly statuses: readonly InvocationStatus[];
   /** As a request: "Kill 3". */
@@ -89,17 +89,19 @@ export const RUN_AGAIN: BulkOffer = {
     "New invocations get the same inputs, and do all steps anew, on the newest deployment. The old ones stay as they are.",
 };
 
-/** From harmless to final. */
-export const OFFERS: readonly BulkOffer[] = [
-  TRY_NOW,
-  START_NOW,
-  MOVE_START,
-  PAUSE,
-  RESUME,
-  RUN_AGAIN,
-  CANCEL,
-  KILL,
-];
+/** The buttons for a selection in the list, from harmless to final. Every action is named, so that a new one is not forgotten. */
+const BY_ACTION: Readonly<Record<InvocationAction, readonly BulkOffer[]>> = {
+  resume: [TRY_NOW, RESUME],
+  reschedule: [START_NOW, MOVE_START],
+  pause: [PAUSE],
+  restart: [RUN_AGAIN],
+  cancel: [CANCEL],
+  kill: [KILL],
+  purge: [],
+  "complete-step": [],
+};
+
+export const OFFERS: readonly BulkOffer[] = Object.values(BY_ACTION).flat();
 
 /** Only those that can be changed, so that the others need not be refused one by one. */
 export function requestFor({ request, statuses }: BulkOffer, filter: InvocationFilter): BulkRequest {

@@ -29,9 +29,13 @@ test("those histories hold every kind of record and every message of a handler, 
     if (body.kind !== "attempt-messages" || !outcome.ok) return;
     for (const { type } of body.messages) seen.add(messageTypeName(type));
   };
-  for (const numbers of fc.sample(histories, { seed: 7, numRuns: 100 }))
-    playHistory(numbers, { monitored: false, watcher: { applied: note } });
-  const missing = [...expectedKinds(), ...sdkMessages()].filter((name) => !seen.has(name));
+  // A new kind of record shifts all draws, so no fixed number of histories is sure to hold a rare one.
+  let missing = [...expectedKinds(), ...sdkMessages()];
+  for (let seed = 1; seed <= 100 && missing.length > 0; seed++) {
+    for (const numbers of fc.sample(histories, { seed, numRuns: 20 }))
+      playHistory(numbers, { monitored: false, watcher: { applied: note } });
+    missing = missing.filter((name) => !seen.has(name));
+  }
   assert.deepEqual(missing, [], "engine/src/testing/any-history.ts never comes to these");
 });
 
