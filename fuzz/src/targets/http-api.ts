@@ -7,7 +7,7 @@ import { inspect } from "node:util";
 
 import { BinaryWriter, encodeRecord, type RecordBody } from "@holdfast/engine";
 import { encodeMessage, formatInvocationId, MessageType } from "@holdfast/protocol";
-import { createAdmin, createIngress, PlainConnection, type HttpHandler } from "@holdfast/server/parts";
+import { createAdmin, createIngress, PlainConnection, type HttpHandler } from "@holdfast/server/internals";
 
 import { adminSettings } from "../../../packages/server/src/admin/testing/admin-rig.ts";
 import {

@@ -13,7 +13,7 @@ import {
   PlainRequestReader,
   readPath,
   suspiciousKey,
-} from "@holdfast/server/parts";
+} from "@holdfast/server/internals";
 
 import { refusedOr, require, type Target } from "../engine/target.ts";
 import { InMemorySocket } from "./in-memory-socket.ts";

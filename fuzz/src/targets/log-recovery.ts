@@ -21,7 +21,7 @@ import {
   segmentFileName,
   surveyLog,
   type LogBatch,
-} from "@holdfast/server/parts";
+} from "@holdfast/server/internals";
 
 import { ByteSource, sized } from "../engine/byte-source.ts";
 import { refusedOr, require, type Target } from "../engine/target.ts";

@@ -1,7 +1,7 @@
 /** What an endpoint says about itself, and what the engine makes of it. */
 import { BinaryWriter, encodeRecord, Partition, Tables, type RecordBody } from "@holdfast/engine";
 import { HoldfastError, type EndpointManifest } from "@holdfast/protocol";
-import { checkInput, parseManifest } from "@holdfast/server/parts";
+import { checkInput, parseManifest } from "@holdfast/server/internals";
 
 import { refusedOr, require, type Target } from "../engine/target.ts";
 

@@ -1,7 +1,7 @@
 /** Files in memory, for what only reads. */
 import { basename } from "node:path";
 
-import type { Disk, DiskFile } from "@holdfast/server/parts";
+import type { Disk, DiskFile } from "@holdfast/server/internals";
 
 export function readOnlyDisk(files: ReadonlyMap<string, Uint8Array>): Disk {
   return {

@@ -8,7 +8,7 @@ import {
   type Clock,
   type Exchange,
   type ExchangeListener,
-} from "@holdfast/server/parts";
+} from "@holdfast/server/internals";
 
 import { ByteSource } from "../engine/byte-source.ts";
 import { refusedOr, require, type Target } from "../engine/target.ts";

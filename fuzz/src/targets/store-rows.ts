@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import { DecodeError } from "@holdfast/engine";
 import * as engine from "@holdfast/engine/internals";
 import { PackedWrites } from "@holdfast/engine/packed-writes";
-import { chunkName, PLACE_BITS, STORE_TABLES, unpackWrites, type RowWrite } from "@holdfast/server/parts";
+import { chunkName, PLACE_BITS, STORE_TABLES, unpackWrites, type RowWrite } from "@holdfast/server/internals";
 
 import { ByteSource } from "../engine/byte-source.ts";
 import { refusedOr, require, type Target } from "../engine/target.ts";

@@ -8,7 +8,7 @@ import type { Socket } from "node:net";
 import { FrameDecoder, FrameType, FrameWriter, type Message } from "@holdfast/protocol";
 import { object, service } from "@holdfast/sdk";
 import { definitionsIn, NativeConnection, ProgramTable, systemEnvironment } from "@holdfast/sdk/internals";
-import { EngineConnection, type Clock } from "@holdfast/server/parts";
+import { EngineConnection, type Clock } from "@holdfast/server/internals";
 
 import { ByteSource, sized } from "../engine/byte-source.ts";
 import { require, type Target } from "../engine/target.ts";

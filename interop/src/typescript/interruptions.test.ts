@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setTimeout } from "node:timers/promises";
 
-import { systemClock } from "@holdfast/server/parts";
+import { systemClock } from "@holdfast/server/internals";
 import { until } from "@holdfast/testkit";
 import * as restate from "@restatedev/restate-sdk";
 

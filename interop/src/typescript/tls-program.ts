@@ -9,7 +9,7 @@ import type { AddressInfo, Server } from "node:net";
 
 import { defaultFoldSettings } from "@holdfast/engine";
 import { LocalClient } from "@holdfast/server";
-import { Engine, MemoryLog, MemoryStore, systemClock } from "@holdfast/server/parts";
+import { Engine, MemoryLog, MemoryStore, systemClock } from "@holdfast/server/internals";
 import { createEndpointHandler } from "@restatedev/restate-sdk";
 
 import { services } from "./scenarios.ts";

@@ -6,7 +6,14 @@ import { afterEach } from "node:test";
 import { defaultFoldSettings, type FoldSettings, type Invocation, type RecordBody } from "@holdfast/engine";
 import { messageTypeName, type HandlerKind, type HandlerRef } from "@holdfast/protocol";
 import { LocalClient } from "@holdfast/server";
-import { Engine, LogMemory, MemoryLog, MemoryStore, StoreMemory, systemClock } from "@holdfast/server/parts";
+import {
+  Engine,
+  LogMemory,
+  MemoryLog,
+  MemoryStore,
+  StoreMemory,
+  systemClock,
+} from "@holdfast/server/internals";
 
 /** Refers to a handler by its name, without its definition. */
 export function ref<Input, Output>(

@@ -17,7 +17,7 @@ import { fileURLToPath } from "node:url";
 import { defaultFoldSettings, Tables } from "@holdfast/engine";
 import { object, service, workflow, type Servable } from "@holdfast/sdk";
 import { Holdfast, LocalClient, Engine } from "@holdfast/server";
-import { systemClock, endpointsOf } from "@holdfast/server/parts";
+import { systemClock, endpointsOf } from "@holdfast/server/internals";
 import { IS_UPDATING, TemporaryDirectory, until } from "@holdfast/testkit";
 import { z } from "zod";
 

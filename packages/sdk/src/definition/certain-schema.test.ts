@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { decodeValue, HoldfastError } from "@holdfast/protocol";
-import { checkInput } from "@holdfast/server/parts";
+import { checkInput } from "@holdfast/server/internals";
 import fc from "fast-check";
 import { z } from "zod";
 

@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 
 import { HoldfastError, shownAddress } from "@holdfast/protocol";
 import { requireSpace, SYNCED_BYTES, type PackedBackup } from "@holdfast/storage/backup";
-import { NodeDisk } from "@holdfast/storage/parts";
+import { NodeDisk } from "@holdfast/storage/internals";
 import type { SharedFiles } from "@holdfast/storage/shared";
 
 import { S3Bucket } from "./s3.ts";

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { HoldfastError } from "@holdfast/protocol";
 import { type CheckpointStore, StoreCorruptError } from "@holdfast/storage";
 import { BackupDamagedError, removeStore, replaceStore } from "@holdfast/storage/backup";
-import { SqliteStore } from "@holdfast/storage/parts";
+import { SqliteStore } from "@holdfast/storage/internals";
 import type { SharedFiles, SharedLog } from "@holdfast/storage/shared";
 
 import { LOG_MARK_KEY } from "../partition/checkpointer.ts";

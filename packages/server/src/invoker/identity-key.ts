@@ -14,7 +14,7 @@ import {
 import { dirname, join } from "node:path";
 
 import { HoldfastError } from "@holdfast/protocol";
-import { NodeDisk } from "@holdfast/storage/parts";
+import { NodeDisk } from "@holdfast/storage/internals";
 
 const FILE_NAME = "identity.pem";
 const FILE_MODE = 0o600;

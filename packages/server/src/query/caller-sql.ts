@@ -4,7 +4,7 @@
  */
 
 import { decodeInvocation } from "@holdfast/engine";
-import { blobOf } from "@holdfast/storage/parts";
+import { blobOf } from "@holdfast/storage/internals";
 
 /** Bytes of a text with its length, as `BinaryWriter.string` writes it. */
 function sizeOf(column: string): string {

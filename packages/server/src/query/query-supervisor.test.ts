@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { getPriority } from "node:os";
 import { it } from "node:test";
 
-import { SqliteStore } from "@holdfast/storage/parts";
+import { SqliteStore } from "@holdfast/storage/internals";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { QueryProcess } from "./query-process-handle.ts";

@@ -7,7 +7,7 @@
 import { getPriority, setPriority } from "node:os";
 import type { Worker } from "node:worker_threads";
 
-import { startWorker } from "@holdfast/storage/parts";
+import { startWorker } from "@holdfast/storage/internals";
 
 import type { QueryFailure, QueryLimits, QueryReply, QueryTask } from "./query-task.ts";
 

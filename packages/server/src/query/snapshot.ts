@@ -9,7 +9,7 @@
 import { DatabaseSync, type StatementSync } from "node:sqlite";
 
 import { decodeInvocation, Tables, type Invocation } from "@holdfast/engine";
-import { StoreRows } from "@holdfast/storage/parts";
+import { StoreRows } from "@holdfast/storage/internals";
 
 import { callerIn } from "./caller-sql.ts";
 import { cellOf } from "./cell.ts";

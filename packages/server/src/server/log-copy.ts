@@ -13,7 +13,7 @@ import { HoldfastError, shownAddress } from "@holdfast/protocol";
 import type { CheckpointStore, PartitionLog } from "@holdfast/storage";
 import { beginLog, forgetMoved, noteMoved } from "@holdfast/storage/backup";
 import { openDataDirectory } from "@holdfast/storage/data-directory";
-import { lockDirectory, NodeDisk } from "@holdfast/storage/parts";
+import { lockDirectory, NodeDisk } from "@holdfast/storage/internals";
 import { type EntryStore, NO_MARK_BYTES, SharedLog } from "@holdfast/storage/shared";
 
 import { backUp } from "../backup/engine-backup.ts";

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { HoldfastError, shownAddress } from "@holdfast/protocol";
 import { hasMoved, noteMoved } from "@holdfast/storage/backup";
 import { DirectoryLockedError, requireNoObstacle } from "@holdfast/storage/data-directory";
-import { lockDirectory, type DirectoryLock, NodeDisk } from "@holdfast/storage/parts";
+import { lockDirectory, type DirectoryLock, NodeDisk } from "@holdfast/storage/internals";
 
 import type { LoadedConfig } from "./config.ts";
 

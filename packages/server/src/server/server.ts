@@ -2,7 +2,7 @@
 
 import { HoldfastError } from "@holdfast/protocol";
 import { openDataDirectory } from "@holdfast/storage/data-directory";
-import { probeDisk } from "@holdfast/storage/parts";
+import { probeDisk } from "@holdfast/storage/internals";
 
 import { innerFetch } from "../admin/inner-fetch.ts";
 import { readAdminTokens } from "../admin/operators.ts";

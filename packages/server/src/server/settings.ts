@@ -6,7 +6,7 @@
 
 import { defaultFoldSettings as fold } from "@holdfast/engine";
 import type { ErrorCode } from "@holdfast/protocol";
-import { SEGMENT_BYTES_DEFAULT } from "@holdfast/storage/parts";
+import { SEGMENT_BYTES_DEFAULT } from "@holdfast/storage/internals";
 
 import { defaultEngineLimits as engine, RETENTION_INTERVAL_MS } from "../engine/engine.ts";
 import { jwtAlgorithms } from "../ingress/auth/jwt.ts";

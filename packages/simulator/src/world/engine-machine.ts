@@ -1,7 +1,7 @@
 /** The machine that the engine runs on: what survives its process, and how slow and how faulty it is. */
 
 import type { EndpointManifest } from "@holdfast/protocol";
-import type { StoreMemory } from "@holdfast/server/parts";
+import type { StoreMemory } from "@holdfast/server/internals";
 
 import { type FaultDisk } from "../../../storage/src/log/testing/fault-disk.ts";
 import type { Random } from "../random.ts";

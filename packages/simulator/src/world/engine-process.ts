@@ -4,8 +4,8 @@
  */
 
 import type { Tables } from "@holdfast/engine";
-import { EmbeddedLog, Engine, MemoryStore } from "@holdfast/server/parts";
-import type { CheckpointStore, EngineOptions, HttpHandler } from "@holdfast/server/parts";
+import { EmbeddedLog, Engine, MemoryStore } from "@holdfast/server/internals";
+import type { CheckpointStore, EngineOptions, HttpHandler } from "@holdfast/server/internals";
 
 import type { WorldEvent } from "../invariants/world-event.ts";
 import type { EngineMachine } from "./engine-machine.ts";

@@ -11,7 +11,7 @@ import {
   NativeWire,
   PlainConnection,
   type WhenLeading,
-} from "@holdfast/server/parts";
+} from "@holdfast/server/internals";
 
 import type { Effect } from "../invariants/world-event.ts";
 import type { EngineMachine } from "./engine-machine.ts";

@@ -1,6 +1,6 @@
 /** Settings of ingress and admin in simulated worlds: the server's defaults, if they matter here. */
 
-import { ReceiveBudget, type AdminSettings, type IngressSettings } from "@holdfast/server/parts";
+import { ReceiveBudget, type AdminSettings, type IngressSettings } from "@holdfast/server/internals";
 
 const HOSTS = ["localhost"];
 const RECEIVING_BYTES_MAX = 16 * 1024 * 1024;

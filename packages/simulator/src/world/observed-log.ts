@@ -3,7 +3,7 @@
 import { hash } from "node:crypto";
 
 import { decodeRecords } from "@holdfast/engine";
-import type { AppendOutcome, LogBatch, PartitionLog } from "@holdfast/server/parts";
+import type { AppendOutcome, LogBatch, PartitionLog } from "@holdfast/server/internals";
 
 import type { LoggedBatch, WorldEvent } from "../invariants/world-event.ts";
 

@@ -2,7 +2,7 @@
 
 import type { JournalEntry } from "@holdfast/engine";
 import type { StartMessage } from "@holdfast/protocol";
-import type { RestateAttempt, Session, SessionListener, Wire } from "@holdfast/server/parts";
+import type { RestateAttempt, Session, SessionListener, Wire } from "@holdfast/server/internals";
 
 import type { Effect } from "../invariants/world-event.ts";
 

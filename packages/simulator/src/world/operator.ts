@@ -2,7 +2,7 @@
 
 import { objectKey } from "@holdfast/engine";
 import { encodeValue } from "@holdfast/protocol";
-import type { Engine } from "@holdfast/server/parts";
+import type { Engine } from "@holdfast/server/internals";
 
 /** Adds an entry to the state of an object, if that has any. */
 export function patchState(engine: Engine | undefined, key: string): void {

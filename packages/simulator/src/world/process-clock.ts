@@ -1,6 +1,6 @@
 /** The clocks of one simulated process: a wall clock that may jump, and the product's own logic above it. */
 
-import { clockFrom, type Clock } from "@holdfast/server/parts";
+import { clockFrom, type Clock } from "@holdfast/server/internals";
 
 import type { Lifetime } from "./lifetime.ts";
 import type { Scheduler } from "./scheduler.ts";

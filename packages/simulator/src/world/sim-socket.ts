@@ -1,6 +1,6 @@
 /** One end of a simulated connection: the part of Node's `Socket` that the product uses. */
 
-import type { ByteSocket } from "@holdfast/server/parts";
+import type { ByteSocket } from "@holdfast/server/internals";
 
 import type { Lifetime } from "./lifetime.ts";
 

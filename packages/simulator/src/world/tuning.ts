@@ -5,7 +5,11 @@
 
 import { defaultFoldSettings, type FoldSettings } from "@holdfast/engine";
 import { INITIAL_SESSION_CREDIT_BYTES } from "@holdfast/protocol";
-import { defaultEngineLimits, type EngineLimits, type CheckpointThresholds } from "@holdfast/server/parts";
+import {
+  defaultEngineLimits,
+  type EngineLimits,
+  type CheckpointThresholds,
+} from "@holdfast/server/internals";
 
 import type { Random } from "../random.ts";
 

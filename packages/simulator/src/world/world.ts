@@ -5,7 +5,7 @@
 
 import { HoldfastError, type EndpointManifest } from "@holdfast/protocol";
 import { TimeoutError, type Servable } from "@holdfast/sdk";
-import { LogCorruptError, parseManifest, StoreMemory } from "@holdfast/server/parts";
+import { LogCorruptError, parseManifest, StoreMemory } from "@holdfast/server/internals";
 
 import { FaultDisk, type InjectedFault } from "../../../storage/src/log/testing/fault-disk.ts";
 import type { WorldEvent } from "../invariants/world-event.ts";

@@ -1,4 +1,4 @@
-import { pageAnswer, readPage } from "@holdfast/server/parts";
+import { pageAnswer, readPage } from "@holdfast/server/internals";
 
 /** `npm ci` makes it (tools/package/library.mjs). */
 const FILE = new URL("../../../../../dist/slipway/page.json", import.meta.url);

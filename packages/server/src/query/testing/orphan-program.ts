@@ -1,6 +1,6 @@
 /** A program with a query that never ends, for the test that kills it. Prints the id of the process that runs the query. */
 
-import { SqliteStore } from "@holdfast/storage/parts";
+import { SqliteStore } from "@holdfast/storage/internals";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { QueryProcess } from "../query-process-handle.ts";

@@ -1,6 +1,6 @@
 /** Several servers and the log that they share, with the faults that strike them. */
 
-import { LogCorruptError, StoreMemory } from "@holdfast/server/parts";
+import { LogCorruptError, StoreMemory } from "@holdfast/server/internals";
 
 import type { WorldEvent } from "../../invariants/world-event.ts";
 import type { EngineMachine } from "../engine-machine.ts";

@@ -3,7 +3,7 @@
  * except that nobody who knew them goes on as if nothing had been.
  */
 
-import type { EntryMemory } from "@holdfast/server/parts";
+import type { EntryMemory } from "@holdfast/server/internals";
 
 export class Forgotten {
   readonly #memory: EntryMemory;

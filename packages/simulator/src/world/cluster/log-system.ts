@@ -3,7 +3,7 @@
  * after whoever sent them has given up or died.
  */
 
-import { type Carry, decodeEntry, EntryMemory } from "@holdfast/server/parts";
+import { type Carry, decodeEntry, EntryMemory } from "@holdfast/server/internals";
 
 import type { Random } from "../../random.ts";
 import type { Lifetime } from "../lifetime.ts";

@@ -25,7 +25,7 @@ import {
   standbyOf,
   type StoreMemory,
   writerOf,
-} from "@holdfast/server/parts";
+} from "@holdfast/server/internals";
 
 import type { Effect } from "../../invariants/world-event.ts";
 import type { EngineMachine } from "../engine-machine.ts";

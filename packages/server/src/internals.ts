@@ -36,7 +36,7 @@ export {
   STORE_TABLES,
   surveyLog,
   unpackWrites,
-} from "@holdfast/storage/parts";
+} from "@holdfast/storage/internals";
 export { type Carry, decodeEntry, EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared";
 
 export type { AdminSettings } from "./admin/admin-settings.ts";
