@@ -8,11 +8,22 @@ import { spawnSync } from "node:child_process";
 import { ROOT } from "../source-files.ts";
 
 export const TURNS: readonly (readonly string[])[] = [
-  ["apps/slipway/src/"],
-  ["packages/console/", "packages/cli/src/proxies.", "packages/cli/src/backup-s3."],
-  ["tools/package/", "packages/server/"],
-  ["crucible/", "packages/log-nats/", "packages/cli/src/cluster."],
-  ["interop/"],
+  ["apps/slipway/"],
+  [
+    "packages/console/",
+    "packages/cli/src/proxies.",
+    "packages/cli/src/backup-s3.",
+    "interop/src/typescript/",
+  ],
+  ["tools/package/", "packages/server/", "interop/src/go/", "interop/src/python/"],
+  [
+    "crucible/",
+    "packages/log-nats/",
+    "packages/log-postgres/",
+    "packages/storage/",
+    "packages/cli/src/cluster.",
+  ],
+  ["interop/src/java/", "interop/src/kotlin/", "interop/src/rust/"],
 ];
 
 /** `turn` counts from 1. */
