@@ -111,6 +111,23 @@ test("beside other steps without a result it stays paused, and each refusal says
   await assert.rejects(give({}), { code: "invocation-completed" });
 });
 
+test("a request that is repeated does not complete the next step", async (t) => {
+  const { engine, run } = await paused(t, async (ctx) => {
+    await ctx.run("reserve", () => "r-17");
+    return [await ctx.run("charge", down), await ctx.run("mail", down), await ctx.run("mail", down)];
+  });
+  const give = async (request) => {
+    await run.act("complete-step", { value: "r-17", ...request });
+    await engine.advance("1m");
+  };
+  await give({});
+  await assert.rejects(give({}), { code: "step-not-open", message: /`charge` \(command 2\) before.* name / });
+  await give({ step: "mail" });
+  await assert.rejects(give({ step: "mail" }), { message: /`mail` \(command 3\) before.* number / });
+  await give({ command: 4 });
+  assert.deepEqual(await run.attach(), ["r-17", "r-17", "r-17"]);
+});
+
 test("it is refused unless the run is paused in a step, and the journal has room", async (t) => {
   const body = async (ctx) => [await ctx.run("charge", down), await ctx.sleep("1d")];
   const { engine, run } = await paused(t, body, { settings: { journalBytesMax: 2_000 } });
@@ -120,6 +137,19 @@ test("it is refused unless the run is paused in a step, and the journal has room
   await assert.rejects(run.act("complete-step", { value: 2 }), { code: "invocation-not-paused" });
   await run.act("pause");
   await assert.rejects(run.act("complete-step", { value: 2 }), { message: /not paused in a step/ });
+});
+
+test("the record of who did what says that a run stays paused", async (t) => {
+  const { server } = await QueryRig.start(t);
+  const client = connect({ url: server.ingressUrl, adminUrl: server.adminUrl });
+  const shop = shopOf((ctx) => Promise.all([ctx.run("charge", down), ctx.run("mail", down)]));
+  const endpoint = await serve({ services: [shop], port: 0, log: () => {} });
+  t.after(() => endpoint.close());
+  await client.admin.deployments.register({ url: endpoint.url });
+  const { invocationId: id } = await client.send(shop.order);
+  await until(async () => (await client.admin.invocations.get(id)).status === "paused");
+  await client.admin.invocations.completeStep(id, { step: "charge", value: 1 });
+  assert.equal((await client.admin.audit({ contains: id })).items[0].detail, "charge; stays paused");
 });
 
 test("from the command line, for a handler that encrypts, with a newer deployment beside its own", async (t) => {

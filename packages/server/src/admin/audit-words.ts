@@ -91,7 +91,7 @@ function ofAction(tables: Tables, body: ActionRecord): AuditEntryText {
     readonly [Type in keyof ActionFieldTypes]: (value: ActionFieldTypes[Type], name: string) => Part;
   } = {
     text: (value, name) => `${name} ${value}`,
-    flag: (value, name) => value && name,
+    flag: (value, name) => value && name.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`),
     count: (value, name) => `${name} ${value}`,
     time: (value) => `to ${iso(value)}`,
     duration: (value) => formatDuration(value),

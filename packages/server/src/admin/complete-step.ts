@@ -1,6 +1,12 @@
 /** Finds the step that an operator has a result for, and checks that result: once it is in the journal, it stays. */
 
-import { randomSeedOf, type ActionRecords, type Invocation, type Tables } from "@holdfast/engine";
+import {
+  randomSeedOf,
+  type ActionRecords,
+  type Invocation,
+  type JournalEntry,
+  type Tables,
+} from "@holdfast/engine";
 import { HoldfastError, MessageType, type RunCommand } from "@holdfast/protocol";
 
 import { invalid } from "../http/json-request.ts";
@@ -28,6 +34,12 @@ export function prepareCompleteStep(
   const { steps } = readHistory(tables, row);
   const open = steps.filter(isOpenStep).filter((each) => !readsClock(each));
   const step = stepOf(steps, open, request);
+  const earlier = givenBefore(tables.journal(row), steps, request, value);
+  if (earlier !== undefined) {
+    const by = earlier.command.name === step.command.name ? "number" : "name";
+    const reason = `This value was given to ${namesOf([earlier])} before. If it is for another step too, give the ${by} of that`;
+    throw new HoldfastError("step-not-open", { reason, open: namesOf(open) });
+  }
   const limit = Math.max(0, Math.min(VALUE_BYTES_MAX, tables.settings.journalBytesMax - row.journalBytes));
   if (value.length > limit) throw new HoldfastError("message-too-large", { size: value.length, limit });
   if (request.unencrypted !== true && storesEncrypted(steps) && !isEncrypted(value))
@@ -69,6 +81,27 @@ function stepOf(
   else if (last?.command.type === MessageType.Run) reason = `The ${namesOf([last])} has a result already`;
   else if (last !== undefined) reason = `Command ${last.index} is not a step of ctx.run`;
   throw new HoldfastError("step-not-open", { reason, open: open.length === 0 ? "none" : namesOf(open) });
+}
+
+/**
+ * The step that the same request has completed before. An operator who lost the answer asks again, and by then the invocation may be
+ * paused in its next step, which nobody has done.
+ */
+function givenBefore(
+  journal: readonly JournalEntry[],
+  steps: readonly Step[],
+  { step: name, command: index }: ActionRequest,
+  value: Uint8Array,
+): Step | undefined {
+  if (index !== undefined) return undefined;
+  return steps.findLast(
+    ({ command, doneAt, value: stored }) =>
+      command.type === MessageType.Run &&
+      (name === undefined || command.name === name) &&
+      journal[doneAt]?.cause === "admin" &&
+      stored !== undefined &&
+      Buffer.compare(stored, value) === 0,
+  );
 }
 
 /** "step `charge` (command 3), step `mail` (command 4)" */
