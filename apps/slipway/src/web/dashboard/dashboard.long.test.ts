@@ -211,7 +211,8 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.getByText(/^No connection to Slipway since/).waitFor();
     await rig.world.deploy({ name: "blog", origin: "/blog" });
     await rig.openServer();
-    await page.getByRole("button", { name: "Try now" }).click();
+    // The button is gone if the page has tried by itself meanwhile.
+    await page.getByRole("button", { name: "Try now" }).evaluateAll(([button]) => button?.click());
     await page.getByRole("link", { name: "blog", exact: true }).waitFor();
     await page.getByText(/^No connection to Slipway since/).waitFor({ state: "detached" });
     await page.context().close();
