@@ -79,6 +79,13 @@ test("the undo of the step gets the result, also after a crash", async (t) => {
   assert.deepEqual(undone, [null]);
 });
 
+test("a step with the name of the clock's has to be named", async (t) => {
+  const { run } = await paused(t, (ctx) => ctx.run("now", down));
+  await assert.rejects(run.act("complete-step", { value: 1 }), /If it is yours, give its name/);
+  await run.act("complete-step", { step: "now", value: 1 });
+  assert.equal(await run.attach(), 1);
+});
+
 test("beside other steps without a result it stays paused, and each refusal says what there is", async (t) => {
   const { engine, run } = await paused(t, async (ctx) => {
     await ctx.run("reserve", () => 1);
@@ -94,6 +101,7 @@ test("beside other steps without a result it stays paused, and each refusal says
     [{ step: "reserve" }, "step-not-open", /^The step `reserve` \(command 1\) has a result already/],
     [{ command: 2 }, "step-not-open", /^Command 2 is not a step/],
     [{ step: "pay", command: 3 }, "request-invalid", /not both/],
+    [{ step: "mail", value: [Infinity] }, "request-invalid", /number is too large/],
     [{ step: "mail", value: undefined }, "request-invalid", /"value" is missing/],
   ])
     await assert.rejects(give(request), { code, message });
@@ -176,6 +184,7 @@ test("from the command line, for a handler that encrypts, with a newer deploymen
     });
 
   assert.match((await give()).stderr, /needs --value/);
+  assert.match((await give("--value", "[1e999]")).stderr, /number that is too large/);
   const refused = await client.admin.invocations.completeStep(id, { value: "r-17" }).catch((error) => error);
   assert.match(refused.message, /the handler encrypts its values/);
   assert.match((await give("--value", "1", "--unencrypted", "--dry-run")).stdout, /would be given a result/);

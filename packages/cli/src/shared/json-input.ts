@@ -17,7 +17,7 @@ export async function readValue(
 ): Promise<unknown> {
   const text = await readText(given, what, environment);
   if (text === undefined) return undefined;
-  parseJson(text, what);
+  parse(text, what);
   try {
     return decodeValue(new TextEncoder().encode(text));
   } catch (error) {
@@ -37,8 +37,19 @@ export async function readJson(
   return text === undefined ? undefined : parseJson(text, what);
 }
 
-/** Parses JSON. Throws a usage error that shows how to write it. */
+/** Parses JSON that is sent on as JSON. Throws a usage error that shows how to write it. */
 export function parseJson(text: string, what: string): unknown {
+  const value = parse(text, what);
+  // JSON reads 1e999 as infinite, and writes that as null.
+  JSON.stringify(value, (_, part: unknown) => {
+    if (part === Infinity || part === -Infinity)
+      throw usageError(`The ${what} has a number that is too large`);
+    return part;
+  });
+  return value;
+}
+
+function parse(text: string, what: string): unknown {
   try {
     return JSON.parse(text) as unknown;
   } catch (error) {

@@ -26,7 +26,7 @@ export function prepareCompleteStep(
   row: Readonly<Invocation>,
   request: ActionRequest,
 ): { readonly record: ActionRecords["complete-step"]; readonly reason?: string } {
-  const value = new TextEncoder().encode(JSON.stringify(request.value));
+  const value = new TextEncoder().encode(JSON.stringify(request.value, refuseInfinite));
   const record = { kind: "complete-step", id: row.id, result: { kind: "value", value } } as const;
   // The fold says why it takes no result.
   if (row.status !== "paused") return { record: { ...record, completionId: 0, staysPaused: false } };
@@ -57,6 +57,12 @@ export function prepareCompleteStep(
   };
 }
 
+/** JSON reads 1e999 as infinite, and writes that as null. */
+function refuseInfinite(_key: string, value: unknown): unknown {
+  if (value === Infinity || value === -Infinity) throw invalid("a number is too large", { field: "value" });
+  return value;
+}
+
 function isOpenStep(step: Step): step is RunStep {
   return step.command.type === MessageType.Run && step.doneAt === Infinity;
 }
@@ -77,7 +83,10 @@ function stepOf(
   const last = named.findLast((each) => each.command.type === MessageType.Run) ?? named.at(-1);
   const asked = name === undefined ? `command ${command}` : `step \`${name}\``;
   let reason = `There is no ${asked} in the journal`;
-  if (name === undefined && command === undefined) reason = "The invocation is not paused in a step";
+  if (name === undefined && command === undefined)
+    reason = all.some(isOpenStep)
+      ? "A step named `now` may be that of ctx.now. If it is yours, give its name"
+      : "The invocation is not paused in a step";
   else if (last?.command.type === MessageType.Run) reason = `The ${namesOf([last])} has a result already`;
   else if (last !== undefined) reason = `Command ${last.index} is not a step of ctx.run`;
   throw new HoldfastError("step-not-open", { reason, open: open.length === 0 ? "none" : namesOf(open) });
