@@ -2,10 +2,11 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { TURN, TURNS } from "../testing/turn.ts";
-import { hunt } from "./hunt.ts";
+import { hunt, isRare } from "./hunt.ts";
 import { mutants } from "./mutants.ts";
 
-for (const [index, mutant] of mutants.entries()) {
+// `npm run sim:mutants` also hunts the rare ones.
+for (const [index, mutant] of mutants.filter((each) => !isRare(each)).entries()) {
   if (TURN !== undefined && index % TURNS !== TURN - 1) continue;
   it(`the simulator finds the seeded bug ${mutant.name}`, async () => {
     assert.ok(await hunt(mutant), `no seed fails. ${mutant.breaks}`);

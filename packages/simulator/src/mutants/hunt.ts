@@ -22,6 +22,8 @@ import { mutants } from "./mutants.ts";
 
 /** A bug that passes so many seeds has escaped. */
 const SEEDS_MAX = 500;
+/** A bug that needed more seeds than this is rare. */
+const SEEDS_OF_COMMON_MAX = 20;
 const HISTORIES_MAX = 200;
 const FOLD = /^packages\/engine\/src\/(rules|records)\//;
 const VERDICT = /^(?:all invariants held|FAILED (.*))$/;
@@ -58,6 +60,11 @@ export async function huntMutants({ only = "", write = false }: HuntOptions): Pr
 
 export async function hunt(mutant: Mutant): Promise<Found | undefined> {
   return (await byPlan(mutant)) ?? (await byHistories(mutant)) ?? (await bySeeds(mutant));
+}
+
+/** When the draws have shifted, the search for a rare bug takes minutes, and can fail by bad luck. */
+export function isRare({ name }: Mutant): boolean {
+  return (firstSeeds()[name] ?? 0) > SEEDS_OF_COMMON_MAX;
 }
 
 /** `simulator.process.test.ts` checks that these plans pass without their bugs. */
