@@ -191,6 +191,11 @@ describe("ingress refuses what callers get wrong, in one format", () => {
     }
   });
 
+  it("names the promise whose value does not match", async () => {
+    const { json } = await rig.request("/restate/promises/Deploy/never/approval/resolve", { json: {} });
+    assert.match(json.message, /^The value for promise "approval" of "Deploy" does not match/);
+  });
+
   it("lists every place where the input does not match", async () => {
     const { json } = await rig.request("/Greeter/greet", { json: { name: 1, friends: ["a", 2] } });
     assert.deepEqual(
