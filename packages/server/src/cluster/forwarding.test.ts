@@ -286,8 +286,10 @@ it("a server stops without waiting for a connection that is still in its handsha
   const silent = connect(server.port, "127.0.0.1").on("error", () => {});
   await once(silent, "connect");
   await turns(50);
-  await server.close();
-  silent.destroy();
+  const closed = server.close();
+  // Node gives a handshake up by itself after two minutes.
+  await until(() => silent.closed, "the connection is cut", { msMax: 30_000 });
+  await closed;
 });
 
 it("who does not know the secret of the servers is not served", async () => {
