@@ -6,8 +6,9 @@ import { describe, it } from "node:test";
 import { object, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
+import { Gate } from "../embedded/testing/semantics-rig.ts";
 import { turns } from "../partition/testing/partition-rig.ts";
-import { inProcess, overRequests, overSocket, SessionWorld } from "./testing/session-harness.ts";
+import { inProcess, overRequests, overSocket, SessionWorld, settle } from "./testing/session-harness.ts";
 
 const WIRES = { "in process": inProcess, "over a socket": overSocket, "by requests": overRequests("2") };
 const LIMITS = { entries: { journalEntriesMax: 20 }, bytes: { journalBytesMax: 2_000 } };
@@ -74,3 +75,22 @@ for (const [wire, reach] of Object.entries(WIRES)) {
     });
   }
 }
+
+it("no further step begins while a full journal waits for a slow one", async () => {
+  const slow = new Gate();
+  let begun = 0;
+  const hall = object("hall", {
+    fill: async (ctx) => {
+      void ctx.run("slow", () => slow.pass());
+      for (;;) await ctx.run("quick", () => void (begun += 1));
+    },
+  });
+  await using world = await SessionWorld.open(await inProcess([hall]), { settings: LIMITS.entries });
+  const { invocationId } = await world.client.send(hall.fill, "opera");
+  // The tenth is the first beyond the limit.
+  await until(() => begun >= 10);
+  await settle();
+  slow.open();
+  await until(() => world.status(invocationId) === "paused");
+  assert.equal(begun, 10);
+});
