@@ -7,10 +7,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { serve, service, TerminalError, type Context, type Servable } from "@holdfast/sdk";
 import { freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 
+import { systemClock } from "../base/clock.ts";
 import { Holdfast } from "../embedded/holdfast.ts";
 import { LocalClient } from "../embedded/local-client.ts";
 import { Gate } from "../embedded/testing/semantics-rig.ts";
-import { SessionWorld } from "../invoker/testing/session-harness.ts";
+import { inProcess, quickRetries, SessionWorld, settle } from "../invoker/testing/session-harness.ts";
 import { loadConfig } from "./config.ts";
 import { startServer } from "./server.ts";
 
@@ -123,8 +124,7 @@ describe("an engine that closes", () => {
   const open = (dir: string, services: readonly Servable[], drainTimeout: string) =>
     Holdfast.open({ dir, services, drainTimeout, ...quiet });
 
-  it("keeps the result of a step beside which the handler fails", async () => {
-    using directory = new TemporaryDirectory();
+  it("keeps the result of a step beside which the handler fails, also in its last turn", async () => {
     const [step, handler] = [new Gate(), new Gate()];
     const flaky = service("flaky", {
       go: async (ctx) => {
@@ -133,16 +133,24 @@ describe("an engine that closes", () => {
         await running;
       },
     });
-    const first = await open(directory.path, [flaky], "1m");
-    const { invocationId } = await first.send(flaky.go);
+    // While it drains, the engine looks at its attempts every 10 ms. Here it does so before the end of each turn.
+    let look = () => {};
+    const clock = {
+      ...systemClock,
+      after: (ms, wake) => (ms === 10 ? ((look = wake), () => {}) : systemClock.after(ms, wake)),
+      soon: (run) => (look(), systemClock.soon(run)),
+    };
+    const options = { clock, drainMs: 60_000, settings: quickRetries(3) };
+    await using world = await SessionWorld.open(await inProcess([flaky]), options);
+    const { invocationId } = await world.client.send(flaky.go);
     await until(() => step.arrivals === 1);
-    const closed = first.close();
+    const closed = world.engine.close();
     handler.open();
-    await sleep(50);
+    await settle();
     step.open();
     await closed;
-    await using second = await open(directory.path, [flaky], "1m");
-    await second.handle(invocationId).attach();
+    await world.crash();
+    await world.client.handle(invocationId).attach();
     assert.equal(step.arrivals, 1);
   });
 

@@ -11,7 +11,7 @@ import { decodeMessage, type EndpointManifest, type Message, type Servable } fro
 import { fetchHandler, serve, toNodeHandler, type NodeRequest, type NodeResponse } from "@holdfast/sdk";
 import { LogMemory, MemoryStore, StoreMemory } from "@holdfast/storage";
 
-import { systemClock } from "../../base/clock.ts";
+import { systemClock, type Clock } from "../../base/clock.ts";
 import { endpointsOf } from "../../embedded/endpoints.ts";
 import { LocalClient } from "../../embedded/local-client.ts";
 import { Engine, type EngineLimits } from "../../engine/engine.ts";
@@ -74,6 +74,8 @@ export type WorldOptions = {
   readonly settings?: Partial<FoldSettings>;
   readonly limits?: Partial<EngineLimits>;
   readonly spans?: SpanSink;
+  readonly clock?: Clock;
+  readonly drainMs?: number;
 };
 
 /** Successive engines on the same log and store, and their handlers. */
@@ -102,7 +104,8 @@ export class SessionWorld {
   async #start(): Promise<void> {
     this.log = await StagedLog.open(this.#logMemory);
     this.engine = await Engine.open({
-      clock: systemClock,
+      clock: this.#options.clock ?? systemClock,
+      drainMs: this.#options.drainMs ?? 0,
       log: this.log,
       store: await MemoryStore.open({ memory: this.#storeMemory }),
       endpoints: this.#reach.endpoints ?? new Map(),
