@@ -132,11 +132,6 @@ export class FakeEngine {
     return this.#end;
   }
 
-  /** How the newest attempt has ended, if it has. */
-  get end(): AttemptEnd | undefined {
-    return this.#end;
-  }
-
   /** Opens an attempt without waiting for anything. */
   begin(): SdkEnd {
     this.attempts += 1;
