@@ -14,7 +14,7 @@ export type Options = {
 
 const DEFAULT_MINUTES = 10;
 
-export const HELP = `Gives decoders inputs that nobody would send.
+export const HELP = `Feeds mutated input to the decoders, to find crashes and hangs.
 
   npm run fuzz -- [options]
 

@@ -76,7 +76,7 @@ export const KILLS: readonly Kill[] = (["first", "middle", "last"] as const).fla
 
 /** Runs a case undisturbed to count its messages, and then again with each of the kills. */
 export async function killAtMessages(rig: Rig, one: ConformanceCase, kills: readonly Kill[]): Promise<void> {
-  const messages = await rig.part("nobody killed", () => rig.count(() => one.run(rig.tester(false))));
+  const messages = await rig.part("without a kill", () => rig.count(() => one.run(rig.tester(false))));
   assert.ok(messages > 0, "the handlers said nothing");
   for (const kill of kills) await strike(rig, one, blowAt(kill, messages));
 }

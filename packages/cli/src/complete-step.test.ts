@@ -1,4 +1,4 @@
-/** Somebody has done by hand what a step keeps failing at, and gives the paused run its result. */
+/** An operator does the work of a failing step by hand, and gives its result to the paused run. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 

@@ -423,7 +423,7 @@ test("every kind of record and row is written as it was when its format was new,
   const stored = new Map(lines.map((line) => line.split(": ")));
   for (const { name, bytes, value, decode } of SAMPLES) {
     const written = bytes === undefined ? undefined : Buffer.from(bytes).toString("hex");
-    // Lines are only ever added: what stands there may be on somebody's disk.
+    // UPDATE=1 only appends: users' data directories may hold the bytes of the existing lines.
     if (IS_UPDATING && !stored.has(name)) appendFileSync(FIXTURE, `${name}: ${written}\n`);
     else assert.ok(stored.has(name), `"${name}" is new: run this test with UPDATE=1 in front`);
     const hex = stored.get(name) ?? written;

@@ -73,7 +73,7 @@ export type KeyQueue = {
   readonly service: string;
   readonly key: string;
   readonly scope?: string;
-  /** The holder of the key comes first. Absent if nobody has it. */
+  /** Begins with the invocation that holds the key's lock. Absent if the lock is free. */
   readonly blockedBy?: BlockedBy;
   /** Number of invocations that wait for the key. */
   readonly queued: number;
