@@ -75,6 +75,7 @@ export async function runSeed(seed: string, plan: Plan = planOf(seed), traced = 
     plan,
     observers,
     onVerb: (invocation, attempt, verb) => coverage.note(invocation, attempt, verb as Verb),
+    accountOf: (invocation) => invariants.account(invocation),
   });
   markers?.noteRun(result);
   return {

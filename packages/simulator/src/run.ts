@@ -57,6 +57,7 @@ export type RunOptions = {
   readonly plan: Plan;
   readonly observers: readonly Observer[];
   readonly onVerb: (invocation: string, attempt: number, verb: string) => void;
+  readonly accountOf: (invocation: string) => object | undefined;
 };
 
 export type RunResult = {
@@ -82,6 +83,7 @@ export async function run(options: RunOptions): Promise<RunResult> {
       for (const observer of observers) observer.observe(event, at);
     },
     onVerb: options.onVerb,
+    accountOf: options.accountOf,
   });
   const chaos = new Chaos(world, random.fork("chaos"));
   const rejected = (reason: unknown): void => world.fail(reason);

@@ -9,7 +9,7 @@ import { ModelMonitor } from "../model/model-monitor.ts";
 import { ActMonitor } from "./acts.ts";
 import { AgreementMonitor } from "./agreement.ts";
 import { AttemptMonitor } from "./attempts.ts";
-import { DurableFold } from "./durable-fold.ts";
+import { type Account, DurableFold } from "./durable-fold.ts";
 import { ExecutionMonitor } from "./executions.ts";
 import { LogMonitor } from "./log.ts";
 import { Tally, type Monitor, type RestFacts } from "./monitor.ts";
@@ -67,6 +67,11 @@ export class Invariants {
   /** Number of times that each invariant was checked. One that stays at 0 over a batch of seeds proves nothing. */
   get checks(): ReadonlyMap<string, number> {
     return this.#tally.checks;
+  }
+
+  /** The newest invocation with this id that the durable log knows. */
+  account(id: string): Account | undefined {
+    return this.#fold.account(id);
   }
 
   /** `at`: the engine's clock, epoch milliseconds. Throws an InvariantViolation. */

@@ -1,6 +1,6 @@
 /** The part of a world that schemas draw their defaults from, and that steps tell them to. */
 export class DrawnDefaults {
-  readonly #told = new Map<string, string>();
+  readonly #told = new Map<object | string, Map<string, string>>();
   #count = 0;
 
   draw(): string {
@@ -8,10 +8,11 @@ export class DrawnDefaults {
     return `default-${this.#count}`;
   }
 
-  firstTold(invocation: string, place: string, told: string): string {
-    const key = `${invocation} ${place}`;
-    const first = this.#told.get(key) ?? told;
-    this.#told.set(key, first);
+  /** `invocation`: its account where ids can come again, or else its id. */
+  firstTold(invocation: object | string, place: string, told: string): string {
+    const byPlace = this.#told.get(invocation) ?? new Map<string, string>();
+    const first = byPlace.get(place) ?? told;
+    this.#told.set(invocation, byPlace.set(place, first));
     return first;
   }
 }

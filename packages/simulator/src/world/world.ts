@@ -50,6 +50,8 @@ export type WorldOptions = {
   /** Hears of everything, in order. What it throws ends the run. */
   readonly observe: (event: WorldEvent, at: number) => void;
   readonly onVerb: (invocation: string, attempt: number, verb: string) => void;
+  /** Tells invocations with one id apart: an idempotency key leads to the same id again after a purge. */
+  readonly accountOf?: (invocation: string) => object | undefined;
 };
 
 /** Bits that are others than those that were written. */
@@ -413,7 +415,8 @@ export class World {
         return true;
       },
       draw: () => this.#defaults.draw(),
-      firstTold: (invocation, place, told) => this.#defaults.firstTold(invocation, place, told),
+      firstTold: (invocation, place, told) =>
+        this.#defaults.firstTold(this.#options.accountOf?.(invocation) ?? invocation, place, told),
       violated: (id, invocation, problem) => {
         // An operator who changes the state of an object changes what its handlers read.
         if (id === "KEY-3" && this.clients.hasPatchedState) return;
