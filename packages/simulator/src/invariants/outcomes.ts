@@ -172,13 +172,13 @@ export class OutcomeMonitor implements Monitor {
    */
   #checkEnded(id: string, { tables }: RestFacts): void {
     const account = this.#fold.account(id);
-    if (account?.outcome !== undefined) return;
     const row = tables.invocations.get(id);
     this.#judge.holds(
       "INV-1",
-      row !== undefined &&
-        row.status !== "running" &&
-        (row.status !== "completed" || row.result !== undefined),
+      account?.outcome !== undefined ||
+        (row !== undefined &&
+          row.status !== "running" &&
+          (row.status !== "completed" || row.result !== undefined)),
       () =>
         `${id} was accepted, nothing goes on any more, and it is ${row === undefined ? "gone" : row.status} without an outcome`,
     );
