@@ -309,8 +309,17 @@ export class Foreground {
 function openGit(platform: Platform, onWarning: (message: string) => void): GitServer {
   const { views, deployments, environments, logs, repositories, closing: signal } = platform;
   const urlOf = (host: string): string => platform.urlOf(host);
-  const target = new PushDeployments({ views, deployments, environments, repositories, logs, urlOf, signal });
-  return new GitServer({ repositories, target, onWarning });
+  const target = new PushDeployments({
+    views,
+    deployments,
+    environments,
+    repositories,
+    logs,
+    urlOf,
+    signal,
+    onWarning,
+  });
+  return new GitServer({ target, onWarning });
 }
 
 type Shown = Pick<DeploymentView, "id" | "number" | "source" | "project">;

@@ -105,6 +105,8 @@ it("git push deploys, says how it goes on, and fails with its deployment", async
   await git("remote", "add", "slipway", `${controlOf(data)}/git/shop`);
   const server = 'require("http").createServer((_, answer) => answer.end("open")).listen(process.env.PORT);';
   await commit({ "server.js": server });
+  // What is committed is deployed, whatever .gitignore says by now.
+  await commit({ ".gitignore": "*.js" });
   const pushed = await git("push", "slipway", "main");
   assert.match(pushed.stderr, /remote: .*shop is live: http:\/\/shop\.localhost/);
   assert.equal((await fetchPage(Number(port), "shop.localhost")).body, "open");

@@ -64,6 +64,28 @@ export function testDatabase(name: string, open: () => Promise<Dialect>): void {
       assert.ok(deeds.length >= 4 && deeds.every(({ actor }) => actor === "ada"));
     });
 
+    it("gives each branch an environment of its own, and production to main for good", async () => {
+      await using world = await World.open(await open());
+      const push = async (branch: string) => {
+        const source = { kind: "git", repository: "shop", branch, commit: "1" } as const;
+        const id = await world.deploy({ project: "shop", source });
+        return (await world.views.deployment(id))?.environment;
+      };
+      await world.deploy({ environment: "fix-a" });
+      const names = ["master", "main", "master", "production", "fix/a", "Fix/A", "fix-a", "Fix/A"];
+      const found = [];
+      for (const name of names) found.push(await push(name));
+      assert.deepEqual(found.slice(0, 5), [
+        "production",
+        "production",
+        "master",
+        "branch-production",
+        "fix-a",
+      ]);
+      assert.equal(new Set(found.slice(4)).size, 3);
+      assert.equal(found[5], found[7]);
+    });
+
     it("deletes old deployments, uploads and whole projects", async () => {
       await using world = await World.open(await open());
       await world.deploy();

@@ -81,6 +81,27 @@ const earlierProject: Migration = {
   },
 };
 
+const branch: Migration = {
+  async up({ schema }: Kysely<unknown>): Promise<void> {
+    await schema.alterTable("environment").addColumn("branch", LONG_TEXT).execute();
+  },
+};
+
+/** An environment belongs to the branch that was pushed to it last. Production stays with "main", even if "master" has taken it. */
+const earlierBranches: Migration = {
+  async up(db: Kysely<unknown>): Promise<void> {
+    const { rows } = await sql<{ id: string; source: string }>`
+      select environment_id as id, source from deployment order by number`.execute(db);
+    const owners = new Map<string, string>();
+    for (const { id, source } of rows) {
+      const pushed = (JSON.parse(source) as { branch?: string }).branch;
+      if (pushed !== undefined && owners.get(id) !== "main") owners.set(id, pushed);
+    }
+    for (const [id, name] of owners)
+      await sql`update environment set branch = ${name} where id = ${id}`.execute(db);
+  },
+};
+
 export const migrations: Readonly<Record<string, Migration>> = {
   "0001-first": first,
   "0002-planned-removal": plannedRemoval,
@@ -88,6 +109,8 @@ export const migrations: Readonly<Record<string, Migration>> = {
   "0004-tokens": tokens,
   "0005-uploads": uploads,
   "0006-earlier-project": earlierProject,
+  "0007-branch": branch,
+  "0008-earlier-branches": earlierBranches,
 };
 
 async function createProjects({ schema }: Kysely<unknown>): Promise<void> {

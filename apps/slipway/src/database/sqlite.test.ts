@@ -2,10 +2,12 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
-import type { Dialect } from "kysely";
+import { sql, type Dialect } from "kysely";
 
+import { World } from "../testing/world.ts";
 import { testDatabase } from "./database.contract.ts";
 import { Database, sqliteDialect } from "./database.ts";
+import { migrations } from "./migrations.ts";
 
 testDatabase("a database of SQLite", () => Promise.resolve(sqliteDialect(":memory:")));
 
@@ -45,4 +47,28 @@ it("a crash in the middle of a migration leaves a database that the next start c
     await database.close();
   }
   assert.ok(crashes > 5);
+});
+
+it("environments from before they named their branch get it from their deployments", async () => {
+  await using world = await World.open();
+  const pushes = [
+    ["production", "main"],
+    ["production", "master"],
+    ["fix-a", "fix-a"],
+    ["fix-a", "fix/a"],
+  ];
+  for (const [environment, branch] of pushes) {
+    const id = await world.deploy({ environment });
+    const source = JSON.stringify({ kind: "git", repository: "shop", branch, commit: "1" });
+    await sql`update deployment set source = ${source} where id = ${id}`.execute(world.machine.database.read);
+  }
+  await world.deploy({ environment: "fix-a" });
+  await world.deploy({ environment: "by-hand" });
+  const [, migration] = Object.entries(migrations).find(([name]) => name.endsWith("earlier-branches"));
+  await migration.up(world.machine.database.read);
+  const branches = [...(await world.views.branches("shop"))];
+  assert.deepEqual(Object.fromEntries(branches.map(([name, { environment }]) => [name, environment])), {
+    main: "production",
+    "fix/a": "fix-a",
+  });
 });

@@ -51,6 +51,8 @@ export interface EnvironmentTable {
   readonly label: string;
   /** Port of this machine at which other applications reach it. */
   port: Generated<number | null>;
+  /** The branch whose pushes are deployed to it. */
+  branch: Generated<string | null>;
   liveId: string | null;
   /** Grows with every change of where its visitors go, so that late messages about an older one are recognized. */
   routeVersion: Generated<number>;

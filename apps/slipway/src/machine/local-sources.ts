@@ -98,20 +98,24 @@ export class LocalSources implements Uploads {
     const folder = join(workDirectory, `${deployment}-${randomBytes(SUFFIX_BYTES).toString("hex")}`);
     try {
       const notes = await repositories.checkOut(repository, commit, folder);
-      return await this.pack(deployment, folder, notes);
+      return await this.pack(deployment, folder, { notes });
     } finally {
       await rm(folder, { recursive: true, force: true });
     }
   }
 
   /** Packs a folder as the source of a deployment. Doing it again gives the first result. */
-  async pack(deployment: string, directory: string, more: readonly string[] = []): Promise<Tree> {
+  async pack(
+    deployment: string,
+    directory: string,
+    commit?: { readonly notes: readonly string[] },
+  ): Promise<Tree> {
     const { store, recorder, dataDirectory } = this.#parts;
-    const notes = [...more];
+    const notes = [...(commit?.notes ?? [])];
     return recorder.record(
       { deployment, name: "upload", key: `upload:${deployment}` },
       () => {
-        const { root, leaveOut, notices } = findSource(directory, dataDirectory);
+        const { root, leaveOut, notices } = findSource(directory, dataDirectory, commit !== undefined);
         notes.push(...notices);
         return store.put(root, deployment, leaveOut);
       },

@@ -1,23 +1,50 @@
+import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
-import { mkdir, readdir, readFile, rm } from "node:fs/promises";
+import { mkdir, readdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 
+import { reasonOf } from "@holdfast/protocol";
 import { TerminalError } from "@holdfast/sdk";
 
 import { runGit } from "./run-git.ts";
 
-const BRANCHES = "refs/heads/";
-/** What was pushed last, whatever became of it: so the next push only sends what is new. */
-const PUSHED = "refs/pushed/";
+/** Followed by a commit that is there with its whole history. */
+const RECEIVED = "refs/received/";
+/** Refs that only keep commits, and of which no client is told. Earlier versions have written those below heads/ and pushed/. */
+const HIDDEN = /^refs\/(?:received|heads|pushed)(?:\/|$)/;
 const MODE_PRIVATE = 0o700;
 /** Of one push, and of a repository. What is deployed is stored elsewhere, so a larger repository is begun anew. */
 const PUSH_MB_MAX = 512;
 const REPOSITORY_KB_MAX = 2 * 1024 * 1024;
 const LFS = /^[^#].*\bfilter=lfs\b/m;
 
+/** Git's id for "there is none". */
+export const NO_OBJECT = "0".repeat(40);
+
+export interface RefUpdate {
+  /** With "refs/" in front. */
+  readonly name: string;
+  /** What the client was told about it. */
+  readonly from: string;
+  /** `NO_OBJECT` deletes it. */
+  readonly to: string;
+}
+
+export interface Contents {
+  /** Commits that are there with their whole history. */
+  readonly whole: ReadonlySet<string>;
+  /** Tags, and what else was pushed that is no branch. */
+  readonly refs: ReadonlyMap<string, string>;
+}
+
+/** The objects of a push are damaged, or too many. */
+export class PackError extends Error {
+  override readonly name = "PackError";
+}
+
 /**
- * A bare repository for each project that somebody pushes to. It only serves to receive what has changed: the source of a deployment is
- * in the store as soon as that has begun.
+ * A bare repository for each project that somebody pushes to. It only serves to receive what has changed: branches are rows of the
+ * database, and the source of a deployment is in the store as soon as that has begun. So it may be lost at any time.
  */
 export class Repositories {
   readonly #directory: string;
@@ -26,17 +53,15 @@ export class Repositories {
     this.#directory = directory;
   }
 
-  /** The repository of a project, which is made if there is none. */
-  async open(project: string): Promise<string> {
+  /** Makes the repository of a project if there is none. The caller opens one project once at a time. */
+  async open(project: string): Promise<void> {
     const path = this.pathOf(project);
-    if (existsSync(join(path, "HEAD")) && (await sizeKb(path)) > REPOSITORY_KB_MAX)
-      await rm(path, { recursive: true, force: true });
-    if (!existsSync(join(path, "HEAD"))) {
-      await mkdir(this.#directory, { recursive: true, mode: MODE_PRIVATE });
-      await runGit(["init", "--quiet", "--bare", "--template=", "--initial-branch=main", path]);
-      await runGit(["-C", path, "config", "receive.maxInputSize", `${PUSH_MB_MAX}m`]);
-    }
-    return path;
+    // Git does not know a repository that a crash has left half made.
+    const isMade = ["HEAD", "objects/pack", "refs"].every((name) => existsSync(join(path, name)));
+    if (isMade && (await sizeKb(path)) <= REPOSITORY_KB_MAX) return;
+    await rm(path, { recursive: true, force: true });
+    await mkdir(this.#directory, { recursive: true, mode: MODE_PRIVATE });
+    await runGit(["init", "--quiet", "--bare", "--template=", "--initial-branch=main", path]);
   }
 
   pathOf(project: string): string {
@@ -45,34 +70,75 @@ export class Repositories {
     return join(this.#directory, `${project}.git`);
   }
 
-  /** Branches with their commits. */
-  async branches(project: string): Promise<ReadonlyMap<string, string>> {
-    const text = await runGit([
-      "-C",
-      this.pathOf(project),
-      "for-each-ref",
-      "--format=%(objectname) %(refname)",
-      BRANCHES,
-    ]);
-    const lines = text.split("\n").filter((line) => line !== "");
-    return new Map(
-      lines.map((line) => {
-        const [commit = "", ...name] = line.split(" ");
-        return [name.join(" ").slice(BRANCHES.length), commit];
-      }),
+  async contents(project: string): Promise<Contents> {
+    const text = await this.#git(project, ["for-each-ref", "--format=%(refname) %(objectname)"]);
+    const all = Array.from(
+      text.matchAll(/^([^ \n]+) (\w+)$/gm),
+      ([, name = "", id = ""]) => [name, id] as const,
+    );
+    return {
+      whole: new Set(all.map(([, id]) => id)),
+      refs: new Map(all.filter(([name]) => !HIDDEN.test(name))),
+    };
+  }
+
+  /** Stores the objects of a push: all of them, on the disk, or none. */
+  async receive(project: string, pack: AsyncIterable<Uint8Array>): Promise<void> {
+    const name = `pack-${randomUUID().replaceAll("-", "")}`;
+    // What a crash leaves here, `keepOnly` deletes.
+    const incoming = join(this.#directory, name);
+    const limit = `--max-input-size=${PUSH_MB_MAX * 1024 * 1024}`;
+    try {
+      const args = ["index-pack", "--stdin", "--fix-thin", limit, `${incoming}.pack`];
+      await this.#git(project, args, pack).catch((error: unknown) => {
+        throw new PackError(reasonOf(error));
+      });
+      // Git sees a pack when its index is there.
+      for (const end of [".pack", ".idx"])
+        await rename(incoming + end, join(this.pathOf(project), "objects", "pack", name + end));
+    } finally {
+      for (const end of [".pack", ".idx", ".rev"]) await rm(incoming + end, { force: true });
+    }
+  }
+
+  /**
+   * The commit that an object stands for, with the first line of its message. Undefined if it is none, or if files of it are missing,
+   * or, unless it is shallow, of its history.
+   */
+  async admit(project: string, object: string, isShallow: boolean) {
+    const reach = isShallow ? ["--no-walk", object] : [object, "--not", "--all"];
+    const text = await this.#git(project, ["rev-list", "--objects", "--quiet", ...reach, "--"])
+      .then(() => this.#git(project, ["log", "--no-walk", "--format=%H %s", `${object}^{commit}`, "--"]))
+      .catch(() => "");
+    const [, commit, message = ""] = /^(\w+) (.*)/.exec(text) ?? [];
+    if (commit === undefined) return undefined;
+    // Another push of this commit may hold the lock. Without the ref, the next push only sends more than it had to.
+    if (!isShallow) await this.#git(project, ["update-ref", RECEIVED + commit, commit]).catch(() => "");
+    return { commit, message };
+  }
+
+  async isAncestor(project: string, older: string, newer: string): Promise<boolean> {
+    return this.#git(project, ["merge-base", "--is-ancestor", older, newer]).then(
+      () => true,
+      () => false,
     );
   }
 
-  /** The branch is not at this commit any more, as far as a push is concerned: pushing it again deploys it again. */
-  async forget(project: string, branch: string, commit: string): Promise<void> {
-    const path = this.pathOf(project);
-    await runGit(["-C", path, "update-ref", `${PUSHED}${branch}`, commit]);
-    await runGit(["-C", path, "update-ref", "-d", `${BRANCHES}${branch}`, commit]);
+  /** Sets or deletes a ref that is no branch. */
+  async store(project: string, { name, from, to }: RefUpdate): Promise<void> {
+    if (HIDDEN.test(name)) throw new Error("Slipway needs this name itself");
+    if (to !== NO_OBJECT)
+      await this.#git(project, ["rev-list", "--objects", "--quiet", to, "--not", "--all", "--"]);
+    await this.#git(project, ["update-ref", name, to, from]);
   }
 
-  /** First line of a commit's message. */
-  async subjectOf(project: string, commit: string): Promise<string> {
-    return (await runGit(["-C", this.pathOf(project), "log", "-1", "--format=%s", commit, "--"])).trim();
+  /** Joins the packs of many pushes, when it is worth it. Commits of shallow clones have no ref, and go after two weeks. */
+  async compact(project: string): Promise<void> {
+    await this.#git(project, ["gc", "--auto", "--quiet"]);
+  }
+
+  #git(project: string, args: readonly string[], input?: AsyncIterable<Uint8Array>): Promise<string> {
+    return runGit(args, { environment: { GIT_DIR: this.pathOf(project) }, input });
   }
 
   /** Writes the files of a commit into a new folder. Returns what the user may not expect, in whole sentences. */
@@ -111,7 +177,7 @@ export class Repositories {
 }
 
 async function sizeKb(path: string): Promise<number> {
-  const text = await runGit(["-C", path, "count-objects", "-v"]);
+  const text = await runGit(["count-objects", "-v"], { environment: { GIT_DIR: path } });
   const sizes = Array.from(text.matchAll(/^size(?:-pack)?: (\d+)$/gm), ([, kb]) => Number(kb));
   return sizes.reduce((sum, each) => sum + each, 0);
 }

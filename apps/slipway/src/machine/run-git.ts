@@ -1,16 +1,19 @@
 import { spawn, type ChildProcessWithoutNullStreams } from "node:child_process";
+import type { Writable } from "node:stream";
 
 /** Settings of the machine and its users must not change what a push does, and hooks are not run. */
 const SETTINGS = [
   "core.hooksPath=/dev/null",
   "safe.directory=*",
+  "core.fsync=committed,reference",
   "gc.autoDetach=false",
+  "gc.cruftPacks=true",
   "protocol.allow=never",
 ];
 
 export interface GitOptions {
   readonly environment?: Readonly<Record<string, string>>;
-  readonly signal?: AbortSignal;
+  readonly input?: AsyncIterable<Uint8Array> | undefined;
 }
 
 /** The machine has no Git. */
@@ -23,7 +26,7 @@ export class NoGitError extends Error {
 }
 
 /** Starts Git without a shell: names of branches are only ever arguments. */
-export function startGit(args: readonly string[], options: GitOptions = {}): ChildProcessWithoutNullStreams {
+function startGit(args: readonly string[], options: GitOptions): ChildProcessWithoutNullStreams {
   const settings = SETTINGS.flatMap((setting) => ["-c", setting]);
   return spawn("git", [...settings, ...args], {
     env: {
@@ -34,23 +37,31 @@ export function startGit(args: readonly string[], options: GitOptions = {}): Chi
       LC_ALL: "C",
       ...options.environment,
     },
-    ...(options.signal === undefined ? {} : { signal: options.signal }),
   });
 }
 
 /** Runs Git to its end. Resolves with what it prints. */
 export async function runGit(args: readonly string[], options: GitOptions = {}): Promise<string> {
   const git = startGit(args, options);
-  git.stdin.end();
   const output = collect(git.stdout);
   const errors = collect(git.stderr);
-  const code = await endOf(git);
+  const [code] = await Promise.all([endOf(git), feed(git.stdin, options.input ?? [])]);
   if (code === 0) return output;
   throw new Error(`git ${args.find((arg) => !arg.startsWith("-"))} failed: ${(await errors).trim()}`);
 }
 
+/** Reads the input to its end, also when Git has refused it: a client listens only after it has sent everything. */
+async function feed(stdin: Writable, input: AsyncIterable<Uint8Array> | readonly never[]): Promise<void> {
+  stdin.on("error", () => undefined); // Git's exit code says what went wrong.
+  try {
+    for await (const piece of input) await new Promise((resolve) => stdin.write(piece, resolve));
+  } finally {
+    stdin.end();
+  }
+}
+
 /** Resolves with the exit code. Rejects with `NoGitError` if there is no Git. */
-export function endOf(git: ChildProcessWithoutNullStreams): Promise<number | null> {
+function endOf(git: ChildProcessWithoutNullStreams): Promise<number | null> {
   return new Promise((resolve, reject) => {
     git.once("error", (error: NodeJS.ErrnoException) =>
       reject(error.code === "ENOENT" ? new NoGitError() : error),

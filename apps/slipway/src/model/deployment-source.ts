@@ -8,6 +8,8 @@ export type DeploymentSource =
       readonly branch: string;
       readonly commit: string;
       readonly message?: string;
+      /** It was pushed from a shallow clone. */
+      readonly isShallow?: true;
       readonly folder?: string;
     }
   /** The source of an earlier deployment. */

@@ -10,6 +10,7 @@ import { hostLabel, LABEL_CHARACTERS_MAX } from "../model/host-label.ts";
 import type { Tree } from "../model/interfaces/tree-store.ts";
 import type { DeployResult } from "../workflows/deployment.ts";
 import { failureOf, giveUp } from "../workflows/give-up.ts";
+import { ensureBranch } from "./branches.ts";
 import { RefusedError, type Core } from "./core.ts";
 import { ensurePlace, type Destination, type Place } from "./places.ts";
 
@@ -53,7 +54,10 @@ export class Deployments {
     const { database, clock, desired } = this.#core;
     const { begun, replaced } = await database.change(async (change) => {
       const at = clock.now();
-      const place = await ensurePlace(change, wanted, at);
+      const { source } = wanted;
+      const place = await (source.kind === "git"
+        ? ensureBranch(change, wanted, source.branch, at)
+        : ensurePlace(change, wanted, at));
       const known = await findByKey(change, place, wanted);
       if (known !== undefined) return { begun: known, replaced: [] };
       const made = await this.#insert(change, place, wanted, at);

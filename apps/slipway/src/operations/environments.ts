@@ -70,6 +70,13 @@ export class Environments {
     await engine.send(services.environment.remove, environmentId, actor);
   }
 
+  /** The environment goes on without a branch. */
+  async releaseBranch(environmentId: string): Promise<void> {
+    await this.#core.database.change((change) =>
+      change.updateTable("environment").set({ branch: null }).where("id", "=", environmentId).execute(),
+    );
+  }
+
   /** Ends the hold after a roll back: the next deployment that is ready goes live, also one that had begun before. */
   async unpin(environmentId: string, actor: string): Promise<void> {
     const { database, clock } = this.#core;

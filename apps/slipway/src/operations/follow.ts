@@ -41,7 +41,7 @@ export function hasEnded({ status }: Pick<DeploymentDetail, "status">): boolean 
   return !UNDER_WAY.includes(status);
 }
 
-function pause(ms: number, signal: AbortSignal): Promise<void> {
+export function pause(ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const onEnd = (): void => {
       clearTimeout(timer);

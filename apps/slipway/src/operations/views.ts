@@ -11,6 +11,7 @@ import { possibleActions, type DeploymentAction } from "../model/gate.ts";
 import type { Instance, InstanceTrouble } from "../model/interfaces/region.ts";
 import { parsePlan } from "../model/plan.ts";
 import { readVariables } from "../workflows/desired-state.ts";
+import { branchesOf, type Branch } from "./branches.ts";
 import type { Core } from "./core.ts";
 import { factsOf } from "./deployment-facts.ts";
 import { findPlace, type Place } from "./places.ts";
@@ -148,6 +149,10 @@ export class Views {
     const { database, baseDomain } = this.#core;
     const place = await findPlace(database.read, project, environment);
     return { ...place, host: `${place.label}.${baseDomain}` };
+  }
+
+  branches(project: string): Promise<ReadonlyMap<string, Branch>> {
+    return branchesOf(this.#core.database.read, project);
   }
 
   async projects(): Promise<readonly ProjectView[]> {

@@ -5,7 +5,7 @@ import { transition } from "../database/transition.ts";
 import { UNDER_WAY } from "../model/deployment-status.ts";
 import type { Machine } from "./machine.ts";
 
-/** Leads nobody there any more, and ends what runs. Returns its deployments, and the workflows that still work on some. */
+/** Deletes its branch, leads nobody there any more, and ends what runs. Returns its deployments, and the workflows that still work on some. */
 export async function endPreview({ database, desired, clock }: Machine, environment: string, actor: string) {
   const at = clock.now();
   const ended = await database.change(async (change) => {
@@ -16,7 +16,12 @@ export async function endPreview({ database, desired, clock }: Machine, environm
       .execute();
     await change
       .updateTable("environment")
-      .set((row) => ({ liveId: null, replacingId: null, routeVersion: row("routeVersion", "+", 1) }))
+      .set((row) => ({
+        branch: null,
+        liveId: null,
+        replacingId: null,
+        routeVersion: row("routeVersion", "+", 1),
+      }))
       .where("id", "=", environment)
       .execute();
     const failure = { code: "cancelled_by_user", message: `${actor} has removed its environment.` } as const;

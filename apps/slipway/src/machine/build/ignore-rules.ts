@@ -5,8 +5,9 @@ import ignore, { type Ignore } from "ignore";
 
 import { readText } from "./manifest.ts";
 
+export const OWN_IGNORE_FILE = ".slipwayignore";
 /** Read in this order: what the second says counts more. */
-const IGNORE_FILES = [".gitignore", ".slipwayignore"];
+const IGNORE_FILES = [".gitignore", OWN_IGNORE_FILE];
 /** Git does the same on systems whose file names have no letter case. */
 const hasLetterCase = process.platform !== "win32" && process.platform !== "darwin";
 
@@ -16,12 +17,14 @@ const hasLetterCase = process.platform !== "win32" && process.platform !== "darw
  */
 export class IgnoreRules {
   readonly #root: string;
+  readonly #files: readonly string[];
   /** Folders above the root, from the inside out, with the path from there to the root. */
   readonly #above: readonly { readonly folder: string; readonly path: string }[];
   readonly #rules = new Map<string, Ignore | undefined>();
 
-  constructor(root: string, above = foldersAbove(root)) {
+  constructor(root: string, above = foldersAbove(root), files = IGNORE_FILES) {
     this.#root = root;
+    this.#files = files;
     // What is built is often ignored, and may be deployed as it is: then the rules above say nothing about its contents.
     const isIgnored = above.some(({ folder, path }) => this.#judge(folder, `${path}/`) === true);
     this.#above = isIgnored ? [] : above;
@@ -46,17 +49,17 @@ export class IgnoreRules {
   }
 
   #judge(folder: string, path: string): boolean | undefined {
-    if (!this.#rules.has(folder)) this.#rules.set(folder, readRules(folder));
+    if (!this.#rules.has(folder)) this.#rules.set(folder, readRules(folder, this.#files));
     const verdict = this.#rules.get(folder)?.test(path);
     if (verdict?.ignored === true) return true;
     return verdict?.unignored === true ? false : undefined;
   }
 }
 
-function readRules(folder: string): Ignore | undefined {
-  const contents = IGNORE_FILES.map((name) => readText(join(folder, name))).filter(
-    (content) => content !== undefined,
-  );
+function readRules(folder: string, files: readonly string[]): Ignore | undefined {
+  const contents = files
+    .map((name) => readText(join(folder, name)))
+    .filter((content) => content !== undefined);
   if (contents.length === 0) return undefined;
   return ignore({ ignorecase: !hasLetterCase }).add(contents.join("\n"));
 }

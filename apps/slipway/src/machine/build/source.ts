@@ -5,7 +5,7 @@ import { TerminalError } from "@holdfast/sdk";
 
 import { parseSettings, SETTINGS_FILE } from "../../model/app-settings.ts";
 import type { LeaveOut } from "../../model/interfaces/tree-store.ts";
-import { IgnoreRules } from "./ignore-rules.ts";
+import { IgnoreRules, OWN_IGNORE_FILE } from "./ignore-rules.ts";
 import { readManifest, readText } from "./manifest.ts";
 import { planBuild } from "./plan.ts";
 import { workspaceRoot } from "./workspace.ts";
@@ -29,11 +29,12 @@ export interface Source {
 }
 
 /**
- * Looks at an application before it is uploaded. `ownData` is Slipway's data directory, which may be inside of it.
+ * Looks at an application before it is uploaded. `ownData` is Slipway's data directory, which may be inside of it. With `isCommit`
+ * the directory has the files of a commit: Git has left out what `.gitignore` means, and no folder above belongs to it.
  *
  * @throws TerminalError that says what is wrong, if it certainly cannot be deployed.
  */
-export function findSource(directory: string, ownData: string): Source {
+export function findSource(directory: string, ownData: string, isCommit = false): Source {
   const status = statSync(directory, { throwIfNoEntry: false });
   if (status === undefined) throw notFound(`There is no directory ${directory}.`);
   if (!status.isDirectory()) throw notFound(`${directory} is a file. Name the directory that it is in.`);
@@ -42,8 +43,8 @@ export function findSource(directory: string, ownData: string): Source {
   const { build } = parseSettings(readText(join(directory, SETTINGS_FILE)));
   planBuild({ root: directory, folder: "", settings: build }); // Refuses what it does not recognise.
   const name = build.name ?? readManifest(directory)?.name ?? basename(resolve(directory));
-  const { root, folder } = placeInSource(directory);
-  const rules = new IgnoreRules(root);
+  const { root, folder } = isCommit ? { root: directory, folder: undefined } : placeInSource(directory);
+  const rules = isCommit ? new IgnoreRules(root, [], [OWN_IGNORE_FILE]) : new IgnoreRules(root);
   const own = relative(root, ownData).replaceAll("\\", "/");
   return {
     name: name.replace(/^@[^/]*\//, ""),
@@ -54,7 +55,9 @@ export function findSource(directory: string, ownData: string): Source {
       NOT_SOURCE.has(posix.basename(path)) ||
       (isFolder && existsSync(join(root, path, PYTHON_ENVIRONMENT))) ||
       rules.ignores(path, isFolder),
-    notices: noticesOf(directory, (name) => rules.ignores(posix.join(folder ?? "", name), false)),
+    notices: isCommit
+      ? []
+      : noticesOf(directory, (name) => rules.ignores(posix.join(folder ?? "", name), false)),
   };
 }
 

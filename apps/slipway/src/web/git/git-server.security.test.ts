@@ -9,7 +9,7 @@ import { GitServer } from "./git-server.ts";
 test("a web page cannot push, and no name leads out of the folder of repositories", async () => {
   const repositories = new Repositories(new TemporaryDirectory().path);
   const fail = (): never => assert.fail("it was let in");
-  const server = new GitServer({ repositories, target: { prepare: fail, accept: fail }, onWarning: fail });
+  const server = new GitServer({ target: { refs: fail, accept: fail }, onWarning: fail });
   const push = (headers: Readonly<Record<string, string>>, project = "shop") =>
     server.answer(
       new Request(`http://127.0.0.1/git/${project}/git-receive-pack`, {

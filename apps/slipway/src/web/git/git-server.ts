@@ -1,12 +1,13 @@
-import { Readable } from "node:stream";
-import { pipeline } from "node:stream/promises";
+import { pipeline, Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
 
-import type { Repositories } from "../../machine/repositories.ts";
-import { endOf, NoGitError, startGit } from "../../machine/run-git.ts";
+import { reasonOf } from "@holdfast/protocol";
+
+import { PackError } from "../../machine/repositories.ts";
+import { NoGitError } from "../../machine/run-git.ts";
 import { hostLabel } from "../../model/host-label.ts";
-import { banded, Band, FLUSH, packet, readPackets } from "./packets.ts";
-import { readReport, writeReport, type PushedRef } from "./push-report.ts";
+import { banded, Band, FLUSH, packet } from "./packets.ts";
+import { readRequest, writeRefs, writeReport, type PushRequest, type Ref } from "./push-protocol.ts";
 
 const SERVICE = "git-receive-pack";
 /** Proxies end connections on which nothing is said. */
@@ -14,28 +15,29 @@ const SIGN_OF_LIFE_MS = 15_000;
 
 /** What becomes of what was pushed. */
 export interface PushTarget {
-  /** Before a push: forgets branches that have to be deployed again when they are pushed again. */
-  prepare(project: string): Promise<void>;
-  /** Deploys or removes what was pushed, and says how it goes on. Resolves with the reason why not, or undefined. */
-  accept(pushed: Pushed, say: (text: string) => void): Promise<string | undefined>;
+  /** What a client is told before it pushes. */
+  refs(project: string): Promise<readonly Ref[]>;
+  /**
+   * Deploys or removes what was pushed. Resolves at the end of that, with the reason for each ref that is refused.
+   *
+   * @throws PackError if the objects cannot be taken.
+   */
+  accept(pushed: Pushed): Promise<ReadonlyMap<string, string>>;
 }
 
-export interface Pushed {
+export interface Pushed extends PushRequest {
   readonly project: string;
-  readonly branch: string;
   readonly actor: string;
+  /** Tells whoever pushes how it goes on. */
+  readonly say: (text: string) => void;
 }
 
 export interface GitServerOptions {
-  readonly repositories: Repositories;
   readonly target: PushTarget;
   readonly onWarning: (message: string) => void;
 }
 
-/**
- * Takes what `git push` sends over HTTP, and lets Git itself receive it. Git's report is kept back until the deployment has ended, so
- * that a push whose deployment fails is a push that fails.
- */
+/** Answers `git push` over HTTP. The report comes when the deployment has ended, so that a push whose deployment fails is a push that fails. */
 export class GitServer {
   readonly #options: GitServerOptions;
 
@@ -56,7 +58,13 @@ export class GitServer {
       );
     }
     if (request.method === "POST" && action === SERVICE && isName(project)) {
-      return send(`application/x-${SERVICE}-result`, this.#receive(project, actor, request));
+      let wanted: PushRequest;
+      try {
+        wanted = await readRequest(bodyOf(request));
+      } catch (error) {
+        return new Response(`${reasonOf(error)}\n`, { status: 400 });
+      }
+      return send(`application/x-${SERVICE}-result`, this.#receive(project, actor, wanted));
     }
     return new Response("This address is for git push.\n", { status: 404 });
   }
@@ -70,90 +78,57 @@ export class GitServer {
       return refuse("Slipway takes what is pushed, and gives nothing back. Clone it from elsewhere.");
     if (!isName(project)) return refuse(`"${project}" is no name of a project: use "${hostLabel(project)}".`);
     try {
-      const path = await this.#options.repositories.open(project);
-      await this.#options.target.prepare(project);
-      const git = startGit(["receive-pack", "--stateless-rpc", "--http-backend-info-refs", path]);
-      git.stdin.end();
-      const [refs] = await Promise.all([git.stdout.toArray() as Promise<Buffer[]>, endOf(git)]);
-      return Buffer.concat([...start, ...refs]);
+      return Buffer.concat([...start, writeRefs(await this.#options.target.refs(project))]);
     } catch (error) {
       if (error instanceof NoGitError) return refuse(error.message);
       throw error;
     }
   }
 
-  #receive(project: string, actor: string, request: Request): ReadableStream<Uint8Array> {
+  #receive(project: string, actor: string, wanted: PushRequest): ReadableStream<Uint8Array> {
     const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
     const writer = writable.getWriter();
     // Whoever pushes may go away. What was pushed is deployed all the same.
     const write = (bytes: Uint8Array): void => void writer.write(bytes).catch(() => undefined);
-    this.#receiveInto(project, actor, request, write)
-      .catch((error: unknown) => {
-        this.#options.onWarning(`A push to ${project} failed: ${String(error)}`);
-        write(banded(Band.fatal, "Slipway could not take it. Its log says why.\n"));
-        write(FLUSH);
-      })
-      .finally(() => void writer.close().catch(() => undefined));
+    // A client without a side band hears nothing but the report.
+    const hasBands = wanted.capabilities.includes("side-band-64k");
+    const say = (text: string): void => {
+      if (hasBands) write(banded(Band.progress, text));
+    };
+    const signs = setInterval(() => say(""), SIGN_OF_LIFE_MS);
+    void this.#report({ ...wanted, project, actor, say }).then((report) => {
+      clearInterval(signs);
+      if (wanted.capabilities.includes("report-status"))
+        write(hasBands ? banded(Band.result, report) : report);
+      if (hasBands) write(FLUSH);
+      return writer.close().catch(() => undefined);
+    });
     return readable;
   }
 
-  async #receiveInto(
-    project: string,
-    actor: string,
-    request: Request,
-    write: (bytes: Uint8Array) => void,
-  ): Promise<void> {
-    const git = startGit(["receive-pack", "--stateless-rpc", this.#options.repositories.pathOf(project)]);
-    const ended = endOf(git);
-    git.stderr.resume();
-    const body = Readable.fromWeb(request.body as Parameters<typeof Readable.fromWeb>[0]);
-    const isPacked = request.headers.get("content-encoding") === "gzip";
-    const sent = isPacked ? pipeline(body, createGunzip(), git.stdin) : pipeline(body, git.stdin);
-    // Git may have refused it before it had read everything.
-    sent.catch(() => undefined);
-
-    const results: Buffer[] = [];
-    for await (const content of readPackets(git.stdout)) {
-      if (content === undefined) continue;
-      if (content[0] === Band.result) results.push(content.subarray(1));
-      else write(packet(content));
-    }
-    await ended;
-    if (results.length === 0) return write(FLUSH);
-    const lines: string[] = [];
-    for await (const line of readPackets(Readable.from([Buffer.concat(results)])))
-      if (line !== undefined) lines.push(line.toString("utf8"));
-    const report = readReport(lines);
-    const refs = await this.#acceptAll(project, actor, report.refs, write);
-    write(banded(Band.result, writeReport({ ...report, refs })));
-    write(FLUSH);
-  }
-
-  async #acceptAll(
-    project: string,
-    actor: string,
-    refs: readonly PushedRef[],
-    write: (bytes: Uint8Array) => void,
-  ): Promise<readonly PushedRef[]> {
-    const say = (text: string): void => write(banded(Band.progress, text));
-    const signs = setInterval(() => write(banded(Band.progress, "")), SIGN_OF_LIFE_MS);
+  /** Never rejects. */
+  async #report(pushed: Pushed): Promise<Buffer> {
+    const { project, updates } = pushed;
+    const refuseAll = (unpack: string, reason: string): Buffer =>
+      writeReport(unpack, updates, new Map(updates.map(({ name }) => [name, reason])));
     try {
-      return await Promise.all(
-        refs.map(async (ref) => {
-          if (ref.refusal !== undefined) return ref;
-          const [, branch] = /^refs\/heads\/(.+)$/.exec(ref.name) ?? [];
-          if (branch === undefined) {
-            say(`${ref.name} is stored. Only branches are deployed.\n`);
-            return ref;
-          }
-          const refusal = await this.#options.target.accept({ project, branch, actor }, say);
-          return refusal === undefined ? ref : { ...ref, refusal };
-        }),
-      );
-    } finally {
-      clearInterval(signs);
+      // Before a large push, Git sends an empty one to see whether it is let in.
+      const refusals = updates.length === 0 ? new Map() : await this.#options.target.accept(pushed);
+      return writeReport("ok", updates, refusals);
+    } catch (error) {
+      if (error instanceof PackError) return refuseAll(error.message, "its files were not taken");
+      this.#options.onWarning(`A push to ${project} failed: ${String(error)}`);
+      return refuseAll("ok", "Slipway could not take it. Its log says why");
     }
   }
+}
+
+function bodyOf({ body, headers }: Request): AsyncIterable<Uint8Array> {
+  const bytes = Readable.from(body ?? []);
+  // Whoever reads the result gets the error.
+  return headers.get("content-encoding") === "gzip"
+    ? pipeline(bytes, createGunzip(), () => undefined)
+    : bytes;
 }
 
 /**

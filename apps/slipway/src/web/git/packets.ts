@@ -3,11 +3,13 @@
 const HEAD_BYTES = 4;
 /** The longest packet, and its first byte is the band. */
 const PIECE_BYTES = 65_519 - HEAD_BYTES;
+/** Of the packets in one part: enough for a push of a hundred thousand tags. */
+const PART_BYTES_MAX = 16 * 1024 * 1024;
 
 export const FLUSH: Uint8Array = Buffer.from("0000");
 
 /** Several streams in one, by the first byte of each packet. */
-export const Band = { result: 1, progress: 2, fatal: 3 } as const;
+export const Band = { result: 1, progress: 2 } as const;
 
 export function packet(content: string | Uint8Array): Buffer {
   const bytes = Buffer.from(content);
@@ -26,32 +28,35 @@ export function banded(band: number, content: string | Uint8Array): Buffer {
   return Buffer.concat(pieces);
 }
 
-/** The packets of a stream. Undefined stands for "0000". */
-export async function* readPackets(stream: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer | undefined> {
-  let rest = Buffer.alloc(0);
-  for await (const chunk of stream) {
-    rest = Buffer.concat([rest, chunk]);
-    for (
-      let length = lengthOf(rest);
-      length !== undefined && rest.length >= length;
-      length = lengthOf(rest)
-    ) {
-      yield length === HEAD_BYTES && isFlush(rest) ? undefined : rest.subarray(HEAD_BYTES, length);
-      rest = rest.subarray(length);
+/** The packets of a stream up to the first "0000", as lines, and the bytes that follow them. */
+export async function readPart(
+  stream: AsyncIterable<Uint8Array>,
+): Promise<{ readonly lines: readonly string[]; readonly rest: AsyncIterable<Uint8Array> }> {
+  const chunks = stream[Symbol.asyncIterator]();
+  let unread = Buffer.alloc(0);
+  const take = async (bytes: number): Promise<Buffer> => {
+    while (unread.length < bytes) {
+      const next = await chunks.next();
+      if (next.done === true) throw new Error("The request ends in the middle of its packets.");
+      unread = Buffer.concat([unread, next.value]);
     }
+    const taken = unread.subarray(0, bytes);
+    unread = unread.subarray(bytes);
+    return taken;
+  };
+  async function* rest(): AsyncGenerator<Uint8Array> {
+    yield unread;
+    yield* { [Symbol.asyncIterator]: () => chunks };
   }
-  if (rest.length > 0) throw new Error("Git's answer ends in the middle of a packet.");
-}
 
-function isFlush(bytes: Buffer): boolean {
-  return bytes.toString("latin1", 0, HEAD_BYTES) === "0000";
-}
-
-/** Length of the first packet. Undefined: not known yet. */
-function lengthOf(bytes: Buffer): number | undefined {
-  if (bytes.length < HEAD_BYTES) return undefined;
-  const head = bytes.toString("latin1", 0, HEAD_BYTES);
-  const length = /^[\da-f]{4}$/i.test(head) ? Number.parseInt(head, 16) : Number.NaN;
-  if (Number.isNaN(length)) throw new Error("Git's answer has no packets.");
-  return Math.max(length, HEAD_BYTES);
+  const lines: string[] = [];
+  for (let total = 0; total <= PART_BYTES_MAX;) {
+    const head = (await take(HEAD_BYTES)).toString("latin1");
+    const length = /^[\da-f]{4}$/i.test(head) ? Number.parseInt(head, 16) : -1;
+    if (length === 0) return { lines, rest: rest() };
+    if (length < HEAD_BYTES) throw new Error("The request has no packets.");
+    lines.push((await take(length - HEAD_BYTES)).toString("utf8").replace(/\n$/, ""));
+    total += length;
+  }
+  throw new Error("The request names too many branches and tags.");
 }

@@ -1,20 +1,25 @@
 import { reasonOf } from "@holdfast/protocol";
 
-import type { Repositories } from "../../machine/repositories.ts";
+import { NO_OBJECT, type RefUpdate, type Repositories } from "../../machine/repositories.ts";
+import { UNDER_WAY } from "../../model/deployment-status.ts";
 import { PRODUCTION } from "../../model/production.ts";
+import { MAIN, type Branch, type Push } from "../../operations/branches.ts";
+import { RefusedError } from "../../operations/core.ts";
 import type { Deployments } from "../../operations/deployments.ts";
 import type { Environments } from "../../operations/environments.ts";
-import { follow, hasEnded } from "../../operations/follow.ts";
+import { follow, pause } from "../../operations/follow.ts";
 import type { Logs } from "../../operations/logs.ts";
 import type { DeploymentDetail, DeploymentView, Views } from "../../operations/views.ts";
 import { ProgressView } from "../../text/progress-view.ts";
 import { deploymentTitle, endReport } from "../../text/report.ts";
 import { styleOf } from "../../text/style.ts";
-import { environmentOf, mainBranch } from "./branches.ts";
 import type { Pushed, PushTarget } from "./git-server.ts";
+import { HAVE, type Ref } from "./push-protocol.ts";
 
 /** Git puts "remote: " in front of each line. */
 const COLUMNS = 72;
+const HEADS = "refs/heads/";
+const LOOK_AGAIN_MS = 50;
 
 export interface PushParts {
   readonly views: Views;
@@ -26,57 +31,181 @@ export interface PushParts {
   readonly urlOf: (host: string) => string;
   /** Ends when Slipway stops. */
   readonly signal: AbortSignal;
+  readonly onWarning: (message: string) => void;
 }
 
-/** Deploys what is pushed: the main branch to production, every other one to a preview of its name. */
+/** Why a ref is refused. Undefined: it is taken. */
+type Refusal = string | undefined;
+/** Makes the change that an update asks for. What it resolves with waits for the end of that. */
+type Begin = () => Promise<() => Promise<Refusal>>;
+
+/**
+ * Deploys what is pushed: the main branch to production, every other one to a preview of its own.
+ *
+ * Crash argument: no branch is a ref in the repository. The objects of a push are stored, then one transaction writes its deployment and
+ * moves its branch. A crash before that leaves objects that nobody uses. After it, the next start goes on with the deployment.
+ */
 export class PushDeployments implements PushTarget {
   readonly #parts: PushParts;
+  /** The last turn that was asked for, by project. */
+  readonly #turns = new Map<string, Promise<unknown>>();
 
   constructor(parts: PushParts) {
     this.#parts = parts;
   }
 
-  async prepare(project: string): Promise<void> {
+  async refs(project: string): Promise<readonly Ref[]> {
     const { repositories, views } = this.#parts;
-    const branches = await repositories.branches(project);
-    if (branches.size === 0) return;
-    const deployments = await views.deployments({ project });
-    for (const [branch, commit] of branches) {
-      const latest = deployments.find(({ source }) => source.kind === "git" && source.branch === branch);
-      if (latest === undefined || !isGood(latest)) await repositories.forget(project, branch, commit);
-    }
+    await this.#inTurn(project, () => repositories.open(project));
+    const branches = await views.branches(project);
+    const { whole, refs } = await repositories.contents(project);
+    const shown = [...branches].flatMap(([name, { tip, latest }]): readonly Ref[] => {
+      const [at, sent] = [shownCommit(tip, whole), shownCommit(latest, whole)];
+      return [[HEADS + name, at], ...(sent === at || sent === NO_OBJECT ? [] : [[HAVE, sent] as const])];
+    });
+    return [...shown, ...refs];
   }
 
-  async accept(pushed: Pushed, say: (text: string) => void): Promise<string | undefined> {
-    const { project, branch, actor } = pushed;
+  async accept(pushed: Pushed): Promise<ReadonlyMap<string, string>> {
+    const { repositories, onWarning } = this.#parts;
+    const { project, updates, pack } = pushed;
+    await this.#inTurn(project, () => repositories.open(project));
+    if (updates.some(({ to }) => to !== NO_OBJECT)) await repositories.receive(project, pack);
+    const refusals = new Map<string, string>();
+    const ends = await this.#inTurn(project, () => this.#beginAll(pushed, refusals));
+    await Promise.all([
+      ...[...ends].map(async ([name, end]) => {
+        const refusal = await end();
+        if (refusal !== undefined) refusals.set(name, refusal);
+      }),
+      repositories.compact(project).catch((error: unknown) => onWarning(`${project}: ${reasonOf(error)}`)),
+    ]);
+    return refusals;
+  }
+
+  /** Pushes to one project look at its branches and change them one at a time. Their objects arrive, and are built, side by side. */
+  #inTurn<Result>(project: string, work: () => Promise<Result>): Promise<Result> {
+    const turn = (this.#turns.get(project) ?? Promise.resolve()).then(work, work);
+    this.#turns.set(project, turn);
+    return turn.finally(() => {
+      if (this.#turns.get(project) === turn) this.#turns.delete(project);
+    });
+  }
+
+  async #beginAll(pushed: Pushed, refusals: Map<string, string>) {
+    const { project, updates, capabilities } = pushed;
+    const branches = await this.#parts.views.branches(project);
+    const { whole } = await this.#parts.repositories.contents(project);
+    const begins = new Map<string, Begin>();
+    // "main" goes first, so that a "master" beside it is a preview.
+    const isMain = ({ name }: RefUpdate): number => Number(name === HEADS + MAIN);
+    for (const update of updates.toSorted((one, other) => isMain(other) - isMain(one))) {
+      const name = update.name.slice(HEADS.length);
+      const judged = !update.name.startsWith(HEADS)
+        ? this.#judgeOther(pushed, update)
+        : update.to === NO_OBJECT
+          ? this.#judgeDeletion(pushed, name, branches.get(name))
+          : await this.#judgeCommit(pushed, update, branches.get(name)?.tip, whole);
+      if (typeof judged === "string") refusals.set(update.name, judged);
+      else begins.set(update.name, judged);
+    }
+    const isOff = capabilities.includes("atomic") && refusals.size > 0;
+    const ends = new Map<string, () => Promise<Refusal>>();
+    for (const [name, begin] of begins) {
+      try {
+        if (isOff) refusals.set(name, "another ref of this atomic push is refused");
+        else ends.set(name, await begin());
+      } catch (error) {
+        refusals.set(name, reasonOf(error));
+      }
+    }
+    return ends;
+  }
+
+  async #judgeCommit(
+    { project, actor, isShallow, say }: Pushed,
+    { name, from, to }: RefUpdate,
+    tip: Push | undefined,
+    whole: ReadonlySet<string>,
+  ): Promise<string | Begin> {
     const { repositories, deployments } = this.#parts;
-    const branches = await repositories.branches(project);
-    const environment = environmentOf(branch, mainBranch([...branches.keys(), branch]));
-    const commit = branches.get(branch);
-    if (commit === undefined) return this.#remove(pushed, environment, say);
-    try {
+    const admitted = await repositories.admit(project, to, isShallow);
+    if (admitted === undefined) return "it is no commit, or files of it are missing";
+    // The client has compared its commit with `from`. The branch may have moved since.
+    const at = shownCommit(tip, whole);
+    const isKnown = at === NO_OBJECT || at === from || at === admitted.commit;
+    if (!isKnown && !(await repositories.isAncestor(project, at, admitted.commit)))
+      return "somebody else has pushed to this branch meanwhile";
+    if (tip?.source.commit === admitted.commit) return () => Promise.resolve(() => this.#show(tip, say));
+    const branch = name.slice(HEADS.length);
+    return async () => {
       const begun = await deployments.create({
         name: project,
         project,
-        environment,
         origin: `git push to ${project}`,
         source: {
           kind: "git",
           repository: project,
           branch,
-          commit,
-          message: await repositories.subjectOf(project, commit),
+          ...admitted,
+          ...(isShallow ? { isShallow } : {}),
         },
         trigger: "push",
         actor,
       });
-      const ended = this.#show(begun, say);
-      await deployments.bringSource(begun.id);
-      return await ended;
-    } catch (error) {
-      say(`${reasonOf(error)}\n`);
-      return "it was not deployed";
+      return async () => (await Promise.all([this.#show(begun, say), deployments.bringSource(begun.id)]))[0];
+    };
+  }
+
+  #judgeDeletion(pushed: Pushed, name: string, branch: Branch | undefined): string | Begin {
+    const { project, say } = pushed;
+    if (branch?.environment === PRODUCTION && name === MAIN)
+      return `it is production. To end that: slipway stop ${project}`;
+    return async () => {
+      if (branch === undefined) return taken;
+      if (branch.environment !== PRODUCTION) return this.#remove(pushed, name, branch);
+      await this.#parts.environments.releaseBranch(branch.environmentId);
+      say(`What is live goes on. To end it: slipway stop ${project}\n`);
+      return taken;
+    };
+  }
+
+  #judgeOther({ project, isShallow, say }: Pushed, update: RefUpdate): Begin {
+    return async () => {
+      // A ref promises the whole history.
+      const isKept = !isShallow || update.to === NO_OBJECT;
+      if (isKept) await this.#parts.repositories.store(project, update);
+      if (update.to !== NO_OBJECT)
+        say(`${update.name} is ${isKept ? "stored" : "left out"}. Only branches are deployed.\n`);
+      return taken;
+    };
+  }
+
+  /** The engine carries the removal out, also after a crash. Its first transaction deletes the branch and sends visitors away. */
+  async #remove(
+    { project, actor, say }: Pushed,
+    name: string,
+    { environmentId, environment, latest }: Branch,
+  ) {
+    const { deployments, environments, views, signal } = this.#parts;
+    const { host } = await views.place(project, environment);
+    // The removal would wait for a deployment that is starting.
+    for (const { id } of await views.deployments({ environmentId, status: UNDER_WAY })) {
+      await deployments.cancel(id, actor).catch((error: unknown) => {
+        if (!(error instanceof RefusedError)) throw error;
+      });
     }
+    await environments.removePreview(environmentId, actor);
+    // Somebody may push the branch anew as soon as it is gone.
+    const isThere = async (): Promise<boolean> => {
+      const branch = (await views.branches(project)).get(name);
+      return branch !== undefined && branch.latest?.id === latest?.id;
+    };
+    return async (): Promise<Refusal> => {
+      while (!signal.aborted && (await isThere())) await pause(LOOK_AGAIN_MS, signal);
+      say(`The preview ${host} is removed${signal.aborted ? " at Slipway's next start" : ""}.\n`);
+      return undefined;
+    };
   }
 
   async #show(begun: Pick<DeploymentView, "id" | "number" | "source">, say: (text: string) => void) {
@@ -93,17 +222,18 @@ export class PushDeployments implements PushTarget {
     );
     await output;
     if (ended === undefined) {
+      if (!signal.aborted) return "its environment was removed meanwhile";
       view.print(`Slipway is being stopped. ${begun.id} goes on at its next start.`);
       return undefined;
     }
-    const { host } = await views.place(ended.project, ended.environment);
+    // The preview may be gone by now.
+    const { host } = await views.place(ended.project, ended.environment).catch(() => ({ host: "" }));
     const words = { program: "slipway", flags: "" };
     view.print(
       `\n${endReport(ended, { words, url: urlOf(host), logs: undefined, above: view.recentOutput }, style)}\n`,
     );
-    return ended.status === "failed" || ended.status === "cancelled"
-      ? `the deployment has ${ended.status}`
-      : undefined;
+    if (ended.status === "cancelled") return "the deployment was cancelled";
+    return ended.status === "failed" ? "the deployment has failed" : undefined;
   }
 
   /** Builds can take minutes, in which a push that says nothing seems to hang. */
@@ -115,25 +245,17 @@ export class PushDeployments implements PushTarget {
       // A log that cannot be read is no reason not to show the steps.
     }
   }
-
-  async #remove(
-    { project, actor }: Pushed,
-    environment: string,
-    say: (text: string) => void,
-  ): Promise<undefined> {
-    const { environments, views } = this.#parts;
-    if (environment === PRODUCTION) {
-      say(`What is live goes on. To end it: slipway stop ${project}\n`);
-      return;
-    }
-    const found = await views.place(project, environment).catch(() => undefined);
-    if (found === undefined) return;
-    await environments.removePreview(found.environmentId, actor);
-    say(`The preview ${found.host} is removed.\n`);
-  }
 }
 
-/** A branch of which the newest deployment is not good is deployed again when it is pushed again. */
-function isGood(deployment: DeploymentView): boolean {
-  return !hasEnded(deployment) || deployment.status === "ready" || deployment.status === "stopped";
+/**
+ * What clients are told about a push. They leave out the whole history of such a commit, and without `--force` push only what follows
+ * from it, which the next shallow clone cannot know. A ref with zeros can be deleted, and takes every commit.
+ */
+function shownCommit(push: Push | undefined, whole: ReadonlySet<string>): string {
+  const { commit = NO_OBJECT, isShallow = false } = push?.source ?? {};
+  return !isShallow && whole.has(commit) ? commit : NO_OBJECT;
+}
+
+function taken(): Promise<Refusal> {
+  return Promise.resolve(undefined);
 }

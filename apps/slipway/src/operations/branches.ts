@@ -1,0 +1,87 @@
+/** The branches of a project, as far as Slipway knows them. They are rows: an environment names its branch, a deployment its commit. */
+
+import { createHash } from "node:crypto";
+
+import type { Change, Reader } from "../database/database.ts";
+import type { DeploymentSource } from "../model/deployment-source.ts";
+import { isFinal } from "../model/deployment-status.ts";
+import { hostLabel } from "../model/host-label.ts";
+import { PRODUCTION } from "../model/production.ts";
+import { ensurePlace, type Destination, type Place } from "./places.ts";
+
+const HASH_CHARACTERS = 6;
+
+export const MAIN = "main";
+
+/** The deployment that a push has begun. */
+export interface Push {
+  readonly id: string;
+  readonly number: number;
+  readonly source: Extract<DeploymentSource, { readonly kind: "git" }>;
+}
+
+export interface Branch {
+  readonly environmentId: string;
+  readonly environment: string;
+  /** Where the branch stands: its newest push that is under way or has ended well. */
+  readonly tip: Push | undefined;
+  /** Its newest push, whatever became of it. */
+  readonly latest: Push | undefined;
+}
+
+/** By their names. A project that is to be deleted has none, so that every push to it is sent, and refused with the reason. */
+export async function branchesOf(reader: Reader, project: string): Promise<ReadonlyMap<string, Branch>> {
+  const environments = await environmentsOf(reader, project);
+  const branches = new Map<string, Branch>();
+  for (const { id: environmentId, name: environment, branch } of environments) {
+    if (branch === null) continue;
+    const rows = await reader
+      .selectFrom("deployment")
+      .select(["id", "number", "source", "status"])
+      .where("environmentId", "=", environmentId)
+      .orderBy("number", "desc")
+      .execute();
+    const pushes = rows.flatMap((row) => {
+      const source = JSON.parse(row.source) as DeploymentSource;
+      return source.kind === "git" && source.branch === branch ? [{ ...row, source }] : [];
+    });
+    const tip = pushes.find(({ status }) => !isFinal(status));
+    branches.set(branch, { environmentId, environment, tip, latest: pushes[0] });
+  }
+  return branches;
+}
+
+/** The environment that a branch is deployed to. It belongs to the branch from this change on. */
+export async function ensureBranch(
+  change: Change,
+  to: Destination,
+  branch: string,
+  at: number,
+): Promise<Place> {
+  const environments = await environmentsOf(change, to.project ?? to.name);
+  const environment = environmentOf(branch, new Map(environments.map((row) => [row.name, row.branch])));
+  const place = await ensurePlace(change, { ...to, environment }, at);
+  await change.updateTable("environment").set({ branch }).where("id", "=", place.environmentId).execute();
+  return place;
+}
+
+/** `owners` has the branch of each environment. Names are compared here, because some databases take "Fix" for "fix". */
+function environmentOf(branch: string, owners: ReadonlyMap<string, string | null>): string {
+  if (branch === MAIN || (branch === "master" && owners.get(PRODUCTION) !== MAIN)) return PRODUCTION;
+  for (const [name, owner] of owners) if (owner === branch) return name;
+  const label = hostLabel(branch);
+  const hash = createHash("sha256").update(branch).digest("hex").slice(0, HASH_CHARACTERS);
+  let name = label === PRODUCTION ? `branch-${PRODUCTION}` : label;
+  while ((owners.get(name) ?? null) !== null) name = hostLabel(`${name}-${hash}`);
+  return name;
+}
+
+function environmentsOf(reader: Reader, project: string) {
+  return reader
+    .selectFrom("environment")
+    .innerJoin("project", "project.id", "environment.projectId")
+    .select(["environment.id", "environment.name", "environment.branch"])
+    .where("project.name", "=", project)
+    .where("project.deletionId", "is", null)
+    .execute();
+}

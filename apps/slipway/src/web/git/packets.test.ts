@@ -1,0 +1,30 @@
+import assert from "node:assert/strict";
+import { Readable } from "node:stream";
+import { it } from "node:test";
+
+import { banded, FLUSH, packet, readPart } from "./packets.ts";
+
+async function read(bytes: Buffer, pieceBytes: number) {
+  const pieces = Array.from({ length: Math.ceil(bytes.length / pieceBytes) }, (_, index) =>
+    bytes.subarray(index * pieceBytes, (index + 1) * pieceBytes),
+  );
+  const { lines, rest } = await readPart(Readable.from(pieces));
+  return { lines, rest: Buffer.concat(await Readable.from(rest).toArray()).toString() };
+}
+
+it("packets and what follows them are read, however they arrive", async () => {
+  const bytes = Buffer.concat([packet("one\n"), packet(""), packet("é"), FLUSH, Buffer.from("PACK0000")]);
+  for (const pieceBytes of [1, 3, 100])
+    assert.deepEqual(await read(bytes, pieceBytes), { lines: ["one", "", "é"], rest: "PACK0000" });
+  await assert.rejects(read(bytes.subarray(0, 7), 100), /in the middle/);
+  for (const text of ["<html>", "0003"]) await assert.rejects(read(Buffer.from(text), 100), /no packets/);
+});
+
+it("a long text takes several packets", async () => {
+  const { lines } = await read(Buffer.concat([banded(2, "x".repeat(100_000)), FLUSH]), 70_000);
+  assert.deepEqual(
+    lines.map((text) => text[0]),
+    ["\u0002", "\u0002"],
+  );
+  assert.equal(lines.join("").replaceAll("\u0002", "").length, 100_000);
+});

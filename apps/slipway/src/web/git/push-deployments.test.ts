@@ -1,0 +1,155 @@
+import assert from "node:assert/strict";
+import { execFile, spawnSync } from "node:child_process";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
+import { promisify } from "node:util";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import { NO_OBJECT, Repositories } from "../../machine/repositories.ts";
+import { Deployments } from "../../operations/deployments.ts";
+import { World } from "../../testing/world.ts";
+import { ApiServer } from "../api/api-server.ts";
+import { productOf } from "../api/testing/api-rig.ts";
+import { GitServer } from "./git-server.ts";
+import { FLUSH, packet } from "./packets.ts";
+import { PushDeployments } from "./push-deployments.ts";
+
+const skip = spawnSync("git", ["--version"]).status === 0 ? false : "there is no git: apt-get install git";
+const env = { PATH: process.env.PATH, GIT_CONFIG_NOSYSTEM: "1", GIT_CONFIG_GLOBAL: "/dev/null" };
+
+/** The real Git pushes to a Slipway without processes, in which a commit whose page begins with "bad" fails. */
+async function openRig() {
+  const root = new TemporaryDirectory().path;
+  const [world, closing, pages] = [await World.open(), new AbortController(), new Map()];
+  const repositories = new Repositories(join(root, "git"));
+  const product = productOf(world, join(root, "logs"));
+  const find = async (id) => {
+    await repositories.checkOut("shop", (await world.views.deployment(id)).source.commit, join(root, id));
+    pages.set(id, readFileSync(join(root, id, "page"), "utf8"));
+    if (pages.get(id).startsWith("bad")) throw new Error("a bad page");
+    return { digest: `sha256:${id}`, files: 1, bytes: 1 };
+  };
+  const deployments = new Deployments({ ...world.core, uploads: { find } });
+  const onWarning = assert.fail;
+  const parts = { ...product, deployments, repositories, signal: closing.signal, onWarning };
+  const server = new GitServer({ target: new PushDeployments(parts), onWarning });
+  const api = new ApiServer({ product, onWarning, git: (request, actor) => server.answer(request, actor) });
+  const url = `${await api.listen(0)}/git/shop`;
+  const ticking = (async () => {
+    for (; !closing.signal.aborted; await pause(20)) await world.advance("100ms");
+  })();
+
+  const own = join(root, "own");
+  const gitIn = async (cwd, ...args) => {
+    const who = ["-c", "user.name=Ada", "-c", "user.email=ada@example.com"];
+    const { stdout, stderr } = await promisify(execFile)("git", [...who, ...args], { cwd, env });
+    return (stdout + stderr).trim();
+  };
+  const git = (...args) => gitIn(own, ...args);
+  await gitIn(root, "init", "--quiet", "--initial-branch=main", own);
+  return {
+    world,
+    repositories,
+    root,
+    url,
+    git,
+    gitIn,
+    push: (...refs) => git("push", url, ...refs),
+    async commit(page) {
+      writeFileSync(join(own, "page"), page);
+      await git("add", "--all");
+      await git("commit", "--quiet", "--message", page);
+      return git("rev-parse", "HEAD");
+    },
+    /** The page that is live, by branch. */
+    async live() {
+      const [{ environments }] = await world.views.projects();
+      const branches = [...(await world.views.branches("shop"))];
+      const pageOf = (id) => pages.get(environments.find((each) => each.id === id).live);
+      return Object.fromEntries(branches.map(([name, { environmentId }]) => [name, pageOf(environmentId)]));
+    },
+    /** A push by a client without a side band. Resolves with the answer. */
+    async send(from, to, pack) {
+      const body = Buffer.concat([packet(`${from} ${to} refs/heads/main\0 report-status`), FLUSH, pack]);
+      const headers = { "content-type": "application/x-git-receive-pack-request" };
+      return (await fetch(`${url}/git-receive-pack`, { method: "POST", headers, body })).text();
+    },
+    pack: (input, ...args) =>
+      spawnSync("git", ["pack-objects", "--stdout", ...args], { cwd: own, env, input }).stdout,
+    async [Symbol.asyncDispose]() {
+      closing.abort();
+      await ticking;
+      await api.close();
+      await world[Symbol.asyncDispose]();
+    },
+  };
+}
+
+describe("git push", { skip, concurrency: true }, () => {
+  it("leaves a branch where it was when its deployment fails, and can delete it", async () => {
+    await using rig = await openRig();
+    const good = await rig.commit("good");
+    await rig.push("main:master", "main", "main:a");
+    await rig.commit("bad");
+    const refs = ["main", "main:a", "main:b", "main:b/c"];
+    const failsFourTimes = ({ stderr }) => stderr.match(/\(the deployment has failed\)/g).length === 4;
+    await assert.rejects(rig.push(...refs), failsFourTimes);
+    await assert.rejects(rig.push(...refs), failsFourTimes);
+    assert.match(await rig.push(`${good}:refs/heads/main`), /up-to-date/);
+    await assert.rejects(rig.push("--atomic", ":main", ":a"), /it is production/);
+
+    await rig.git("reset", "--hard", good);
+    await rig.commit("mended");
+    await rig.push(":a", ":b", "main:b/c", "main:master");
+    assert.deepEqual(await rig.live(), { main: "good", master: "mended", "b/c": "mended" });
+    await assert.rejects(rig.push(`${good}:refs/heads/master`), /non-fast-forward/);
+
+    await rig.world.look();
+    await rig.push("main:a");
+    assert.equal((await rig.live()).a, "mended");
+  });
+
+  it("takes several pushes at the same time, also the first ones, and goes on without its repository", async () => {
+    await using rig = await openRig();
+    await rig.commit("one");
+    await rig.git("tag", "v1");
+    await Promise.all(["main", "main", "main:x/y", "main:x-y", "v1"].map((ref) => rig.push(ref)));
+    assert.deepEqual(await rig.live(), { main: "one", "x/y": "one", "x-y": "one" });
+    assert.equal((await rig.world.views.deployments()).length, 3);
+    assert.match(await rig.push("v1"), /up-to-date/);
+
+    rmSync(join(rig.repositories.pathOf("shop"), "objects"), { recursive: true });
+    await rig.commit("two");
+    await rig.push("main", ":x/y");
+    assert.deepEqual(await rig.live(), { main: "two", "x-y": "one" });
+  });
+
+  it("takes one shallow clone after another, and then what came before them", async () => {
+    await using rig = await openRig();
+    const old = await rig.commit("old");
+    for (const page of ["one", "two"]) {
+      await rig.commit(page);
+      await rig.gitIn(rig.root, "clone", "--depth=1", `file://${rig.root}/own`, page);
+      await rig.gitIn(join(rig.root, page), "push", rig.url, "HEAD:refs/heads/main");
+    }
+    await rig.push(`${old}:refs/heads/old`);
+    assert.deepEqual(await rig.live(), { main: "two", old: "old" });
+  });
+
+  it("answers a client without a side band, and refuses what is damaged, incomplete or overtaken", async () => {
+    await using rig = await openRig();
+    const [one, two] = [await rig.commit("one"), await rig.commit("two")];
+    const pack = rig.pack(`${two}\n`, "--revs");
+    assert.match(
+      await rig.send(NO_OBJECT, two, pack.subarray(0, -30)),
+      /unpack git index-pack failed.*\n.*ng /,
+    );
+    assert.match(await rig.send(NO_OBJECT, two, rig.pack(`${two}\n`)), /ng .* files of it are missing/);
+    assert.equal(await rig.send(NO_OBJECT, two, pack), "000eunpack ok\n0017ok refs/heads/main\n0000");
+    assert.match(await rig.send(NO_OBJECT, one, pack), /ng .* somebody else has pushed/);
+    assert.deepEqual(await rig.live(), { main: "two" });
+  });
+});

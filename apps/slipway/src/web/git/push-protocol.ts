@@ -1,0 +1,61 @@
+/** The three messages of a push: which refs the server has, what the client wants of them, and what has become of that. */
+
+import { NO_OBJECT, type RefUpdate } from "../../machine/repositories.ts";
+import { FLUSH, packet, readPart } from "./packets.ts";
+
+const CAPABILITIES = "report-status delete-refs side-band-64k quiet atomic ofs-delta object-format=sha1";
+/** Every Git has this object, also in an empty repository. */
+const EMPTY_TREE = "4b825dc642cb6eb9a060e54bf8d69288fbee4904";
+const UPDATE = /^([\da-f]{40}) ([\da-f]{40}) (refs\/[!-~\u0080-\u{10ffff}]+)$/u;
+
+/** In the place of a name: the client need not send this commit. */
+export const HAVE = ".have";
+
+export type Ref = readonly [name: string, object: string];
+
+export interface PushRequest {
+  readonly updates: readonly RefUpdate[];
+  /** The client has only the newest part of the history. */
+  readonly isShallow: boolean;
+  readonly capabilities: readonly string[];
+  /** The objects. Nothing, if refs are only deleted. */
+  readonly pack: AsyncIterable<Uint8Array>;
+}
+
+export function writeRefs(refs: readonly Ref[]): Buffer {
+  const real = refs.filter(([, object]) => object !== NO_OBJECT);
+  const empty = refs.filter(([, object]) => object === NO_OBJECT);
+  // Zeros in the first line tell some clients that there are no refs at all.
+  if (real.length === 0) real.push(empty.length === 0 ? ["capabilities^{}", NO_OBJECT] : [HAVE, EMPTY_TREE]);
+  const lines = [...real, ...empty].map(
+    ([name, object], index) => `${object} ${name}${index === 0 ? `\0${CAPABILITIES}` : ""}\n`,
+  );
+  return Buffer.concat([...lines.map((line) => packet(line)), FLUSH]);
+}
+
+export async function readRequest(body: AsyncIterable<Uint8Array>): Promise<PushRequest> {
+  const { lines, rest: pack } = await readPart(body);
+  const commands = lines.filter((line) => !line.startsWith("shallow ")).map((line) => line.split("\0"));
+  const updates = commands.map(([command = ""]) => {
+    const [, from, to, name] = UPDATE.exec(command) ?? [];
+    if (from === undefined || to === undefined || name === undefined)
+      throw new Error("The request has a line that is no update of a ref.");
+    return { name, from, to };
+  });
+  const capabilities = commands[0]?.[1]?.split(" ") ?? [];
+  return { updates, isShallow: commands.length < lines.length, capabilities, pack };
+}
+
+/** `unpack` is "ok", or why the objects were not taken. `refusals` has the reason for each ref that was not. */
+export function writeReport(
+  unpack: string,
+  updates: readonly RefUpdate[],
+  refusals: ReadonlyMap<string, string>,
+): Buffer {
+  const lines = updates.map(({ name }) => {
+    const refusal = refusals.get(name);
+    return refusal === undefined ? `ok ${name}` : `ng ${name} ${refusal}`;
+  });
+  const all = [`unpack ${unpack}`, ...lines].map((line) => packet(`${line.replaceAll("\n", " ")}\n`));
+  return Buffer.concat([...all, FLUSH]);
+}
