@@ -55,3 +55,25 @@ export function decideActivation({ kind, target, live, heldUpTo, seen }: Activat
       return "unchanged";
   }
 }
+
+export interface Switch {
+  readonly kind: ActivationKind;
+  readonly toId: string;
+}
+
+/**
+ * Where one roll back after another leads. Each takes back the last deployment or promotion, so none returns to what an earlier one has
+ * left. `history` has the newest switches of an environment, and `startable` its deployments that were live and can be again; both begin
+ * with the newest. Those from before that history come last.
+ */
+export function wayBack(history: readonly Switch[], startable: readonly string[]): readonly string[] {
+  const way: string[] = [];
+  for (const { kind, toId } of history.toReversed()) {
+    // A roll back to what is not on the way takes back one switch.
+    if (kind === "rollback") way.splice(way.lastIndexOf(toId));
+    way.push(toId);
+  }
+  const older = startable.filter((id) => !history.some(({ toId }) => toId === id));
+  const live = history[0]?.toId;
+  return [...new Set([...way.toReversed(), ...older])].filter((id) => id !== live && startable.includes(id));
+}

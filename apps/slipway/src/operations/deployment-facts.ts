@@ -1,5 +1,9 @@
 import type { Reader } from "../database/database.ts";
+import { wayBack } from "../model/activation.ts";
+import { UNDER_WAY } from "../model/deployment-status.ts";
 import type { GateFacts } from "../model/gate.ts";
+
+const HISTORY_LIMIT = 50;
 
 /** What the gate asks about a deployment. Undefined if there is none. */
 export async function factsOf(
@@ -10,27 +14,49 @@ export async function factsOf(
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")
     .innerJoin("project", "project.id", "environment.projectId")
-    .select(["deployment.status", "deployment.liveAt", "deployment.number", "deployment.environmentId"])
+    .select(["deployment.status", "deployment.liveAt", "deployment.environmentId"])
     .select(["environment.liveId", "environment.heldUpTo", "project.deletionId"])
     .where("deployment.id", "=", deployment)
     .executeTakeFirst();
   if (row === undefined) return undefined;
-  const earlier = await reader
-    .selectFrom("deployment")
-    .select("id")
-    .where("environmentId", "=", row.environmentId)
-    .where("liveAt", "is not", null)
-    .where("status", "in", ["ready", "stopped"])
-    .where("number", "<", row.number)
-    .limit(1)
-    .executeTakeFirst();
+  const isLive = row.liveId === deployment;
   return {
     environmentId: row.environmentId,
     status: row.status,
     wasLive: row.liveAt !== null,
-    isLive: row.liveId === deployment,
+    isLive,
     isHeld: row.heldUpTo !== null,
-    hasEarlier: earlier !== undefined,
+    hasEarlier: isLive && (await previousOf(reader, row.environmentId)) !== undefined,
     isProjectDeleted: row.deletionId !== null,
   };
+}
+
+/** The last switches of an environment, newest first. */
+export function historyOf(reader: Reader, environmentId: string) {
+  return reader
+    .selectFrom("activation")
+    .selectAll()
+    .where("environmentId", "=", environmentId)
+    .orderBy("routeVersion", "desc")
+    .limit(HISTORY_LIMIT)
+    .execute();
+}
+
+/** The deployment that a roll back leads to. */
+export async function previousOf(reader: Reader, environmentId: string): Promise<string | undefined> {
+  const startable = await reader
+    .selectFrom("deployment")
+    .innerJoin("environment", "environment.id", "deployment.environmentId")
+    .select("deployment.id")
+    .where("environmentId", "=", environmentId)
+    .whereRef("deployment.id", "!=", "environment.liveId")
+    .where("liveAt", "is not", null)
+    // One that another roll back is starting at this moment counts, too.
+    .where("status", "in", ["ready", "stopped", ...UNDER_WAY])
+    .orderBy("number", "desc")
+    .execute();
+  return wayBack(
+    await historyOf(reader, environmentId),
+    startable.map(({ id }) => id),
+  )[0];
 }

@@ -7,7 +7,7 @@ import { appendEvent } from "../database/event-log.ts";
 import { obstacle, type DeploymentAction } from "../model/gate.ts";
 import { PRODUCTION } from "../model/production.ts";
 import { RefusedError, type Core } from "./core.ts";
-import { factsOf } from "./deployment-facts.ts";
+import { factsOf, previousOf } from "./deployment-facts.ts";
 
 export interface Intent {
   readonly actor: string;
@@ -34,9 +34,13 @@ export class Environments {
   }
 
   /**
-   * Leads it back to `to`, or to the deployment before. `seen` is what the user saw live: of two hundred clicks, one makes a switch.
+   * Leads it back to `to`, or to the deployment that was live before. `seen` is what the user saw live: of two hundred clicks, one
+   * makes a switch, and the others are told what is live.
    */
-  async rollBack(environmentId: string, intent: Intent & { readonly seen?: string; readonly to?: string }) {
+  async rollBack(
+    environmentId: string,
+    intent: Intent & { readonly seen?: string; readonly to?: string },
+  ): Promise<Activation> {
     const { database } = this.#core;
     const live = await liveOf(database.read, environmentId);
     if (live === undefined) throw new RefusedError("conflict", "Nothing is live here.");
@@ -46,9 +50,16 @@ export class Environments {
       if (facts.environmentId !== environmentId)
         throw new RefusedError("invalid", `${intent.to} belongs to another environment.`);
     }
-    const target = intent.to ?? (await previousOf(database.read, environmentId, seen));
-    if (target === undefined) throw new RefusedError("conflict", `There is nothing before ${seen}.`);
-    return this.#activate(environmentId, { ...request(intent), kind: "rollback", deployment: target, seen });
+    const deployment = intent.to ?? (await previousOf(database.read, environmentId));
+    const made =
+      deployment === undefined
+        ? undefined
+        : await this.#activate(environmentId, { ...request(intent), kind: "rollback", deployment, seen });
+    if (made !== undefined && made.outcome !== "unchanged") return made;
+    const now = (await liveOf(database.read, environmentId)) ?? live;
+    if (made === undefined && now === seen)
+      throw new RefusedError("conflict", `There is nothing before ${seen}.`);
+    return { outcome: "unchanged", to: now };
   }
 
   /** Stops what is live. Visitors are told so. */
@@ -179,19 +190,4 @@ async function liveOf(reader: Reader, environmentId: string): Promise<string | u
     .where("id", "=", environmentId)
     .executeTakeFirst();
   return row?.liveId ?? undefined;
-}
-
-/** The newest deployment that is older, was live, and can run. */
-async function previousOf(reader: Reader, environmentId: string, live: string): Promise<string | undefined> {
-  const row = await reader
-    .selectFrom("deployment")
-    .select("id")
-    .where("environmentId", "=", environmentId)
-    .where("liveAt", "is not", null)
-    .where("status", "in", ["ready", "stopped"])
-    .where("number", "<", (query) => query.selectFrom("deployment").select("number").where("id", "=", live))
-    .orderBy("number", "desc")
-    .limit(1)
-    .executeTakeFirst();
-  return row?.id;
 }

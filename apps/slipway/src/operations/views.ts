@@ -13,7 +13,7 @@ import { parsePlan } from "../model/plan.ts";
 import { readVariables } from "../workflows/desired-state.ts";
 import { branchesOf, type Branch } from "./branches.ts";
 import type { Core } from "./core.ts";
-import { factsOf } from "./deployment-facts.ts";
+import { factsOf, historyOf } from "./deployment-facts.ts";
 import { findPlace, type Place } from "./places.ts";
 import { troubleOf, type WorkflowTrouble } from "./workflow-trouble.ts";
 
@@ -135,7 +135,6 @@ export interface DeploymentFilter {
 }
 
 const LIMIT = 50;
-const HISTORY_LIMIT = 50;
 
 export class Views {
   readonly #core: Core;
@@ -313,13 +312,7 @@ export class Views {
 
   /** Switches of an environment's visitors, newest first. */
   history(environmentId: string): Promise<readonly ActivationView[]> {
-    return this.#core.database.read
-      .selectFrom("activation")
-      .selectAll()
-      .where("environmentId", "=", environmentId)
-      .orderBy("routeVersion", "desc")
-      .limit(HISTORY_LIMIT)
-      .execute();
+    return historyOf(this.#core.database.read, environmentId);
   }
 
   #deployments() {

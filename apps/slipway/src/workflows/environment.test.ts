@@ -56,6 +56,20 @@ describe("an environment", () => {
     assert.equal(await world.statusOf(live ?? ""), "ready");
   });
 
+  it("is rolled back along what was live, and never to what a roll back has left", async () => {
+    await using world = await World.open();
+    const [first, second, third] = [await world.deploy(), await world.deploy(), await world.deploy()];
+    const { id } = await world.production();
+    const back = async (more = {}) => (await world.environments.rollBack(id, { actor: "ada", ...more })).to;
+    await world.environments.promote(first, { actor: "ada" });
+    assert.deepEqual([await back(), await back()], [third, second]);
+    await world.deploy();
+    assert.deepEqual([await back(), await back()], [second, first]);
+    await assert.rejects(back(), /nothing before/);
+    // Whoever comes late is told what is live.
+    assert.deepEqual([await back({ seen: second }), await back({ seen: second, to: third })], [first, first]);
+  });
+
   it("does not lead to a deployment that was under way when it was rolled back, but to later ones", async () => {
     await using world = await World.open();
     const first = await world.deploy();

@@ -1,11 +1,25 @@
-/** Versions that an environment can be rolled back to, newest first. */
+/** Versions that an environment can be rolled back to: first those that were live before, then other older ones. */
+import { wayBack } from "../../../model/activation.ts";
 import type { DeploymentView } from "../../../operations/views.ts";
+import { useAnswer, useDeployments } from "../frame/session.ts";
 
-export function earlierVersions(deployments: readonly DeploymentView[] = []): readonly DeploymentView[] {
-  const live = deployments.find(({ isLive }) => isLive);
-  if (live === undefined) return [];
-  return deployments.filter(
-    ({ liveAt, status, number }) =>
-      liveAt !== undefined && number < live.number && (status === "ready" || status === "stopped"),
+export function useEarlierVersions(project: string, environment: string): readonly DeploymentView[] {
+  const { value: deployments = [] } = useDeployments(project, environment);
+  const { value: history } = useAnswer(`history ${project} ${environment}`, (api) =>
+    api.history({ project, environment }),
   );
+  const live = deployments.find(({ isLive }) => isLive);
+  if (live === undefined || history === undefined) return [];
+  const startable = deployments.filter(
+    ({ liveAt, status, isLive }) =>
+      !isLive && liveAt !== undefined && (status === "ready" || status === "stopped"),
+  );
+  const way = wayBack(
+    history,
+    startable.map(({ id }) => id),
+  );
+  return [
+    ...way.flatMap((wanted) => startable.filter(({ id }) => id === wanted)),
+    ...startable.filter(({ id, number }) => number < live.number && !way.includes(id)),
+  ];
 }

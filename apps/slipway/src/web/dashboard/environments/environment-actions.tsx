@@ -5,9 +5,9 @@ import { useState } from "preact/hooks";
 
 import { PRODUCTION } from "../../../model/production.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
-import { useDeed, useDeployments } from "../frame/session.ts";
+import { useDeed } from "../frame/session.ts";
 import { Doing, isBusy } from "../parts/doing.tsx";
-import { earlierVersions } from "./earlier-versions.ts";
+import { useEarlierVersions } from "./earlier-versions.ts";
 import { SwitchQuestion } from "./switch-question.tsx";
 
 type EnvironmentActionsProps = { readonly project: string; readonly environment: EnvironmentView };
@@ -15,7 +15,7 @@ type EnvironmentActionsProps = { readonly project: string; readonly environment:
 export function EnvironmentActions({ project, environment }: EnvironmentActionsProps): JSX.Element | null {
   const { name, live, isStopped, awaited, instances, latest } = environment;
   const { deed, perform } = useDeed(`environment ${project} ${name}`);
-  const { value: deployments } = useDeployments(project, name);
+  const earlier = useEarlierVersions(project, name);
   const [asked, setAsked] = useState<"rollback" | "stop">();
   const isOff = isBusy(deed);
   const runs = live !== undefined && !isStopped && instances.all > 0;
@@ -48,7 +48,7 @@ export function EnvironmentActions({ project, environment }: EnvironmentActionsP
             Deploy again
           </button>
         )}
-        {earlierVersions(deployments).length > 0 && (
+        {earlier.length > 0 && (
           <button disabled={isOff} onClick={() => setAsked("rollback")}>
             Roll back…
           </button>

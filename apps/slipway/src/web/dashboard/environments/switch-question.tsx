@@ -6,7 +6,7 @@ import { useState } from "preact/hooks";
 import type { DeploymentView } from "../../../operations/views.ts";
 import { useAnswer, useDeed, useDeployments } from "../frame/session.ts";
 import { HostList } from "../parts/host-list.tsx";
-import { earlierVersions } from "./earlier-versions.ts";
+import { useEarlierVersions } from "./earlier-versions.ts";
 
 type SwitchQuestionProps = {
   readonly project: string;
@@ -25,7 +25,7 @@ export function SwitchQuestion({ project, environment, to, onEnd }: SwitchQuesti
     ?.find(({ name }) => name === project)
     ?.environments.find(({ name }) => name === environment);
   const live = deployments?.find(({ isLive }) => isLive);
-  const earlier = earlierVersions(deployments);
+  const earlier = useEarlierVersions(project, environment);
   const target = to ?? earlier.find(({ id }) => id === chosen) ?? earlier[0];
 
   const answer = (reason: string | undefined): void => {
