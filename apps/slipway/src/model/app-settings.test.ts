@@ -16,7 +16,7 @@ describe("slipway.json", () => {
       // Both, so that one may fail.
       "$schema": "https://example.com/slipway.json",
       "regions": ["fra", "iad", "fra"], "instances": 2, "ready": "all but one", "health": "/up?deep=1",
-      "keepWarm": "30m", "idleStop": "0",
+      "keepWarm": "30m", "idleStop": "0", "drain": "1h", "keepsFiles": false,
       "build": "", "start": " node x.js ", "static": "dist",
     }`);
     assert.deepEqual(app, {
@@ -25,6 +25,8 @@ describe("slipway.json", () => {
       ready: "all but one",
       health: "/up?deep=1",
       keepWarmMs: 1_800_000,
+      drainMs: 3_600_000,
+      keepsFiles: false,
       idleStopMs: 0,
     });
     assert.deepEqual(build, { build: "", start: "node x.js", static: "dist" });

@@ -19,6 +19,10 @@ export interface AppSettings {
   readonly keepWarmMs: number;
   /** A preview is stopped after this time without a visitor, ms. */
   readonly idleStopMs: number;
+  /** How long requests at the version that this one replaces may go on, ms. */
+  readonly drainMs: number;
+  /** Whether the version before has to end before this one starts. Undefined: if that has written files. */
+  readonly keepsFiles: boolean | undefined;
 }
 
 /** Settings that decide how an application is built and started. What is undefined is found out from its files. */
@@ -39,6 +43,9 @@ export interface SettingsFile {
 }
 
 const HOUR_MS = 3_600_000;
+/** A roll back may wait that long, and `fetch` waits five minutes for its answer. */
+const DRAIN_MS = 240_000;
+const DRAIN_MS_MAX = 24 * HOUR_MS;
 const INSTANCES_MAX = 20;
 
 export const DEFAULT_SETTINGS: AppSettings = {
@@ -48,6 +55,8 @@ export const DEFAULT_SETTINGS: AppSettings = {
   health: undefined,
   keepWarmMs: 0,
   idleStopMs: HOUR_MS,
+  drainMs: DRAIN_MS,
+  keepsFiles: undefined,
 };
 
 /** Returns the value to use, or undefined if it is not valid. */
@@ -106,6 +115,17 @@ const APP_SETTINGS = {
   },
   keepWarm: duration,
   idleStop: duration,
+  drain: {
+    read: (value) => {
+      const ms = duration.read(value);
+      return ms !== undefined && ms <= DRAIN_MS_MAX ? Math.ceil(ms) : undefined;
+    },
+    expected: 'a duration of at most a day with its unit, such as "30m"',
+  },
+  keepsFiles: {
+    read: (value) => (typeof value === "boolean" ? value : undefined),
+    expected: "true or false",
+  },
 } as const satisfies Readonly<Record<string, Setting<unknown>>>;
 
 const ALL_SETTINGS: Readonly<Record<string, Setting<unknown>>> = { ...BUILD_SETTINGS, ...APP_SETTINGS };
@@ -130,7 +150,7 @@ export function parseSettings(content: string | undefined): SettingsFile {
       throw invalid(`"${key}" has to be ${setting?.expected}, and is ${JSON.stringify(value)}.`);
     }
   }
-  const { regions, instances, ready, health, keepWarm, idleStop, ...build } = read as {
+  const { regions, instances, ready, health, keepWarm, idleStop, drain, keepsFiles, ...build } = read as {
     readonly [Key in keyof typeof APP_SETTINGS]?: ReturnType<(typeof APP_SETTINGS)[Key]["read"]>;
   } & BuildSettings;
   const app = {
@@ -140,6 +160,8 @@ export function parseSettings(content: string | undefined): SettingsFile {
     health: health ?? DEFAULT_SETTINGS.health,
     keepWarmMs: keepWarm ?? DEFAULT_SETTINGS.keepWarmMs,
     idleStopMs: idleStop ?? DEFAULT_SETTINGS.idleStopMs,
+    drainMs: drain ?? DEFAULT_SETTINGS.drainMs,
+    keepsFiles,
   };
   return { app, build };
 }

@@ -40,10 +40,14 @@ export function differences(before: Version, after: Version): readonly Differenc
 
 /** By the names that `slipway.json` has for them. */
 function settingsOf({ start, folder, release, regions, settings }: Plan): Readonly<Record<string, string>> {
-  const { instances, ready, health, keepWarmMs, idleStopMs } = settings;
+  const { instances, ready, health, keepWarmMs, idleStopMs, drainMs, keepsFiles } = settings;
   const commands = { start: ownCommand(start), release: release && ownCommand(release) };
-  const all = { ...commands, folder, regions: regions.join(", "), instances, ready, health };
-  const times = { keepWarm: `${keepWarmMs / 1_000}s`, idleStop: `${idleStopMs / 1_000}s` };
+  const all = { ...commands, folder, regions: regions.join(", "), instances, ready, health, keepsFiles };
+  const times = {
+    keepWarm: `${keepWarmMs / 1_000}s`,
+    idleStop: `${idleStopMs / 1_000}s`,
+    drain: `${drainMs / 1_000}s`,
+  };
   return Object.fromEntries(
     Object.entries({ ...all, ...times }).flatMap(([name, value]) =>
       value === undefined ? [] : [[name, String(value)]],

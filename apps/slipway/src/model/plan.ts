@@ -1,6 +1,6 @@
 import { TerminalError } from "@holdfast/sdk";
 
-import type { AppSettings } from "./app-settings.ts";
+import { DEFAULT_SETTINGS, type AppSettings } from "./app-settings.ts";
 import type { Built } from "./interfaces/builder.ts";
 
 /** What the build has made of a source: all that is needed to run it, now or in a year. */
@@ -43,5 +43,8 @@ export function ownCommand(command: string): string {
 }
 
 export function parsePlan(text: string | null): Plan | undefined {
-  return text === null ? undefined : (JSON.parse(text) as Plan);
+  if (text === null) return undefined;
+  const plan = JSON.parse(text) as Plan;
+  // An earlier Slipway did not know all settings.
+  return { ...plan, settings: { ...DEFAULT_SETTINGS, ...plan.settings } };
 }

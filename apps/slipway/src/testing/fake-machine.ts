@@ -189,6 +189,8 @@ export class FakeEdge implements Edge {
   readonly visits = new Map<string, number>();
   /** The front pages of these answer 500. */
   readonly brokenDeployments = new Set<string>();
+  /** The ends of requests that are under way, by deployment. */
+  readonly requests = new Map<string, Promise<void>>();
 
   route(host: string, route: EdgeRoute): void {
     const before = this.routes.get(host);
@@ -204,8 +206,12 @@ export class FakeEdge implements Edge {
     return Promise.resolve({ status: this.brokenDeployments.has(deployment) ? 500 : 200, deployment });
   }
 
-  whenDrained(): Promise<void> {
-    return Promise.resolve();
+  whenDrained(deployment: string, signal: AbortSignal): Promise<void> {
+    return new Promise((resolve, reject) => {
+      signal.throwIfAborted();
+      signal.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
+      void Promise.resolve(this.requests.get(deployment)).then(resolve);
+    });
   }
 
   traffic(): readonly [] {

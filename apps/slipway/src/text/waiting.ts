@@ -9,6 +9,9 @@ export function waitingReason(detail: DeploymentDetail, now: number): string | u
       trouble.nextTryAt === undefined ? "" : ` It tries again ${formatWhen(trouble.nextTryAt, now)}.`;
     return `Slipway itself failed: ${trouble.message}.${trouble.isPaused ? " It waits for an operator." : next}`;
   }
+  const wait = detail.steps.findLast(({ name }) => name === "long requests");
+  if (status === "building" && wait?.status === "begun")
+    return "waits for the long requests of the live version, which serves everybody meanwhile";
   switch (status) {
     case "awaiting_upload":
       return "waits for its source";

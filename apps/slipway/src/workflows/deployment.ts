@@ -14,6 +14,7 @@ import { readVariables } from "./desired-state.ts";
 import { failureOf, giveUp } from "./give-up.ts";
 import { shownStep, type Machine } from "./machine.ts";
 import { environmentActivate } from "./references.ts";
+import { hasToEndFirst } from "./regions.ts";
 
 export interface DeployRequest {
   readonly deployment: string;
@@ -196,12 +197,12 @@ async function placeOf({ database, regions, baseDomain }: Machine, deployment: s
     .where("deployment.id", "=", deployment)
     .executeTakeFirstOrThrow();
   const { liveId } = row;
-  const keeps = liveId === null ? [] : await Promise.all(regions.map((region) => region.keepsFiles(liveId)));
+  const plan = parsePlan(row.plan);
   return {
     environment: row.id,
     host: `${row.label}.${baseDomain}`,
-    artifact: parsePlan(row.plan)?.artifact ?? "",
-    isBeside: !keeps.includes(true),
+    artifact: plan?.artifact ?? "",
+    isBeside: liveId === null || !(await hasToEndFirst(regions, liveId, plan)),
   };
 }
 

@@ -1,4 +1,4 @@
-import { CancelledError, object, TerminalError, type ObjectContext } from "@holdfast/sdk";
+import { CancelledError, object, TerminalError, type Duration, type ObjectContext } from "@holdfast/sdk";
 
 import { activate, foresee, type Activation, type ActivationRequest } from "../database/activate.ts";
 import { nameOfEnvironment, recordDeed } from "../database/audit.ts";
@@ -8,12 +8,16 @@ import { RUNNING, type DeploymentStatus } from "../model/deployment-status.ts";
 import { parsePlan } from "../model/plan.ts";
 import { bringUp, unpack } from "./bring-up.ts";
 import { failureOf, giveUp } from "./give-up.ts";
+import { awaitRequests } from "./long-requests.ts";
 import { shownStep, type Machine } from "./machine.ts";
 import { deleteDeployment, deletePreview, endPreview, isWorkedOn } from "./preview.ts";
 import { retirementStop } from "./references.ts";
+import { hasToEndFirst } from "./regions.ts";
 
-/** How long the last requests of a version that has to end before the next one starts may take. Others are held meanwhile. */
-const DRAIN_BEFORE_REPLACEMENT = "10s";
+/** How long the last requests of a version may take while visitors wait for the next one. Long ones have had their time before. */
+const DRAIN_WHILE_HELD = "2s";
+/** The same when an environment is stopped. */
+const DRAIN_BEFORE_STOP = "10s";
 /** A version may stop by itself between a look at it and the switch to it. Then it is started again, this often. */
 const STARTS_MAX = 3;
 
@@ -32,6 +36,11 @@ interface View {
   readonly isUp: boolean;
   /** The version that is live and keeps files: it has to end before the next one starts. */
   readonly ending?: string;
+  /**
+   * With `ending`: earlier versions that still run. Files move only while no version runs, so these end as well. The journals of an
+   * earlier Slipway have neither this nor the step that waits for long requests.
+   */
+  readonly lingering?: readonly string[];
 }
 
 /**
@@ -64,8 +73,8 @@ export function defineEnvironment(machine: Machine) {
     stop: async (ctx, by: StoppedBy): Promise<void> => {
       const live = await ctx.run("close", () => closeEnvironment(machine, ctx.key, by));
       if (live === null) return;
-      await lastRequests(ctx, machine, live);
-      await ctx.run("stop", () => stopLive(machine, live));
+      await lastRequests(ctx, machine, live, DRAIN_BEFORE_STOP);
+      await ctx.run("stop", () => stopReady(machine, live));
     },
 
     /** Ends a preview, and deletes everything of it. What is deployed into it meanwhile stays. */
@@ -104,8 +113,14 @@ async function look(machine: Machine, environment: string, request: ActivationRe
   const live = rows.find(({ id, liveId }) => id === liveId);
   const isUp = target !== undefined && UP.includes(target.status);
   if (live === undefined || live.id === request.deployment) return { decision, isUp };
-  const keeps = await Promise.all(regions.map((region) => region.keepsFiles(live.id)));
-  return { decision, isUp, ...(keeps.includes(true) ? { ending: live.id } : {}) };
+  const { plan } = await database.read
+    .selectFrom("deployment")
+    .select("plan")
+    .where("id", "=", request.deployment)
+    .executeTakeFirstOrThrow();
+  if (!(await hasToEndFirst(regions, live.id, parsePlan(plan)))) return { decision, isUp };
+  const lingering = rows.filter(({ id, status }) => status === "ready" && id !== live.id).map(({ id }) => id);
+  return { decision, isUp, ending: live.id, lingering };
 }
 
 function switchVisitors(
@@ -129,20 +144,21 @@ function describeSwitch({ outcome, from, to }: Activation): string {
 }
 
 /**
- * Starts the deployment. If the live one keeps files, its visitors are held, and it ends first. If the new one then fails, the live one
+ * Starts the deployment. If the live one keeps files, it ends first, after its long requests. If the new one then fails, the live one
  * is started again with its files, before this fails.
  */
 async function replace(
   ctx: ObjectContext,
   machine: Machine,
   { deployment }: ActivationRequest,
-  { ending }: View,
+  { ending, lingering }: View,
 ): Promise<void> {
   try {
     if (ending !== undefined) {
       // While the live one still has its visitors.
       await shownStep(ctx, machine, { deployment, name: "unpack" }, () => unpack(machine, deployment));
-      await end(ctx, machine, ending, deployment);
+      if (lingering !== undefined) await longRequests(ctx, machine, deployment, ending, lingering);
+      await end(ctx, machine, deployment, ending, lingering ?? []);
     }
     await bringUp(ctx, machine, deployment);
   } catch (error) {
@@ -155,8 +171,31 @@ async function replace(
   }
 }
 
+/** The live version serves everybody meanwhile. */
+async function longRequests(
+  ctx: ObjectContext,
+  machine: Machine,
+  next: string,
+  live: string,
+  lingering: readonly string[],
+): Promise<void> {
+  const { edge } = machine;
+  await shownStep(ctx, machine, { deployment: next, name: "long requests", describe: String }, (step) =>
+    awaitRequests(machine, next, step.signal, async (signal) => {
+      for (const deployment of lingering) await edge.whenDrained(deployment, signal);
+      await edge.whenDrained(live, signal, { isLive: true });
+    }),
+  );
+}
+
 /** Ends the live version for the next one. From the first step on, the next one is not wanted before this one is gone. */
-async function end(ctx: ObjectContext, machine: Machine, ending: string, next: string): Promise<void> {
+async function end(
+  ctx: ObjectContext,
+  machine: Machine,
+  next: string,
+  ending: string,
+  lingering: readonly string[],
+): Promise<void> {
   const { database, desired } = machine;
   await ctx.run("hold visitors", async () => {
     await database.change((change) =>
@@ -168,22 +207,28 @@ async function end(ctx: ObjectContext, machine: Machine, ending: string, next: s
     );
     await desired.apply();
   });
-  await lastRequests(ctx, machine, ending);
+  await lastRequests(ctx, machine, ending, DRAIN_WHILE_HELD);
   await shownStep(
     ctx,
     machine,
     { deployment: next, name: "end", describe: () => `${ending}, whose visitors wait` },
     async () => {
-      await stopLive(machine, ending);
-      await untilStopped(machine, ending);
+      const all = [...lingering.filter((deployment) => deployment !== next), ending];
+      for (const deployment of all) await stopReady(machine, deployment);
+      for (const deployment of all) await untilStopped(machine, deployment);
     },
   );
 }
 
-async function lastRequests(ctx: ObjectContext, { edge }: Machine, deployment: string): Promise<void> {
+async function lastRequests(
+  ctx: ObjectContext,
+  { edge }: Machine,
+  deployment: string,
+  timeout: Duration,
+): Promise<void> {
   try {
     await ctx.run(`last requests of ${deployment}`, ({ signal }) => edge.whenDrained(deployment, signal), {
-      timeout: DRAIN_BEFORE_REPLACEMENT,
+      timeout,
       retry: { attempts: 1 },
     });
   } catch (error) {
@@ -220,7 +265,7 @@ async function closeEnvironment(
   return live?.status === "ready" ? live.id : null;
 }
 
-async function stopLive({ database, desired, clock }: Machine, deployment: string): Promise<void> {
+async function stopReady({ database, desired, clock }: Machine, deployment: string): Promise<void> {
   await database.change((change) =>
     transition(change, { deployment, from: ["ready"], to: "stopped", at: clock.now() }),
   );

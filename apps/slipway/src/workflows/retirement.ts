@@ -1,11 +1,9 @@
-import { CancelledError, service } from "@holdfast/sdk";
+import { CancelledError, service, TerminalError } from "@holdfast/sdk";
 
 import { stopUnvisited } from "../database/activate.ts";
+import { awaitRequests } from "./long-requests.ts";
 import type { Machine } from "./machine.ts";
 import type { Retirement } from "./references.ts";
-
-/** How long the last requests of a replaced version may take. Open connections such as WebSockets end then. */
-const DRAIN_TIMEOUT = "30s";
 
 /** Stops a deployment that has been replaced. It can be started again from its artifact. */
 export function defineRetirement(machine: Machine) {
@@ -15,25 +13,31 @@ export function defineRetirement(machine: Machine) {
       const isDue = await ctx.run("is it due", () => isStillReplaced(machine, deployment, activation));
       if (!isDue) return;
       try {
-        await ctx.run("last requests", ({ signal }) => edge.whenDrained(deployment, signal), {
-          timeout: DRAIN_TIMEOUT,
-          retry: { attempts: 1 },
+        await ctx.run("last requests", async (step) => {
+          const next = (await placeOf(machine, deployment))?.liveId ?? deployment;
+          await awaitRequests(machine, next, step.signal, (signal) => edge.whenDrained(deployment, signal));
         });
       } catch (error) {
-        if (error instanceof CancelledError) throw error; // Otherwise they have had their time.
+        // An earlier Slipway has recorded the end of their time as a failure of the step.
+        if (error instanceof CancelledError || !(error instanceof TerminalError)) throw error;
       }
       await ctx.run("stop", async () => {
-        const row = await database.read
-          .selectFrom("deployment")
-          .select("environmentId")
-          .where("id", "=", deployment)
-          .executeTakeFirst();
-        if (row === undefined) return;
+        const row = await placeOf(machine, deployment);
+        if (row === undefined || !(await isStillReplaced(machine, deployment, activation))) return;
         await database.change((change) => stopUnvisited(change, row.environmentId, deployment, clock.now()));
         await desired.apply();
       });
     },
   });
+}
+
+function placeOf({ database }: Machine, deployment: string) {
+  return database.read
+    .selectFrom("deployment")
+    .innerJoin("environment", "environment.id", "deployment.environmentId")
+    .select(["deployment.environmentId", "environment.liveId"])
+    .where("deployment.id", "=", deployment)
+    .executeTakeFirst();
 }
 
 /** It may have been live again since, and been replaced again: then a later call stops it, at its own time. */

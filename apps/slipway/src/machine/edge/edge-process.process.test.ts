@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { Agent, createServer, request, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterEach, beforeEach, it } from "node:test";
@@ -84,6 +85,29 @@ it("an edge that dies is started again on the same port, and knows everything", 
   assert.match(warnings.join(), /started again/);
   const { signal } = new AbortController();
   await edge.whenDrained("shop-1", signal);
+});
+
+it("a drain that was given up keeps no visitor waiting", async () => {
+  const { edge, port } = await open();
+  const reached = Promise.withResolvers();
+  const slow = createServer((_, response) => reached.resolve(response)).listen(0, "127.0.0.1");
+  await once(slow, "listening");
+  region.serve("shop-2", slow.address().port);
+  edge.route(HOST, { deployment: "shop-2", version: 2 });
+  await edge.whenDrained("", AbortSignal.timeout(60_000));
+  const first = fetchPage(port, HOST);
+  const response = await reached.promise;
+  await assert.rejects(edge.whenDrained("shop-2", AbortSignal.timeout(10), { isLive: true }));
+  await edge.whenDrained("", AbortSignal.timeout(60_000));
+  response.end();
+  await first;
+  // A request that waited would be sent to where the host name leads by then.
+  slow.on("request", (_, next) => next.end("at once"));
+  const second = fetchPage(port, HOST);
+  await until(() => edge.traffic()[0]?.requests === 2);
+  edge.route(HOST, { deployment: "shop-1", version: 3 });
+  assert.equal((await second).body, "at once");
+  slow.close();
 });
 
 it("another version of its program takes its place without a lost request", async () => {

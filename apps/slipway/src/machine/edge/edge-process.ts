@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
-import type { HostTraffic } from "../../model/interfaces/edge.ts";
+import type { DrainOptions, HostTraffic } from "../../model/interfaces/edge.ts";
 import { OWNER_VARIABLE } from "../process/leftovers.ts";
 import { holdAgain, startHeld } from "../process/lifeline.ts";
 import type { Certificate } from "./certificate.ts";
@@ -32,7 +32,8 @@ export class EdgeProcess implements Front {
   readonly #options: EdgeProcessOptions;
   readonly #directory: string;
   readonly #version: string;
-  readonly #draining = new Map<string, Set<() => void>>();
+  /** By the id of their order. */
+  readonly #draining = new Map<number, { readonly order: Order; readonly tell: () => void }>();
   readonly #lastVisits = new Map<string, number>();
   #onWanted: (host: string, deployment: string) => void = () => undefined;
   #snapshot: Snapshot | undefined;
@@ -41,6 +42,7 @@ export class EdgeProcess implements Front {
   #connection: Socket | undefined;
   #ports: Ports | undefined;
   #isClosed = false;
+  #drains = 0;
   /** Process id of the program. */
   pid = 0;
 
@@ -64,21 +66,21 @@ export class EdgeProcess implements Front {
     this.#send({ kind: "certificates", all });
   }
 
-  async whenDrained(deployment: string, signal: AbortSignal): Promise<void> {
+  async whenDrained(deployment: string, signal: AbortSignal, options: DrainOptions = {}): Promise<void> {
     signal.throwIfAborted();
-    await new Promise<void>((resolve, reject) => {
-      const waiting = this.#draining.get(deployment) ?? new Set();
-      this.#draining.set(deployment, waiting);
-      waiting.add(resolve);
-      signal.addEventListener(
-        "abort",
-        () => {
-          waiting.delete(resolve);
-          reject(signal.reason as Error);
-        },
-        { once: true },
-      );
-      this.#send({ kind: "drain", deployment });
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const id = this.#drains++;
+    const order = { kind: "drain", id, deployment, options } as const;
+    const onAbort = (): void => {
+      this.#send({ kind: "forget", id });
+      reject(signal.reason as Error);
+    };
+    signal.addEventListener("abort", onAbort, { once: true });
+    this.#draining.set(id, { order, tell: resolve });
+    this.#send(order);
+    await promise.finally(() => {
+      this.#draining.delete(id);
+      signal.removeEventListener("abort", onAbort);
     });
   }
 
@@ -133,7 +135,7 @@ export class EdgeProcess implements Front {
     if (this.#certificates !== undefined) this.certificates(this.#certificates);
     if (this.#snapshot !== undefined) this.take(this.#snapshot);
     this.#send({ kind: "listen", settings, last: this.#ports });
-    for (const deployment of this.#draining.keys()) this.#send({ kind: "drain", deployment });
+    for (const { order } of this.#draining.values()) this.#send(order);
     const ports = await listening.promise;
     isServing = true;
     this.#warnOfOthers(settings.port, this.#ports?.port, ports.port);
@@ -201,9 +203,7 @@ export class EdgeProcess implements Front {
       case "wanted":
         return this.#onWanted(report.host, report.deployment);
       case "drained":
-        for (const tell of this.#draining.get(report.deployment) ?? []) tell();
-        this.#draining.delete(report.deployment);
-        return;
+        return this.#draining.get(report.id)?.tell();
       case "problem":
         return this.#options.onWarning(report.message);
       case "traffic":

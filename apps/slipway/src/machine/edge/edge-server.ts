@@ -1,7 +1,8 @@
 import { randomUUID } from "node:crypto";
 import { request as httpRequest } from "node:http";
 
-import type { Edge, EdgeAnswer, EdgeRoute, HostTraffic } from "../../model/interfaces/edge.ts";
+import type { DrainOptions, Edge, EdgeAnswer, EdgeRoute, HostTraffic } from "../../model/interfaces/edge.ts";
+import { HEADERS_BYTES_MAX } from "../headers-limit.ts";
 import type { Certificate } from "./certificate.ts";
 import { VISIT_HEADER } from "./forwarded-headers.ts";
 import { FRONT_DEFAULTS, type Front, type FrontSettings } from "./front.ts";
@@ -10,6 +11,8 @@ import { VisitorServer } from "./visitor-server.ts";
 
 /** How long the front may take to learn an answer, ms. */
 const CHALLENGE_MS_MAX = 10_000;
+/** The edge adds some to those of the instance. */
+const VISIT_HEADERS_BYTES_MAX = 2 * HEADERS_BYTES_MAX;
 
 /** Tells the front where every host name leads: the routes of the durable objects, and the instances of the regions. */
 export class EdgeServer implements Edge {
@@ -67,7 +70,13 @@ export class EdgeServer implements Edge {
         accept: "text/html, application/json",
         [VISIT_HEADER]: choice,
       };
-      const visit = httpRequest({ ...address, headers, agent: false, signal });
+      const visit = httpRequest({
+        ...address,
+        headers,
+        agent: false,
+        signal,
+        maxHeaderSize: VISIT_HEADERS_BYTES_MAX,
+      });
       visit.once("error", reject);
       visit.once("response", (response) => {
         response.on("error", () => undefined); // The status has arrived; the page does not matter.
@@ -85,9 +94,9 @@ export class EdgeServer implements Edge {
     });
   }
 
-  whenDrained(deployment: string, signal: AbortSignal): Promise<void> {
+  whenDrained(deployment: string, signal: AbortSignal, options?: DrainOptions): Promise<void> {
     this.#publish(); // What has changed before counts.
-    return this.#front.whenDrained(deployment, signal);
+    return this.#front.whenDrained(deployment, signal, options);
   }
 
   onWanted(listener: (host: string, deployment: string) => void): void {

@@ -14,6 +14,9 @@ const HOP_BY_HOP = new Set([
   "upgrade",
 ]);
 
+/** `Connection` cannot take these away: without them the next hop would not know where a message goes, or where it ends. */
+const INDISPENSABLE = new Set(["host", "content-length"]);
+
 /** Header with which the edge requests one deployment from itself. */
 export const VISIT_HEADER = "x-slipway-visit";
 
@@ -61,11 +64,15 @@ export function responseHeaders(
 }
 
 /** The headers of a message without those of its connection. */
-function forwarded({ rawHeaders }: IncomingMessage, isLeftOut: (name: string) => boolean): string[] {
+function forwarded({ rawHeaders, headers }: IncomingMessage, isLeftOut: (name: string) => boolean): string[] {
+  const { connection = "close" } = headers;
+  const isUsual = connection === "keep-alive" || connection === "close";
+  const named = isUsual ? undefined : connection.split(",").map((name) => name.trim().toLowerCase());
   const kept: string[] = [];
   for (let index = 0; index + 1 < rawHeaders.length; index += 2) {
     const name = rawHeaders[index] ?? "";
     const lower = name.toLowerCase();
+    if (named?.includes(lower) === true && !INDISPENSABLE.has(lower)) continue;
     if (!HOP_BY_HOP.has(lower) && !isLeftOut(lower)) kept.push(name, rawHeaders[index + 1] ?? "");
   }
   return kept;

@@ -1,4 +1,4 @@
-import type { HostTraffic } from "../../model/interfaces/edge.ts";
+import type { DrainOptions, HostTraffic } from "../../model/interfaces/edge.ts";
 import type { Certificate } from "./certificate.ts";
 import type { Snapshot } from "./snapshot.ts";
 
@@ -35,7 +35,7 @@ export interface Front {
   listen(settings: FrontSettings): Promise<Ports>;
   take(snapshot: Snapshot): void;
   certificates(all: readonly Certificate[]): void;
-  whenDrained(deployment: string, signal: AbortSignal): Promise<void>;
+  whenDrained(deployment: string, signal: AbortSignal, options?: DrainOptions): Promise<void>;
   onWanted(listener: (host: string, deployment: string) => void): void;
   lastVisit(host: string): number | undefined;
   traffic(): readonly HostTraffic[];

@@ -6,11 +6,18 @@ import type { TLSSocket } from "node:tls";
 export const PROTOCOLS: readonly string[] = ["h2", "http/1.1"];
 
 /**
+ * How much a visitor may send before the edge has passed it on, bytes: of one request, and of all on a connection. An upload makes one
+ * window in each round trip, and the protocol's default is 64 KiB.
+ */
+const REQUEST_WINDOW = 2 * 1_024 * 1_024;
+const CONNECTION_WINDOW = 2 * REQUEST_WINDOW;
+
+/**
  * Serves HTTP/2 for visitors that choose it with TLS. Requests arrive as if they had come with HTTP/1.1, so the rest of the edge, and the
  * applications, need to know nothing else.
  */
 export class Http2Front {
-  readonly #server = createServer({ settings: { enablePush: false } });
+  readonly #server = createServer({ settings: { enablePush: false, initialWindowSize: REQUEST_WINDOW } });
   readonly #sessions = new Set<ServerHttp2Session>();
 
   constructor(onRequest: (request: IncomingMessage, response: ServerResponse) => void) {
@@ -22,6 +29,7 @@ export class Http2Front {
     this.#server.on("request", serve);
     this.#server.on("checkContinue", serve);
     this.#server.on("session", (session) => {
+      session.setLocalWindowSize(CONNECTION_WINDOW);
       this.#sessions.add(session);
       session.once("close", () => this.#sessions.delete(session));
       session.on("error", () => session.destroy());

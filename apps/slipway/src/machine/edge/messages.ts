@@ -1,6 +1,6 @@
 import type { Duplex } from "node:stream";
 
-import type { HostTraffic } from "../../model/interfaces/edge.ts";
+import type { DrainOptions, HostTraffic } from "../../model/interfaces/edge.ts";
 import type { Certificate } from "./certificate.ts";
 import type { FrontSettings, Ports } from "./front.ts";
 import type { Snapshot } from "./snapshot.ts";
@@ -11,7 +11,14 @@ export type Order =
   | { readonly kind: "listen"; readonly settings: FrontSettings; readonly last: Ports | undefined }
   | { readonly kind: "take"; readonly snapshot: Snapshot }
   | { readonly kind: "certificates"; readonly all: readonly Certificate[] }
-  | { readonly kind: "drain"; readonly deployment: string }
+  | {
+      readonly kind: "drain";
+      readonly id: number;
+      readonly deployment: string;
+      readonly options: DrainOptions;
+    }
+  /** Nobody waits for that drain any more. */
+  | { readonly kind: "forget"; readonly id: number }
   /** Start a program with these arguments for Node, and let it go on with the ports. */
   | { readonly kind: "replace"; readonly args: readonly string[] }
   /** Finish the requests that are under way, and end. */
@@ -23,7 +30,7 @@ export type Report =
   | { readonly kind: "held"; readonly pid: number; readonly program: string }
   | { readonly kind: "listening"; readonly ports: Ports }
   | { readonly kind: "failed"; readonly message: string }
-  | { readonly kind: "drained"; readonly deployment: string }
+  | { readonly kind: "drained"; readonly id: number }
   | { readonly kind: "wanted"; readonly host: string; readonly deployment: string }
   /** For the people who run Slipway. */
   | { readonly kind: "problem"; readonly message: string }

@@ -68,18 +68,18 @@ function inherit(): Promise<void> {
 }
 
 function hold(holder: Socket): void {
-  const gone = new AbortController();
+  const drains = new Map<number, AbortController>();
   holders.add(holder);
   holder.once("close", () => {
     holders.delete(holder);
-    gone.abort();
+    for (const drain of drains.values()) drain.abort();
   });
   reported = ""; // It has heard nothing yet.
   sendMessage(holder, { kind: "held", pid: process.pid, program });
-  onMessage<Order>(holder, (order) => void obey(order, holder, gone.signal));
+  onMessage<Order>(holder, (order) => void obey(order, holder, drains));
 }
 
-async function obey(order: Order, holder: Socket, gone: AbortSignal): Promise<void> {
+async function obey(order: Order, holder: Socket, drains: Map<number, AbortController>): Promise<void> {
   switch (order.kind) {
     case "listen":
       try {
@@ -97,14 +97,18 @@ async function obey(order: Order, holder: Socket, gone: AbortSignal): Promise<vo
     case "certificates":
       return front.certificates(order.all);
     case "drain": {
-      const { deployment } = order;
-      const isDrained = await front.whenDrained(deployment, gone).then(
-        () => true,
-        () => false,
+      const { id, deployment, options } = order;
+      const drain = new AbortController();
+      drains.set(id, drain);
+      await front.whenDrained(deployment, drain.signal, options).then(
+        () => sendMessage(holder, { kind: "drained", id }),
+        () => undefined, // Nobody waits for it any more.
       );
-      if (isDrained) sendMessage(holder, { kind: "drained", deployment });
+      drains.delete(id);
       return;
     }
+    case "forget":
+      return drains.get(order.id)?.abort();
     case "replace":
       return replace(order.args);
     case "close":

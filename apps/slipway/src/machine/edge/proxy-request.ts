@@ -1,9 +1,17 @@
-import { request as httpRequest, type Agent, type IncomingMessage, type ServerResponse } from "node:http";
+import {
+  request as httpRequest,
+  type Agent,
+  type IncomingMessage,
+  type InformationEvent,
+  type ServerResponse,
+} from "node:http";
 import { Transform } from "node:stream";
 
+import { HEADERS_BYTES_MAX } from "../headers-limit.ts";
 import { pathOf, requestHeaders, responseHeaders } from "./forwarded-headers.ts";
 import type { Origin } from "./origin.ts";
 import type { Target } from "./snapshot.ts";
+import type { Passage } from "./under-way.ts";
 
 /** How long neither side may send anything before the answer begins, ms. After that, silence may last as long as it likes. */
 export const SILENCE_MS_MAX = 60_000;
@@ -13,6 +21,9 @@ const CONNECT_MS_MAX = 1_000;
 const CONTINUE_MS_MAX = 1_000;
 /** Lower statuses are provisional. */
 const FINAL_STATUS_MIN = 200;
+const EARLY_HINTS = 103;
+/** Types of answers that have no end. */
+const STREAM = /^(text\/event-stream|multipart\/x-mixed-replace)/i;
 
 export interface Exchange {
   readonly request: IncomingMessage;
@@ -20,6 +31,9 @@ export interface Exchange {
   readonly origin: Origin;
   /** Headers that the edge adds to the answer. */
   readonly additions: Readonly<Record<string, string>>;
+  readonly passage: Passage;
+  /** Called when the head of a stream has been passed on. */
+  readonly onStream: () => void;
   /** Called when the answer begins. */
   readonly onHead: (answer: IncomingMessage) => void;
 }
@@ -27,12 +41,29 @@ export interface Exchange {
 export type Outcome =
   /** The visitor has got an answer, or has gone. */
   | { readonly kind: "over" }
-  /** The visitor has got nothing. `isSent`: the instance may have got the request. */
-  | { readonly kind: "failed"; readonly reason: string; readonly isSent: boolean };
+  /** The visitor has got nothing. */
+  | {
+      readonly kind: "failed";
+      readonly reason: string;
+      /** The instance may have got the request. */
+      readonly isSent: boolean;
+      /** The connection has ended. Otherwise the instance was silent or its answer is of no use, and would be so again. */
+      readonly isBrokenOff: boolean;
+    };
+
+/** What an error of a connection to an instance means. */
+export function causeOf({
+  code = "",
+  message,
+}: NodeJS.ErrnoException): [reason: string, isBrokenOff: boolean] {
+  if (code === "HPE_HEADER_OVERFLOW")
+    return [`its headers have more than ${HEADERS_BYTES_MAX / 1_024} KiB`, false];
+  return [message, !code.startsWith("HPE_")];
+}
 
 /** Sends a request to an instance, and its answer to the visitor, both as they come. */
 export function proxyRequest(exchange: Exchange, { address }: Target, agent: Agent): Promise<Outcome> {
-  const { request, response, origin, additions, onHead } = exchange;
+  const { request, response, origin, additions, passage, onHead } = exchange;
   const outgoing = httpRequest({
     host: address.host,
     port: address.port,
@@ -41,23 +72,26 @@ export function proxyRequest(exchange: Exchange, { address }: Target, agent: Age
     headers: requestHeaders(request, origin),
     agent,
     timeout: SILENCE_MS_MAX,
+    maxHeaderSize: HEADERS_BYTES_MAX,
   });
+  passage.cut = () => outgoing.destroy(new Error("its version was stopped"));
   return new Promise((resolve) => {
     let isSent = false;
     let isAnswered = false;
-    const fail = (reason: string): void => {
+    const fail = (reason: string, isBrokenOff = false): void => {
       if (isAnswered) return; // It may close its side when it does not want the rest of a body.
       outgoing.destroy();
       response.off("close", onVisitorGone);
-      resolve(response.destroyed ? { kind: "over" } : { kind: "failed", reason, isSent });
+      resolve(response.destroyed ? { kind: "over" } : { kind: "failed", reason, isSent, isBrokenOff });
     };
     const onVisitorGone = (): void => {
       outgoing.destroy();
       resolve({ kind: "over" });
     };
     response.once("close", onVisitorGone);
-    outgoing.on("error", (error) => fail(error.message)); // For ever: a request that has failed may say so again.
+    outgoing.on("error", (error) => fail(...causeOf(error))); // For ever: a request that has failed may say so again.
     outgoing.once("timeout", () => fail("silence"));
+    outgoing.on("information", (information) => passHints(information, exchange));
     outgoing.once("upgrade", (_, socket) => {
       socket.destroy();
       fail("it changed to another protocol, which nobody had asked for");
@@ -76,10 +110,7 @@ export function proxyRequest(exchange: Exchange, { address }: Target, agent: Age
         return fail(String(error)); // Node reads headers that it would not write.
       }
       isAnswered = true;
-      incoming.once("end", () => response.addTrailers(fieldsOf(incoming.rawTrailers)));
-      // If the instance's response breaks off, the visitor's must, too: its head is sent, so nothing else can show the error.
-      incoming.once("close", () => !incoming.complete && response.destroy());
-      incoming.pipe(response); // `pipeline` would take as much time again as the rest of this file.
+      passBody(incoming, exchange);
     });
     whenConnected(outgoing, () => {
       isSent = true;
@@ -88,8 +119,40 @@ export function proxyRequest(exchange: Exchange, { address }: Target, agent: Age
   });
 }
 
+function passBody(incoming: IncomingMessage, { request, response, passage, onStream }: Exchange): void {
+  incoming.once("end", () => response.addTrailers(fieldsOf(incoming.rawTrailers)));
+  // If the instance's response breaks off, the visitor's must, too: its head is sent, so nothing else can show the error.
+  incoming.once("close", () => !incoming.complete && !response.writableEnded && response.destroy());
+  incoming.pipe(response); // `pipeline` would take as much time again as the rest of this file.
+  if (!STREAM.test(incoming.headers["content-type"] ?? "")) return;
+  response.flushHeaders(); // The first event may take long.
+  if (request.httpVersionMajor === 1) {
+    if (request.socket.readableEnded) return void response.destroy();
+    request.socket.once("end", () => response.destroy());
+  }
+  // Clients ask again only for what they can ask with GET. Events that answer a POST are a long answer like any other.
+  if (request.method !== "GET") return;
+  passage.cut = () => {
+    incoming.unpipe(response);
+    response.end();
+    incoming.destroy();
+  };
+  onStream();
+}
+
+/** With early hints a browser loads what a page needs while the page is being made. */
+function passHints({ statusCode, headers }: InformationEvent, { request, response }: Exchange): void {
+  const { link } = headers;
+  if (statusCode !== EARLY_HINTS || typeof link !== "string" || request.httpVersion === "1.0") return;
+  try {
+    response.writeEarlyHints({ link: link.split(/,\s*(?=<)/) });
+  } catch {
+    // Node reads links that it would not write. The answer does without the hints.
+  }
+}
+
 /** Nothing of a request has left before: when the connection cannot be made, it can go elsewhere. */
-function whenConnected(outgoing: ReturnType<typeof httpRequest>, send: () => void): void {
+export function whenConnected(outgoing: ReturnType<typeof httpRequest>, send: () => void): void {
   outgoing.once("socket", (socket) => {
     if (!socket.connecting) return send();
     const patience = setTimeout(() => outgoing.destroy(new Error("no connection in time")), CONNECT_MS_MAX);

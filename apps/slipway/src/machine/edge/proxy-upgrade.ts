@@ -1,10 +1,11 @@
 import { request as httpRequest, STATUS_CODES, type IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 
+import { HEADERS_BYTES_MAX } from "../headers-limit.ts";
 import { pageHeaders, renderPage, type EdgePage } from "./edge-page.ts";
 import { pathOf, responseHeaders, upgradeHeaders } from "./forwarded-headers.ts";
 import type { Origin } from "./origin.ts";
-import { SILENCE_MS_MAX, type Outcome } from "./proxy-request.ts";
+import { causeOf, SILENCE_MS_MAX, whenConnected, type Outcome } from "./proxy-request.ts";
 import type { Target } from "./snapshot.ts";
 
 /** How long a refused client may keep the connection after the response, ms. */
@@ -33,8 +34,10 @@ export function proxyUpgrade(upgrade: Upgrade, { address }: Target): Promise<Out
     headers: upgradeHeaders(request, origin),
     agent: false,
     timeout: SILENCE_MS_MAX,
+    maxHeaderSize: HEADERS_BYTES_MAX,
   });
   return new Promise((resolve) => {
+    let isSent = false;
     const onVisitorGone = (): void => {
       outgoing.destroy();
       resolve({ kind: "over" });
@@ -65,9 +68,13 @@ export function proxyUpgrade(upgrade: Upgrade, { address }: Target): Promise<Out
     });
     outgoing.on("error", (error) => {
       visitor.off("close", onVisitorGone);
-      resolve({ kind: "failed", reason: error.message, isSent: false });
+      const [reason, isBrokenOff] = causeOf(error);
+      resolve({ kind: "failed", reason, isSent, isBrokenOff: isBrokenOff && reason !== "silence" });
     });
-    outgoing.end();
+    whenConnected(outgoing, () => {
+      isSent = true;
+      outgoing.end();
+    });
   });
 }
 

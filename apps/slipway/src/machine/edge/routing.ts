@@ -9,6 +9,7 @@ import { hasBody, type Outcome } from "./proxy-request.ts";
 import type { DeploymentTargets, Snapshot, Target } from "./snapshot.ts";
 import { cookieFor, TargetChoice, type Visitor } from "./target-choice.ts";
 import type { Traffic } from "./traffic.ts";
+import type { Passage, UnderWay } from "./under-way.ts";
 
 /** How often a request may reach an instance that then does not answer. One that ends instances must not end all of them. */
 const SENT_MAX = 2;
@@ -32,8 +33,7 @@ export interface Attempt {
   readonly target: Target;
   /** Headers for the visitor. */
   readonly additions: Readonly<Record<string, string>>;
-  /** Ends the count of the request, which ends by itself after the attempt. */
-  readonly end: () => void;
+  readonly passage: Passage;
 }
 
 type Place =
@@ -53,6 +53,7 @@ export class Routing {
   heldMsMax = FRONT_DEFAULTS.heldMsMax;
   isClosing = false;
   readonly #traffic: Traffic;
+  readonly #underWay: UnderWay;
   readonly #choice = new TargetChoice();
   readonly #waiting = new Set<() => void>();
   /** When somebody last asked for a deployment that does not run. */
@@ -62,7 +63,8 @@ export class Routing {
   #challenges: ReadonlyMap<string, string> = new Map();
   #pass: string | undefined;
 
-  constructor(traffic: Traffic) {
+  constructor(traffic: Traffic, underWay: UnderWay) {
+    this.#underWay = underWay;
     this.#traffic = traffic;
   }
 
@@ -74,6 +76,7 @@ export class Routing {
     this.#asked.clear();
     this.#choice.keep(deployments.flatMap(([, { targets }]) => targets));
     this.#traffic.keep(new Set(this.#hosts.keys()));
+    this.#underWay.take(this.#hosts, this.#deployments);
     for (const look of this.#waiting) look();
   }
 
@@ -91,16 +94,17 @@ export class Routing {
     const { host, origin, request } = call;
     const visitor: Visitor = { cookie: request.headers.cookie, address: origin.address };
     const silent = new Set<string>(); // Instances that got the request and did not answer.
-    const until = performance.now() + this.heldMsMax;
+    let arrived = performance.now();
     if (this.#hosts?.has(host) === true && !this.#isOurs(call)) this.#traffic.visited(host);
     for (let sent = 0; ;) {
       const place = this.#placeOf(call);
       if (place.kind === "page") return place.page;
       const { deployment, targets } = place;
-      const target = this.#choice.choose(targets, visitor, silent);
+      const isPaused = this.#underWay.isPaused(deployment, arrived);
+      const target = isPaused ? undefined : this.#choice.choose(targets, visitor, silent);
       if (target === undefined) {
         if (place.isAsleep) this.#want(host, deployment);
-        const left = until - performance.now();
+        const left = arrived + this.heldMsMax - performance.now();
         if (left <= 0 || this.isClosing) return place.page;
         await this.#nextChange(Math.min(left, LOOK_MS));
         if (call.isGone()) return undefined;
@@ -112,8 +116,10 @@ export class Routing {
         "X-Slipway-Region": target.region,
         ...(cookie === undefined ? {} : { "Set-Cookie": cookie }),
       };
-      const end = this.#traffic.begin(deployment);
-      const outcome = await attempt({ target, additions, end }).finally(end);
+      const passage = this.#underWay.begin(host, deployment);
+      const outcome = await attempt({ target, additions, passage }).finally(() =>
+        this.#underWay.end(passage),
+      );
       if (outcome.kind === "over") return undefined;
       if (!outcome.isSent) {
         this.#choice.failed(target);
@@ -121,7 +127,8 @@ export class Routing {
       }
       sent += 1;
       silent.add(target.id);
-      if (sent < SENT_MAX && mayRepeat(request) && outcome.reason !== "silence") continue;
+      arrived = performance.now(); // The time at an instance was no waiting.
+      if (sent < SENT_MAX && mayRepeat(request) && outcome.isBrokenOff) continue;
       if (outcome.reason === "silence" && !request.complete) return pages.uploadStalled();
       return pages.instanceFailed(deployment, target.region, outcome.reason);
     }

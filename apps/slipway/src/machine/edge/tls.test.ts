@@ -109,4 +109,19 @@ describe("the edge with TLS", () => {
     await rig.edge.close();
     await closed;
   });
+
+  it("HTTP/2 has windows for uploads from far away, and its streams end at a switch", async () => {
+    use([HOST, makeCertificate({ names: [HOST], issuer: authority })]);
+    rig.fra.clear();
+    const events = { "Content-Type": "text/event-stream" };
+    rig.fra.serve("shop-1", await rig.serve((_, response) => response.writeHead(200, events).flushHeaders()));
+    const session = connect(`https://${HOST}:${rig.edge.tlsPort}`, { host: "127.0.0.1", ca: authority.cert });
+    const stream = session.request({ ":path": "/" });
+    await once(stream, "response");
+    assert.ok(session.remoteSettings.initialWindowSize > 1_000_000);
+    assert.ok(session.state.remoteWindowSize > 1_000_000);
+    rig.edge.route(HOST, { deployment: "shop-2", version: 2 });
+    assert.deepEqual(await stream.toArray(), []);
+    session.close();
+  });
 });

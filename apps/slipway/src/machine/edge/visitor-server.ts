@@ -4,7 +4,8 @@ import { Server as NetServer, type BlockList } from "node:net";
 import type { Duplex } from "node:stream";
 import { Server as TlsServer } from "node:tls";
 
-import type { HostTraffic } from "../../model/interfaces/edge.ts";
+import type { DrainOptions, HostTraffic } from "../../model/interfaces/edge.ts";
+import { HEADERS_BYTES_MAX } from "../headers-limit.ts";
 import { listen, listenNear } from "../listen.ts";
 import type { Certificate } from "./certificate.ts";
 import { pageHeaders, renderPage, type EdgePage } from "./edge-page.ts";
@@ -20,6 +21,7 @@ import { Routing, type Call } from "./routing.ts";
 import { SecureHosts } from "./secure-hosts.ts";
 import type { Snapshot } from "./snapshot.ts";
 import { Traffic } from "./traffic.ts";
+import { UnderWay } from "./under-way.ts";
 
 /** Many servers close connections that were idle for some seconds, without having said so. A request sent then is lost. */
 const IDLE_MS_MAX = 1_000;
@@ -29,7 +31,6 @@ const VISITOR_IDLE_MS_MAX = 75_000;
 const HEADERS_MS_MAX = 60_000;
 /** After this silence the system asks whether a visitor still exists, ms. */
 const PROBE_MS = 10_000;
-const HEADERS_BYTES_MAX = 65_536;
 /** How long requests may go on when the edge is closed, ms. */
 const CLOSE_MS_MAX = 30_000;
 const SWEEP_MS = 1_000;
@@ -55,7 +56,8 @@ export class VisitorServer implements Front {
   readonly #servers: Server[] = [];
   readonly #agent = new Agent({ keepAlive: true, timeout: IDLE_MS_MAX });
   readonly #traffic = new Traffic();
-  readonly #routing = new Routing(this.#traffic);
+  readonly #underWay = new UnderWay();
+  readonly #routing = new Routing(this.#traffic, this.#underWay);
   readonly #open = new Set<ServerResponse>();
   /** WebSockets and event streams: they last as long as both sides like. */
   readonly #lasting = new Set<{ destroy(): unknown }>();
@@ -121,8 +123,8 @@ export class VisitorServer implements Front {
     if (!this.#isLeaving) this.#links.take(snapshot.hosts);
   }
 
-  whenDrained(deployment: string, signal: AbortSignal): Promise<void> {
-    return this.#traffic.whenDrained(deployment, signal);
+  whenDrained(deployment: string, signal: AbortSignal, options?: DrainOptions): Promise<void> {
+    return this.#underWay.whenDrained(deployment, signal, options);
   }
 
   onWanted(listener: (host: string, deployment: string) => void): void {
@@ -229,17 +231,14 @@ export class VisitorServer implements Front {
     if (challenge !== undefined) return void response.end(challenge);
     const elsewhere = this.#secureAddress(call);
     if (elsewhere !== undefined) return answer(request, response, httpsRequired(elsewhere));
-    const page = await this.#routing.send(call, ({ target, additions, end }) => {
-      const onHead = ({ statusCode = 0, headers }: IncomingMessage): void => {
-        onAnswer(statusCode);
-        if (headers["content-type"]?.startsWith("text/event-stream") !== true) return;
-        end();
+    const onHead = ({ statusCode = 0 }: IncomingMessage): void => onAnswer(statusCode);
+    const page = await this.#routing.send(call, ({ target, additions, passage }) => {
+      const onStream = (): void => {
         this.#keepLasting(response);
-        if (request.httpVersionMajor > 1) return; // The stream ends by itself.
-        if (request.socket.readableEnded) response.destroy();
-        else request.socket.once("end", () => response.destroy());
+        this.#underWay.keepAsStream(passage, response);
       };
-      return proxyRequest({ request, response, origin: call.origin, additions, onHead }, target, this.#agent);
+      const exchange = { request, response, origin: call.origin, additions, passage, onHead, onStream };
+      return proxyRequest(exchange, target, this.#agent);
     });
     if (page === undefined || response.destroyed) return;
     onAnswer(page.status);
@@ -250,9 +249,12 @@ export class VisitorServer implements Front {
     this.#keepLasting(visitor);
     visitor.on("error", () => visitor.destroy());
     const call = this.#callOf(request, () => visitor.destroyed);
-    const page = await this.#routing.send(call, ({ target, additions }) =>
-      proxyUpgrade({ request, visitor, head, origin: call.origin, additions }, target),
-    );
+    const page = await this.#routing.send(call, async ({ target, additions, passage }) => {
+      passage.cut = () => visitor.destroy();
+      const outcome = await proxyUpgrade({ request, visitor, head, origin: call.origin, additions }, target);
+      if (outcome.kind === "over" && !visitor.destroyed) this.#underWay.keepAsStream(passage, visitor);
+      return outcome;
+    });
     if (page !== undefined && visitor.writable) refuseUpgrade(request, visitor, page);
   }
 

@@ -68,6 +68,18 @@ it("nothing is unpacked ahead while the regions delete what an earlier Slipway h
 });
 
 describe("files that an application creates where it runs", () => {
+  it("count for a version that started beside theirs, so that the next one starts alone and gets them", async (t) => {
+    const { start, stop, app, has, folders } = open(t);
+    await start("v1");
+    await start("v2");
+    write(app("v1"), { "late.png": "upload" });
+    await stop("v1");
+    assert.equal(await folders.keepsFiles("v2"), true);
+    await stop("v2");
+    await start("v1");
+    assert.equal(has("v1", "late.png"), "upload");
+  });
+
   it("are there in the next version, and again after a roll back", async (t) => {
     const { start, stop, app, has, folders, directory } = open(t);
     await start("v1");

@@ -146,12 +146,12 @@ export class AppFolders {
     );
   }
 
-  /** Whether the deployment has written files that have to be there after the next one. */
+  /** Whether the deployment or one before it has written files that the next one has to get. */
   async keepsFiles(deployment: string): Promise<boolean> {
     const version = this.#versionOf(deployment);
     const files = version.read()?.files;
     if (files === undefined) return false;
-    if (await hasFile(new EnvironmentFiles(this.#files, files).data)) return true;
+    if (await new EnvironmentFiles(this.#files, files).hasAny()) return true;
     for (const path of await createdBy(version)) if (await hasFile(join(version.app, path))) return true;
     return false;
   }

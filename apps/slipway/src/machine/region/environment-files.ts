@@ -33,6 +33,11 @@ export class EnvironmentFiles {
     this.#app = join(this.path, "app");
   }
 
+  /** Whether there are files in DATA_DIR, or some that wait for a version that starts alone. */
+  async hasAny(): Promise<boolean> {
+    return (await hasFile(this.data)) || hasFile(this.#app);
+  }
+
   /** Moves the files into the folder of a version that is about to start. No instance uses files of this environment. */
   async moveInto(version: VersionFolder): Promise<void> {
     await mkdir(this.data, PRIVATE);

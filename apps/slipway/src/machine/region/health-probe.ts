@@ -1,6 +1,7 @@
 import { request } from "node:http";
 
 import type { Address } from "../../model/interfaces/region.ts";
+import { HEADERS_BYTES_MAX } from "../headers-limit.ts";
 
 const PROBE_TIMEOUT_MS = 2_000;
 const STATUS_OK = 200;
@@ -62,6 +63,7 @@ function get({ host, port }: Address, path: string, hostHeader: string): Promise
       path,
       headers: { host: hostHeader },
       agent: false,
+      maxHeaderSize: HEADERS_BYTES_MAX,
       signal: AbortSignal.timeout(PROBE_TIMEOUT_MS),
     });
     asked.once("error", ({ name, code, message }: NodeJS.ErrnoException) =>

@@ -33,6 +33,14 @@ export interface HostTraffic {
   readonly lastVisit: number;
 }
 
+export interface DrainOptions {
+  /**
+   * Visitors are still led to the deployment, and it serves them for as long as a long request is under way. Then the edge makes new
+   * requests wait for the short ones, at most a second. Once it is drained they wait some seconds more: the time to hold its host names.
+   */
+  readonly isLive?: boolean;
+}
+
 /** The public server. Its routes are a copy of those in the durable objects. */
 export interface Edge {
   route(host: string, route: EdgeRoute): void;
@@ -44,10 +52,10 @@ export interface Edge {
   visit(host: string, signal: AbortSignal, deployment?: string): Promise<EdgeAnswer>;
 
   /**
-   * Resolves when no request is under way at the deployment. Visitors are only sent there while a host name leads there, so the
-   * routes have to be changed before. Connections that last as long as both sides like, such as WebSockets, do not count.
+   * Resolves when no request is under way at the deployment. WebSockets and event streams do not count: the edge closes them when
+   * their host name is held or leads elsewhere.
    */
-  whenDrained(deployment: string, signal: AbortSignal): Promise<void>;
+  whenDrained(deployment: string, signal: AbortSignal, options?: DrainOptions): Promise<void>;
 
   /** Called when a deployment is visited of which nothing runs. The visitor waits, at most 30 s, for it to become healthy. */
   onWanted(listener: (host: string, deployment: string) => void): void;

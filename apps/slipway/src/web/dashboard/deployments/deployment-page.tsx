@@ -178,7 +178,9 @@ function Waiting({ deployment }: { readonly deployment: DeploymentDetail }): JSX
         : `Other builds come first: it has place ${queuePlace}.`,
     building: steps.some(({ name }) => name === "end")
       ? "It is built. The version before has ended for it, and its visitors wait."
-      : "It is being built. What is live stays live meanwhile.",
+      : steps.some(({ name }) => name === "long requests")
+        ? "It is built, and waits for the long requests of the version before. That serves everybody meanwhile."
+        : "It is being built. What is live stays live meanwhile.",
     deploying:
       unwell.length === 0
         ? "Its instances start."

@@ -11,6 +11,7 @@ const NAMES: Readonly<Record<string, string>> = {
   build: "Build",
   unpack: "Unpack",
   release: "Release command",
+  "long requests": "Long requests of the version before",
   end: "Version before ends",
   start: "Start",
   visit: "First visit",
