@@ -8,6 +8,7 @@ import { obstacle, type DeploymentAction } from "../model/gate.ts";
 import { PRODUCTION } from "../model/production.ts";
 import { RefusedError, type Core } from "./core.ts";
 import { factsOf, previousOf } from "./deployment-facts.ts";
+import { endAbandoned } from "./watch.ts";
 
 export interface Intent {
   readonly actor: string;
@@ -68,8 +69,8 @@ export class Environments {
     await engine.call(services.environment.stop, environmentId, { actor });
   }
 
-  /** Ends an environment other than production, and deletes everything of it. */
-  async removePreview(environmentId: string, actor: string): Promise<void> {
+  /** Ends an environment other than production, and deletes everything of it. The engine carries that out, also after a crash. */
+  async removePreview(environmentId: string, actor: string): Promise<{ hasEnded(): Promise<boolean> }> {
     const { database, engine, services } = this.#core;
     const row = await database.read
       .selectFrom("environment")
@@ -78,7 +79,16 @@ export class Environments {
       .executeTakeFirst();
     if (row?.name === PRODUCTION)
       throw new RefusedError("conflict", "Production ends with its project: delete that, or stop it.");
-    await engine.send(services.environment.remove, environmentId, actor);
+    // The removal waits until the end of each workflow is noted, which `Watch` does only every ten seconds.
+    await endAbandoned(this.#core);
+    const { invocationId } = await engine.send(services.environment.remove, environmentId, actor);
+    return {
+      hasEnded: async () => {
+        await endAbandoned(this.#core);
+        const call = engine.engine.tables.invocations.get(invocationId);
+        return call === undefined || call.result !== undefined;
+      },
+    };
   }
 
   /** The environment goes on without a branch. */

@@ -39,7 +39,7 @@ export class Watch {
 
   async look(): Promise<void> {
     await this.#beginForgotten();
-    await this.#endAbandoned();
+    await endAbandoned(this.#core);
     await this.#settleInterrupted();
     await this.#deleteOverdue();
     await this.#stopIdle();
@@ -62,33 +62,6 @@ export class Watch {
       .where("createdAt", "<", clock.now() - INTERVAL_MS)
       .execute();
     for (const { id } of rows) await new Deployments(this.#core).begin(id);
-  }
-
-  /** Deployments and their workflows have to end together. */
-  async #endAbandoned(): Promise<void> {
-    const { database, engine } = this.#core;
-    const rows = await database.read
-      .selectFrom("deployment")
-      .select(["id", "status", "liveAt", "invocationId"])
-      .where("invocationId", "is not", null)
-      .execute();
-    for (const { id, status, liveAt, invocationId } of rows) {
-      const row = engine.engine.tables.invocations.get(invocationId ?? "");
-      const isOver = row === undefined || row.result !== undefined;
-      if (!isOver) {
-        // One that has failed, or knows that it is cancelled, may be starting again what was live before. It ends by itself.
-        const isUnaware = status !== "failed" && row.cancelledInAttempt === 0;
-        if (isFinal(status) && isUnaware) await engine.handle(invocationId ?? "").cancel();
-        continue;
-      }
-      if (liveAt === null && UNDER_WAY.includes(status)) {
-        const message = "Its workflow was ended from outside, for example by an operator.";
-        await giveUp(this.#core, id, { code: "engine_killed", message });
-      }
-      await database.change((change) =>
-        change.updateTable("deployment").set({ invocationId: null }).where("id", "=", id).execute(),
-      );
-    }
   }
 
   /** The call waits until nobody else works on the environment, and is sent once for each of its states. */
@@ -141,5 +114,32 @@ export class Watch {
       if (clock.now() - latest < idleMs) continue;
       await engine.call(services.environment.stop, id, "idle");
     }
+  }
+}
+
+/** Deployments and their workflows have to end together. */
+export async function endAbandoned(core: Core): Promise<void> {
+  const { database, engine } = core;
+  const rows = await database.read
+    .selectFrom("deployment")
+    .select(["id", "status", "liveAt", "invocationId"])
+    .where("invocationId", "is not", null)
+    .execute();
+  for (const { id, status, liveAt, invocationId } of rows) {
+    const row = engine.engine.tables.invocations.get(invocationId ?? "");
+    const isOver = row === undefined || row.result !== undefined;
+    if (!isOver) {
+      // One that has failed, or knows that it is cancelled, may be starting again what was live before. It ends by itself.
+      const isUnaware = status !== "failed" && row.cancelledInAttempt === 0;
+      if (isFinal(status) && isUnaware) await engine.handle(invocationId ?? "").cancel();
+      continue;
+    }
+    if (liveAt === null && UNDER_WAY.includes(status)) {
+      const message = "Its workflow was ended from outside, for example by an operator.";
+      await giveUp(core, id, { code: "engine_killed", message });
+    }
+    await database.change((change) =>
+      change.updateTable("deployment").set({ invocationId: null }).where("id", "=", id).execute(),
+    );
   }
 }

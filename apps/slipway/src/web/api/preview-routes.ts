@@ -12,7 +12,7 @@ export function previewRoutes({ views, environments }: Product): readonly Route[
       status: 202,
       handle: async ({ params: { project, environment }, actor }) => {
         const { environmentId } = await views.place(project, environment);
-        return environments.removePreview(environmentId, actor);
+        await environments.removePreview(environmentId, actor);
       },
     }),
   ];

@@ -163,7 +163,7 @@ export class PushDeployments implements PushTarget {
       return `it is production. To end that: slipway stop ${project}`;
     return async () => {
       if (branch === undefined) return taken;
-      if (branch.environment !== PRODUCTION) return this.#remove(pushed, name, branch);
+      if (branch.environment !== PRODUCTION) return this.#remove(pushed, branch);
       await this.#parts.environments.releaseBranch(branch.environmentId);
       say(`What is live goes on. To end it: slipway stop ${project}\n`);
       return taken;
@@ -182,11 +182,7 @@ export class PushDeployments implements PushTarget {
   }
 
   /** The engine carries the removal out, also after a crash. Its first transaction deletes the branch and sends visitors away. */
-  async #remove(
-    { project, actor, say }: Pushed,
-    name: string,
-    { environmentId, environment, latest }: Branch,
-  ) {
+  async #remove({ project, actor, say }: Pushed, { environmentId, environment }: Branch) {
     const { deployments, environments, views, signal } = this.#parts;
     const { host } = await views.place(project, environment);
     // The removal would wait for a deployment that is starting.
@@ -195,14 +191,9 @@ export class PushDeployments implements PushTarget {
         if (!(error instanceof RefusedError)) throw error;
       });
     }
-    await environments.removePreview(environmentId, actor);
-    // Somebody may push the branch anew as soon as it is gone.
-    const isThere = async (): Promise<boolean> => {
-      const branch = (await views.branches(project)).get(name);
-      return branch !== undefined && branch.latest?.id === latest?.id;
-    };
+    const removal = await environments.removePreview(environmentId, actor);
     return async (): Promise<Refusal> => {
-      while (!signal.aborted && (await isThere())) await pause(LOOK_AGAIN_MS, signal);
+      while (!signal.aborted && !(await removal.hasEnded())) await pause(LOOK_AGAIN_MS, signal);
       say(`The preview ${host} is removed${signal.aborted ? " at Slipway's next start" : ""}.\n`);
       return undefined;
     };
