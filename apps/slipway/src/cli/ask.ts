@@ -1,5 +1,6 @@
 import { createInterface } from "node:readline/promises";
 
+import { decodeText, plainLines } from "../model/user-text.ts";
 import { UsageError } from "../platform/config.ts";
 import type { Caller } from "./caller.ts";
 
@@ -15,15 +16,29 @@ export async function confirm(caller: Caller, question: string, flag = "--yes"):
   }
 }
 
-/** Reads a secret: from a pipe all of it without the last line's end, from a terminal one line that is not shown. */
-export async function readSecret({ terminal, input, printError }: Caller, name: string): Promise<string> {
+/** Text of bytes that the user has brought. Says so if their encoding is a guess. */
+export function textOf({ printError }: Caller, bytes: Uint8Array): string {
+  const { text, guessedLine } = decodeText(bytes);
+  if (guessedLine === undefined) return text;
+  if (/[^\P{Cc}\s]/u.test(plainLines(text)))
+    throw new UsageError("That is no text. A variable can have it as Base64. Nothing was set.");
+  printError(
+    `Line ${guessedLine} is not UTF-8, and is read as Windows-1252. If it is not that, save it as UTF-8 and repeat this.`,
+  );
+  return text;
+}
+
+/**
+ * Reads a secret: from a terminal one line that is not shown, from a pipe all of it. A single line loses the end that `echo` adds.
+ * Several keep theirs, without which OpenSSH refuses a key.
+ */
+export async function readSecret(caller: Caller, name: string): Promise<string> {
+  const { terminal, input, printError } = caller;
   const { keys } = terminal;
   if (keys === undefined || !input.isTTY) {
     const pieces: Uint8Array[] = [];
     for await (const piece of input as AsyncIterable<Uint8Array>) pieces.push(piece);
-    return Buffer.concat(pieces)
-      .toString("utf8")
-      .replace(/\r?\n$/, "");
+    return textOf(caller, Buffer.concat(pieces)).replace(/^([^\r\n]*)[\r\n]+$/, "$1");
   }
   printError(`Value of ${name}, which is not shown. End with Enter:`);
   keys.setRawMode(true);
@@ -31,6 +46,11 @@ export async function readSecret({ terminal, input, printError }: Caller, name: 
   try {
     let typed = "";
     for await (const text of keys as AsyncIterable<string>) {
+      // What is pasted arrives at once.
+      if (/[\r\n][^\r\n]/.test(text))
+        throw new UsageError(
+          "That has several lines. Pipe it in, or add < FILE to the command. Nothing was changed.",
+        );
       for (const character of text) {
         if (character === "\r" || character === "\n") return typed;
         if (character === "\u0003") throw new UsageError("Nothing was changed.");

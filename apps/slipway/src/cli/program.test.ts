@@ -214,6 +214,38 @@ describe("the command line", () => {
     assert.match((await rig.run("tokens", "list")).output, /ci +deploy +never/);
   });
 
+  it("imports a file as Windows saves it, and says what it has guessed and left out", async () => {
+    await using rig = await CommandRig.open();
+    const file = "PORT=3000\r\nTOWN=Köln\r\n";
+    for (const [project, bytes] of [
+      ["powershell", Buffer.from(`\uFEFF${file}`, "utf16le")],
+      ["notepad", Buffer.from(file, "latin1")],
+    ] as const) {
+      writeFileSync(rig.folder.file(".env"), bytes);
+      const { output, errors } = await rig.run("env", "import", ".env", "--plain", "--project", project);
+      assert.match(output, /^TOWN\..* is new.*Left out.*: PORT\./);
+      assert.equal(/Line 2 .*Windows-1252/.test(errors), project === "notepad");
+      assert.match((await rig.run("env", "list", "--project", project)).output, /TOWN +Köln/);
+    }
+  });
+
+  it("keeps the end of a piped key, and quotes no key that is in the wrong place", async () => {
+    await using rig = await CommandRig.open();
+    const key = "-----BEGIN KEY-----\nhush\nhush==\n-----END KEY-----\n";
+    await rig.runWith(key, "env", "set", "KEY", "--plain", "--project", "shop", "--previews");
+    await rig.runWith("one\r\n", "env", "set", "LINE", "--plain", "--previews");
+    const listed = await rig.api.client.variables({ project: "shop", environment: "*" });
+    assert.deepEqual(
+      listed.map(({ value }) => value),
+      [key, "one"],
+    );
+    for (const words of [["set", "KEY", key], ["set", `KEY ${key}`], ["import"]]) {
+      const { code, errors } = await rig.runWith(key, "env", ...words);
+      assert.notEqual(code, 0);
+      assert.doesNotMatch(errors, /hush/);
+    }
+  });
+
   it("asks before it deletes, and does nothing where nobody can answer", async () => {
     await using rig = await CommandRig.open();
     await rig.api.world.deploy();

@@ -17,6 +17,8 @@ import { ExitCode } from "./exit-code.ts";
 import { explainFailure } from "./failure.ts";
 import type { Runner, Work } from "./runner.ts";
 
+const KEY_AS_OPTION = "error: a key is no option. To set it as a variable: env set NAME < FILE";
+
 /** Runs a command line. Resolves with the exit code; what went wrong has been printed. */
 export async function runCommandLine(words: readonly string[], caller: Caller): Promise<number> {
   let code: number = ExitCode.ok;
@@ -55,6 +57,9 @@ export function createProgram(
     .configureOutput({
       writeOut: (text) => caller.terminal.screen.write(text),
       writeErr: (text) => caller.printError(text.trimEnd()),
+      // A key begins with dashes, so one that is given as an argument would be quoted as an unknown option.
+      outputError: (text, write) =>
+        write(text.startsWith("error: unknown option '-----") ? KEY_AS_OPTION : text),
       getOutHelpWidth: () => Math.min(100, caller.terminal.screen.columns),
     })
     .showHelpAfterError(`See ${caller.program} --help`)

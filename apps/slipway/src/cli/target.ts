@@ -56,7 +56,7 @@ export async function sayWhatComesFirst(context: CommandContext, target: Target)
   );
 }
 
-function onlyOne(projects: readonly ProjectView[]): ProjectView {
+export function onlyOne(projects: readonly ProjectView[]): ProjectView {
   const [first, second] = projects;
   if (first === undefined) throw new UsageError("Nothing has been deployed.");
   if (second === undefined) return first;

@@ -50,11 +50,19 @@ export function testDatabase(name: string, open: () => Promise<Dialect>): void {
         new Domains(world.core),
         new Tokens(world.core),
       ];
-      await variables.import(id, "A=1\nB=two", { isSecret: false, actor: "ada" });
-      await variables.remove(id, "A", "ada");
+      const preview = { project: "shop", environment: "next" };
+      await variables.import({ ...preview, environment: "*" }, "B=one\nC=3", {
+        isSecret: false,
+        actor: "ada",
+      });
+      await variables.import(preview, "A=1\nB=two", { isSecret: false, actor: "ada" });
+      await variables.remove(preview, "A", "ada");
       assert.deepEqual(
-        (await variables.list(id)).map(({ name, value }) => [name, value]),
-        [["B", "two"]],
+        (await variables.list(preview)).map(({ name, value }) => [name, value]),
+        [
+          ["B", "two"],
+          ["C", "3"],
+        ],
       );
       await domains.add(id, "shop.example", "ada");
       await assert.rejects(domains.add("another", "shop.example", "ada"));
@@ -89,6 +97,11 @@ export function testDatabase(name: string, open: () => Promise<Dialect>): void {
     it("deletes old deployments, uploads and whole projects", async () => {
       await using world = await World.open(await open());
       await world.deploy();
+      await new Variables(world.core).set(
+        { project: "shop", environment: "*" },
+        [{ name: "A", value: "1", isSecret: true }],
+        "ada",
+      );
       await new UploadRequests(world.core).create({ bytes: 1, sha256: "0" }, "http://slipway");
       for (let number = 0; number < 12; number++) await world.deploy();
       await world.advance("15d");

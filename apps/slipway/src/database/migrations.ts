@@ -102,6 +102,20 @@ const earlierBranches: Migration = {
   },
 };
 
+const previewVariables: Migration = {
+  async up({ schema }: Kysely<unknown>): Promise<void> {
+    await schema
+      .createTable("preview_variable")
+      .addColumn("environment_id", ID, refersTo("environment.id"))
+      .addColumn("name", NAME, required)
+      .addColumn("value", LONG_TEXT, required)
+      .addColumn("is_secret", FLAG, required)
+      .addColumn("changed_at", TIME, required)
+      .addPrimaryKeyConstraint("preview_variable_key", ["environment_id", "name"])
+      .execute();
+  },
+};
+
 export const migrations: Readonly<Record<string, Migration>> = {
   "0001-first": first,
   "0002-planned-removal": plannedRemoval,
@@ -111,6 +125,7 @@ export const migrations: Readonly<Record<string, Migration>> = {
   "0006-earlier-project": earlierProject,
   "0007-branch": branch,
   "0008-earlier-branches": earlierBranches,
+  "0009-preview-variables": previewVariables,
 };
 
 async function createProjects({ schema }: Kysely<unknown>): Promise<void> {

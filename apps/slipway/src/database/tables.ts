@@ -20,6 +20,8 @@ export interface Tables {
   readonly project: ProjectTable;
   readonly environment: EnvironmentTable;
   readonly variable: VariableTable;
+  /** What all previews of a project get, unless they have their own of the name. Kept with its production, which ends last. */
+  readonly previewVariable: VariableTable;
   readonly domain: DomainTable;
   readonly deployment: DeploymentTable;
   readonly step: StepTable;

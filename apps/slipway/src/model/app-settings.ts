@@ -1,6 +1,9 @@
 import { closestName, parseDuration } from "@holdfast/protocol";
 import { TerminalError } from "@holdfast/sdk";
-import { type ParseError, parse, printParseErrorCode } from "jsonc-parser";
+import { findNodeAtLocation, parse, parseTree } from "jsonc-parser";
+
+import { jsonFault } from "./json-fault.ts";
+import { lineAt } from "./user-text.ts";
 
 /** Name of the file with an application's settings, in its folder. */
 export const SETTINGS_FILE = "slipway.json";
@@ -139,15 +142,18 @@ const SCHEMA_KEY = "$schema";
  */
 export function parseSettings(content: string | undefined): SettingsFile {
   if (content === undefined) return { app: DEFAULT_SETTINGS, build: {} };
-  const values = parseObject(content.replace(/^\uFEFF/, ""));
+  const json = content.replace(/^\uFEFF/, "");
+  const values = parseObject(json);
   const read: Record<string, unknown> = {};
   for (const [key, value] of Object.entries(values)) {
     if (key === SCHEMA_KEY) continue;
-    if (!Object.hasOwn(ALL_SETTINGS, key)) throw unknownKey(key);
+    if (!Object.hasOwn(ALL_SETTINGS, key)) throw invalid(`${unknownKey(key)} ${placeOf(json, key)}`);
     const setting = ALL_SETTINGS[key];
     read[key] = setting?.read(value);
     if (read[key] === undefined) {
-      throw invalid(`"${key}" has to be ${setting?.expected}, and is ${JSON.stringify(value)}.`);
+      // A command may have a password in it.
+      const found = setting === command ? "is no text" : `is ${JSON.stringify(value)}`;
+      throw invalid(`"${key}" has to be ${setting?.expected}, and ${found}. ${placeOf(json, key)}`);
     }
   }
   const { regions, instances, ready, health, keepWarm, idleStop, drain, keepsFiles, ...build } = read as {
@@ -167,29 +173,27 @@ export function parseSettings(content: string | undefined): SettingsFile {
 }
 
 function parseObject(content: string): object {
-  const errors: ParseError[] = [];
-  const value: unknown = parse(content, errors, { allowTrailingComma: true });
-  const [first] = errors;
-  if (first !== undefined) {
-    const before = content.slice(0, first.offset).split("\n");
-    const place = `line ${before.length}, column ${(before.at(-1)?.length ?? 0) + 1}`;
-    const reason = printParseErrorCode(first.error)
-      .replaceAll(/\B(?=[A-Z])/g, " ")
-      .toLowerCase();
-    throw invalid(`it is not valid JSON: ${reason} in ${place}.`);
-  }
+  const fault = jsonFault(content, { allowTrailingComma: true });
+  if (fault !== undefined) throw invalid(`it is not valid JSON: ${fault}`);
+  const value: unknown = parse(content);
   if (typeof value !== "object" || value === null || Array.isArray(value)) {
     throw invalid('it has to be an object, such as { "start": "node server.js" }.');
   }
   return value;
 }
 
-function unknownKey(key: string): TerminalError {
+function placeOf(json: string, key: string): string {
+  const tree = parseTree(json);
+  const offset = tree === undefined ? 0 : (findNodeAtLocation(tree, [key])?.parent?.offset ?? 0);
+  return `See line ${lineAt(json, offset)}.`;
+}
+
+function unknownKey(key: string): string {
   const known = Object.keys(ALL_SETTINGS);
   const closest = closestName(key, known);
   const wayOut =
     closest === undefined ? `The settings are ${known.join(", ")}.` : `Did you mean "${closest}"?`;
-  return invalid(`there is no setting "${key}". ${wayOut}`);
+  return `there is no setting "${key}". ${wayOut}`;
 }
 
 function isInside(folder: string): boolean {

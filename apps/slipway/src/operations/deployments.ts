@@ -13,6 +13,7 @@ import { failureOf, giveUp } from "../workflows/give-up.ts";
 import { ensureBranch } from "./branches.ts";
 import { RefusedError, type Core } from "./core.ts";
 import { ensurePlace, type Destination, type Place } from "./places.ts";
+import { variablesOf } from "./variables.ts";
 
 const ID_BYTES = 4;
 
@@ -248,15 +249,10 @@ export class Deployments {
   /** The variables as they are at this moment: a change is for the next deployment. */
   async #sealVariables(change: Change, environmentId: string): Promise<string> {
     const { secrets } = this.#core;
-    const rows = await change
-      .selectFrom("variable")
-      .select(["name", "value"])
-      .where("environmentId", "=", environmentId)
-      .orderBy("name")
-      .execute();
+    const rows = await variablesOf(change, environmentId);
     const links = await linksFor(change, environmentId);
     if (rows.length + links.length === 0) return "";
-    const own = rows.map(({ name, value }) => [name, secrets.open(value, environmentId)] as const);
+    const own = rows.map((row) => [row.name, secrets.open(row.value, row.environmentId)] as const);
     return secrets.seal(JSON.stringify(Object.fromEntries([...links, ...own])), environmentId);
   }
 }

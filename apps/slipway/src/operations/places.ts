@@ -22,6 +22,9 @@ export interface Destination {
   readonly environment?: string;
 }
 
+/** Variables are set before anything comes from anywhere. The first deployment of that name then takes the project. */
+type Wanted = Omit<Destination, "origin"> & { readonly origin?: string };
+
 export interface Place {
   readonly projectId: string;
   readonly project: string;
@@ -31,7 +34,7 @@ export interface Place {
 }
 
 /** The environment that a deployment goes to. It and its project are made when there are none. */
-export async function ensurePlace(change: Change, to: Destination, at: number): Promise<Place> {
+export async function ensurePlace(change: Change, to: Wanted, at: number): Promise<Place> {
   const project = await ensureProject(change, to, at);
   const environment = hostLabel(to.environment ?? PRODUCTION);
   const known = await findEnvironment(change, project.id, environment);
@@ -76,7 +79,7 @@ async function givePort(change: Change, { environmentId, environment }: Place): 
   await change.updateTable("environment").set({ port }).where("id", "=", environmentId).execute();
 }
 
-async function ensureProject(change: Change, to: Destination, at: number) {
+async function ensureProject(change: Change, to: Wanted, at: number) {
   const { origin } = to;
   const name = hostLabel(to.project ?? to.name);
   const known = await change
@@ -87,8 +90,10 @@ async function ensureProject(change: Change, to: Destination, at: number) {
   if (known === undefined) {
     const id = newId("project");
     // Whoever names a project means it. Otherwise the application's name has changed, perhaps by accident.
-    const earlierId = to.project === undefined ? await projectFrom(change, origin) : null;
-    const row = { id, name, origins: JSON.stringify([origin]), createdAt: at, deletionId: null, earlierId };
+    const earlierId =
+      to.project === undefined && origin !== undefined ? await projectFrom(change, origin) : null;
+    const origins = JSON.stringify(origin === undefined ? [] : [origin]);
+    const row = { id, name, origins, createdAt: at, deletionId: null, earlierId };
     await change.insertInto("project").values(row).execute();
     return { id, name };
   }
@@ -99,8 +104,8 @@ async function ensureProject(change: Change, to: Destination, at: number) {
     );
   }
   const origins = JSON.parse(known.origins) as readonly string[];
-  if (origins.includes(origin)) return known;
-  if (to.project === undefined) {
+  if (origin === undefined || origins.includes(origin)) return known;
+  if (to.project === undefined && origins.length > 0) {
     throw new RefusedError(
       "name_taken",
       `There is a project ${name} already, which comes from ${origins.join(", ")}. To deploy ${origin} into it, ` +

@@ -1,9 +1,22 @@
-import { parseEnv } from "node:util";
-
-import { nameOfEnvironment, recordDeed } from "../database/audit.ts";
-import type { Change } from "../database/database.ts";
+import { recordDeed } from "../database/audit.ts";
+import type { Change, Reader } from "../database/database.ts";
 import { appendEvent } from "../database/event-log.ts";
+import { EnvFileError, NAME_RULE, OWN_VARIABLES, parseEnvFile } from "../model/env-file.ts";
+import { hostLabel } from "../model/host-label.ts";
+import { ALL_PREVIEWS, PRODUCTION } from "../model/production.ts";
 import { RefusedError, type Core } from "./core.ts";
+import { ensurePlace, findPlace, type Place } from "./places.ts";
+
+/** Whose variables are meant, by names. The environment may be `ALL_PREVIEWS`. */
+export interface Owner {
+  readonly project: string;
+  readonly environment: string;
+}
+
+/** Where the rows of an owner are. */
+interface Shelf extends Place {
+  readonly table: "variable" | "previewVariable";
+}
 
 export interface VariableView {
   readonly name: string;
@@ -11,6 +24,8 @@ export interface VariableView {
   readonly value?: string;
   readonly isSecret: boolean;
   readonly changedAt: number;
+  /** A preview has it because all previews of its project do. */
+  readonly isInherited?: true;
 }
 
 export interface NewVariable {
@@ -30,8 +45,8 @@ const NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
 const NAME_CHARACTERS_MAX = 191;
 /** Linux takes no longer ones. */
 const VALUE_BYTES_MAX = 128 * 1024 - NAME_CHARACTERS_MAX - 2;
-/** Slipway sets these for each instance. */
-const OWN = ["PORT", "HOST", "REGION", "DEPLOYMENT"];
+/** What is longer, or has other characters, may be a value in the place of a name. No message quotes it. */
+const QUOTABLE = /^[\w .-]{0,24}$/;
 
 const NOTE = "The next deployment gets this. What runs keeps what it has.";
 const NOTE_UNCHANGED = "Nothing has changed.";
@@ -44,86 +59,92 @@ export class Variables {
     this.#core = core;
   }
 
-  async list(environmentId: string): Promise<readonly VariableView[]> {
+  async list(owner: Owner): Promise<readonly VariableView[]> {
     const { database, secrets } = this.#core;
-    const rows = await database.read
-      .selectFrom("variable")
-      .selectAll()
-      .where("environmentId", "=", environmentId)
-      .orderBy("name")
-      .execute();
-    return rows.map(({ name, value, isSecret, changedAt }) => ({
+    const shelf = await findShelf(database.read, owner);
+    const rows = await (shelf.table === "variable"
+      ? variablesOf(database.read, shelf.environmentId)
+      : rowsOf(database.read, shelf));
+    return rows.map(({ environmentId, name, value, isSecret, changedAt }) => ({
       name,
       isSecret: isSecret === 1,
       changedAt,
       ...(isSecret === 1 ? {} : { value: secrets.open(value, environmentId) }),
+      ...(environmentId === shelf.environmentId ? {} : { isInherited: true }),
     }));
   }
 
-  /** Sets variables, all or none of them. */
-  async set(environmentId: string, wanted: readonly NewVariable[], actor: string): Promise<VariableChange> {
+  /** Sets variables, all or none of them. It makes the project and the environment if there are none, so that their first deployment has them. */
+  async set(owner: Owner, wanted: readonly NewVariable[], actor: string): Promise<VariableChange> {
     for (const variable of wanted) check(variable);
-    return this.#change(environmentId, actor, "variable set", async (change) => {
+    const { database, clock } = this.#core;
+    return database.change(async (change) => {
+      const { project } = owner;
+      const { table, environment } = tableOf(owner);
+      const place = await ensurePlace(change, { name: project, project, environment }, clock.now());
+      const shelf = { ...place, table };
       const changed: string[] = [];
       for (const variable of wanted)
-        if (await this.#setOne(change, environmentId, variable)) changed.push(variable.name);
-      return changed;
+        if (await this.#setOne(change, shelf, variable)) changed.push(variable.name);
+      const done = await this.#record(change, shelf, changed, { actor, action: "variable set" });
+      return withNotes(done, await noteIfUnused(change, shelf));
     });
   }
 
-  /** Takes the text of a `.env` file. */
+  /** Takes the text of a `.env` file, without what Slipway sets itself: most such files have a PORT for a developer's machine. */
   async import(
-    environmentId: string,
+    owner: Owner,
     file: string,
     { isSecret, actor }: { readonly isSecret: boolean; readonly actor: string },
   ): Promise<VariableChange> {
-    const values = Object.entries(parseEnv(file.replace(/^\uFEFF/, "").replaceAll(/\r\n?/g, "\n")));
-    if (values.length === 0) throw new RefusedError("invalid", "The file has no lines such as NAME=value.");
-    const wanted = values.map(([name, value]) => ({ name, value: value ?? "", isSecret }));
-    return this.set(environmentId, wanted, actor);
+    const all = [...readFile(file)].map(([name, value]) => ({ name, value, isSecret }));
+    if (all.length === 0) throw new RefusedError("invalid", "The file has no lines such as NAME=value.");
+    const wanted = all.filter(({ name }) => !OWN_VARIABLES.includes(name));
+    const own = all.filter(({ name }) => OWN_VARIABLES.includes(name));
+    const referring = wanted.filter(({ value }) => /\$\{\w+[^}]*\}/.test(value));
+    return withNotes(await this.set(owner, wanted, actor), [
+      ...noteAbout(own, "Left out, because Slipway sets them for each instance"),
+      ...noteAbout(referring, "Taken as written, with no ${…} replaced"),
+    ]);
   }
 
-  async remove(environmentId: string, name: string, actor: string): Promise<VariableChange> {
-    return this.#change(environmentId, actor, "variable remove", async (change) => {
+  async remove(owner: Owner, name: string, actor: string): Promise<VariableChange> {
+    return this.#core.database.change(async (change) => {
+      const shelf = await findShelf(change, owner);
       const { numDeletedRows } = await change
-        .deleteFrom("variable")
-        .where("environmentId", "=", environmentId)
+        .deleteFrom(shelf.table)
+        .where("environmentId", "=", shelf.environmentId)
         .where("name", "=", name)
         .executeTakeFirst();
-      return numDeletedRows === 0n ? [] : [name];
+      const changed = numDeletedRows === 0n ? [] : [name];
+      const done = await this.#record(change, shelf, changed, { actor, action: "variable remove" });
+      const left = shelf.environment === PRODUCTION ? [] : await variablesOf(change, shelf.environmentId);
+      const inherited = left.filter((row) => row.name === name);
+      return withNotes(done, noteAbout(inherited, "It still gets what is set for all previews"));
     });
   }
 
   /** The names of what has changed are told and recorded, and never a value. */
-  async #change(
-    environmentId: string,
-    actor: string,
-    action: string,
-    work: (change: Change) => Promise<readonly string[]>,
+  async #record(
+    change: Change,
+    { table, project, projectId, environment, environmentId }: Shelf,
+    changed: readonly string[],
+    deed: { readonly actor: string; readonly action: string },
   ): Promise<VariableChange> {
-    const { database, clock } = this.#core;
-    return database.change(async (change) => {
-      const changed = await work(change);
-      if (changed.length === 0) return { changed, note: NOTE_UNCHANGED };
-      const at = clock.now();
-      const { projectId } = await change
-        .selectFrom("environment")
-        .select("projectId")
-        .where("id", "=", environmentId)
-        .executeTakeFirstOrThrow();
-      const target = await nameOfEnvironment(change, environmentId);
-      const detail = { names: changed };
-      await appendEvent(change, { at, projectId, environmentId, kind: "variable", detail });
-      await recordDeed(change, { at, actor, action, target, detail });
-      return { changed, note: NOTE };
-    });
+    if (changed.length === 0) return { changed, note: NOTE_UNCHANGED };
+    const at = this.#core.clock.now();
+    const target = `${project}/${table === "variable" ? environment : ALL_PREVIEWS}`;
+    const detail = { names: changed };
+    await appendEvent(change, { at, projectId, environmentId, kind: "variable", detail });
+    await recordDeed(change, { at, ...deed, target, detail });
+    return { changed, note: NOTE };
   }
 
   /** Returns false if it is so already. */
-  async #setOne(change: Change, environmentId: string, { name, value, isSecret }: NewVariable) {
+  async #setOne(change: Change, { table, environmentId }: Shelf, { name, value, isSecret }: NewVariable) {
     const { secrets, clock } = this.#core;
     const row = await change
-      .selectFrom("variable")
+      .selectFrom(table)
       .select(["value", "isSecret"])
       .where("environmentId", "=", environmentId)
       .where("name", "=", name)
@@ -137,12 +158,12 @@ export class Variables {
     };
     if (row === undefined) {
       await change
-        .insertInto("variable")
+        .insertInto(table)
         .values({ environmentId, name, ...values })
         .execute();
     } else {
       await change
-        .updateTable("variable")
+        .updateTable(table)
         .set(values)
         .where("environmentId", "=", environmentId)
         .where("name", "=", name)
@@ -152,12 +173,80 @@ export class Variables {
   }
 }
 
+/** The rows that a deployment of the environment gets, by name. Each is sealed for its own `environmentId`. */
+export async function variablesOf(reader: Reader, environmentId: string) {
+  const own = await rowsOf(reader, { table: "variable", environmentId });
+  const inherited = await reader
+    .selectFrom("environment as preview")
+    .innerJoin("environment as production", "production.projectId", "preview.projectId")
+    .innerJoin("previewVariable", "previewVariable.environmentId", "production.id")
+    .selectAll("previewVariable")
+    .where("preview.id", "=", environmentId)
+    .where("preview.name", "!=", PRODUCTION)
+    .execute();
+  const byName = new Map([...inherited, ...own].map((row) => [row.name, row]));
+  return [...byName.values()].toSorted((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+function rowsOf(reader: Reader, { table, environmentId }: Pick<Shelf, "table" | "environmentId">) {
+  return reader
+    .selectFrom(table)
+    .selectAll()
+    .where("environmentId", "=", environmentId)
+    .orderBy("name")
+    .execute();
+}
+
+function tableOf({ environment }: Owner): Pick<Shelf, "table" | "environment"> {
+  return environment === ALL_PREVIEWS
+    ? { table: "previewVariable", environment: PRODUCTION }
+    : { table: "variable", environment: hostLabel(environment) };
+}
+
+async function findShelf(reader: Reader, owner: Owner): Promise<Shelf> {
+  const { table, environment } = tableOf(owner);
+  return { ...(await findPlace(reader, hostLabel(owner.project), environment)), table };
+}
+
+/** So whoever has mistyped a name sees it. */
+async function noteIfUnused(reader: Reader, shelf: Shelf): Promise<readonly string[]> {
+  const { table, project, projectId, environment, environmentId } = shelf;
+  const used = await reader
+    .selectFrom("environment")
+    .select("id")
+    .where("projectId", "=", projectId)
+    .where("latestNumber", ">", 0)
+    .execute();
+  if (used.length === 0) return [`The project ${project} is new: nothing has been deployed to it yet.`];
+  const isUsed = table === "previewVariable" || used.some(({ id }) => id === environmentId);
+  return isUsed ? [] : [`The environment ${environment} is new: nothing has been deployed to it yet.`];
+}
+
+function noteAbout(variables: readonly { readonly name: string }[], what: string): readonly string[] {
+  return variables.length === 0 ? [] : [`${what}: ${variables.map(({ name }) => name).join(", ")}.`];
+}
+
+function withNotes({ changed, note }: VariableChange, more: readonly string[]): VariableChange {
+  return { changed, note: [note, ...more].join(" ") };
+}
+
+function readFile(file: string): ReadonlyMap<string, string> {
+  try {
+    return parseEnvFile(file);
+  } catch (error) {
+    throw error instanceof EnvFileError
+      ? new RefusedError("invalid", `${error.message} Nothing was set.`)
+      : error;
+  }
+}
+
 function check({ name, value }: NewVariable): void {
   if (!NAME.test(name) || name.length > NAME_CHARACTERS_MAX) {
-    const rule = "It has to begin with a letter, and to go on with letters, digits and _.";
-    throw new RefusedError("invalid", `${JSON.stringify(name)} cannot be the name of a variable. ${rule}`);
+    const shown = QUOTABLE.test(name) ? JSON.stringify(name) : "That";
+    throw new RefusedError("invalid", `${shown} cannot be the name of a variable. ${NAME_RULE}`);
   }
-  if (OWN.includes(name)) throw new RefusedError("invalid", `Slipway itself sets ${name} for each instance.`);
+  if (OWN_VARIABLES.includes(name))
+    throw new RefusedError("invalid", `Slipway itself sets ${name} for each instance.`);
   if (value.includes("\0")) throw new RefusedError("invalid", `The value of ${name} has a zero byte.`);
   if (Buffer.byteLength(value) > VALUE_BYTES_MAX) {
     throw new RefusedError("invalid", `The value of ${name} is longer than ${VALUE_BYTES_MAX} bytes.`);

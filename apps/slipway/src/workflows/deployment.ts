@@ -165,8 +165,9 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
   );
 }
 
-function describeBuild({ artifact, isCached }: Built): string {
-  return `${shownFiles(artifact)}, ${artifact.digest.slice(0, SHOWN_DIGEST)}${isCached ? ", built before" : ""}`;
+function describeBuild({ artifact, isCached, warning }: Built): string {
+  const built = `${shownFiles(artifact)}, ${artifact.digest.slice(0, SHOWN_DIGEST)}${isCached ? ", built before" : ""}`;
+  return warning === undefined ? built : `${built}. ${warning}`;
 }
 
 async function advance(

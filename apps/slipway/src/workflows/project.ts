@@ -230,7 +230,7 @@ async function deleteRows(change: Change, projectId: string, deletion: string): 
   if (ids.length > 0) {
     const deployments = change.selectFrom("deployment").select("id").where("environmentId", "in", ids);
     await change.deleteFrom("step").where("deploymentId", "in", deployments).execute();
-    for (const table of ["activation", "variable", "domain", "deployment"] as const)
+    for (const table of ["activation", "variable", "previewVariable", "domain", "deployment"] as const)
       await change.deleteFrom(table).where("environmentId", "in", ids).execute();
     await change.deleteFrom("environment").where("id", "in", ids).execute();
   }

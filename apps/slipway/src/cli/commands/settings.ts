@@ -5,20 +5,25 @@ import { reasonOf, shownLine } from "@holdfast/protocol";
 import type { Command } from "commander";
 
 import type { CertificateState } from "../../model/interfaces/certificates.ts";
+import { ALL_PREVIEWS, PRODUCTION } from "../../model/production.ts";
 import type { DomainView } from "../../operations/domains.ts";
 import type { VariableChange } from "../../operations/variables.ts";
 import { UsageError } from "../../platform/config.ts";
 import { formatWhen } from "../../text/elapsed.ts";
 import { formatTable } from "../../text/table.ts";
 import type { PlaceName } from "../../web/api/client.ts";
-import { readSecret } from "../ask.ts";
+import { readSecret, textOf } from "../ask.ts";
 import type { CommandContext } from "../command-context.ts";
 import type { Runner } from "../runner.ts";
-import { findPlace } from "../target.ts";
+import { findPlace, onlyOne } from "../target.ts";
 
 interface PlaceOptions {
   readonly project?: string;
   readonly env?: string;
+}
+
+interface OwnerOptions extends PlaceOptions {
+  readonly previews?: boolean;
 }
 
 const SECRET = "(secret)";
@@ -86,17 +91,19 @@ function addVariables(program: Command, run: Runner): void {
   const env = program
     .command("env")
     .description("Variables of an application, which the next deployment gets.");
-  withPlace(
+  withOwner(
     env.command("set").argument("<name>", "NAME=value; or only NAME, to be asked for it or to pipe it in"),
   )
     .option("--plain", "show the value in lists: it is no secret")
-    .description("Set a variable. What is asked for or piped in is in no shell's history.")
+    .description(
+      "Set a variable, also before the first deployment. What is asked for or piped in is in no shell's history.",
+    )
     .action(
       run(
-        async (context, word: string, { plain, ...options }: PlaceOptions & { readonly plain?: boolean }) => {
+        async (context, word: string, { plain, ...options }: OwnerOptions & { readonly plain?: boolean }) => {
           const end = word.indexOf("=");
           const name = end === -1 ? word : word.slice(0, end);
-          const place = await placeOf(context, options);
+          const place = await ownerOf(context, options);
           const value = end === -1 ? await readSecret(context.caller, name) : word.slice(end + 1);
           answerChange(
             context,
@@ -105,13 +112,13 @@ function addVariables(program: Command, run: Runner): void {
         },
       ),
     );
-  withPlace(env.command("list"))
+  withOwner(env.command("list"))
     .description("Variables with their values, except for secrets.")
     .action(
-      run(async (context, options: PlaceOptions) => {
-        const variables = await context.client.variables(await placeOf(context, options));
+      run(async (context, options: OwnerOptions) => {
+        const variables = await context.client.variables(await ownerOf(context, options));
         const rows = variables.map((each) => [
-          each.name,
+          each.isInherited === true ? `${each.name} (all previews)` : each.name,
           each.value ?? SECRET,
           formatWhen(each.changedAt, Date.now()),
         ]);
@@ -122,26 +129,32 @@ function addVariables(program: Command, run: Runner): void {
         );
       }),
     );
-  withPlace(env.command("unset").argument("<name>"))
+  withOwner(env.command("unset").argument("<name>"))
     .description("Remove a variable.")
     .action(
-      run(async (context, name: string, options: PlaceOptions) => {
-        answerChange(context, await context.client.removeVariable(await placeOf(context, options), name));
+      run(async (context, name: string, options: OwnerOptions) => {
+        answerChange(context, await context.client.removeVariable(await ownerOf(context, options), name));
       }),
     );
-  withPlace(env.command("import").argument("[file]", "such as .env; default: the standard input"))
+  addImport(env, run);
+}
+
+function addImport(env: Command, run: Runner): void {
+  withOwner(env.command("import").argument("[file]", "such as .env; default: the standard input"))
     .option("--plain", "show the values in lists: they are no secrets")
-    .description("Set all variables of a file.")
+    .description("Set all variables of a file, or none. PORT and others that Slipway sets are left out.")
     .action(
       run(
         async (
           context,
           path: string | undefined,
-          { plain, ...options }: PlaceOptions & { readonly plain?: boolean },
+          { plain, ...options }: OwnerOptions & { readonly plain?: boolean },
         ) => {
           const file =
-            path === undefined ? await readSecret(context.caller, "the file") : readFile(context, path);
-          const place = await placeOf(context, options);
+            path === undefined
+              ? await readSecret(context.caller, "the file")
+              : textOf(context.caller, readFile(context, path));
+          const place = await ownerOf(context, options);
           answerChange(
             context,
             await context.client.importVariables(place, { file, isSecret: plain !== true }),
@@ -161,9 +174,27 @@ async function placeOf(context: CommandContext, { project, env }: PlaceOptions):
   return (await findPlace(context, project, env)).place;
 }
 
-function readFile({ caller }: CommandContext, path: string): string {
+function withOwner(command: Command): Command {
+  return withPlace(command).option("--previews", "for all previews of the project, also future ones");
+}
+
+/** Neither the project nor the environment has to exist. */
+async function ownerOf(
+  { client }: CommandContext,
+  { project, env, previews }: OwnerOptions,
+): Promise<PlaceName> {
+  if (previews === true && env !== undefined) throw new UsageError("Choose one of --env and --previews.");
+  const environment = previews === true ? ALL_PREVIEWS : (env ?? PRODUCTION);
+  if (project !== undefined) return { project, environment };
+  const projects = await client.projects();
+  if (projects.length === 0)
+    throw new UsageError("Nothing has been deployed. Name the project: --project NAME");
+  return { project: onlyOne(projects).name, environment };
+}
+
+function readFile({ caller }: CommandContext, path: string): Uint8Array {
   try {
-    return readFileSync(resolve(caller.folder, path), "utf8");
+    return readFileSync(resolve(caller.folder, path));
   } catch (error) {
     throw new UsageError(`${path} cannot be read: ${reasonOf(error)}`);
   }

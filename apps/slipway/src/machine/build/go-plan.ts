@@ -2,8 +2,9 @@ import { existsSync, readdirSync } from "node:fs";
 import { join, posix } from "node:path";
 
 import type { LanguagePlan, Place } from "./language-plan.ts";
-import { detectFailed, readText } from "./manifest.ts";
+import { detectFailed } from "./manifest.ts";
 import { OWN_FOLDER, quote } from "./site.ts";
+import { readText } from "./text-files.ts";
 
 const PROGRAM = `${OWN_FOLDER}/program`;
 

@@ -3,7 +3,7 @@ import { basename, dirname, join, posix } from "node:path";
 
 import ignore, { type Ignore } from "ignore";
 
-import { readText } from "./manifest.ts";
+import { readText } from "./text-files.ts";
 
 export const OWN_IGNORE_FILE = ".slipwayignore";
 /** Read in this order: what the second says counts more. */

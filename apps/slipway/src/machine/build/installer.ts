@@ -1,7 +1,8 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-import { type Manifest, readText } from "./manifest.ts";
+import type { Manifest } from "./manifest.ts";
+import { readText } from "./text-files.ts";
 
 export interface Installer {
   /** Package of npm's registry that has it, such as "pnpm@10.0.0". Undefined for npm itself. */

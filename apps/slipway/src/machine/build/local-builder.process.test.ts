@@ -66,6 +66,19 @@ describe("the builder", () => {
     "slipway.json": JSON.stringify({ build: line, start: "./serve" }),
   });
 
+  it("warns before the build of variables that only the example has, also when it builds nothing", async () => {
+    const files = {
+      ...command("echo building"),
+      ".env.example": "Copy this file.\nPORT=3000\nDB=\nMAIL=<yours>\n# OPTIONAL=\nCOLOR=\n",
+      ".env": "COLOR=red",
+    };
+    for (const isCached of [false, true]) {
+      output.length = 0;
+      assert.equal((await build(files, signal, { variables: { DB: "" } })).isCached, isCached);
+      assert.match(output[Number(isCached)] ?? "", /^Warning: \.env\.example .* not set: MAIL\. /);
+    }
+  });
+
   it("runs the application's own build, keeps what it prints, and stores what it makes", async () => {
     const scripts = {
       prebuild: "echo before",

@@ -14,12 +14,13 @@ import { BuildLog } from "./build-log.ts";
 import { BuildQueue } from "./build-queue.ts";
 import type { FolderCaches } from "./folder-caches.ts";
 import type { Step } from "./language-plan.ts";
-import { readText } from "./manifest.ts";
 import { explainMissingFiles } from "./missing-files.ts";
 import { type Plan, planBuild } from "./plan.ts";
 import { runStep } from "./run-step.ts";
 import { addStartFiles } from "./start-environment.ts";
+import { readText, recodeForTools } from "./text-files.ts";
 import { Toolbox } from "./toolbox.ts";
+import { unsetVariablesWarning } from "./unset-variables.ts";
 
 /** Made by a build, and not needed to run: at any depth. */
 const NOT_IN_ARTIFACTS = /(^|\/)(\.git|\.next\/cache|node_modules\/\.cache)$/;
@@ -92,6 +93,7 @@ export class LocalBuilder implements Builder {
     await request.onBegin?.();
     const log = this.#openLog(request.deployment);
     log.write(["The same source was built before with the same variables: that build is used."]);
+    warn(log, built.warning);
     return built;
   }
 
@@ -116,12 +118,16 @@ export class LocalBuilder implements Builder {
   }
 
   async #buildIn(build: Build): Promise<Built> {
-    const { request, root } = build;
+    const { request, root, log } = build;
     const { folder = "" } = request;
     const { store, workDirectory } = this.#options;
     const directory = join(root, folder);
     const settings = parseSettings(readText(join(directory, SETTINGS_FILE)));
     const plan = planBuild({ root, folder, settings: settings.build });
+    const warning = unsetVariablesWarning(directory, Object.keys(request.variables ?? {}));
+    warn(log, warning);
+    const recoded = [root, directory].flatMap(recodeForTools);
+    if (recoded.length > 0) log.write([`Converted to plain UTF-8 for this build: ${recoded.join(", ")}`]);
     await this.#runSteps(build, plan);
 
     const { command, release, files = {}, isSite = false } = plan.findStart();
@@ -141,6 +147,7 @@ export class LocalBuilder implements Builder {
       start: before + command,
       ...(folder === "" ? {} : { folder }),
       ...(release === undefined ? {} : { release: before + release }),
+      ...(warning === undefined ? {} : { warning }),
       settings: settings.app,
       isCached: false,
     };
@@ -194,6 +201,10 @@ export class LocalBuilder implements Builder {
       onLine: (line) => onOutput(deployment, line),
     });
   }
+}
+
+function warn(log: BuildLog, warning: string | undefined): void {
+  if (warning !== undefined) log.write([`Warning: ${warning}. To set one: env set NAME`]);
 }
 
 function tooLarge({ message }: TerminalError): TerminalError {

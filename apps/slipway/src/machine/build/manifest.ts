@@ -1,10 +1,10 @@
-import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { reasonOf } from "@holdfast/protocol";
 import { TerminalError } from "@holdfast/sdk";
 
+import { jsonFault } from "../../model/json-fault.ts";
 import { properties } from "../../model/properties.ts";
+import { readText } from "./text-files.ts";
 
 /** A folder's package.json. What it does not have, or has with another type, is empty. */
 export interface Manifest {
@@ -43,19 +43,13 @@ export function readManifest(folder: string): Manifest | undefined {
   };
 }
 
-/** A text file without its byte-order mark: in UTF-8, or in UTF-16 as PowerShell writes it. Undefined if there is none. */
-export function readText(path: string): string | undefined {
-  if (!existsSync(path)) return undefined;
-  const bytes = readFileSync(path);
-  const isUtf16 = bytes[0] === 0xff && bytes[1] === 0xfe;
-  return new TextDecoder(isUtf16 ? "utf-16le" : "utf-8").decode(bytes);
-}
-
 function parseManifest(content: string): unknown {
   try {
     return JSON.parse(content);
-  } catch (error) {
-    throw detectFailed(`package.json is not valid JSON: ${reasonOf(error)}`);
+  } catch {
+    const fault =
+      jsonFault(content, { disallowComments: true }) ?? "it has a character that JSON does not allow.";
+    throw detectFailed(`package.json is not valid JSON: ${fault}`);
   }
 }
 

@@ -5,8 +5,9 @@ import type { TerminalError } from "@holdfast/sdk";
 
 import { planGo } from "./go-plan.ts";
 import type { LanguagePlan, Place, Start, Step } from "./language-plan.ts";
-import { detectFailed, readText } from "./manifest.ts";
+import { detectFailed } from "./manifest.ts";
 import { planNode } from "./node-plan.ts";
+import { type Procfile, readProcfile } from "./procfile.ts";
 import { planPython } from "./python-plan.ts";
 import { findSite, siteStart } from "./site.ts";
 import { localPackages } from "./workspace.ts";
@@ -32,6 +33,8 @@ const LOOKED_FOR = [
 /** What a folder with such a file or folder lacks. */
 const HINTS = [
   [".svelte-kit/output", "SvelteKit needs @sveltejs/adapter-node, or adapter-static for a site. "],
+  ["Procfile.txt", "Procfile.txt has to be called Procfile. "],
+  ["slipway.json.txt", "slipway.json.txt has to be called slipway.json. "],
   ["Dockerfile", "A Dockerfile is not used. "],
 ] as const;
 
@@ -48,7 +51,7 @@ export function planBuild(place: Place): Plan {
   const isKnown =
     languages.some(({ isServer, build }) => isServer || build.length > 0) ||
     (settings.build ?? "") !== "" ||
-    procfile.web !== undefined ||
+    procfile.has("web") ||
     settings.start !== undefined ||
     settings.static !== undefined ||
     findSite(join(place.root, folder)) !== undefined;
@@ -70,7 +73,7 @@ export function planBuild(place: Place): Plan {
     ],
     findStart: () => {
       const found = findStart(place, procfile, languages);
-      const release = settings.release ?? procfile.release ?? found.release;
+      const release = settings.release ?? procfile.get("release") ?? found.release;
       const { command, files = {}, isSite = false } = found;
       return { command, files, isSite, ...(release === undefined || release === "" ? {} : { release }) };
     },
@@ -94,7 +97,8 @@ function findStart(place: Place, procfile: Procfile, languages: readonly Languag
       `There is no index.html in "${settings.static}", which slipway.json names as "static".`,
     );
   }
-  if (procfile.web !== undefined) return { command: procfile.web };
+  const web = procfile.get("web");
+  if (web !== undefined) return { command: web };
   for (const language of languages) {
     const start = language.findStart();
     if (start !== undefined) return start;
@@ -110,22 +114,6 @@ function languagesOf(place: Place): readonly LanguagePlan[] {
   const server = found.find(({ isServer }) => isServer);
   if (server === undefined) return found;
   return [...found.filter((plan) => plan !== server && !plan.isServer && plan.build.length > 0), server];
-}
-
-interface Procfile {
-  readonly web?: string;
-  readonly release?: string;
-}
-
-function readProcfile(directory: string): Procfile {
-  const lines = (readText(join(directory, "Procfile")) ?? "").split("\n");
-  const command = (type: string): string | undefined =>
-    lines
-      .find((line) => line.startsWith(`${type}:`))
-      ?.slice(type.length + 1)
-      .trim();
-  const [web, release] = [command("web"), command("release")];
-  return { ...(web === undefined ? {} : { web }), ...(release === undefined ? {} : { release }) };
 }
 
 function nothingToStart({ root, folder }: Place): TerminalError {

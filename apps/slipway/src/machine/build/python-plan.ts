@@ -2,7 +2,8 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 
 import type { LanguagePlan, Place, Start, Step } from "./language-plan.ts";
-import { detectFailed, readText } from "./manifest.ts";
+import { detectFailed } from "./manifest.ts";
+import { readText } from "./text-files.ts";
 
 /** The program that installs Python's packages. It also fetches a Python if the machine has none that fits. */
 export const UV = "uv";

@@ -6,8 +6,9 @@ import { TerminalError } from "@holdfast/sdk";
 import { parseSettings, SETTINGS_FILE } from "../../model/app-settings.ts";
 import type { LeaveOut } from "../../model/interfaces/tree-store.ts";
 import { IgnoreRules, OWN_IGNORE_FILE } from "./ignore-rules.ts";
-import { readManifest, readText } from "./manifest.ts";
+import { readManifest } from "./manifest.ts";
 import { planBuild } from "./plan.ts";
+import { readText } from "./text-files.ts";
 import { workspaceRoot } from "./workspace.ts";
 
 /** Files and directories that are not part of an application's source, at any depth. */

@@ -3,7 +3,8 @@
 import { globSync } from "node:fs";
 import { dirname, join, matchesGlob, relative } from "node:path";
 
-import { type Manifest, readManifest, readText } from "./manifest.ts";
+import { type Manifest, readManifest } from "./manifest.ts";
+import { readText } from "./text-files.ts";
 
 const PNPM_FILE = "pnpm-workspace.yaml";
 

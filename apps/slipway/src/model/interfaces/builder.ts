@@ -29,6 +29,8 @@ export interface Built {
   readonly release?: string;
   /** From slipway.json, with all defaults filled in. */
   readonly settings: AppSettings;
+  /** What may keep it from working, without a full stop. The log had it before the build. */
+  readonly warning?: string;
   /** Whether an earlier build of the same source was used. */
   readonly isCached: boolean;
 }

@@ -15,7 +15,7 @@ export function settingsRoutes({ views, variables, domains }: Product): readonly
       path: "/v1/projects/{project}/environments/{environment}/variables",
       summary: "The environment's variables, without the values of secrets.",
       role: "read",
-      handle: async ({ params }) => ({ variables: await variables.list(await idOf(params)) }),
+      handle: async ({ params }) => ({ variables: await variables.list(params) }),
     }),
     route({
       method: "POST",
@@ -24,23 +24,24 @@ export function settingsRoutes({ views, variables, domains }: Product): readonly
       role: "deploy",
       body: z.strictObject({ file: z.string().describe("The text of the file."), isSecret }),
       handle: async ({ params, body: { file, ...options }, actor }) =>
-        variables.import(await idOf(params), file, { ...options, actor }),
+        variables.import(params, file, { ...options, actor }),
     }),
     route({
       method: "PUT",
       path: "/v1/projects/{project}/environments/{environment}/variables/{variable}",
-      summary: "Sets a variable, for the next deployment.",
+      summary:
+        "Sets a variable, for the next deployment. Makes the project and the environment if there are none.",
       role: "deploy",
       body: z.strictObject({ value: z.string(), isSecret }),
       handle: async ({ params, body, actor }) =>
-        variables.set(await idOf(params), [{ name: params.variable, ...body }], actor),
+        variables.set(params, [{ name: params.variable, ...body }], actor),
     }),
     route({
       method: "DELETE",
       path: "/v1/projects/{project}/environments/{environment}/variables/{variable}",
       summary: "Removes a variable, for the next deployment.",
       role: "deploy",
-      handle: async ({ params, actor }) => variables.remove(await idOf(params), params.variable, actor),
+      handle: async ({ params, actor }) => variables.remove(params, params.variable, actor),
     }),
     route({
       method: "GET",

@@ -41,6 +41,34 @@ describe("the API for settings", () => {
       await assert.rejects(client.setVariable(SHOP, name, { value: "" }), { code: "invalid" });
   });
 
+  it("has variables before the first deployment, of a project, of a preview and of all previews", async () => {
+    await using rig = await ApiRig.open();
+    const { client, world } = rig;
+    const deployed = async (environment: string) => {
+      const id = await world.deploy({ environment });
+      return world.machine.regions[0].specs.find(({ deployment }) => deployment === id)?.variables;
+    };
+    await assert.rejects(client.importVariables(SHOP, { file: "A=1\nB" }), { message: /^Line 2 / });
+    assert.deepEqual(await client.projects(), []);
+    assert.match((await client.setVariable(SHOP, "DB", { value: "real" })).note, /project shop is new/);
+    await client.importVariables({ ...SHOP, environment: "*" }, { file: "DB=test\nMAIL=off" });
+    const cart = { ...SHOP, environment: "Feature/Cart" };
+    await client.setVariable(cart, "DB", { value: "cart" });
+    const own = async (environment: string) => {
+      const { DB, MAIL } = (await deployed(environment)) ?? {};
+      return [DB, MAIL];
+    };
+    assert.deepEqual(await own("production"), ["real", undefined]);
+    assert.deepEqual(await own("feature/cart"), ["cart", "off"]);
+    assert.deepEqual(await own("other"), ["test", "off"]);
+    assert.deepEqual(
+      (await client.variables(cart)).map(({ isInherited }) => isInherited),
+      [undefined, true],
+    );
+    assert.match((await client.removeVariable(cart, "DB")).note, /still gets .* all previews: DB/);
+    await assert.rejects(world.begin({ origin: "/elsewhere" }), { code: "name_taken" });
+  });
+
   it("gives a host name to one environment, and says whose it is", async () => {
     await using rig = await ApiRig.open();
     const { client, world } = rig;

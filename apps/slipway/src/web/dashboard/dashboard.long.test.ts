@@ -141,6 +141,12 @@ describe("the dashboard", IN_BROWSER, () => {
     assert.doesNotMatch(await page.content(), /sk_live_1/);
     await page.getByRole("button", { name: "Remove A" }).click();
     await page.getByRole("button", { name: "Remove A" }).waitFor({ state: "detached" });
+    await page.getByRole("button", { name: "Show those of all previews" }).click();
+    await page.getByText("There are none.").waitFor();
+    await page.getByLabel("Value").fill("PORT=3000\nMAIL=test");
+    await page.getByRole("button", { name: "Set it" }).click();
+    await page.getByRole("button", { name: "Remove MAIL" }).waitFor();
+    await page.getByText("Left out, because Slipway sets them").waitFor();
     await page.getByRole("link", { name: "Domains" }).click();
     await page.getByLabel("Host name of yours").fill("http://no");
     await page.getByRole("button", { name: "Add it" }).click();

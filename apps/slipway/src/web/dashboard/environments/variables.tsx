@@ -1,7 +1,9 @@
 /** The variables of an environment. Values of secrets can be set, and never read. */
 import { errorText, fieldOf, Name } from "@holdfast/console";
 import type { JSX } from "preact";
+import { useState } from "preact/hooks";
 
+import { ALL_PREVIEWS } from "../../../model/production.ts";
 import type { VariableView } from "../../../operations/variables.ts";
 import { useAnswer, useDeed } from "../frame/session.ts";
 import { Doing, isBusy } from "../parts/doing.tsx";
@@ -11,6 +13,23 @@ import { At } from "../parts/times.tsx";
 type PlaceProps = { readonly project: string; readonly environment: string };
 
 export function Variables({ project, environment }: PlaceProps): JSX.Element {
+  const [isForPreviews, setForPreviews] = useState(false);
+  const shown = isForPreviews ? ALL_PREVIEWS : environment;
+  return (
+    <>
+      <p class="lead">
+        {isForPreviews && "Every preview gets these, unless it has its own. "}
+        The next deployment gets them as they are then. What runs keeps those that it has.{" "}
+        <button onClick={() => setForPreviews(!isForPreviews)}>
+          Show those of {isForPreviews ? environment : "all previews"}
+        </button>
+      </p>
+      <Editor key={shown} project={project} environment={shown} />
+    </>
+  );
+}
+
+function Editor({ project, environment }: PlaceProps): JSX.Element {
   const place = { project, environment };
   const { value: variables, error } = useAnswer(
     `variables ${project} ${environment}`,
@@ -18,6 +37,7 @@ export function Variables({ project, environment }: PlaceProps): JSX.Element {
     ({ kind }) => kind === undefined || kind === "variable",
   );
   const { deed, perform } = useDeed(`variables ${project} ${environment}`);
+  const [note, setNote] = useState("");
   const set = (event: SubmitEvent): void => {
     event.preventDefault();
     const form = event.target as HTMLFormElement;
@@ -26,18 +46,18 @@ export function Variables({ project, environment }: PlaceProps): JSX.Element {
     const given = fields.get("value");
     const value = typeof given === "string" ? given : "";
     const isSecret = fields.has("secret");
+    setNote("");
     perform(name === "" ? "Setting them" : `Setting ${name}`, (api) =>
       sendFrom(
         form,
         name === ""
           ? api.importVariables(place, { file: value, isSecret })
           : api.setVariable(place, name, { value, isSecret }),
-      ),
+      ).then((change) => setNote(change.note)),
     );
   };
   return (
     <>
-      <p class="lead">The next deployment gets them as they are then. What runs keeps those that it has.</p>
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
       <ul class="lines settings">
         {variables?.map((variable) => (
@@ -70,6 +90,7 @@ export function Variables({ project, environment }: PlaceProps): JSX.Element {
         <p class="soft">Without a name, the value can be a whole .env file.</p>
       </form>
       <Doing deed={deed} />
+      {note !== "" && <p class="soft">{note}</p>}
     </>
   );
 }
@@ -81,7 +102,7 @@ type RowProps = {
 };
 
 function Row({ variable, isOff, onRemove }: RowProps): JSX.Element {
-  const { name, value, isSecret, changedAt } = variable;
+  const { name, value, isSecret, changedAt, isInherited = false } = variable;
   return (
     <li>
       <code>
@@ -89,9 +110,10 @@ function Row({ variable, isOff, onRemove }: RowProps): JSX.Element {
       </code>
       <span>{isSecret ? <span class="soft">secret</span> : <Name>{value ?? ""}</Name>}</span>
       <small>
+        {isInherited && "for all previews, "}
         <At time={changedAt} />
       </small>
-      <button disabled={isOff} aria-label={`Remove ${name}`} onClick={onRemove}>
+      <button disabled={isOff || isInherited} aria-label={`Remove ${name}`} onClick={onRemove}>
         Remove
       </button>
     </li>

@@ -1,0 +1,38 @@
+import { join } from "node:path";
+
+import { detectFailed } from "./manifest.ts";
+import { readText } from "./text-files.ts";
+
+/** Command lines by the kind of process, in lower case: "web", "release". */
+export type Procfile = ReadonlyMap<string, string>;
+
+const PROCESS = /^([\w-]+)\s*:\s*(\S.*)$/s;
+/** Other lines that are not understood are passed over. Without one of these, something else would run than the file means. */
+const MEANT_TO_RUN = /^["']?(web|release)(?![\w-])/i;
+
+/**
+ * Empty if the folder has none. Of two lines for a process the first counts, and a backslash continues a line.
+ *
+ * @throws TerminalError "build_detect_failed" with the line, which it does not quote.
+ */
+export function readProcfile(directory: string): Procfile {
+  const lines = (readText(join(directory, "Procfile")) ?? "").split("\n").map((line) => line.trim());
+  const processes = new Map<string, string>();
+  for (let index = 0; index < lines.length; index++) {
+    const place = `Procfile: line ${index + 1}`;
+    let line = lines[index] ?? "";
+    if (line.startsWith("#")) continue;
+    while (line.endsWith("\\")) line = line.slice(0, -1) + (lines[++index] ?? "");
+    if (line.includes("\0"))
+      throw detectFailed(
+        `${place} has zero bytes, as when PowerShell adds to a file. Save all of it as UTF-8.`,
+      );
+    const [, kind, command] = PROCESS.exec(line) ?? [];
+    if (kind !== undefined && command !== undefined) {
+      if (!processes.has(kind.toLowerCase())) processes.set(kind.toLowerCase(), command);
+    } else if (MEANT_TO_RUN.test(line) && !/^release\s*:$/i.test(line)) {
+      throw detectFailed(`${place} has to be a name, a colon and a command, such as: web: node server.js`);
+    }
+  }
+  return processes;
+}

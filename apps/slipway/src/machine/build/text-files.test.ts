@@ -1,0 +1,71 @@
+import assert from "node:assert/strict";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it, type TestContext } from "node:test";
+
+import { temporaryDirectory } from "@holdfast/testkit";
+
+import { IgnoreRules } from "./ignore-rules.ts";
+import { readProcfile } from "./procfile.ts";
+import { findSource } from "./source.ts";
+import { recodeForTools } from "./text-files.ts";
+
+function folder(t: TestContext, files: Readonly<Record<string, string | Buffer>>): string {
+  const root = temporaryDirectory(t);
+  for (const [name, content] of Object.entries(files)) writeFileSync(join(root, name), content);
+  return root;
+}
+
+const wide = (text: string) => Buffer.from(`\uFEFF${text}`, "utf16le");
+
+describe("the text files of an application", () => {
+  it("say what runs, however the Procfile is saved and typed", (t) => {
+    const text = "# Café \\\n  Web : serve \\\n  --name é\nrelease:migrate\nweb: other\n";
+    for (const Procfile of [wide(text).swap16(), Buffer.from(text, "latin1"), text.replaceAll("\n", "\r")]) {
+      const processes = Object.fromEntries(readProcfile(folder(t, { Procfile })));
+      assert.deepEqual(processes, { web: "serve --name é", release: "migrate" });
+    }
+  });
+
+  it("say what is left out, also with the line ends of old Macs and the name of their icons", (t) => {
+    for (const content of [wide("*.log\r\n.env\r\n").swap16(), "*.log\r.env\r", "Icon\r\r\n.env\n"]) {
+      const rules = new IgnoreRules(folder(t, { ".gitignore": content }), []);
+      assert.deepEqual([rules.ignores(".env", false), rules.ignores("Icon", true)], [true, false]);
+    }
+  });
+
+  it("are refused with the line and the cause, and without a secret", (t) => {
+    for (const [name, content, cause] of [
+      ["Procfile", "\nweb serve --key hush", /line 2 .* a colon/],
+      ["package.json", '{\n"token": hush }', /line 2/],
+      ["package.json", '{ "token": "hush",\n}', /line 2.*comma/],
+      ["package.json", "{\n// hush\n}", /line 2.*comments/],
+      ["slipway.json", '{\n"start": “hush” }', /line 2.*straight/],
+      ["slipway.json", '{\n"start": "bin\\serve hush" }', /line 2.*backslash/],
+      ["slipway.json", '{\n"start": ["serve", "hush"] }', /command line.*line 2/],
+    ] as const) {
+      assert.throws(
+        () => findSource(folder(t, { [name]: content }), "/data"),
+        ({ message }) => message.startsWith(name) && cause.test(message) && !message.includes("hush"),
+        content,
+      );
+    }
+  });
+
+  it("reach the tools of a build as plain UTF-8", (t) => {
+    const root = folder(t, {
+      "package.json": wide("{}"),
+      "requirements.txt": Buffer.from("# für\r\nflask", "latin1"),
+      "go.mod": "module shop\r\n",
+      ".npmrc": "\uFEFFfund=false",
+      "notes.txt": wide("mine"),
+    });
+    mkdirSync(join(root, ".env"));
+    const recoded = recodeForTools(root).map((name) => [name, readFileSync(join(root, name), "utf8")]);
+    assert.deepEqual(Object.fromEntries(recoded), {
+      "package.json": "{}",
+      "requirements.txt": "# für\nflask",
+      ".npmrc": "fund=false",
+    });
+  });
+});

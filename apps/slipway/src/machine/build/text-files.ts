@@ -1,0 +1,44 @@
+/** Text files of an application, as Slipway reads them and as the tools of a build get them. */
+
+import { globSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+
+import { decodeText, plainLines } from "../../model/user-text.ts";
+
+/** Package managers, compilers and Node read these themselves, and most of them know nothing but plain UTF-8. */
+const READ_BY_TOOLS = [
+  "{package.json,package-lock.json,pnpm-workspace.yaml,.npmrc,.env}",
+  "{requirements*.txt,requirements/*.txt,constraints.txt,pyproject.toml,.python-version}",
+  "go.mod",
+];
+
+/** Undefined if there is no such file. */
+export function readText(path: string): string | undefined {
+  return isFile(path) ? plainLines(decodeText(readFileSync(path)).text) : undefined;
+}
+
+/** Writes the files that tools would misread again as plain UTF-8, in a build's own copy of the source. Returns their names. */
+export function recodeForTools(directory: string): readonly string[] {
+  const recoded: string[] = [];
+  for (const name of globSync(READ_BY_TOOLS, { cwd: directory })) {
+    const path = join(directory, name);
+    const text = readText(path);
+    if (text === undefined) continue;
+    // Every tool takes the line ends of Windows.
+    if (text === readFileSync(path, "utf8").replaceAll(/(?<!\r)\r\n/g, "\n")) continue;
+    const { mode } = statSync(path);
+    rmSync(path); // It may be read-only.
+    writeFileSync(path, text, { mode });
+    recoded.push(name);
+  }
+  return recoded;
+}
+
+/** A `.env` may be Python's virtual environment, and a path may lead through a file. */
+function isFile(path: string): boolean {
+  try {
+    return statSync(path).isFile();
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,29 @@
+import { join } from "node:path";
+
+import { OWN_VARIABLES, parseEnvFile } from "../../model/env-file.ts";
+import { readText } from "./text-files.ts";
+
+/** Files in which an application says which variables it needs. The first that exists counts. */
+const EXAMPLES = [".env.example", ".env.sample", ".env.template", ".env.dist"];
+const GIVEN_BY_SLIPWAY = [...OWN_VARIABLES, "NODE_ENV", "DATA_DIR"];
+
+/** Names the variables of the application's example file that it gets neither from Slipway nor from a `.env` of its own. */
+export function unsetVariablesWarning(directory: string, set: readonly string[]): string | undefined {
+  const example = EXAMPLES.find((name) => readText(join(directory, name)) !== undefined);
+  if (example === undefined) return undefined;
+  const given = new Set([...GIVEN_BY_SLIPWAY, ...set, ...namesIn(join(directory, ".env"))]);
+  const unset = [...new Set(namesIn(join(directory, example)))].filter((name) => !given.has(name));
+  return unset.length === 0 ? undefined : `${example} names variables that are not set: ${unset.join(", ")}`;
+}
+
+/** Nobody runs an example, so it may have prose and unclosed quotes. Then the lines count that look like variables. */
+function namesIn(path: string): readonly string[] {
+  const text = readText(path) ?? "";
+  try {
+    return [...parseEnvFile(text).keys()];
+  } catch {
+    return [...text.matchAll(/^[ \t]*(?:export +)?([A-Z_][A-Z\d_]*)[ \t]*(?:=|$)/gm)].map(
+      ([, name = ""]) => name,
+    );
+  }
+}

@@ -1,0 +1,166 @@
+/** The reader of `.env` files. A value arrives whole, or the file is refused. */
+
+import { lineAt, plainLines } from "./user-text.ts";
+
+/** Slipway sets these for each instance. */
+export const OWN_VARIABLES: readonly string[] = ["PORT", "HOST", "REGION", "DEPLOYMENT"];
+export const NAME_RULE = "A name begins with a letter or _, and goes on with letters, digits and _.";
+
+/** Its message has the line and the cause. It quotes nothing, because any piece of the file may be a piece of a secret. */
+export class EnvFileError extends Error {
+  override readonly name = "EnvFileError";
+}
+
+/** A value, and the offset behind it. */
+interface Piece {
+  readonly value: string;
+  readonly end: number;
+}
+
+const BLANKS_AND_COMMENTS = /(?:\s|#[^\n]*)*/y;
+const ASSIGNMENT = /(?:export[^\S\n]+)?([A-Za-z_]\w*)[^\S\n]*=[^\S\n]*/y;
+const END_OF_LINE = /[^\S\n]*(?:#[^\n]*)?(?:\n|$)/y;
+const REST_OF_LINE = /[^\n]*/y;
+const PEM_BLOCKS = /(?:\s*-----BEGIN [^\n]*\n(?:(?![^\n]*-----)[^\n]*\n)*\s*-----END [^\n-]*-----)+/y;
+/** "C:\new" and "\\server\new", whose backslashes are no escapes. */
+const WINDOWS_PATH = /"((?:[A-Za-z]:|\.{1,2}|\\\\[\w.-]+)\\(?![\\"])[^"\n]*)"/y;
+const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", '"': '"', "\\": "\\" };
+
+/**
+ * The variables of a file, in its order. Of two with the same name, the later one counts.
+ *
+ * @throws EnvFileError
+ */
+export function parseEnvFile(file: string): ReadonlyMap<string, string> {
+  const text = plainLines(file).replaceAll(/\r+\n?/g, "\n");
+  if (text.includes("\0"))
+    throw fault(
+      text,
+      text.indexOf("\0"),
+      "has zero bytes, as when PowerShell adds to a file. Save all of it as UTF-8.",
+    );
+  const variables = new Map<string, string>();
+  for (let at = 0; ;) {
+    at += matchAt(BLANKS_AND_COMMENTS, text, at)?.[0].length ?? 0;
+    if (at === text.length) return variables;
+    const [assignment, name] = matchAt(ASSIGNMENT, text, at) ?? [];
+    if (assignment === undefined || name === undefined) throw fault(text, at, whyNoAssignment(text, at));
+    const { value, end } = readValue(text, at + assignment.length);
+    if (value.includes("\uFFFD"))
+      throw fault(
+        text,
+        at,
+        "has a character that was lost when the file was converted. Type it again, and save as UTF-8.",
+      );
+    variables.set(name, value);
+    at = end;
+  }
+}
+
+function whyNoAssignment(text: string, at: number): string {
+  const line = lineFrom(text, at);
+  if (line.startsWith("-----")) return 'is part of a key without a name. Write NAME="-----BEGIN … -----".';
+  if (/^"|^\w*[\t;,]/.test(line))
+    return "is not NAME=value. It looks like a row of a spreadsheet, or like JSON.";
+  if (/^[^\s=:]+\s*=/.test(line)) return `has a name that no variable can have. ${NAME_RULE}`;
+  return "is not NAME=value. A comment begins with #, and a value of several lines needs quotes.";
+}
+
+function readValue(text: string, at: number): Piece {
+  const first = text.charAt(at);
+  if (/["'`]/.test(first)) return readQuoted(text, at, first);
+  const line = lineFrom(text, at);
+  if (/^[“„‘].*[”“’]\s*(#.*)?$/.test(line))
+    throw fault(text, at, 'has typographic quotes. Use straight ones: ".');
+  const json = jsonAt(text, at);
+  if (json !== undefined && endsLine(text, json.end)) return json;
+  if (/^[{[]\s*$|^\{\s*".*[,{[]\s*$/.test(line))
+    throw fault(text, at, "begins JSON that is not valid, or has no end.");
+  if (line.startsWith("-----BEGIN ") && !line.includes("-----END ")) {
+    const [value] = matchAt(PEM_BLOCKS, text, at) ?? [];
+    if (value === undefined) throw fault(text, at, "begins a key that has no line with -----END.");
+    return { value, end: at + value.length };
+  }
+  // As in a shell, a # begins a comment only behind a blank: passwords, colours and addresses have it, too.
+  const value = (text.charAt(at - 1) + line).replace(/\s#.*/s, "").slice(1).trim();
+  return { value, end: at + line.length };
+}
+
+function readQuoted(text: string, at: number, quote: string): Piece {
+  // Tools write JSON between quotes without regard to those in it.
+  const json = jsonAt(text, at + 1);
+  if (json !== undefined && text[json.end] === quote && endsLine(text, json.end + 1))
+    return { value: json.value, end: json.end + 1 };
+  const [quotedPath, path] = matchAt(WINDOWS_PATH, text, at) ?? [];
+  if (quotedPath !== undefined && path !== undefined && endsLine(text, at + quotedPath.length))
+    return { value: path, end: at + quotedPath.length };
+  const close = quote === '"' ? closingQuote(text, at) : text.indexOf(quote, at + 1);
+  if (close === -1) throw fault(text, at, `opens a quote (${quote}) that is never closed.`);
+  if (!endsLine(text, close + 1)) {
+    const cause = `has a value that goes on behind its closing quote in line ${lineAt(text, close)}.`;
+    throw fault(
+      text,
+      at,
+      `${cause} A quote is missing, or one in the value has to be \\" between double quotes.`,
+    );
+  }
+  const inside = text.slice(at + 1, close);
+  return { value: quote === '"' ? unescaped(inside) : inside, end: close + 1 };
+}
+
+/** In the strings of JSON, "\n" has to stay two characters. */
+function unescaped(inside: string): string {
+  const json = inside.replaceAll(/\\(["\\])/g, "$1");
+  if (jsonAt(json, 0)?.end === json.length) return json;
+  return inside.replaceAll(/\\(.)/g, (escape, character: string) => ESCAPES[character] ?? escape);
+}
+
+/** Offset of the double quote that closes the one at `at`, or -1. */
+function closingQuote(text: string, at: number): number {
+  for (let index = at + 1; index < text.length; index += text[index] === "\\" ? 2 : 1)
+    if (text[index] === '"') return index;
+  return -1;
+}
+
+/** The JSON object or list that begins here, as it is written. */
+function jsonAt(text: string, at: number): Piece | undefined {
+  if (text[at] !== "{" && text[at] !== "[") return undefined;
+  let depth = 0;
+  for (let index = at; index < text.length; index++) {
+    const character = text.charAt(index);
+    if (character === '"') index = closingQuote(text, index);
+    if (index === -1 || character === "=") return undefined;
+    if ("{[".includes(character)) depth += 1;
+    if ("}]".includes(character)) depth -= 1;
+    if (depth > 0) continue;
+    const value = text.slice(at, index + 1);
+    return isJson(value) ? { value, end: index + 1 } : undefined;
+  }
+  return undefined;
+}
+
+function isJson(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function endsLine(text: string, at: number): boolean {
+  return matchAt(END_OF_LINE, text, at) !== null;
+}
+
+function lineFrom(text: string, at: number): string {
+  return matchAt(REST_OF_LINE, text, at)?.[0] ?? "";
+}
+
+function matchAt(sticky: RegExp, text: string, at: number): RegExpExecArray | null {
+  sticky.lastIndex = at;
+  return sticky.exec(text);
+}
+
+function fault(text: string, at: number, cause: string): EnvFileError {
+  return new EnvFileError(`Line ${lineAt(text, at)} ${cause}`);
+}

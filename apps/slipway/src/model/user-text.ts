@@ -1,0 +1,66 @@
+/** Makes text of the bytes that people bring, whichever editor or shell has saved them. */
+
+export interface UserText {
+  /** Without a byte-order mark. Line ends are as they were. */
+  readonly text: string;
+  /** The first line, from 1, that was not Unicode and has been taken for Windows-1252. */
+  readonly guessedLine?: number;
+}
+
+const LINE_FEED = 0x0a;
+const UTF_8 = new TextDecoder("utf-8", { fatal: true });
+/** Bytes 0x80 to 0x9F, in which Windows-1252 differs from Latin-1. Not every Node's `TextDecoder` knows that. */
+const WINDOWS_1252 = "€\x81‚ƒ„…†‡ˆ‰Š‹Œ\x8DŽ\x8F\x90‘’“”•–—˜™š›œ\x9DžŸ";
+
+/** Takes UTF-8 and UTF-16, with a byte-order mark or without. Each line that is neither is taken for Windows-1252. */
+export function decodeText(bytes: Uint8Array): UserText {
+  const wide = utf16Of(bytes);
+  if (wide !== undefined) return { text: new TextDecoder(wide).decode(bytes) };
+  const whole = asUtf8(bytes);
+  if (whole !== undefined) return { text: whole };
+  // Line by line, because another editor may have added to the file.
+  const lines: string[] = [];
+  let guessedLine = 0;
+  for (let start = 0; start < bytes.length;) {
+    const end = bytes.indexOf(LINE_FEED, start) + 1 || bytes.length;
+    const line = bytes.subarray(start, end);
+    const text = asUtf8(line);
+    lines.push(text ?? Array.from(line, windowsCharacter).join(""));
+    if (text === undefined) guessedLine ||= lines.length;
+    start = end;
+  }
+  return { text: lines.join(""), guessedLine };
+}
+
+/**
+ * Ends every line with a line feed, and drops the Ctrl-Z with which DOS ends a file. In a file that has line feeds, other carriage
+ * returns stay: the `.gitignore` of many Macs names the file "Icon\r".
+ */
+export function plainLines(text: string): string {
+  const lines = text.replaceAll(text.includes("\n") ? /(?<!\r)\r\n/g : /\r/g, "\n");
+  return lines.endsWith("\x1A") ? lines.slice(0, -1) : lines;
+}
+
+/** Number of the line, from 1, that the character at this offset is in. */
+export function lineAt(text: string, offset: number): number {
+  return text.slice(0, offset).split("\n").length;
+}
+
+/** Without a mark, UTF-16 shows in the zero bytes of its first two characters. */
+function utf16Of([first, second, third, fourth]: Uint8Array): string | undefined {
+  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0 && fourth === 0)) return "utf-16le";
+  if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0 && third === 0)) return "utf-16be";
+  return undefined;
+}
+
+function asUtf8(bytes: Uint8Array): string | undefined {
+  try {
+    return UTF_8.decode(bytes);
+  } catch {
+    return undefined;
+  }
+}
+
+function windowsCharacter(byte: number): string {
+  return WINDOWS_1252[byte - 0x80] ?? String.fromCodePoint(byte);
+}
