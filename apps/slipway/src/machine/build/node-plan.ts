@@ -16,9 +16,12 @@ const BUILT_SERVERS = [
   ["dist/server/entry.mjs", "dist/client"],
   ["dist/main.js", "nest-cli.json"],
 ] as const;
-/** Start scripts that begin a server for development, which no visitor should meet. The site is built instead. */
+/** Commands that begin a server for development, which no visitor should meet, without their options. The site is built instead. */
 const DEVELOPMENT_SERVER =
-  /^(react-scripts start|ng serve|vite( dev| serve)?|vue-cli-service serve|gatsby develop|parcel|webpack serve|webpack-dev-server|astro dev|next dev|nuxt dev|nest start|docusaurus start|eleventy --serve)\b(?!.*[;&|])/;
+  /^((react-scripts|craco|react-app-rewired|docusaurus|nest) start|(ng|vue-cli-service|webpack) serve|gatsby develop|(astro|next|nux[ti]) dev|vite|parcel|webpack-dev-server)(?![\w-])/;
+/** What stands in front of a command and only passes it on: variables, and programs that set them or find it. */
+const WRAPPERS =
+  /^(\w+=("[^"]*"|'[^']*'|\S*)\s+|(cross-env|env|npx|exec|(pnpm|npm|yarn) exec)\s+(-\S+\s+)*|(dotenv|env-cmd)\s+(-[ef]\s+\S+\s+)*(--\s+)?|(\.\/)?node_modules\/\.bin\/)+/;
 /** It takes PORT from its environment, but not HOST: and would be open to the whole network. */
 const NEXT = 'next start --hostname "${HOST:-127.0.0.1}"';
 /** The npm scripts of a build, as `npm run build` would run them. */
@@ -59,7 +62,23 @@ export function planNode(place: Place): LanguagePlan | undefined {
 
 function startScript({ scripts }: Manifest): string | undefined {
   const { start } = scripts;
-  return start === undefined || DEVELOPMENT_SERVER.test(start) ? undefined : start;
+  return start === undefined || isForDevelopment(start, scripts) ? undefined : start;
+}
+
+/** The last command of the line decides. One that starts several at once may have a real server among them. */
+function isForDevelopment(line: string, scripts: Manifest["scripts"]): boolean {
+  const commands = line.split(/&&|;/).filter((command) => !/^\s*(set|export) /i.test(command));
+  const last = (commands.at(-1) ?? "").trim().replace(WRAPPERS, "");
+  // What comes before a program with a server of its own may be its migration, which must not be passed over with it.
+  if (commands.length > 1 && /^(nest|next|nux[ti]|astro|npm|pnpm|yarn) /.test(last)) return false;
+  if (/[&|]/.test(line.replaceAll("&&", ""))) return false;
+  const [, name = ""] = /^(?:npm|pnpm|yarn)(?: run)? ([\w:-]+)/.exec(last) ?? [];
+  // Without itself, because scripts may call each other.
+  const { [name]: called, ...others } = scripts;
+  if (typeof called === "string") return isForDevelopment(called, others);
+  const words = last.split(/\s+/).filter((word) => !word.startsWith("-"));
+  const command = words.join(" ").replace(/^(?:npm|pnpm|yarn) /, "");
+  return DEVELOPMENT_SERVER.test(command) || /^(@11ty\/)?eleventy\b.* --serve\b/.test(last);
 }
 
 function startOf(directory: string, manifest: Manifest | undefined): Start | undefined {

@@ -57,6 +57,32 @@ describe("the plan of a build", () => {
     );
   });
 
+  it("passes over a server for development, whatever stands around it", (t) => {
+    const startOf = (start: string): string =>
+      plan(
+        t,
+        { "package.json": { scripts: { start, dev: "vite", build: "make" } } },
+        { "dist/index.html": "" },
+      ).start;
+    for (const start of [
+      'A="b c" PORT=1 react-scripts --max-old-space-size=4096 start',
+      "cross-env BROWSER=none craco start",
+      "set HTTPS=true&&react-scripts start",
+      "npx -y ng serve --open",
+      "dotenv -e .env -- vite --host",
+      "npm run dev",
+    ])
+      assert.equal(startOf(start), `${SITE} dist`, start);
+    for (const start of [
+      "vite build && node server.js",
+      "vite-node server.ts",
+      "migrate && nest start",
+      "node api.js & vite",
+      "npm start",
+    ])
+      assert.equal(startOf(start), start);
+  });
+
   it("runs prestart before the start script", (t) => {
     const { steps, start } = plan(t, {
       "package.json": { scripts: { prestart: "migrate", start: "serve" } },

@@ -91,6 +91,8 @@ describe("the server of sites", () => {
     }
     const moved = await ask("//docs?page=2");
     assert.deepEqual([moved.status, moved.headers.location], [308, "/docs/?page=2"]);
+    assert.equal((await ask("//about/?a=1")).headers.location, "/about?a=1");
+    assert.equal((await ask("/about.html/more")).status, 404);
     assert.equal((await ask("/", {}, "POST")).status, 405);
 
     const plain = await ask("/style.css");
@@ -107,6 +109,16 @@ describe("the server of sites", () => {
     assert.equal((await ask("/style.css", { range: "bytes=99999-" })).status, 416);
     const head = await ask("/style.css", {}, "HEAD");
     assert.deepEqual([head.headers["content-length"], head.body.length], [String(style.length), 0]);
+  });
+
+  it("tells an application with further pages from a site", async (t) => {
+    const statuses = [
+      { "index.html": "app", "google0123456789abcdef.html": "", "offline.html": "" },
+      { "index.html": '<div id="root">\n</div>', "terms.html": "" },
+      { "index.html": "app", "404.html": "", _redirects: "/old /new 301\r\n/*  /index.html  200\r\n" },
+      { "index.html": '<div id="root"><h1>Front</h1></div>', "terms.html": "" },
+    ].map(async (files) => (await (await serve(t, files))("/orders/7")).status);
+    assert.deepEqual(await Promise.all(statuses), [200, 200, 200, 404]);
   });
 
   it("leaves the paths of an application with a single page to the page", async (t) => {

@@ -3,7 +3,7 @@
 // It is copied into the artifacts of static sites, so it imports nothing but Node. The files that it serves never change.
 
 import { createHash } from "node:crypto";
-import { createReadStream, existsSync, readdirSync, statSync } from "node:fs";
+import { createReadStream, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { extname, join, resolve } from "node:path";
@@ -52,14 +52,20 @@ const KEPT_BYTES_MAX = 64 * 1024 * 1024;
 const BROTLI = { params: { [constants.BROTLI_PARAM_QUALITY]: 5 } };
 /** Files of the application that are no pages, when its own folder is served. */
 const PRIVATE = new Set(["node_modules", "package.json", "package-lock.json", "slipway.json", "Procfile"]);
+/** Pages that do not make a site of an application: proofs for search engines, helpers of logins, the page without a network. */
+const HELPER_PAGE =
+  /^(google[0-9a-f]{6,}|yandex_\w+|pinterest-\w+|offline|.*(silent|callback|signin-|oidc).*)\.html?$/i;
+/** The element that a script fills, in the page of a single-page application. */
+const EMPTY_MOUNT = /<(div[^<>]* id=["']?(root|app)["']?(?![\w-])|app-root)[^<>]*>\s*<\//i;
 
 const [folder = "."] = process.argv.slice(2);
 const { PORT = "3000", HOST = "127.0.0.1", DEPLOYMENT = "" } = process.env;
 const root = resolve(folder);
 const isOwnFolder = root === process.cwd();
 const errorPage = fileAt("404.html");
-/** With one page only, the page itself decides what the paths mean. */
-const fallback = errorPage === undefined && hasOnePage(root) ? fileAt("index.html") : undefined;
+/** The page that itself decides what the paths mean. */
+const fallback =
+  namedFallback() ?? (errorPage === undefined && isApplication() ? fileAt("index.html") : undefined);
 
 interface Small {
   readonly etag: string;
@@ -92,9 +98,11 @@ async function answer(request: IncomingMessage, response: ServerResponse): Promi
   }
   const [path = "/", query] = (request.url ?? "/").split("?", 2);
   const found = find(path);
-  if (found === "folder") {
-    // Relative links of a folder's page need the slash. Several at the beginning would lead to another host.
-    const target = `${path.replace(/^\/+/, "/")}/${query === undefined ? "" : `?${query}`}`;
+  if (found === "folder" || found === "page") {
+    // Relative links of a folder's page need the slash, and those of other pages break with it. Several at the beginning would lead to
+    // another host.
+    const plain = path.replace(/^[/\\]+/, "/").replace(/\/+$/, "");
+    const target = `${plain}${found === "folder" ? "/" : ""}${query === undefined ? "" : `?${query}`}`;
     response.writeHead(308, { location: target }).end();
     return;
   }
@@ -106,7 +114,7 @@ async function answer(request: IncomingMessage, response: ServerResponse): Promi
   else sendText(response, 404, "There is no such page.\n");
 }
 
-/** The file for a path: itself, the page of a folder, or the page without its ".html". */
+/** The file for a path: itself, the page of a folder, or the page without its ".html". Or what it is, if only its last slash is wrong. */
 function find(encoded: string): string | undefined {
   let path: string;
   try {
@@ -117,7 +125,10 @@ function find(encoded: string): string | undefined {
   const parts = path.split("/").filter((part) => part !== "");
   if (!parts.every(isPublic)) return undefined;
   const plain = parts.join("/");
-  if (path.endsWith("/")) return fileAt(join(plain, "index.html"));
+  if (path.endsWith("/")) {
+    const isPage = plain !== "" && encoded.endsWith("/") && fileAt(`${plain}.html`) !== undefined;
+    return fileAt(join(plain, "index.html")) ?? (isPage ? "page" : undefined);
+  }
   const page = fileAt(plain) ?? fileAt(`${plain}.html`);
   return page ?? (fileAt(join(plain, "index.html")) === undefined ? undefined : "folder");
 }
@@ -131,7 +142,27 @@ function isPublic(part: string, index: number): boolean {
 /** Absolute path of a file of the site, if there is one. */
 function fileAt(path: string): string | undefined {
   const file = join(root, path);
-  return statSync(file, { throwIfNoEntry: false })?.isFile() === true ? file : undefined;
+  try {
+    return statSync(file, { throwIfNoEntry: false })?.isFile() === true ? file : undefined;
+  } catch {
+    return undefined; // The path leads through a file, or is too long.
+  }
+}
+
+/** As other hosts are told it: by a line for all paths in `_redirects`, or by a `200.html`. */
+function namedFallback(): string | undefined {
+  const [, page = "200.html"] = /^\s*\/\*\s+\/(\S*)\s+200\b/m.exec(textOf("_redirects")) ?? [];
+  return page.split("/").every(isPublic) ? fileAt(page === "" ? "index.html" : page) : undefined;
+}
+
+function isApplication(): boolean {
+  return EMPTY_MOUNT.test(textOf("index.html")) || hasOnePage(root);
+}
+
+/** Without zero bytes, the ASCII in UTF-16 reads as well. */
+function textOf(path: string): string {
+  const file = fileAt(path);
+  return file === undefined ? "" : readFileSync(file, "utf8").replaceAll(/[\0\uFFFD]/g, "");
 }
 
 function hasOnePage(site: string): boolean {
@@ -141,7 +172,7 @@ function hasOnePage(site: string): boolean {
       if (pages > 1) return;
       if (entry.isDirectory()) {
         if (isPublic(entry.name, directory === site ? 0 : 1)) look(join(directory, entry.name));
-      } else if (/\.html?$/.test(entry.name)) pages += 1;
+      } else if (/\.html?$/.test(entry.name) && !HELPER_PAGE.test(entry.name)) pages += 1;
     }
   };
   if (existsSync(site)) look(site);

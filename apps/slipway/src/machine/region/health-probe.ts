@@ -8,6 +8,8 @@ const STATUS_OK = 200;
 const STATUS_CLIENT_ERROR = 400;
 const STATUS_NOT_FOUND = 404;
 const STATUS_SERVER_ERROR = 500;
+/** How Django, Rails and others answer a host name that they were not told of. */
+const HOST_REFUSALS = [400, 403, 421];
 /** A server that listens on "localhost" may have chosen either. */
 const LOOPBACKS = ["127.0.0.1", "::1"];
 
@@ -39,7 +41,7 @@ export async function probe({ port, host: hostHeader, path }: ProbeTarget): Prom
     if (typeof status === "number") {
       result = {
         kind: "unhealthy",
-        reason: `it answers its health check${path === undefined ? "" : ` ${path}`} with ${status}`,
+        reason: `it answers its health check${path === undefined ? "" : ` ${path}`} with ${status}${HOST_REFUSALS.includes(status) ? `. If it checks the host name, it has to allow ${hostHeader}` : ""}`,
       };
     } else if (status !== "ECONNREFUSED" && host === LOOPBACKS[0]) {
       result = { kind: "silent", reason: `it does not answer its health check (${status})` };
