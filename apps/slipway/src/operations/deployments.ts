@@ -3,6 +3,7 @@ import { randomBytes } from "node:crypto";
 import { recordDeed } from "../database/audit.ts";
 import type { Change } from "../database/database.ts";
 import { appendEvent } from "../database/event-log.ts";
+import { linksFor } from "../database/links.ts";
 import { transition, type DeploymentFailure } from "../database/transition.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { isFinal, UNDER_WAY } from "../model/deployment-status.ts";
@@ -255,26 +256,6 @@ export class Deployments {
     const own = rows.map((row) => [row.name, secrets.open(row.value, row.environmentId)] as const);
     return secrets.seal(JSON.stringify(Object.fromEntries([...links, ...own])), environmentId);
   }
-}
-
-/** Where an application reaches the other projects: SHOP_API_URL for the project shop-api. */
-async function linksFor(
-  change: Change,
-  environmentId: string,
-): Promise<readonly (readonly [name: string, url: string])[]> {
-  const rows = await change
-    .selectFrom("environment")
-    .innerJoin("project", "project.id", "environment.projectId")
-    .select(["project.name", "environment.port"])
-    .where("environment.id", "!=", environmentId)
-    .where("environment.port", "is not", null)
-    .where("project.deletionId", "is", null)
-    .orderBy("project.name")
-    .execute();
-  return rows.map(({ name, port }) => [
-    `${name.toUpperCase().replaceAll("-", "_")}_URL`,
-    `http://127.0.0.1:${port}`,
-  ]);
 }
 
 async function findByKey(

@@ -2,6 +2,7 @@ import { TerminalError, workflow, type RetryOptions, type WorkflowContext } from
 import { z } from "zod";
 
 import type { ActivationRequest } from "../database/activate.ts";
+import { linksFor } from "../database/links.ts";
 import { transition } from "../database/transition.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import type { DeploymentStatus } from "../model/deployment-status.ts";
@@ -135,13 +136,16 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
         .where("deployment.id", "=", deployment)
         .executeTakeFirstOrThrow();
       const { folder } = JSON.parse(row.source) as DeploymentSource;
+      const variables = readVariables(secrets, row.variables, row.environment);
+      const links = await linksFor(database.read, row.environment);
       const built = await builder.build(
         {
           deployment,
           source: row.sourceDigest ?? "",
           key,
           isFresh: row.trigger === "redeploy",
-          variables: readVariables(secrets, row.variables, row.environment),
+          variables,
+          links: links.filter(([name, url]) => variables[name] === url).map(([name]) => name),
           priority: row.name === PRODUCTION ? "production" : "preview",
           onBegin: () =>
             database.change((change) => advance(change, deployment, "queued", "building", clock.now())),

@@ -6,7 +6,18 @@ import type { BuildRequest, Built } from "../../model/interfaces/builder.ts";
 import type { TreeStore } from "../../model/interfaces/tree-store.ts";
 
 /** Grows when the same source is built to something else than before. */
-const EDITION = 1;
+const EDITION = 2;
+
+export interface EarlierBuild {
+  readonly built: Built;
+  /** Names of the links to other projects that have come, gone or changed since. */
+  readonly changedLinks: readonly string[];
+}
+
+interface Entry {
+  readonly built: Built;
+  readonly links: Readonly<Record<string, string | undefined>>;
+}
 
 /**
  * Remembers what was built from what. The artifacts themselves are in the store as long as a deployment holds them, so a remembered
@@ -21,13 +32,16 @@ export class BuildCache {
     this.#store = store;
   }
 
-  /** An earlier build from the same input, whose artifact is then held for the request's deployment. */
-  async find(request: BuildRequest): Promise<Built | undefined> {
+  /** An earlier build from the same input apart from its links, whose artifact is then held for the request's deployment. */
+  async find(request: BuildRequest): Promise<EarlierBuild | undefined> {
     const path = this.#pathOf(request);
-    const built = await readBuilt(path);
-    if (built === undefined) return undefined;
+    const entry = await readEntry(path);
+    if (entry === undefined) return undefined;
+    const { built, links: before } = entry;
+    const links = linksOf(request);
+    const changedLinks = Object.keys({ ...before, ...links }).filter((name) => before[name] !== links[name]);
     if (await this.#store.hold(built.artifact.digest, request.deployment))
-      return { ...built, isCached: true };
+      return { built: { ...built, isCached: true }, changedLinks };
     await rm(path, { force: true });
     return undefined;
   }
@@ -36,21 +50,27 @@ export class BuildCache {
     const path = this.#pathOf(request);
     await mkdir(this.#directory, { recursive: true });
     const aside = `${path}.${randomBytes(4).toString("hex")}`;
-    await writeFile(aside, JSON.stringify(built));
+    await writeFile(aside, JSON.stringify({ built, links: linksOf(request) } satisfies Entry));
     await rename(aside, path);
   }
 
-  #pathOf({ source, folder = "", variables = {} }: BuildRequest): string {
-    const sorted = Object.entries(variables).toSorted(([a], [b]) => (a < b ? -1 : 1));
+  #pathOf({ source, folder = "", variables = {}, links = [] }: BuildRequest): string {
+    const sorted = Object.entries(variables)
+      .filter(([name]) => !links.includes(name))
+      .toSorted(([a], [b]) => (a < b ? -1 : 1));
     const input = JSON.stringify([EDITION, process.version, source, folder, sorted]);
     return join(this.#directory, `${createHash("sha256").update(input).digest("hex")}.json`);
   }
 }
 
+function linksOf({ variables = {}, links = [] }: BuildRequest): Entry["links"] {
+  return Object.fromEntries(links.map((name) => [name, variables[name]]));
+}
+
 /** Undefined if there is none, or if a power failure has left only its name. */
-async function readBuilt(path: string): Promise<Built | undefined> {
+async function readEntry(path: string): Promise<Entry | undefined> {
   try {
-    return JSON.parse(await readFile(path, "utf8")) as Built;
+    return JSON.parse(await readFile(path, "utf8")) as Entry;
   } catch {
     return undefined;
   }

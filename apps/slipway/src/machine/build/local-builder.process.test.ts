@@ -79,6 +79,18 @@ describe("the builder", () => {
     }
   });
 
+  it("builds again for another project only if the source mentions its address", async () => {
+    const isReused = async (variables: Record<string, string>, links = Object.keys(variables)) =>
+      (await build({ ...command("true"), "src/page.js": "env.API_URL" }, signal, { variables, links }))
+        .isCached;
+    assert.equal(await isReused({}), false);
+    assert.equal(await isReused({ BLOG_URL: "1" }), true);
+    assert.equal(await isReused({ BLOG_URL: "1", API_URL: "2" }), false);
+    assert.equal(await isReused({ API_URL: "2" }), true);
+    assert.equal(await isReused({ API_URL: "3" }), false);
+    assert.equal(await isReused({ API_URL: "3", OWN_URL: "4" }, ["API_URL"]), false);
+  });
+
   it("runs the application's own build, keeps what it prints, and stores what it makes", async () => {
     const scripts = {
       prebuild: "echo before",

@@ -7,13 +7,14 @@ import { parseSettings, SETTINGS_FILE } from "../../model/app-settings.ts";
 import type { Builder, BuildRequest, Built } from "../../model/interfaces/builder.ts";
 import type { TreeStore } from "../../model/interfaces/tree-store.ts";
 import { diskFull, isDiskFull, requireFreeSpace } from "../store/free-space.ts";
-import { BuildCache } from "./build-cache.ts";
+import { BuildCache, type EarlierBuild } from "./build-cache.ts";
 import { buildEnvironment } from "./build-environment.ts";
 import { BUILD_LIMITS, type BuildLimits, LimitWatch, sizeOnDisk } from "./build-limits.ts";
 import { BuildLog } from "./build-log.ts";
 import { BuildQueue } from "./build-queue.ts";
 import type { FolderCaches } from "./folder-caches.ts";
 import type { Step } from "./language-plan.ts";
+import { mentionsAny } from "./mentions.ts";
 import { explainMissingFiles } from "./missing-files.ts";
 import { type Plan, planBuild } from "./plan.ts";
 import { runStep } from "./run-step.ts";
@@ -88,13 +89,14 @@ export class LocalBuilder implements Builder {
   }
 
   async #findEarlier(request: BuildRequest): Promise<Built | undefined> {
-    const built = request.isFresh === true ? undefined : await this.#cache.find(request);
-    if (built === undefined) return undefined;
+    const earlier = await this.#earlier(request);
+    if (earlier === undefined || earlier.changedLinks.length > 0) return undefined;
     await request.onBegin?.();
-    const log = this.#openLog(request.deployment);
-    log.write(["The same source was built before with the same variables: that build is used."]);
-    warn(log, built.warning);
-    return built;
+    return reuse(earlier.built, this.#openLog(request.deployment));
+  }
+
+  async #earlier(request: BuildRequest): Promise<EarlierBuild | undefined> {
+    return request.isFresh === true ? undefined : this.#cache.find(request);
   }
 
   async #buildNow(request: BuildRequest, signal: AbortSignal): Promise<Built> {
@@ -106,7 +108,11 @@ export class LocalBuilder implements Builder {
       await requireFreeSpace(workDirectory, 0);
       await store.unpack(request.source, root);
       using watch = new LimitWatch(root, this.#limits);
-      const built = await this.#buildIn({ request, root, log, watch, signal });
+      const earlier = await this.#earlier(request);
+      const isGood = earlier !== undefined && !(await mentionsAny(root, earlier.changedLinks));
+      const built = isGood
+        ? reuse(earlier.built, log)
+        : await this.#buildIn({ request, root, log, watch, signal });
       await this.#cache.add(request, built);
       return built;
     } catch (error) {
@@ -201,6 +207,12 @@ export class LocalBuilder implements Builder {
       onLine: (line) => onOutput(deployment, line),
     });
   }
+}
+
+function reuse(built: Built, log: BuildLog): Built {
+  log.write(["The same source was built before with the same variables: that build is used."]);
+  warn(log, built.warning);
+  return built;
 }
 
 function warn(log: BuildLog, warning: string | undefined): void {

@@ -11,6 +11,8 @@ export interface BuildRequest {
   readonly folder?: string;
   /** The environment's variables, for the build. */
   readonly variables?: Readonly<Record<string, string>>;
+  /** Names of those variables that only say where other projects are. A source that mentions none of them does not depend on them. */
+  readonly links?: readonly string[];
   /** Builds in any case: pages may be made of what has changed elsewhere. Default: an earlier build of the same input is used. */
   readonly isFresh?: boolean;
   /** Production goes before previews when builds wait for their turn. What runs is never ended for it. */

@@ -1,0 +1,21 @@
+import type { Reader } from "./database.ts";
+
+/** Where an application reaches the other projects: SHOP_API_URL for the project shop-api. */
+export async function linksFor(
+  reader: Reader,
+  environmentId: string,
+): Promise<readonly (readonly [name: string, url: string])[]> {
+  const rows = await reader
+    .selectFrom("environment")
+    .innerJoin("project", "project.id", "environment.projectId")
+    .select(["project.name", "environment.port"])
+    .where("environment.id", "!=", environmentId)
+    .where("environment.port", "is not", null)
+    .where("project.deletionId", "is", null)
+    .orderBy("project.name")
+    .execute();
+  return rows.map(({ name, port }) => [
+    `${name.toUpperCase().replaceAll("-", "_")}_URL`,
+    `http://127.0.0.1:${port}`,
+  ]);
+}
