@@ -10,6 +10,7 @@ import { Transform } from "node:stream";
 import { HEADERS_BYTES_MAX } from "../headers-limit.ts";
 import { pathOf, requestHeaders, responseHeaders } from "./forwarded-headers.ts";
 import type { Origin } from "./origin.ts";
+import { BYTES, Events, relay, type CloseStream } from "./relay.ts";
 import type { Target } from "./snapshot.ts";
 import type { Passage } from "./under-way.ts";
 
@@ -24,6 +25,7 @@ const FINAL_STATUS_MIN = 200;
 const EARLY_HINTS = 103;
 /** Types of answers that have no end. */
 const STREAM = /^(text\/event-stream|multipart\/x-mixed-replace)/i;
+const EVENTS = /^text\/event-stream/i;
 
 export interface Exchange {
   readonly request: IncomingMessage;
@@ -33,7 +35,7 @@ export interface Exchange {
   readonly additions: Readonly<Record<string, string>>;
   readonly passage: Passage;
   /** Called when the head of a stream has been passed on. */
-  readonly onStream: () => void;
+  readonly onStream: (close: CloseStream) => void;
   /** Called when the answer begins. */
   readonly onHead: (answer: IncomingMessage) => void;
 }
@@ -119,25 +121,39 @@ export function proxyRequest(exchange: Exchange, { address }: Target, agent: Age
   });
 }
 
-function passBody(incoming: IncomingMessage, { request, response, passage, onStream }: Exchange): void {
+function passBody(incoming: IncomingMessage, { request, response, onStream }: Exchange): void {
+  const type = incoming.headers["content-type"] ?? "";
+  const isStream = STREAM.test(type);
+  let isClosing = false;
   incoming.once("end", () => response.addTrailers(fieldsOf(incoming.rawTrailers)));
   // If the instance's response breaks off, the visitor's must, too: its head is sent, so nothing else can show the error.
-  incoming.once("close", () => !incoming.complete && !response.writableEnded && response.destroy());
-  incoming.pipe(response); // `pipeline` would take as much time again as the rest of this file.
-  if (!STREAM.test(incoming.headers["content-type"] ?? "")) return;
-  response.flushHeaders(); // The first event may take long.
-  if (request.httpVersionMajor === 1) {
-    if (request.socket.readableEnded) return void response.destroy();
-    request.socket.once("end", () => response.destroy());
+  incoming.once(
+    "close",
+    () => !incoming.complete && !isClosing && !response.writableEnded && response.destroy(),
+  );
+  if (isStream) {
+    response.flushHeaders(); // The first event may take long.
+    if (request.httpVersionMajor === 1) {
+      if (request.socket.readableEnded) return void response.destroy();
+      const onGone = (): void => void response.destroy();
+      request.socket.once("end", onGone);
+      response.once("finish", () => request.socket.off("end", onGone)); // The connection may serve the next request.
+    }
   }
   // Clients ask again only for what they can ask with GET. Events that answer a POST are a long answer like any other.
-  if (request.method !== "GET") return;
-  passage.cut = () => {
-    incoming.unpipe(response);
-    response.end();
+  // `pipeline` would take as much time again as the rest of this file.
+  if (!isStream || request.method !== "GET") return void incoming.pipe(response);
+  const isReadable = EVENTS.test(type) && (incoming.headers["content-encoding"] ?? "identity") === "identity";
+  const stop = relay(incoming, response, isReadable ? new Events() : BYTES);
+  incoming.once("end", () => response.end());
+  onStream(async (withinMs) => {
+    isClosing = true;
+    await stop(withinMs);
+    // A visitor who was promised a length would wait for the rest.
+    if (incoming.complete || incoming.headers["content-length"] === undefined) response.end();
+    else response.destroy();
     incoming.destroy();
-  };
-  onStream();
+  });
 }
 
 /** With early hints a browser loads what a page needs while the page is being made. */

@@ -1,15 +1,19 @@
 import { request as httpRequest, STATUS_CODES, type IncomingMessage } from "node:http";
-import type { Duplex } from "node:stream";
+import { finished, type Duplex } from "node:stream";
 
 import { HEADERS_BYTES_MAX } from "../headers-limit.ts";
 import { pageHeaders, renderPage, type EdgePage } from "./edge-page.ts";
 import { pathOf, responseHeaders, upgradeHeaders } from "./forwarded-headers.ts";
 import type { Origin } from "./origin.ts";
 import { causeOf, SILENCE_MS_MAX, whenConnected, type Outcome } from "./proxy-request.ts";
+import { BYTES, relay, type CloseStream } from "./relay.ts";
 import type { Target } from "./snapshot.ts";
+import { closingFrame, Frames, GOING_AWAY, RESTART } from "./websocket-frames.ts";
 
-/** How long a refused client may keep the connection after the response, ms. */
+/** How long the other end may keep a connection after the last byte for it has left, ms. */
 const KEEP_MS_MAX = 1_000;
+/** How long it may take to read what was still waiting for it when the other side closed, ms. */
+const FLUSH_MS_MAX = 10_000;
 
 export interface Upgrade {
   readonly request: IncomingMessage;
@@ -18,6 +22,8 @@ export interface Upgrade {
   readonly head: Uint8Array;
   readonly origin: Origin;
   readonly additions: Readonly<Record<string, string>>;
+  /** Called when both sides speak the other protocol. */
+  readonly onStream: (close: CloseStream) => void;
 }
 
 /**
@@ -25,7 +31,7 @@ export interface Upgrade {
  * has answered, or could not.
  */
 export function proxyUpgrade(upgrade: Upgrade, { address }: Target): Promise<Outcome> {
-  const { request, visitor, head, origin, additions } = upgrade;
+  const { request, visitor, head, origin, additions, onStream } = upgrade;
   const outgoing = httpRequest({
     host: address.host,
     port: address.port,
@@ -46,15 +52,13 @@ export function proxyUpgrade(upgrade: Upgrade, { address }: Target): Promise<Out
     outgoing.once("timeout", () => outgoing.destroy(new Error("silence")));
     outgoing.once("upgrade", (answer, instance, instanceHead) => {
       instance.setTimeout(0);
+      visitor.off("close", onVisitorGone);
       const protocol = ["Connection", "Upgrade", "Upgrade", answer.headers.upgrade ?? ""];
       visitor.write(responseHead(answer, [...responseHeaders(answer, additions), ...protocol]));
-      if (instanceHead.length > 0) visitor.write(instanceHead);
-      if (head.length > 0) instance.write(head);
-      instance.on("error", () => visitor.destroy());
-      instance.on("close", () => visitor.destroy());
-      visitor.on("close", () => instance.destroy());
-      instance.pipe(visitor);
-      visitor.pipe(instance);
+      instance.unshift(instanceHead);
+      visitor.unshift(head);
+      instance.on("error", () => undefined); // "close" follows.
+      onStream(join(visitor, instance, answer.headers.upgrade?.toLowerCase() === "websocket"));
       resolve({ kind: "over" });
     });
     outgoing.once("response", (answer) => {
@@ -78,6 +82,36 @@ export function proxyUpgrade(upgrade: Upgrade, { address }: Target): Promise<Out
   });
 }
 
+/** Passes on both directions. When the edge closes a WebSocket, each side gets a closing frame as if the other one had sent it. */
+function join(visitor: Duplex, instance: Duplex, isWebSocket: boolean): CloseStream {
+  const direction = (from: Duplex, to: Duplex, farewell: () => Uint8Array): CloseStream => {
+    const frames = isWebSocket ? new Frames() : undefined;
+    const stop = relay(from, to, frames ?? BYTES);
+    from.once("end", () => to.end()).once("close", () => hangUp(to));
+    return async (withinMs) => {
+      await stop(withinMs);
+      if (frames?.isBetween === true && !frames.hasClosed && to.writable) to.write(farewell());
+    };
+  };
+  const down = direction(instance, visitor, () => closingFrame(RESTART, "client"));
+  const up = direction(visitor, instance, () => closingFrame(GOING_AWAY, "server"));
+  return async (withinMs) => {
+    // The instance hears it last: it would drop the rest of a frame that it is sending.
+    const begin = performance.now();
+    await down(withinMs);
+    await up(Math.max(0, withinMs - (performance.now() - begin)));
+    for (const side of [visitor, instance]) hangUp(side);
+  };
+}
+
+/** Closes a connection, but not before what has been written to it has left. */
+function hangUp(side: Duplex): void {
+  if (side.destroyed) return;
+  const patience = setTimeout(() => side.destroy(), FLUSH_MS_MAX).unref();
+  side.once("close", () => clearTimeout(patience));
+  letGo(side.end());
+}
+
 /** Answers an upgrade request with a page of the edge, and closes the connection. */
 export function refuseUpgrade(request: IncomingMessage, visitor: Duplex, page: EdgePage): void {
   const { type, body } = renderPage(page, request);
@@ -93,12 +127,12 @@ export function refuseUpgrade(request: IncomingMessage, visitor: Duplex, page: E
 }
 
 /**
- * Closes the connection after the response. Reads on, because a socket that is not read does not report that the other end has
+ * Closes a connection after its last byte. Reads on, because a socket that is not read does not report that the other end has
  * closed.
  */
-function letGo(visitor: Duplex): void {
-  visitor.resume();
-  visitor.once("finish", () => setTimeout(() => visitor.destroy(), KEEP_MS_MAX).unref());
+function letGo(side: Duplex): void {
+  side.resume();
+  finished(side, { readable: false }, () => setTimeout(() => side.destroy(), KEEP_MS_MAX).unref());
 }
 
 function responseHead({ statusCode = 502 }: IncomingMessage, headers: readonly string[]): string {

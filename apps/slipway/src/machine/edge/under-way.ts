@@ -1,11 +1,14 @@
 import type { EventEmitter } from "node:events";
 
 import type { DrainOptions, EdgeRoute } from "../../model/interfaces/edge.ts";
+import type { CloseStream } from "./relay.ts";
 
 /** A request is long from this age on, ms. No visitor waits for a long one. */
 const LONG_MS = 1_000;
 /** How long a deployment that has been drained gets no request, unless its host names are held before, ms. */
 const SEALED_MS = 5_000;
+/** How long a stream that is closed may take for the frame or event that it has begun, ms. While visitors wait, it has `LONG_MS`. */
+const LAST_UNIT_MS = 5_000;
 
 /** A request at an instance. */
 export interface Passage {
@@ -26,7 +29,7 @@ export class UnderWay {
   /** By deployment, the oldest first. No set is empty. */
   readonly #requests = new Map<string, Set<Passage>>();
   /** WebSockets and event streams. They have no end to wait for. */
-  readonly #streams = new Set<Passage>();
+  readonly #streams = new Map<Passage, CloseStream>();
   readonly #drains = new Map<string, Set<Drain>>();
   /** Until when a deployment gets no request. */
   readonly #sealed = new Map<string, number>();
@@ -39,7 +42,7 @@ export class UnderWay {
     this.#running = running;
     for (const { deployment = "", state } of hosts.values())
       if (state === "held") this.#sealed.delete(deployment);
-    for (const stream of this.#streams) this.#closeIfAstray(stream);
+    for (const stream of this.#streams.keys()) this.#closeIfAstray(stream);
     for (const [deployment, requests] of this.#requests) {
       if (running.has(deployment)) continue;
       // It has been asked to end. A program that finishes its requests first would keep the next version's visitors waiting.
@@ -68,11 +71,16 @@ export class UnderWay {
   }
 
   /** The request has become a stream. It stays open until the visitor's connection closes, or its host name leads elsewhere. */
-  keepAsStream(passage: Passage, connection: EventEmitter): void {
-    this.end(passage);
-    this.#streams.add(passage);
+  keepAsStream(passage: Passage, connection: EventEmitter, close: CloseStream): void {
+    this.#streams.set(passage, close);
     connection.once("close", () => this.#streams.delete(passage));
     this.#closeIfAstray(passage);
+    this.end(passage);
+  }
+
+  /** The edge ends, or leaves its visitors to another one. */
+  closeStreams(): void {
+    for (const stream of this.#streams.keys()) this.#close(stream, LONG_MS);
   }
 
   /** See `Edge.whenDrained`. */
@@ -122,8 +130,15 @@ export class UnderWay {
     if (route === undefined) return; // A Slipway that has just started may not have told its routes yet.
     const isOpen = (route.state ?? "open") === "open";
     if (isOpen && route.deployment === deployment && this.#running.has(deployment)) return;
+    this.#close(stream, route.state === "held" ? LONG_MS : LAST_UNIT_MS);
+  }
+
+  /** It counts as a request until it is closed, so that its version is not stopped in the middle of a frame or an event. */
+  #close(stream: Passage, withinMs: number): void {
+    const closed = this.#streams.get(stream)?.(withinMs);
     this.#streams.delete(stream);
-    stream.cut();
+    const closing = this.begin(stream.host, stream.deployment);
+    void closed?.finally(() => this.end(closing));
   }
 }
 

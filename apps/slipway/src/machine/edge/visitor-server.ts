@@ -17,6 +17,7 @@ import { originOf, trustProxies, type Origin } from "./origin.ts";
 import { httpsRequired } from "./pages.ts";
 import { proxyRequest } from "./proxy-request.ts";
 import { proxyUpgrade, refuseUpgrade } from "./proxy-upgrade.ts";
+import type { CloseStream } from "./relay.ts";
 import { Routing, type Call } from "./routing.ts";
 import { SecureHosts } from "./secure-hosts.ts";
 import type { Snapshot } from "./snapshot.ts";
@@ -59,8 +60,8 @@ export class VisitorServer implements Front {
   readonly #underWay = new UnderWay();
   readonly #routing = new Routing(this.#traffic, this.#underWay);
   readonly #open = new Set<ServerResponse>();
-  /** WebSockets and event streams: they last as long as both sides like. */
-  readonly #lasting = new Set<{ destroy(): unknown }>();
+  /** Connections that have asked for another protocol. Node's servers no longer know them. */
+  readonly #upgraded = new Set<Duplex>();
   readonly #http2 = new Http2Front((request, response) => this.#serveRequest(request, response));
   readonly #onProblem: (message: string) => void;
   readonly #links: LinkPorts;
@@ -141,7 +142,6 @@ export class VisitorServer implements Front {
 
   close(): Promise<void> {
     this.#routing.close();
-    for (const connection of this.#lasting) connection.destroy();
     return this.leave(0);
   }
 
@@ -162,12 +162,13 @@ export class VisitorServer implements Front {
     const begin = performance.now();
     const closing = setInterval(() => {
       const ms = performance.now() - begin;
+      this.#underWay.closeStreams();
       for (const server of [...this.#servers, ...links]) {
         if (ms >= idleMs) server.closeIdleConnections();
         if (ms >= CLOSE_MS_MAX) server.closeAllConnections();
       }
       if (ms >= CLOSE_MS_MAX) this.#http2.destroy();
-      if (ms >= CLOSE_MS_MAX) for (const connection of this.#lasting) connection.destroy();
+      if (ms >= CLOSE_MS_MAX) for (const connection of this.#upgraded) connection.destroy();
     }, CLOSING_MS);
     await closed;
     clearInterval(closing);
@@ -233,10 +234,7 @@ export class VisitorServer implements Front {
     if (elsewhere !== undefined) return answer(request, response, httpsRequired(elsewhere));
     const onHead = ({ statusCode = 0 }: IncomingMessage): void => onAnswer(statusCode);
     const page = await this.#routing.send(call, ({ target, additions, passage }) => {
-      const onStream = (): void => {
-        this.#keepLasting(response);
-        this.#underWay.keepAsStream(passage, response);
-      };
+      const onStream = (close: CloseStream): void => this.#underWay.keepAsStream(passage, response, close);
       const exchange = { request, response, origin: call.origin, additions, passage, onHead, onStream };
       return proxyRequest(exchange, target, this.#agent);
     });
@@ -246,21 +244,16 @@ export class VisitorServer implements Front {
   }
 
   async #onUpgrade(request: IncomingMessage, visitor: Duplex, head: Uint8Array): Promise<void> {
-    this.#keepLasting(visitor);
+    this.#upgraded.add(visitor);
+    visitor.once("close", () => this.#upgraded.delete(visitor));
     visitor.on("error", () => visitor.destroy());
     const call = this.#callOf(request, () => visitor.destroyed);
-    const page = await this.#routing.send(call, async ({ target, additions, passage }) => {
+    const page = await this.#routing.send(call, ({ target, additions, passage }) => {
       passage.cut = () => visitor.destroy();
-      const outcome = await proxyUpgrade({ request, visitor, head, origin: call.origin, additions }, target);
-      if (outcome.kind === "over" && !visitor.destroyed) this.#underWay.keepAsStream(passage, visitor);
-      return outcome;
+      const onStream = (close: CloseStream): void => this.#underWay.keepAsStream(passage, visitor, close);
+      return proxyUpgrade({ request, visitor, head, origin: call.origin, additions, onStream }, target);
     });
     if (page !== undefined && visitor.writable) refuseUpgrade(request, visitor, page);
-  }
-
-  #keepLasting(connection: ServerResponse | Duplex): void {
-    this.#lasting.add(connection);
-    connection.once("close", () => this.#lasting.delete(connection));
   }
 
   #callOf(request: IncomingMessage, isGone: () => boolean): Call {
