@@ -43,6 +43,19 @@ describe("while a simulation runs", () => {
     await wait(0);
   });
 
+  it("stacks name no folder and no line, but for that of a trap", () => {
+    const release = setTraps();
+    let unread;
+    try {
+      assert.equal(new TypeError("no").stack, "TypeError: no\n    at handler (program.ts:1:1)");
+      assert.throws(Date.now, ({ stack }) => stack.includes("traps.test.ts"));
+      unread = new Error("a violation");
+    } finally {
+      release();
+    }
+    assert.match(unread.stack, /traps\.test\.ts/);
+  });
+
   it("a date of a time that is given is a date", () => {
     const release = setTraps();
     try {

@@ -1,6 +1,9 @@
 /**
  * Makes everything throw that would make a run depend on more than its seed: reading the real clock, real randomness, and real
  * timers. The stack names the caller. This finds what a rule about imports would miss.
+ *
+ * The SDK puts stacks into its messages, and the length of a message decides how the network cuts it. So during a run all other
+ * stacks read the same, wherever the checkout lies and whichever lines an edit has moved.
  */
 
 import crypto from "node:crypto";
@@ -32,10 +35,13 @@ function places(owner: object, names: readonly string[]): Place[] {
 /** What may be used in a way that depends on nothing else: a date of a time that is given. */
 const DATE: Place = { owner: globalThis as never, name: "Date" };
 const HRTIME: Place = { owner: process as never, name: "hrtime" };
+const STACK_FORMAT: Place = { owner: Error as never, name: "prepareStackTrace" };
+
+class TrapError extends Error {}
 
 /** Sets the traps. Returns how to take them away. */
 export function setTraps(): () => void {
-  const taken = [...PLACES, DATE, HRTIME].map(({ owner, name }) => ({
+  const taken = [...PLACES, DATE, HRTIME, STACK_FORMAT].map(({ owner, name }) => ({
     owner,
     name,
     before: Object.getOwnPropertyDescriptor(owner, name),
@@ -50,6 +56,7 @@ export function setTraps(): () => void {
     }),
   );
   put(HRTIME, new Proxy(process.hrtime, { apply: () => spring("hrtime") }));
+  put(STACK_FORMAT, formatStack);
   syncBuiltinESMExports();
   return () => {
     for (const { owner, name, before } of taken) {
@@ -64,8 +71,14 @@ function put({ owner, name }: Place, value: unknown): void {
   Object.defineProperty(owner, name, { configurable: true, writable: true, value });
 }
 
+/** Called when a stack is first read. One that is first read after the run has its real frames. */
+function formatStack(error: unknown, frames: readonly { toString(): string }[]): string {
+  const shown = error instanceof TrapError ? frames.map(String) : ["handler (program.ts:1:1)"];
+  return [Error.prototype.toString.call(error), ...shown].join("\n    at ");
+}
+
 function spring(name: string): never {
-  throw new Error(
+  throw new TrapError(
     `${name} was used in a simulation: take it from the clock or the randomness that was given`,
   );
 }
