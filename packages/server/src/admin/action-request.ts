@@ -11,7 +11,6 @@ import {
 } from "@holdfast/protocol";
 
 import {
-  anything,
   boolean,
   count,
   instant,
@@ -19,6 +18,7 @@ import {
   oneOf,
   readFields,
   required,
+  storable,
   text,
   type Field,
 } from "../http/json-request.ts";
@@ -51,12 +51,12 @@ const READERS: { readonly [Kind in keyof ActionValues]: Field<ReadValues[Kind]> 
     if (ms === undefined) throw new HoldfastError("delay-invalid", { delay });
     return ms;
   },
-  value: anything,
+  value: storable,
   deployment: text,
   restartPoint: (value, path) =>
     typeof value === "string" ? oneOf("failed", "all-failed")(value, path) : count(value, path),
   editedResult: (given, path) => {
-    const { command } = readFields(given, { command: count, value: anything }, path);
+    const { command } = readFields(given, { command: count, value: storable }, path);
     const { value } = given as { readonly value?: unknown };
     return { command: required(command, `${path}.command`), value: required(value, `${path}.value`) };
   },

@@ -26,7 +26,7 @@ export function prepareCompleteStep(
   row: Readonly<Invocation>,
   request: ActionRequest,
 ): { readonly record: ActionRecords["complete-step"]; readonly reason?: string } {
-  const value = new TextEncoder().encode(JSON.stringify(request.value, refuseInfinite));
+  const value = new TextEncoder().encode(JSON.stringify(request.value));
   const record = { kind: "complete-step", id: row.id, result: { kind: "value", value } } as const;
   // The fold says why it takes no result.
   if (row.status !== "paused") return { record: { ...record, completionId: 0, staysPaused: false } };
@@ -55,12 +55,6 @@ export function prepareCompleteStep(
     record: { ...record, completionId: step.command.completionId, staysPaused: others.length > 0 },
     reason: `${namesOf([step])}; ${next}`,
   };
-}
-
-/** JSON reads 1e999 as infinite, and writes that as null. */
-function refuseInfinite(_key: string, value: unknown): unknown {
-  if (value === Infinity || value === -Infinity) throw invalid("a number is too large", { field: "value" });
-  return value;
 }
 
 function isOpenStep(step: Step): step is RunStep {

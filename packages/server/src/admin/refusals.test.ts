@@ -106,6 +106,11 @@ describe("admin refuses what operators get wrong, in one format", () => {
         "PATCH /invocations/{completed}/restart",
         json({ result: { value: 1 } }),
       ],
+      [
+        "restart with a result that JSON cannot write",
+        "PATCH /invocations/{completed}/restart",
+        text('{"result":{"command":1,"value":[1e999]}}'),
+      ],
       ["restart from no number", "PATCH /invocations/{completed}/restart", json({ fromCommand: "abc" })],
       ["reschedule to no time", "PATCH /invocations/{scheduled}/reschedule", json({ at: "soon" })],
       [

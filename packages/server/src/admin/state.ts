@@ -9,7 +9,7 @@ import {
 } from "@holdfast/protocol";
 
 import { isJson } from "../base/json-syntax.ts";
-import { anything, count, invalid, list, readFields, record, text } from "../http/json-request.ts";
+import { count, invalid, list, readFields, record, storable, text } from "../http/json-request.ts";
 import { sendBytes } from "../http/response.ts";
 import { findService, requireKey } from "../ingress/addressing.ts";
 import { refusalOf } from "../ingress/outcome.ts";
@@ -71,7 +71,7 @@ export async function getState(exchange: AdminExchange): Promise<undefined> {
 
 export function putState(exchange: AdminExchange): Promise<AdminAnswer> {
   const address = requireAddress(exchange, readQuery(exchange, "scope"));
-  const given = readFields(jsonOf(exchange), { expectedVersion: stateVersion, entries: record(anything) });
+  const given = readFields(jsonOf(exchange), { expectedVersion: stateVersion, entries: record(storable) });
   if (given.entries === undefined) throw invalid('"entries" is missing');
   const entries = encodeEntries(given.entries);
   return change(exchange, address, given.expectedVersion, () => entries);
@@ -81,7 +81,7 @@ export function patchState(exchange: AdminExchange): Promise<AdminAnswer> {
   const address = requireAddress(exchange, readQuery(exchange, "scope"));
   const given = readFields(jsonOf(exchange), {
     expectedVersion: stateVersion,
-    entries: record(anything),
+    entries: record(storable),
     remove: list(text),
   });
   const entries = encodeEntries(given.entries ?? new Map());

@@ -119,6 +119,16 @@ export function anything(value: unknown): unknown {
   return value;
 }
 
+/** Any value that is stored as JSON again. JSON reads 1e999 as infinite, and would write that as null. */
+export function storable(value: unknown, path: string): unknown {
+  JSON.stringify(value, (_key, part: unknown) => {
+    if (part === Infinity || part === -Infinity)
+      throw invalid(`a number is too large in "${path}"`, { field: path });
+    return part;
+  });
+  return value;
+}
+
 function object(value: unknown, path: string): object {
   if (typeof value !== "object" || value === null || Array.isArray(value)) throw expected(path, "an object");
   return value;
