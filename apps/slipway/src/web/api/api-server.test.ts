@@ -23,6 +23,8 @@ describe("the API", () => {
     const second = await world.deploy();
     const [project] = await client.projects();
     assert.equal(project?.environments[0]?.live, second);
+    const words = async () => (await client.status()).deployments.map(({ status }) => status);
+    assert.deepEqual(await words(), ["stopped", "live"]);
     const rolledBack = await client.rollBack({ project: "shop" }, { seen: second, reason: "it is slow" });
     assert.deepEqual([rolledBack.outcome, rolledBack.to], ["switch", first.id]);
     assert.equal((await client.rollBack({ project: "shop" }, { seen: second })).outcome, "unchanged");

@@ -1,4 +1,4 @@
-/** The routes that Slipway has had from its beginning. Programs rely on them: they answer as they always have. */
+/** The routes that Slipway has had from its beginning. Programs rely on their form. */
 
 import { z } from "zod";
 
@@ -55,7 +55,11 @@ async function statusOf(product: Product): Promise<object> {
   const apps = projects.flatMap((project) =>
     project.environments.map((environment) => appStatus(product, project, environment)),
   );
-  return { apps: await Promise.all(apps), deployments: deployments.map(deploymentStatus).toReversed() };
+  const live = new Set(projects.flatMap(({ environments }) => environments.map((each) => each.live)));
+  return {
+    apps: await Promise.all(apps),
+    deployments: deployments.map((view) => deploymentStatus(view, live.has(view.id))).toReversed(),
+  };
 }
 
 /** Answers when it is live, or has failed. */
@@ -99,7 +103,7 @@ async function appStatus(
   };
 }
 
-function deploymentStatus(view: DeploymentView): object {
+function deploymentStatus(view: DeploymentView, isLive: boolean): object {
   const { id: deployment, project: app, environment, number, createdAt, source, failure } = view;
   return {
     deployment,
@@ -108,13 +112,13 @@ function deploymentStatus(view: DeploymentView): object {
     ...(source.kind === "directory" ? { directory: source.directory } : {}),
     number,
     createdAt,
-    status: wordFor(view),
+    status: wordFor(view, isLive),
     ...(failure === undefined ? {} : { reason: failure.message }),
   };
 }
 
-function wordFor({ status, liveAt }: DeploymentView): string {
-  if (liveAt !== undefined) return "live";
+function wordFor({ status, liveAt }: DeploymentView, isLive: boolean): string {
+  if (liveAt !== undefined && status !== "stopped") return isLive ? "live" : "replaced";
   return UNDER_WAY.includes(status) ? "open" : status;
 }
 
