@@ -79,7 +79,7 @@ async function main(): Promise<number> {
   if (turn !== undefined) {
     console.log(`Turn ${turn} of ${TURNS.length}. This repeats it: npm run test:long -- --turn ${turn}`);
     // A file that runs in every turn may do a fifth of its work in each.
-    process.env["HOLDFAST_TURN"] = String(turn);
+    process.env["HOLDFAST_TURN"] = `${turn}/${TURNS.length}`;
   }
   stopChildrenOnSignal();
   return runPhases(names, { only: values.only, turn }, values.results);

@@ -11,7 +11,7 @@ const SEEDS = 500;
 const BASE = "long-day-2026-12-21";
 
 it("fixed seeds break no invariant", async () => {
-  const seeds = TURN === undefined ? SEEDS : SEEDS / TURNS;
-  const skipped = seeds * ((TURN ?? 1) - 1);
+  const seeds = Math.ceil(SEEDS / TURNS);
+  const skipped = seeds * (TURN - 1);
   assert.equal(await simulate({ seeds: String(seeds), skipped, base: BASE, write: false }), 0);
 });

@@ -7,7 +7,7 @@ import { mutants } from "./mutants.ts";
 
 // `npm run sim:mutants` also hunts the rare ones.
 for (const [index, mutant] of mutants.filter((each) => !isRare(each)).entries()) {
-  if (TURN !== undefined && index % TURNS !== TURN - 1) continue;
+  if (index % TURNS !== TURN - 1) continue;
   it(`the simulator finds the seeded bug ${mutant.name}`, async () => {
     assert.ok(await hunt(mutant), `no seed fails. ${mutant.breaks}`);
   });

@@ -1,6 +1,7 @@
-/** CI runs the long tests in turns. In a turn, the simulator's long tests do their share of the work. */
+/** CI runs the long tests in turns, and names its own like "2/5". In a turn, the simulator's long tests do their share of the work. */
 
-export const TURNS = 5;
+const [turn = 1, turns = 1] = process.env["HOLDFAST_TURN"]?.split("/").map(Number) ?? [];
 
-/** 1 to `TURNS`; `undefined` outside of a turn, where they do all of it. */
-export const TURN: number | undefined = Number(process.env["HOLDFAST_TURN"]) || undefined;
+/** From 1 to `TURNS`. Outside of CI there is one turn, with all of the work. */
+export const TURN: number = turn;
+export const TURNS: number = turns;
