@@ -34,7 +34,17 @@ async function openRig() {
   };
   const deployments = new Deployments({ ...world.core, uploads: { find } });
   const onWarning = assert.fail;
-  const parts = Object.assign(productOf(world, join(root, "logs")), { deployments, repositories, signal: closing.signal, onWarning });
+  const { views, environments, logs, urlOf } = product;
+  const parts = {
+    views,
+    environments,
+    logs,
+    urlOf,
+    deployments,
+    repositories,
+    signal: closing.signal,
+    onWarning,
+  };
   const server = new GitServer({ target: new PushDeployments(parts), onWarning });
   const api = new ApiServer({ product, onWarning, git: (request, actor) => server.answer(request, actor) });
   const url = `${await api.listen(0)}/git/shop`;
