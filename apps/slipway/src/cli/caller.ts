@@ -1,3 +1,5 @@
+import type { Writable } from "node:stream";
+
 import { userFolder, type Environment } from "../platform/config.ts";
 import { openTerminal, type Terminal } from "./terminal.ts";
 
@@ -10,17 +12,21 @@ export interface Caller {
   readonly program: string;
   readonly terminal: Terminal;
   readonly input: NodeJS.ReadStream;
+  /** For bytes that are passed on as they are. */
+  readonly outputs: Readonly<Record<"stdout" | "stderr", Writable>>;
   readonly printError: (text: string) => void;
 }
 
 export function callerOf(process: NodeJS.Process): Caller {
   const { env: environment, stdin: input, stdout: output, stderr } = process;
+  stderr.on("error", () => undefined); // Its reader has gone.
   return {
     environment,
     folder: userFolder(environment, process.cwd()),
     program: environment["SLIPWAY_CALLED_AS"] ?? "npm start --",
     terminal: openTerminal({ input, output }, environment),
     input,
+    outputs: { stdout: output, stderr },
     printError: (text) => void stderr.write(`${text}\n`),
   };
 }

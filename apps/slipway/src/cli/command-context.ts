@@ -12,9 +12,12 @@ export interface SharedOptions extends ConnectionOptions {
 export class CommandContext {
   readonly caller: Caller;
   readonly options: SharedOptions;
+  /** The words of the command line, as they were given. */
+  readonly line: readonly string[];
   #found: Found | undefined = undefined;
 
-  constructor(caller: Caller, options: SharedOptions) {
+  constructor(caller: Caller, options: SharedOptions, line: readonly string[] = []) {
+    this.line = line;
     this.caller = caller;
     this.options = options;
   }

@@ -9,6 +9,7 @@ import { addDoctor } from "./commands/doctor.ts";
 import { addLook } from "./commands/look.ts";
 import { addProjectCommands } from "./commands/project.ts";
 import { addRecords } from "./commands/records.ts";
+import { addRun } from "./commands/run.ts";
 import { addSettings } from "./commands/settings.ts";
 import { addStart } from "./commands/start.ts";
 import { addSwitches } from "./commands/switches.ts";
@@ -26,7 +27,7 @@ export async function runCommandLine(words: readonly string[], caller: Caller): 
     <Args extends readonly unknown[]>(work: Work<Args>) =>
     async (...given) => {
       const command = given.at(-1) as Command;
-      const context = new CommandContext(caller, command.optsWithGlobals<SharedOptions>());
+      const context = new CommandContext(caller, command.optsWithGlobals<SharedOptions>(), words);
       try {
         code = (await work(context, ...(given.slice(0, -1) as unknown as Args))) ?? ExitCode.ok;
       } catch (error) {
@@ -69,6 +70,7 @@ export function createProgram(
   program.commandsGroup("Deploy:");
   addDeploy(program, run);
   addSwitches(program, run);
+  addRun(program, run);
   program.commandsGroup("Look:");
   addLook(program, run);
   addRecords(program, run);

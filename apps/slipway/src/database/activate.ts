@@ -94,7 +94,13 @@ export async function activate(
 
   await change
     .updateTable("environment")
-    .set({ routeVersion: routeVersion + 1, replacingId: null, isStopped: 0, liveId: deployment })
+    .set({
+      routeVersion: routeVersion + 1,
+      replacingId: null,
+      isHandingOver: 0,
+      isStopped: 0,
+      liveId: deployment,
+    })
     .where("id", "=", environment)
     .execute();
   if (outcome !== "unchanged") await noteHold(change, environment, request, row.latestNumber, at);

@@ -116,6 +116,12 @@ const previewVariables: Migration = {
   },
 };
 
+const handingOver: Migration = {
+  async up({ schema }: Kysely<unknown>): Promise<void> {
+    await schema.alterTable("environment").addColumn("is_handing_over", FLAG, zero).execute();
+  },
+};
+
 export const migrations: Readonly<Record<string, Migration>> = {
   "0001-first": first,
   "0002-planned-removal": plannedRemoval,
@@ -126,6 +132,7 @@ export const migrations: Readonly<Record<string, Migration>> = {
   "0007-branch": branch,
   "0008-earlier-branches": earlierBranches,
   "0009-preview-variables": previewVariables,
+  "0010-handing-over": handingOver,
 };
 
 async function createProjects({ schema }: Kysely<unknown>): Promise<void> {

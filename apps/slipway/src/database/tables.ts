@@ -64,6 +64,8 @@ export interface EnvironmentTable {
   isStopped: Generated<Flag>;
   /** Its visitors are held, because this deployment replaces one that keeps files. */
   replacingId: string | null;
+  /** The workers of what is live are not wanted: it keeps files, and is about to be replaced. Its visitors are still served. */
+  isHandingOver: Generated<Flag>;
   /** See `heldUpTo` in `model/activation.ts`; who rolled back, why and when. */
   heldUpTo: number | null;
   heldBy: string | null;

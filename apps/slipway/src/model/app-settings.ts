@@ -4,6 +4,7 @@ import { findNodeAtLocation, parse, parseTree } from "jsonc-parser";
 
 import { jsonFault } from "./json-fault.ts";
 import { lineAt } from "./user-text.ts";
+import { WORKER_NAME } from "./workers.ts";
 
 /** Name of the file with an application's settings, in its folder. */
 export const SETTINGS_FILE = "slipway.json";
@@ -38,6 +39,14 @@ export interface BuildSettings {
   readonly release?: string;
   /** Folder to serve, relative to the application's. */
   readonly static?: string;
+  readonly processes?: readonly ProcessSetting[];
+}
+
+/** What is undefined is left to the Procfile, and to the default. */
+export interface ProcessSetting {
+  readonly name: string;
+  readonly start: string | undefined;
+  readonly count: number | undefined;
 }
 
 export interface SettingsFile {
@@ -62,8 +71,11 @@ export const DEFAULT_SETTINGS: AppSettings = {
   keepsFiles: undefined,
 };
 
+/** Makes the error for a part of a setting. */
+type Fault = (reason: string, ...path: readonly string[]) => TerminalError;
+
 /** Returns the value to use, or undefined if it is not valid. */
-type Reader<Value> = (value: unknown) => Value | undefined;
+type Reader<Value> = (value: unknown, fault: Fault) => Value | undefined;
 
 interface Setting<Value> {
   readonly read: Reader<Value>;
@@ -80,6 +92,11 @@ const duration: Setting<number> = {
   read: (value) => (typeof value === "string" ? parseDuration(value) : undefined),
   expected: 'a duration with its unit, such as "30m"',
 };
+const processes: Setting<readonly ProcessSetting[]> = {
+  read: (value, fault) =>
+    isObject(value) ? Object.entries(value).map(([name, each]) => readProcess(name, each, fault)) : undefined,
+  expected: 'an object, such as { "worker": "node worker.js" }',
+};
 
 const BUILD_SETTINGS = {
   name: {
@@ -94,7 +111,8 @@ const BUILD_SETTINGS = {
     read: (value) => (typeof value === "string" && isInside(value) ? value : undefined),
     expected: 'a folder inside of the application, such as "dist"',
   },
-} as const satisfies { readonly [Key in keyof BuildSettings]-?: Setting<string> };
+  processes,
+} as const satisfies { readonly [Key in keyof BuildSettings]-?: Setting<BuildSettings[Key]> };
 
 const APP_SETTINGS = {
   regions: {
@@ -102,10 +120,7 @@ const APP_SETTINGS = {
     expected: 'a list of names, such as ["fra", "iad"]',
   },
   instances: {
-    read: (value) =>
-      typeof value === "number" && Number.isInteger(value) && value >= 1 && value <= INSTANCES_MAX
-        ? value
-        : undefined,
+    read: (value) => (isCount(value) && value > 0 ? value : undefined),
     expected: `a whole number from 1 to ${INSTANCES_MAX}`,
   },
   ready: {
@@ -119,8 +134,8 @@ const APP_SETTINGS = {
   keepWarm: duration,
   idleStop: duration,
   drain: {
-    read: (value) => {
-      const ms = duration.read(value);
+    read: (value, fault) => {
+      const ms = duration.read(value, fault);
       return ms !== undefined && ms <= DRAIN_MS_MAX ? Math.ceil(ms) : undefined;
     },
     expected: 'a duration of at most a day with its unit, such as "30m"',
@@ -149,10 +164,13 @@ export function parseSettings(content: string | undefined): SettingsFile {
     if (key === SCHEMA_KEY) continue;
     if (!Object.hasOwn(ALL_SETTINGS, key)) throw invalid(`${unknownKey(key)} ${placeOf(json, key)}`);
     const setting = ALL_SETTINGS[key];
-    read[key] = setting?.read(value);
+    read[key] = setting?.read(value, (reason, ...path) =>
+      invalid(`${reason} ${placeOf(json, key, ...path)}`),
+    );
     if (read[key] === undefined) {
       // A command may have a password in it.
-      const found = setting === command ? "is no text" : `is ${JSON.stringify(value)}`;
+      const hidden = setting === command ? "is no text" : setting === processes ? "is none" : undefined;
+      const found = hidden ?? `is ${JSON.stringify(value)}`;
       throw invalid(`"${key}" has to be ${setting?.expected}, and ${found}. ${placeOf(json, key)}`);
     }
   }
@@ -172,19 +190,37 @@ export function parseSettings(content: string | undefined): SettingsFile {
   return { app, build };
 }
 
+/** A command line, a number of instances, or an object with either or both. */
+function readProcess(name: string, value: unknown, fault: Fault): ProcessSetting {
+  const refuse = (reason: string): TerminalError => fault(`the process "${name}" ${reason}.`, name);
+  if (name === "web") throw refuse('has settings of its own: "start" and "instances"');
+  if (name === "release") throw refuse('has a setting of its own: "release"');
+  if (!WORKER_NAME.test(name))
+    throw refuse('needs a name of at most 40 lower-case letters, digits, "-" and "_"');
+  const given = isObject(value) ? value : typeof value === "number" ? { instances: value } : { start: value };
+  const { start, instances: count, ...others } = given as Readonly<Record<string, unknown>>;
+  const [other] = Object.keys(others);
+  if (other !== undefined) throw refuse(`has no setting "${other}". The settings are start, instances`);
+  if (start !== undefined && (typeof start !== "string" || start.trim() === ""))
+    throw refuse('has to have a command line, such as "node worker.js"');
+  if (count !== undefined && !isCount(count))
+    throw refuse(`has to have a whole number of instances from 0 to ${INSTANCES_MAX}`);
+  return { name, start: start?.trim(), count };
+}
+
 function parseObject(content: string): object {
   const fault = jsonFault(content, { allowTrailingComma: true });
   if (fault !== undefined) throw invalid(`it is not valid JSON: ${fault}`);
   const value: unknown = parse(content);
-  if (typeof value !== "object" || value === null || Array.isArray(value)) {
+  if (!isObject(value)) {
     throw invalid('it has to be an object, such as { "start": "node server.js" }.');
   }
   return value;
 }
 
-function placeOf(json: string, key: string): string {
+function placeOf(json: string, ...path: readonly string[]): string {
   const tree = parseTree(json);
-  const offset = tree === undefined ? 0 : (findNodeAtLocation(tree, [key])?.parent?.offset ?? 0);
+  const offset = tree === undefined ? 0 : (findNodeAtLocation(tree, [...path])?.parent?.offset ?? 0);
   return `See line ${lineAt(json, offset)}.`;
 }
 
@@ -199,6 +235,14 @@ function unknownKey(key: string): string {
 function isInside(folder: string): boolean {
   const parts = folder.split(/[/\\]/);
   return folder !== "" && !folder.startsWith("/") && !parts.includes("..") && !/^[a-z]:/i.test(folder);
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+function isCount(value: unknown): value is number {
+  return typeof value === "number" && Number.isInteger(value) && value >= 0 && value <= INSTANCES_MAX;
 }
 
 function isNames(value: unknown): value is readonly string[] {

@@ -39,7 +39,8 @@ export function differences(before: Version, after: Version): readonly Differenc
 }
 
 /** By the names that `slipway.json` has for them. */
-function settingsOf({ start, folder, release, regions, settings }: Plan): Readonly<Record<string, string>> {
+function settingsOf(plan: Plan): Readonly<Record<string, string>> {
+  const { start, folder, release, regions, settings, workers = [] } = plan;
   const { instances, ready, health, keepWarmMs, idleStopMs, drainMs, keepsFiles } = settings;
   const commands = { start: ownCommand(start), release: release && ownCommand(release) };
   const all = { ...commands, folder, regions: regions.join(", "), instances, ready, health, keepsFiles };
@@ -48,8 +49,11 @@ function settingsOf({ start, folder, release, regions, settings }: Plan): Readon
     idleStop: `${idleStopMs / 1_000}s`,
     drain: `${drainMs / 1_000}s`,
   };
+  const processes = Object.fromEntries(
+    workers.map((each) => [`processes.${each.name}`, `${each.count} × ${ownCommand(each.start)}`]),
+  );
   return Object.fromEntries(
-    Object.entries({ ...all, ...times }).flatMap(([name, value]) =>
+    Object.entries({ ...all, ...times, ...processes }).flatMap(([name, value]) =>
       value === undefined ? [] : [[name, String(value)]],
     ),
   );

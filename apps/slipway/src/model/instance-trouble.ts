@@ -1,6 +1,7 @@
 import type { InstanceTrouble } from "./interfaces/region.ts";
 
 /** Completes "it …". */
-export function troubleWords({ kind }: InstanceTrouble): string {
-  return kind === "start" ? "does not start" : "ends again and again";
+export function troubleWords({ kind, worker }: InstanceTrouble): string {
+  const words = kind === "start" ? "does not start" : "ends again and again";
+  return worker === undefined ? words : `has a worker, "${worker}", that ${words}`;
 }

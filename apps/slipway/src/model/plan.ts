@@ -2,6 +2,7 @@ import { TerminalError } from "@holdfast/sdk";
 
 import { DEFAULT_SETTINGS, type AppSettings } from "./app-settings.ts";
 import type { Built } from "./interfaces/builder.ts";
+import { labelsOf, type Worker } from "./workers.ts";
 
 /** What the build has made of a source: all that is needed to run it, now or in a year. */
 export interface Plan {
@@ -11,6 +12,8 @@ export interface Plan {
   readonly folder?: string;
   /** Runs once before the deployment starts for the first time. */
   readonly release?: string;
+  /** They run in the first of its regions, while it is live. */
+  readonly workers?: readonly Worker[];
   readonly settings: AppSettings;
   /** Names of the regions that it runs in. */
   readonly regions: readonly string[];
@@ -18,7 +21,7 @@ export interface Plan {
 
 /** `regions`: those that exist. The first one is for whoever asks for none. */
 export function planOf(built: Built, regions: readonly string[]): Plan {
-  const { artifact, settings, start, folder, release } = built;
+  const { artifact, settings, start, folder, release, workers } = built;
   const wanted = settings.regions ?? regions.slice(0, 1);
   const unknown = wanted.find((name) => !regions.includes(name));
   if (unknown !== undefined) {
@@ -34,7 +37,13 @@ export function planOf(built: Built, regions: readonly string[]): Plan {
     regions: wanted,
     ...(folder === undefined ? {} : { folder }),
     ...(release === undefined ? {} : { release }),
+    ...(workers === undefined ? {} : { workers }),
   };
+}
+
+/** Number of its instances while it is live. */
+export function instancesOf({ regions, settings, workers }: Plan): number {
+  return regions.length * settings.instances + labelsOf(workers).length;
 }
 
 /** A command as its user knows it, without the variables that the build has put in front of it. */

@@ -34,9 +34,12 @@ export class InstanceNews {
   #look(): ReadonlyMap<string, string> {
     const found = new Map<string, string>();
     for (const region of this.#core.regions) {
-      for (const { deployment, index, status, restarts, trouble } of region.list()) {
+      for (const { deployment, worker, index, status, restarts, trouble } of region.list()) {
         const before = found.get(deployment) ?? "";
-        found.set(deployment, `${before}${region.name} ${index} ${status} ${restarts} ${trouble?.kind};`);
+        found.set(
+          deployment,
+          `${before}${region.name} ${worker} ${index} ${status} ${restarts} ${trouble?.kind};`,
+        );
       }
     }
     return found;

@@ -26,7 +26,7 @@ export class Logs {
     this.#clock = clock;
   }
 
-  /** The newest lines, or those before a place that an earlier page has named. `source` is "build" or a region. */
+  /** The newest lines, or those before a place that an earlier page has named. `source` is "build", a region, or a worker's log. */
   read(deployment: string, source: string, lines: number, before?: string): LogView {
     const place = before === undefined ? undefined : parsePlace(before);
     return viewOf(readLog(this.#pathOf(deployment, source), lines, place));
@@ -46,7 +46,8 @@ export class Logs {
 
   #pathOf(deployment: string, source: string): string {
     const sources = ["build", ...this.#regions];
-    if (sources.includes(source)) return join(this.#directory, deployment, `${source}.log`);
+    if (sources.includes(source) || /^worker\.[\w-]+(\.\d+)?$/.test(source))
+      return join(this.#directory, deployment, `${source}.log`);
     throw new RefusedError("not_found", `There is no log "${source}". There are: ${sources.join(", ")}.`);
   }
 }

@@ -1,5 +1,6 @@
 import type { Secrets } from "../model/interfaces/secrets.ts";
 import { listDeeds, type DeedView } from "./audit.ts";
+import { Commands } from "./commands.ts";
 import type { Core } from "./core.ts";
 import { Deletions } from "./deletions.ts";
 import { Deployments, type BegunDeployment } from "./deployments.ts";
@@ -18,6 +19,7 @@ export class Operations {
   readonly events: Events;
   readonly deployments: Deployments;
   readonly environments: Environments;
+  readonly commands: Commands;
   readonly deletions: Deletions;
   readonly variables: Variables;
   readonly domains: Domains;
@@ -34,6 +36,7 @@ export class Operations {
     this.events = new Events(core);
     this.deployments = new Deployments(core, onDeployment);
     this.environments = new Environments(core);
+    this.commands = new Commands(core);
     this.deletions = new Deletions(core);
     this.variables = new Variables(core);
     this.domains = new Domains(core);

@@ -10,6 +10,7 @@ import { FAILURES, type FailureCode } from "../model/failure-codes.ts";
 import { possibleActions, type DeploymentAction } from "../model/gate.ts";
 import type { Instance, InstanceTrouble } from "../model/interfaces/region.ts";
 import { parsePlan } from "../model/plan.ts";
+import type { Worker } from "../model/workers.ts";
 import { readVariables } from "../workflows/desired-state.ts";
 import { branchesOf, type Branch } from "./branches.ts";
 import type { Core } from "./core.ts";
@@ -34,11 +35,11 @@ export interface EnvironmentView {
   readonly live?: string;
   /** When its visitors came to what is live. */
   readonly liveSince?: number;
-  /** Instances of what is live. */
+  /** Web instances of what is live. */
   readonly instances: {
     readonly all: number;
     readonly healthy: number;
-    /** Why it does not work. */
+    /** Why it does not work, or else one of its workers. */
     readonly trouble?: InstanceTrouble;
   };
   /** The newest deployment, whatever has become of it. */
@@ -96,10 +97,17 @@ export interface FailureView {
   readonly isRetryable: boolean;
 }
 
+export type PlacedInstance = Instance & { readonly region: string };
+
 export interface DeploymentDetail extends DeploymentView {
   readonly actions: readonly DeploymentAction[];
   readonly steps: readonly StepView[];
-  readonly instances: readonly (Instance & { readonly region: string })[];
+  /** Of its web process. */
+  readonly instances: readonly PlacedInstance[];
+  /** If it has any. They have instances while it is live. */
+  readonly workers?: readonly (Pick<Worker, "name" | "count"> & {
+    readonly instances: readonly PlacedInstance[];
+  })[];
   readonly regions: readonly string[];
   /** What it would change, if it went live. Undefined if it is live, or nothing is. */
   readonly againstLive?: readonly Difference[];
@@ -210,14 +218,23 @@ export class Views {
   }
 
   #instancesOf(deployment: string | undefined): EnvironmentView["instances"] {
-    const instances = this.#core.regions
-      .flatMap((region) => region.list())
-      .filter((instance) => instance.deployment === deployment);
+    const all = this.#placed(deployment);
+    const instances = all.filter(({ worker }) => worker === undefined);
     const healthy = instances.filter(({ status }) => status === "healthy").length;
     const troubles = instances.flatMap(({ trouble }) => trouble ?? []);
     // An instance that does not start is no trouble for visitors as long as another one answers.
-    const trouble = troubles.find(({ kind }) => kind === "end") ?? (healthy === 0 ? troubles[0] : undefined);
+    const ofWorker = all.find((each) => each.worker !== undefined && each.trouble !== undefined)?.trouble;
+    const trouble = troubles.find(({ kind }) => kind === "end") ?? (healthy === 0 ? troubles[0] : ofWorker);
     return { all: instances.length, healthy, ...(trouble && { trouble }) };
+  }
+
+  #placed(deployment: string | undefined): readonly PlacedInstance[] {
+    return this.#core.regions.flatMap((region) =>
+      region
+        .list()
+        .filter((instance) => instance.deployment === deployment)
+        .map((instance) => ({ ...instance, region: region.name })),
+    );
   }
 
   /** Newest first. */
@@ -236,7 +253,7 @@ export class Views {
   }
 
   async deployment(id: string): Promise<DeploymentDetail | undefined> {
-    const { database, engine, regions } = this.#core;
+    const { database, engine } = this.#core;
     const row = await this.#deployments().where("deployment.id", "=", id).executeTakeFirst();
     const facts = await factsOf(database.read, id);
     if (row === undefined || facts === undefined) return undefined;
@@ -249,6 +266,13 @@ export class Views {
     const trouble = troubleOf(engine.engine.tables.invocations.get(row.invocationId ?? ""));
     const againstLive = await this.#againstLive(row);
     const earlierProject = await this.#earlierProject(row);
+    const plan = parsePlan(row.plan);
+    const instances = this.#placed(id);
+    const workers = plan?.workers?.map(({ name, count }) => ({
+      name,
+      count,
+      instances: instances.filter(({ worker }) => worker === name),
+    }));
     return {
       ...this.#view(row),
       actions: possibleActions(facts),
@@ -257,13 +281,9 @@ export class Views {
         ...given("endedAt", endedAt),
         ...given("note", note === "" ? null : note),
       })),
-      regions: parsePlan(row.plan)?.regions ?? [],
-      instances: regions.flatMap((region) =>
-        region
-          .list()
-          .filter(({ deployment }) => deployment === id)
-          .map((instance) => ({ ...instance, region: region.name })),
-      ),
+      regions: plan?.regions ?? [],
+      instances: instances.filter(({ worker }) => worker === undefined),
+      ...(workers === undefined ? {} : { workers }),
       ...(againstLive === undefined ? {} : { againstLive }),
       ...(earlierProject === undefined ? {} : { earlierProject }),
       ...(trouble === undefined ? {} : { trouble }),

@@ -2,6 +2,7 @@ import { isFinal, UNDER_WAY } from "../model/deployment-status.ts";
 import { parsePlan } from "../model/plan.ts";
 import { PRODUCTION } from "../model/production.ts";
 import { giveUp } from "../workflows/give-up.ts";
+import { commandsOf } from "../workflows/regions.ts";
 import type { Core } from "./core.ts";
 import { Deployments } from "./deployments.ts";
 import { deleteOld } from "./retention.ts";
@@ -77,7 +78,11 @@ export class Watch {
       )
       .select(["environment.id", "environment.routeVersion", "deployment.statusVersion"])
       .where((where) =>
-        where.or([where("replacingId", "is not", null), where("deployment.id", "is not", null)]),
+        where.or([
+          where("replacingId", "is not", null),
+          where("isHandingOver", "=", 1),
+          where("deployment.id", "is not", null),
+        ]),
       )
       .execute();
     for (const { id, routeVersion, statusVersion } of rows) {
@@ -98,17 +103,19 @@ export class Watch {
       await engine.send(services.project.purge, projectId, id, { idempotencyKey: `late:${id}` });
   }
 
-  /** Previews that nobody visits. The next visitor starts them again. */
+  /** Previews that nobody visits, and in which no command runs. The next visitor starts them again. */
   async #stopIdle(): Promise<void> {
-    const { database, engine, services, clock, edge, baseDomain } = this.#core;
+    const { database, engine, services, clock, edge, regions, baseDomain } = this.#core;
     const rows = await database.read
       .selectFrom("environment")
       .innerJoin("deployment", "deployment.id", "environment.liveId")
       .select(["environment.id", "environment.label", "deployment.plan", "deployment.liveAt"])
+      .select("deployment.id as live")
       .where("environment.name", "!=", PRODUCTION)
       .where("deployment.status", "=", "ready")
       .execute();
-    for (const { id, label, plan, liveAt } of rows) {
+    for (const { id, label, plan, liveAt, live } of rows) {
+      if (commandsOf(regions, live).length > 0) continue;
       const idleMs = parsePlan(plan)?.settings.idleStopMs ?? Number.POSITIVE_INFINITY;
       const latest = Math.max(liveAt ?? 0, edge.lastVisit(`${label}.${baseDomain}`) ?? 0);
       if (clock.now() - latest < idleMs) continue;

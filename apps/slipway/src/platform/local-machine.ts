@@ -59,7 +59,7 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
     clock,
     store,
     dataDirectory: owner,
-    logPath: (region, deployment) => join(deploymentsDirectory, deployment, `${region}.log`),
+    logPath: (name, deployment) => join(deploymentsDirectory, deployment, `${name}.log`),
     environment,
     healthTimeoutMs,
   });

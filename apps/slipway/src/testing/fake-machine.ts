@@ -1,5 +1,7 @@
 /** A machine that remembers what the durable part asked for, around a real database in memory. */
 
+import { PassThrough, Readable } from "node:stream";
+
 import { TerminalError } from "@holdfast/sdk";
 import type { Dialect } from "kysely";
 
@@ -14,10 +16,12 @@ import type {
   Instance,
   InstanceSpec,
   Region,
+  RunningCommand,
   VersionSpec,
 } from "../model/interfaces/region.ts";
 import type { StepExecution, StepRecorder } from "../model/interfaces/step-recorder.ts";
 import type { Tree, TreeStore } from "../model/interfaces/tree-store.ts";
+import type { Worker } from "../model/workers.ts";
 import { DesiredState } from "../workflows/desired-state.ts";
 import type { Machine } from "../workflows/machine.ts";
 
@@ -43,6 +47,14 @@ export class FakeRegion implements Region {
   readonly history: (readonly string[])[] = [];
   /** Release commands that fail. */
   readonly failingReleases = new Set<string>();
+  /** Commands that run until the test ends them. */
+  readonly commands = new Set<{
+    readonly deployment: string;
+    readonly exited: Promise<number>;
+    end(): void;
+  }>();
+  /** The end of what is no longer wanted. */
+  stopped: Promise<void> = Promise.resolve();
   #desired: DesiredInstances = { generation: -1, instances: [] };
   readonly #waiting = new Set<() => void>();
 
@@ -55,7 +67,14 @@ export class FakeRegion implements Region {
   }
 
   get specs(): readonly InstanceSpec[] {
-    return this.#desired.instances;
+    return this.#desired.instances.filter(({ worker }) => worker === undefined);
+  }
+
+  /** Each as its deployment and its name. */
+  get workers(): readonly string[] {
+    return this.#desired.instances.flatMap(({ deployment, worker, count = 1 }) =>
+      worker === undefined ? [] : Array.from({ length: count }, () => `${deployment} ${worker}`),
+    );
   }
 
   /** How many wait for the health of a deployment. */
@@ -93,7 +112,7 @@ export class FakeRegion implements Region {
   }
 
   whenStopped(): Promise<void> {
-    return Promise.resolve();
+    return this.stopped;
   }
 
   list(): readonly Instance[] {
@@ -119,6 +138,28 @@ export class FakeRegion implements Region {
     return Promise.reject(new TerminalError(`${command} failed`, { code: "release_failed" }));
   }
 
+  startCommand(deployment: string): Promise<RunningCommand | undefined> {
+    if (!this.running.includes(deployment)) return Promise.resolve(undefined);
+    const { promise: exited, resolve } = Promise.withResolvers<number>();
+    const end = (): void => {
+      this.commands.delete(command);
+      resolve(0);
+    };
+    const command = { deployment, exited, end };
+    this.commands.add(command);
+    return Promise.resolve({
+      input: new PassThrough(),
+      output: Readable.from([]),
+      exited,
+      stop: end,
+      ignoreOutput: end,
+    });
+  }
+
+  commandsOf(deployment: string): readonly Promise<unknown>[] {
+    return [...this.commands].filter((each) => each.deployment === deployment).map(({ exited }) => exited);
+  }
+
   prepare({ deployment }: VersionSpec): Promise<void> {
     if (!this.prepared.has(deployment)) this.prepared.set(deployment, this.running);
     return Promise.resolve();
@@ -138,6 +179,7 @@ export class FakeBuilder implements Builder {
   failure: Error | undefined = undefined;
   settings: Partial<AppSettings> = {};
   release: string | undefined = undefined;
+  workers: readonly Worker[] = [];
 
   async build(request: BuildRequest): Promise<Built> {
     await request.onBegin?.();
@@ -148,6 +190,7 @@ export class FakeBuilder implements Builder {
       start: "node server.js",
       settings: { ...DEFAULT_SETTINGS, ...this.settings },
       isCached: false,
+      ...(this.workers.length === 0 ? {} : { workers: this.workers }),
       ...(this.release === undefined ? {} : { release: this.release }),
     };
   }

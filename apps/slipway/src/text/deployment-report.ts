@@ -3,10 +3,11 @@ import { shownLine } from "@holdfast/protocol";
 import type { DeploymentAction } from "../model/gate.ts";
 import { troubleWords } from "../model/instance-trouble.ts";
 import { PRODUCTION } from "../model/production.ts";
+import { workerLabel } from "../model/workers.ts";
 import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
 import { formatElapsed, formatWhen } from "./elapsed.ts";
 import { activeSteps } from "./progress-view.ts";
-import { commandText, sourceText, type CallingWords } from "./report.ts";
+import { commandText, sourceText, workersText, type CallingWords } from "./report.ts";
 import type { Style } from "./style.ts";
 import { waitingReason } from "./waiting.ts";
 
@@ -42,6 +43,7 @@ export function describeDeployment(
     ["status", statusText(detail, now)],
     ["reason", failure === undefined ? undefined : `${failure.message} ${failure.hint}`],
     ["address", detail.isLive ? url : undefined],
+    ["workers", detail.workers === undefined ? undefined : workersText(detail)],
     ["from", sourceText(detail.source)],
     ["begun", `${formatWhen(createdAt, now)} by ${actor} (${trigger})`],
   ];
@@ -101,13 +103,17 @@ function stepLines(
   ];
 }
 
-function instanceLines({ instances }: DeploymentDetail, now: number, { dim }: Style): readonly string[] {
+function instanceLines(detail: DeploymentDetail, now: number, { dim }: Style): readonly string[] {
+  const instances = [detail, ...(detail.workers ?? [])].flatMap((each) => each.instances);
   if (instances.length === 0) return [];
   return [
     "",
-    ...instances.flatMap(({ region, status, address, restarts, lastExit }) => {
+    ...instances.flatMap(({ region, worker, index, status, address, restarts, lastExit }) => {
       const where = address === undefined ? "" : `http://${address.host}:${address.port}`;
-      const line = `  ${dim(region.padEnd(NAME_WIDTH))}  ${status.padEnd(10)} ${where}`.trimEnd();
+      const name = worker === undefined ? region : workerLabel(worker, index);
+      // Nobody checks the health of a worker.
+      const state = worker !== undefined && status === "healthy" ? "runs" : status;
+      const line = `  ${dim(name.padEnd(NAME_WIDTH))}  ${state.padEnd(10)} ${where}`.trimEnd();
       if (lastExit === undefined) return [line];
       const indent = `  ${" ".repeat(NAME_WIDTH)}  `;
       const ended = `${formatWhen(lastExit.at, now)}: ${lastExit.reason}. Restarts: ${restarts}`;

@@ -46,6 +46,7 @@ export function endReport(detail: DeploymentDetail, facts: EndFacts, style: Styl
     return [
       `${green("●")} ${bold(name)} is live: ${bold(facts.url)}`,
       `    ${dim(`${id}, deployment #${number}${time}`)}`,
+      ...(detail.workers === undefined ? [] : [`    ${dim(`workers: ${workersText(detail)}`)}`]),
       ...earlierLines(detail, facts.words),
     ].join("\n");
   }
@@ -64,6 +65,12 @@ export function endReport(detail: DeploymentDetail, facts: EndFacts, style: Styl
     ...(facts.logs === undefined ? [] : [`    ${dim("logs")}    ${facts.logs}`]),
     `    ${dim("more")}    ${command(`logs ${id}${hasStarted(detail) ? "" : " --build"}`)}`,
   ].join("\n");
+}
+
+export function workersText({ workers = [] }: DeploymentDetail): string {
+  const counted = (count: number): string =>
+    count === 0 ? ' (off: see "processes" in slipway.json)' : count === 1 ? "" : ` (${count})`;
+  return workers.map(({ name, count }) => name + counted(count)).join(", ");
 }
 
 /** A new name makes another project. Whoever has changed it may not expect that. */

@@ -8,7 +8,7 @@ import type { DeploymentSource } from "../model/deployment-source.ts";
 import type { DeploymentStatus } from "../model/deployment-status.ts";
 import type { Built } from "../model/interfaces/builder.ts";
 import { shownFiles, type Tree } from "../model/interfaces/tree-store.ts";
-import { parsePlan, planOf } from "../model/plan.ts";
+import { instancesOf, parsePlan, planOf } from "../model/plan.ts";
 import { PRODUCTION } from "../model/production.ts";
 import { bringUp } from "./bring-up.ts";
 import { readVariables } from "./desired-state.ts";
@@ -160,7 +160,7 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
       await database.change((change) =>
         change
           .updateTable("deployment")
-          .set({ plan: JSON.stringify(plan), instances: plan.regions.length * plan.settings.instances })
+          .set({ plan: JSON.stringify(plan), instances: instancesOf(plan) })
           .where("id", "=", deployment)
           .execute(),
       );

@@ -66,7 +66,7 @@ export class DesiredState {
     }
   }
 
-  /** The deployments that have to run, and their regions. */
+  /** The programs that have to run, and their regions. Of all deployments of an environment, only the live one has workers. */
   async #wanted(): Promise<readonly { readonly where: readonly string[]; readonly spec: InstanceSpec }[]> {
     const { database, secrets, baseDomain, onWarning } = this.#parts;
     const rows = await database.read
@@ -74,6 +74,7 @@ export class DesiredState {
       .innerJoin("environment", "environment.id", "deployment.environmentId")
       .select(["deployment.id", "deployment.plan", "deployment.variables", "deployment.environmentId"])
       .select(["environment.label", "environment.liveId", "environment.replacingId"])
+      .select(["deployment.status", "environment.isHandingOver"])
       .where("deployment.status", "in", RUNNING)
       .orderBy("deployment.createdAt")
       .orderBy("deployment.number")
@@ -99,7 +100,12 @@ export class DesiredState {
           ...(folder === undefined ? {} : { folder }),
           ...(settings.health === undefined ? {} : { health: settings.health }),
         };
-        return [{ where, spec }];
+        const isWorking = row.liveId === row.id && row.status === "ready" && row.isHandingOver === 0;
+        const workers = (isWorking ? (plan.workers ?? []) : []).map((each) => ({
+          where: where.slice(0, 1),
+          spec: { ...spec, worker: each.name, start: each.start, count: each.count },
+        }));
+        return [{ where, spec }, ...workers];
       } catch (error) {
         onWarning(`${row.id} cannot run: ${reasonOf(error)}`);
         return [];

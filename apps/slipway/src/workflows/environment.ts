@@ -5,10 +5,9 @@ import { nameOfEnvironment, recordDeed } from "../database/audit.ts";
 import { transition } from "../database/transition.ts";
 import type { Decision } from "../model/activation.ts";
 import { RUNNING, type DeploymentStatus } from "../model/deployment-status.ts";
-import { parsePlan } from "../model/plan.ts";
 import { bringUp, unpack } from "./bring-up.ts";
 import { failureOf, giveUp } from "./give-up.ts";
-import { awaitRequests } from "./long-requests.ts";
+import { storedPlan, windDown } from "./long-requests.ts";
 import { shownStep, type Machine } from "./machine.ts";
 import { deleteDeployment, deletePreview, endPreview, isWorkedOn } from "./preview.ts";
 import { retirementStop } from "./references.ts";
@@ -113,12 +112,8 @@ async function look(machine: Machine, environment: string, request: ActivationRe
   const live = rows.find(({ id, liveId }) => id === liveId);
   const isUp = target !== undefined && UP.includes(target.status);
   if (live === undefined || live.id === request.deployment) return { decision, isUp };
-  const { plan } = await database.read
-    .selectFrom("deployment")
-    .select("plan")
-    .where("id", "=", request.deployment)
-    .executeTakeFirstOrThrow();
-  if (!(await hasToEndFirst(regions, live.id, parsePlan(plan)))) return { decision, isUp };
+  const plan = await storedPlan(machine, request.deployment);
+  if (!(await hasToEndFirst(regions, live.id, plan))) return { decision, isUp };
   const lingering = rows.filter(({ id, status }) => status === "ready" && id !== live.id).map(({ id }) => id);
   return { decision, isUp, ending: live.id, lingering };
 }
@@ -157,7 +152,11 @@ async function replace(
     if (ending !== undefined) {
       // While the live one still has its visitors.
       await shownStep(ctx, machine, { deployment, name: "unpack" }, () => unpack(machine, deployment));
-      if (lingering !== undefined) await longRequests(ctx, machine, deployment, ending, lingering);
+      if (lingering !== undefined) {
+        await shownStep(ctx, machine, { deployment, name: "long requests", describe: String }, (step) =>
+          windDown(machine, { environment: ctx.key, next: deployment, live: ending, lingering }, step),
+        );
+      }
       await end(ctx, machine, deployment, ending, lingering ?? []);
     }
     await bringUp(ctx, machine, deployment);
@@ -169,23 +168,6 @@ async function replace(
     if (ending !== undefined) await revive(ctx, machine, ending);
     throw error;
   }
-}
-
-/** The live version serves everybody meanwhile. */
-async function longRequests(
-  ctx: ObjectContext,
-  machine: Machine,
-  next: string,
-  live: string,
-  lingering: readonly string[],
-): Promise<void> {
-  const { edge } = machine;
-  await shownStep(ctx, machine, { deployment: next, name: "long requests", describe: String }, (step) =>
-    awaitRequests(machine, next, step.signal, async (signal) => {
-      for (const deployment of lingering) await edge.whenDrained(deployment, signal);
-      await edge.whenDrained(live, signal, { isLive: true });
-    }),
-  );
 }
 
 /** Ends the live version for the next one. From the first step on, the next one is not wanted before this one is gone. */
@@ -285,7 +267,7 @@ async function revive(ctx: ObjectContext, machine: Machine, live: string): Promi
       await transition(change, { deployment: live, from: ["verifying"], to: "ready", at: clock.now() });
       await change
         .updateTable("environment")
-        .set((row) => ({ replacingId: null, routeVersion: row("routeVersion", "+", 1) }))
+        .set((row) => ({ replacingId: null, isHandingOver: 0, routeVersion: row("routeVersion", "+", 1) }))
         .where("id", "=", ctx.key)
         .execute();
     });
@@ -297,7 +279,7 @@ async function revive(ctx: ObjectContext, machine: Machine, live: string): Promi
 async function interruptedIn({ database }: Machine, environment: string) {
   const row = await database.read
     .selectFrom("environment")
-    .select(["liveId", "replacingId"])
+    .select(["liveId", "replacingId", "isHandingOver"])
     .where("id", "=", environment)
     .executeTakeFirst();
   const halfway = await database.read
@@ -307,7 +289,7 @@ async function interruptedIn({ database }: Machine, environment: string) {
     .where("liveAt", "is not", null)
     .where("status", "in", ["deploying", "verifying"])
     .execute();
-  const isHeld = row !== undefined && row.replacingId !== null;
+  const isHeld = row !== undefined && (row.replacingId !== null || row.isHandingOver === 1);
   return { live: isHeld ? row.liveId : null, halfway: halfway.map(({ id }) => id) };
 }
 
@@ -329,13 +311,8 @@ async function retire(
   await ctx.send(retirementStop, { deployment: replaced, activation: id }, { delay: `${delay}ms`, id });
 }
 
-async function keepWarmMs({ database }: Machine, deployment: string): Promise<number> {
-  const row = await database.read
-    .selectFrom("deployment")
-    .select("plan")
-    .where("id", "=", deployment)
-    .executeTakeFirst();
-  return parsePlan(row?.plan ?? null)?.settings.keepWarmMs ?? 0;
+async function keepWarmMs(machine: Machine, deployment: string): Promise<number> {
+  return (await storedPlan(machine, deployment))?.settings.keepWarmMs ?? 0;
 }
 
 function unstable(deployment: string): TerminalError {

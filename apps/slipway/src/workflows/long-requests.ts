@@ -1,23 +1,34 @@
+import { once } from "node:events";
+
+import type { StepContext } from "@holdfast/sdk";
+
 import { DEFAULT_SETTINGS } from "../model/app-settings.ts";
-import { parsePlan } from "../model/plan.ts";
+import type { DrainOptions } from "../model/interfaces/edge.ts";
+import { parsePlan, type Plan } from "../model/plan.ts";
+import { labelsOf } from "../model/workers.ts";
 import type { Machine } from "./machine.ts";
+import { commandsOf } from "./regions.ts";
+
+/** The files of an environment are to go from its live deployment to the next one. */
+interface HandOver {
+  readonly environment: string;
+  readonly next: string;
+  readonly live: string;
+  /** Earlier ones that still run. */
+  readonly lingering: readonly string[];
+}
 
 /**
  * Waits for the requests at versions that `next` replaces, for as long as its setting `drain` allows. Returns what has come of it, for
  * people. After a crash the time begins again.
  */
 export async function awaitRequests(
-  { database }: Machine,
+  machine: Machine,
   next: string,
   signal: AbortSignal,
   wait: (signal: AbortSignal) => Promise<void>,
 ): Promise<string> {
-  const row = await database.read
-    .selectFrom("deployment")
-    .select("plan")
-    .where("id", "=", next)
-    .executeTakeFirst();
-  const { drainMs } = parsePlan(row?.plan ?? null)?.settings ?? DEFAULT_SETTINGS;
+  const { drainMs } = (await storedPlan(machine, next))?.settings ?? DEFAULT_SETTINGS;
   const limit = AbortSignal.timeout(drainMs);
   try {
     await wait(AbortSignal.any([signal, limit]));
@@ -26,4 +37,85 @@ export async function awaitRequests(
     if (signal.aborted || !limit.aborted) throw error;
     return `their ${drainMs / 1_000} s are over ("drain" in slipway.json): what is still open is cut off`;
   }
+}
+
+/**
+ * While the live version, which keeps files, serves everybody: waits for its long requests and those of `lingering` versions, and ends
+ * its workers. These come last, because requests may need them.
+ */
+export async function windDown(
+  machine: Machine,
+  { environment, next, live, lingering }: HandOver,
+  { signal: cancelled, idempotencyKey }: StepContext,
+): Promise<string> {
+  // People see these as steps. In the workflow they are one, because one limit holds for all of it.
+  const shown = (name: string, work: () => Promise<void>, describe: () => string): Promise<void> =>
+    machine.recorder.record({ deployment: next, name, key: `${idempotencyKey}:${name}` }, work, describe);
+  const workers = labelsOf((await storedPlan(machine, live))?.workers).join(", ");
+  const endWorkers = (): Promise<void> =>
+    shown(
+      "end workers",
+      () => handOver(machine, environment, live, cancelled),
+      () => `${workers} of ${live}`,
+    );
+  const hasCommands = (): boolean => commandsOf(machine.regions, live).length > 0;
+  const note = await awaitRequests(machine, next, cancelled, async (signal) => {
+    const describe = (): string =>
+      `a command beside ${live} ${hasCommands() ? "has not ended" : "has ended"}`;
+    if (hasCommands()) await shown("slipway run", () => awaitCommands(machine, live, signal), describe);
+    for (const deployment of lingering) await whenUnused(machine, deployment, signal);
+    await whenUnused(machine, live, signal, { isLive: true });
+    if (workers === "") return;
+    await endWorkers();
+    await whenUnused(machine, live, signal, { isLive: true });
+  });
+  if (workers !== "") await endWorkers(); // In case the limit came first.
+  return note;
+}
+
+async function handOver(
+  { database, desired, regions }: Machine,
+  environment: string,
+  live: string,
+  signal: AbortSignal,
+): Promise<void> {
+  signal.throwIfAborted();
+  await database.change((change) =>
+    change
+      .updateTable("environment")
+      .set((row) => ({ isHandingOver: 1, routeVersion: row("routeVersion", "+", 1) }))
+      .where("id", "=", environment)
+      .execute(),
+  );
+  await desired.apply();
+  await Promise.all(regions.map((region) => region.whenStopped(live)));
+}
+
+/** Resolves when a deployment has no long request. A command that somebody runs beside it counts as one. */
+export async function whenUnused(
+  machine: Machine,
+  deployment: string,
+  signal: AbortSignal,
+  options?: DrainOptions,
+): Promise<void> {
+  do {
+    await awaitCommands(machine, deployment, signal);
+    signal.throwIfAborted();
+    await machine.edge.whenDrained(deployment, signal, options);
+  } while (commandsOf(machine.regions, deployment).length > 0);
+}
+
+/** Resolves when no command runs beside a deployment, or when the signal aborts. */
+async function awaitCommands({ regions }: Machine, deployment: string, signal: AbortSignal): Promise<void> {
+  while (!signal.aborted && commandsOf(regions, deployment).length > 0)
+    await Promise.race([Promise.all(commandsOf(regions, deployment)), once(signal, "abort")]);
+}
+
+export async function storedPlan({ database }: Machine, deployment: string): Promise<Plan | undefined> {
+  const row = await database.read
+    .selectFrom("deployment")
+    .select("plan")
+    .where("id", "=", deployment)
+    .executeTakeFirst();
+  return parsePlan(row?.plan ?? null);
 }

@@ -20,6 +20,7 @@ export async function endPreview({ database, desired, clock }: Machine, environm
         branch: null,
         liveId: null,
         replacingId: null,
+        isHandingOver: 0,
         routeVersion: row("routeVersion", "+", 1),
       }))
       .where("id", "=", environment)

@@ -8,14 +8,21 @@ export function regionNamed(regions: readonly Region[], name: string): Region {
   throw new Error(`There is no region "${name}". There are: ${names}.`);
 }
 
-/** Whether the live version has to end before the one with that plan starts: as the plan says, else if it has written files. */
+/** The ends of the commands that people run beside a deployment. */
+export function commandsOf(regions: readonly Region[], deployment: string): readonly Promise<unknown>[] {
+  return regions.flatMap((region) => region.commandsOf(deployment));
+}
+
+/**
+ * Whether the live version has to end before the one with that plan starts: as the plan says, else if it has written files, or if a
+ * command runs that may be about to write the first ones.
+ */
 export async function hasToEndFirst(
   regions: readonly Region[],
   live: string,
   next: Plan | undefined,
 ): Promise<boolean> {
-  return (
-    next?.settings.keepsFiles ??
-    (await Promise.all(regions.map((region) => region.keepsFiles(live)))).includes(true)
-  );
+  if (next?.settings.keepsFiles !== undefined) return next.settings.keepsFiles;
+  if (commandsOf(regions, live).length > 0) return true;
+  return (await Promise.all(regions.map((region) => region.keepsFiles(live)))).includes(true);
 }

@@ -1,13 +1,13 @@
 import { CancelledError, service, TerminalError } from "@holdfast/sdk";
 
 import { stopUnvisited } from "../database/activate.ts";
-import { awaitRequests } from "./long-requests.ts";
+import { awaitRequests, whenUnused } from "./long-requests.ts";
 import type { Machine } from "./machine.ts";
 import type { Retirement } from "./references.ts";
 
 /** Stops a deployment that has been replaced. It can be started again from its artifact. */
 export function defineRetirement(machine: Machine) {
-  const { database, desired, clock, edge } = machine;
+  const { database, desired, clock } = machine;
   return service("retirement", {
     stop: async (ctx, { deployment, activation }: Retirement): Promise<void> => {
       const isDue = await ctx.run("is it due", () => isStillReplaced(machine, deployment, activation));
@@ -15,7 +15,9 @@ export function defineRetirement(machine: Machine) {
       try {
         await ctx.run("last requests", async (step) => {
           const next = (await placeOf(machine, deployment))?.liveId ?? deployment;
-          await awaitRequests(machine, next, step.signal, (signal) => edge.whenDrained(deployment, signal));
+          await awaitRequests(machine, next, step.signal, (signal) =>
+            whenUnused(machine, deployment, signal),
+          );
         });
       } catch (error) {
         // An earlier Slipway has recorded the end of their time as a failure of the step.

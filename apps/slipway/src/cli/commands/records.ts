@@ -1,6 +1,7 @@
 import { shownLine } from "@holdfast/protocol";
 import type { Command } from "commander";
 
+import { labelsOf, workerLog } from "../../model/workers.ts";
 import { UsageError } from "../../platform/config.ts";
 import { formatWhen } from "../../text/elapsed.ts";
 import { formatTable } from "../../text/table.ts";
@@ -12,6 +13,7 @@ interface LogOptions {
   readonly follow?: boolean;
   readonly build?: boolean;
   readonly region?: string;
+  readonly process?: string;
   readonly env?: string;
   readonly lines: string;
 }
@@ -24,6 +26,7 @@ export function addRecords(program: Command, run: Runner): void {
     .option("-f, --follow", "go on with what is written from here on")
     .option("--build", "of its build instead of its instances")
     .option("--region <name>", "of the instances in this region; default: the first of its regions")
+    .option("--process <name>", "of a worker; its further instances are NAME.2 and so on. Default: web")
     .option("--env <name>", "another environment than production")
     .option("--lines <n>", "begin with so many of the newest lines", "200")
     .description("What a deployment has written.")
@@ -60,7 +63,18 @@ async function showLog(
   const detail = await client.deployment(id);
   const region = options.region ?? detail.regions[0];
   // What has never been started has only the log of its build.
-  const source = options.build === true || region === undefined ? "build" : region;
+  const { process: label = "web" } = options;
+  const source =
+    options.build === true || region === undefined
+      ? "build"
+      : label === "web"
+        ? region
+        : workerLog(label.toLowerCase());
+  const others = labelsOf(detail.workers).filter(
+    (each) => options.process === undefined || each.startsWith(`${label}.`),
+  );
+  if (source !== "build" && others.length > 0 && context.options.json !== true)
+    caller.printError(`With logs of their own: ${others.map((each) => `--process ${each}`).join(", ")}`);
   const lines = numberOf("--lines", options.lines);
   if (options.follow !== true) {
     const log = await client.log(id, { source, lines });

@@ -71,6 +71,10 @@ export class CommandRig implements AsyncDisposable {
         keys: undefined,
       },
       input: stdin as unknown as NodeJS.ReadStream,
+      outputs: {
+        stdout: new PassThrough().on("data", (data: Buffer) => write(String(data))),
+        stderr: new PassThrough().on("data", (data: Buffer) => printError(String(data))),
+      },
       printError: (text) => void printError(text),
     };
   }

@@ -6,7 +6,7 @@ import type { BuildRequest, Built } from "../../model/interfaces/builder.ts";
 import type { TreeStore } from "../../model/interfaces/tree-store.ts";
 
 /** Grows when the same source is built to something else than before. */
-const EDITION = 2;
+const EDITION = 3;
 
 export interface EarlierBuild {
   readonly built: Built;

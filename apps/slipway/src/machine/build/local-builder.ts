@@ -139,7 +139,9 @@ export class LocalBuilder implements Builder {
     const { command, release, files = {}, isSite = false } = plan.findStart();
     explainMissingFiles(root, folder, command);
     const before = addStartFiles(directory, plan, files);
-    const isLeftOut = isSite && release === undefined ? NOT_IN_SITES : NOT_IN_ARTIFACTS;
+    const workers = plan.workers.map((worker) => ({ ...worker, start: before + worker.start }));
+    const isLeftOut =
+      isSite && release === undefined && workers.length === 0 ? NOT_IN_SITES : NOT_IN_ARTIFACTS;
     const leaveOut = (path: string): boolean => isLeftOut.test(path);
     // Its own size: a copy of it goes into the store.
     await requireFreeSpace(workDirectory, await sizeOnDisk(root));
@@ -153,6 +155,7 @@ export class LocalBuilder implements Builder {
       start: before + command,
       ...(folder === "" ? {} : { folder }),
       ...(release === undefined ? {} : { release: before + release }),
+      ...(workers.length === 0 ? {} : { workers }),
       ...(warning === undefined ? {} : { warning }),
       settings: settings.app,
       isCached: false,

@@ -3,6 +3,7 @@ import { join } from "node:path";
 
 import type { TerminalError } from "@holdfast/sdk";
 
+import type { Worker } from "../../model/workers.ts";
 import { planGo } from "./go-plan.ts";
 import type { LanguagePlan, Place, Start, Step } from "./language-plan.ts";
 import { detectFailed } from "./manifest.ts";
@@ -10,12 +11,14 @@ import { planNode } from "./node-plan.ts";
 import { type Procfile, readProcfile } from "./procfile.ts";
 import { planPython } from "./python-plan.ts";
 import { findSite, siteStart } from "./site.ts";
+import { findWorkers, refuseWorkersAlone } from "./workers.ts";
 import { localPackages } from "./workspace.ts";
 
 export interface Plan extends Required<
   Omit<LanguagePlan, "setup" | "install" | "build" | "isServer" | "findStart">
 > {
   readonly steps: readonly Step[];
+  readonly workers: readonly Worker[];
   /** @throws TerminalError "build_detect_failed" that says what was looked for. */
   readonly findStart: () => Start;
 }
@@ -48,6 +51,7 @@ export function planBuild(place: Place): Plan {
   const { settings, folder } = place;
   const languages = languagesOf(place);
   const procfile = readProcfile(join(place.root, folder));
+  const workers = findWorkers(procfile, settings.processes);
   const isKnown =
     languages.some(({ isServer, build }) => isServer || build.length > 0) ||
     (settings.build ?? "") !== "" ||
@@ -55,7 +59,10 @@ export function planBuild(place: Place): Plan {
     settings.start !== undefined ||
     settings.static !== undefined ||
     findSite(join(place.root, folder)) !== undefined;
-  if (!isKnown) throw nothingToStart(place);
+  if (!isKnown) {
+    refuseWorkersAlone(workers, undefined);
+    throw nothingToStart(place);
+  }
 
   const own = (command: string | undefined, isInstall: boolean): readonly Step[] | undefined => {
     if (command === undefined) return undefined;
@@ -71,8 +78,9 @@ export function planBuild(place: Place): Plan {
       ...(own(settings.install, true) ?? languages.flatMap(({ install }) => install)),
       ...(own(settings.build, false) ?? languages.flatMap(({ build }) => build)),
     ],
+    workers,
     findStart: () => {
-      const found = findStart(place, procfile, languages);
+      const found = namedStart(place, procfile) ?? guessStart(place, languages, workers);
       const release = settings.release ?? procfile.get("release") ?? found.release;
       const { command, files = {}, isSite = false } = found;
       return { command, files, isSite, ...(release === undefined || release === "" ? {} : { release }) };
@@ -86,8 +94,7 @@ function merged(
   return Object.fromEntries(records.flatMap((record) => Object.entries(record ?? {})));
 }
 
-function findStart(place: Place, procfile: Procfile, languages: readonly LanguagePlan[]): Start {
-  const { settings, root, folder } = place;
+function namedStart({ settings, root, folder }: Place, procfile: Procfile): Start | undefined {
   if (settings.start !== undefined && settings.start !== "") return { command: settings.start };
   const directory = join(root, folder);
   if (settings.static !== undefined) {
@@ -98,14 +105,20 @@ function findStart(place: Place, procfile: Procfile, languages: readonly Languag
     );
   }
   const web = procfile.get("web");
-  if (web !== undefined) return { command: web };
+  return web === undefined ? undefined : { command: web };
+}
+
+function guessStart(place: Place, languages: readonly LanguagePlan[], workers: readonly Worker[]): Start {
   for (const language of languages) {
     const start = language.findStart();
-    if (start !== undefined) return start;
+    if (start === undefined) continue;
+    refuseWorkersAlone(workers, start.command);
+    return start;
   }
-  const site = findSite(directory);
-  if (site === undefined) throw nothingToStart(place);
-  return siteStart(site);
+  const site = findSite(join(place.root, place.folder));
+  if (site !== undefined) return siteStart(site);
+  refuseWorkersAlone(workers, undefined);
+  throw nothingToStart(place);
 }
 
 /** With a server in one language, others matter as far as they build something for it: the pages of a Django program. */

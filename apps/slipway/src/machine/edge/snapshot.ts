@@ -34,7 +34,8 @@ export type RegionView = Pick<Region, "name" | "list"> & Partial<Pick<Region, "o
 export function targetsOf(regions: readonly RegionView[]): ReadonlyMap<string, DeploymentTargets> {
   const found = new Map<string, { targets: Target[]; states: string[]; isBroken: boolean }>();
   for (const region of regions) {
-    for (const { deployment, index, status, address, trouble } of region.list()) {
+    for (const { deployment, worker, index, status, address, trouble } of region.list()) {
+      if (worker !== undefined) continue;
       const { targets, states, isBroken } = found.get(deployment) ?? {
         targets: [],
         states: [],

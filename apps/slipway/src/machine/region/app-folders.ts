@@ -60,7 +60,7 @@ export class AppFolders {
     this.#old = join(directory, "regions", regions[0] ?? "");
   }
 
-  /** The region has ended the instances of an earlier Slipway that are no longer wanted. */
+  /** The region has asked the instances of an earlier Slipway to end that are no longer wanted. */
   sorted(region: string): void {
     this.#unsorted.delete(region);
     if (this.#unsorted.size > 0) return;

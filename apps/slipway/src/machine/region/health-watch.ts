@@ -7,6 +7,8 @@ const PROBE_INTERVAL_MS = 50;
 const PROBE_INTERVAL_MS_MAX = 500;
 /** An instance that has been silent for so many checks in a row hangs. */
 const SILENT_CHECKS_MAX = 3;
+/** A worker that has run for so long has got over its start, ms. */
+const WORKER_START_MS = 1_000;
 
 export interface WatchTimes {
   /** Between the health checks of an instance that has been healthy, ms. */
@@ -23,7 +25,8 @@ export interface WatchedProgram {
 }
 
 export interface HealthListener {
-  readonly onHealthy: (address: Address) => void;
+  /** A worker has no address. */
+  readonly onHealthy: (address: Address | undefined) => void;
   /** Why it is not healthy yet. If it is hopeless, waiting will not help. */
   readonly onReason: (reason: string, isHopeless: boolean) => void;
 }
@@ -35,6 +38,11 @@ export async function watchHealth(
   { clock, times, ended }: { readonly clock: Clock; readonly times: WatchTimes; readonly ended: AbortSignal },
 ): Promise<string | undefined> {
   const sleep = (ms: number): Promise<void> => clock.sleep(ms, ended).catch(() => undefined);
+  if (program.spec.worker !== undefined) {
+    await sleep(WORKER_START_MS);
+    if (!ended.aborted) listener.onHealthy(undefined);
+    return undefined;
+  }
   await untilHealthy(program, listener, { clock, times, ended, sleep });
   for (let silent = 0; silent < SILENT_CHECKS_MAX;) {
     await sleep(times.checkMs);

@@ -2,6 +2,7 @@ import type { Clock } from "../../model/interfaces/clock.ts";
 import type { TreeStore } from "../../model/interfaces/tree-store.ts";
 import { LINGER_MS } from "../process/lifeline.ts";
 import { AppFolders } from "./app-folders.ts";
+import { Departures } from "./departures.ts";
 import { ProcessRegion } from "./process-region.ts";
 import { RestartTurns } from "./restart-turns.ts";
 
@@ -15,8 +16,8 @@ export interface RegionsOptions {
   readonly clock: Clock;
   readonly store: TreeStore;
   readonly dataDirectory: string;
-  /** Log of a deployment's first instance in a region. */
-  readonly logPath: (region: string, deployment: string) => string;
+  /** A log of a deployment. That of its first web instance in a region has the region's name. */
+  readonly logPath: (name: string, deployment: string) => string;
   /** Slipway's own. `childEnvironment` decides what instances get. */
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly healthTimeoutMs: number;
@@ -30,7 +31,7 @@ export interface RegionsOptions {
   readonly otherPortMs?: number;
 }
 
-/** The regions on this machine, and the folders that they share. Nothing with files starts before each of them was applied once. */
+/** The regions on this machine, and the folders that they share. Nothing starts before each of them was applied once. */
 export function openRegions(options: RegionsOptions): {
   readonly regions: readonly ProcessRegion[];
   readonly folders: AppFolders;
@@ -46,6 +47,8 @@ export function openRegions(options: RegionsOptions): {
   const shared = {
     clock,
     folders,
+    departures: new Departures(),
+    logPath,
     turns: new RestartTurns(clock),
     environment,
     healthTimeoutMs,
@@ -53,8 +56,6 @@ export function openRegions(options: RegionsOptions): {
     graceMs,
     times: { checkMs, otherPortMs },
   };
-  const regions = names.map(
-    (name) => new ProcessRegion(name, { ...shared, logPath: (deployment) => logPath(name, deployment) }),
-  );
+  const regions = names.map((name) => new ProcessRegion(name, shared));
   return { regions, folders };
 }

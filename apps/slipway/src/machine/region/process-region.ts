@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import { extname } from "node:path";
 
 import { reasonOf } from "@holdfast/protocol";
@@ -9,22 +10,32 @@ import type {
   Instance,
   InstanceSpec,
   Region,
+  RunningCommand,
   VersionSpec,
 } from "../../model/interfaces/region.ts";
 import { ownCommand } from "../../model/plan.ts";
+import { workerLabel, workerLog } from "../../model/workers.ts";
 import { KeptProcess } from "../process/kept-process.ts";
 import { diskFull, isDiskFull } from "../store/free-space.ts";
+import type { Departure, Departures } from "./departures.ts";
 import { lastWords } from "./last-words.ts";
+import { startCommand } from "./one-off-command.ts";
 import { whenAborted } from "./restart-turns.ts";
 import { runOnce } from "./run-once.ts";
-import { SupervisedInstance, type SupervisionOptions, versionOf } from "./supervised-instance.ts";
+import { nameOf, SupervisedInstance, type SupervisionOptions, versionOf } from "./supervised-instance.ts";
 
 /** Number of ends in a row after which a deployment counts as broken. Restarts continue, because the cause may be elsewhere. */
 const FAILURES_MAX = 3;
 
 export interface ProcessRegionOptions extends Omit<SupervisionOptions, "region" | "onChange"> {
-  /** Log of a deployment's first instance. */
-  readonly logPath: (deployment: string) => string;
+  readonly logPath: (name: string, deployment: string) => string;
+  readonly departures: Departures;
+}
+
+interface Command extends Departure {
+  readonly started: Promise<RunningCommand>;
+  /** Never fails. */
+  readonly ended: Promise<unknown>;
 }
 
 /** A region on this machine. Each instance is a process with its own port. */
@@ -33,8 +44,8 @@ export class ProcessRegion implements Region {
   readonly #options: ProcessRegionOptions;
   /** By deployment and name. */
   readonly #running = new Map<string, SupervisedInstance>();
-  /** Ends that are under way, with their deployments. */
-  readonly #leaving = new Map<Promise<void>, string>();
+  /** Those that have not been asked to end by this region. */
+  readonly #commands = new Set<Command>();
   /** Deployments whose release command is running. */
   readonly #releasing = new Set<string>();
   readonly #watchers = new Set<() => void>();
@@ -60,6 +71,9 @@ export class ProcessRegion implements Region {
       this.#running.delete(key);
       this.#leave(instance.spec.deployment, instance.name, instance.stop());
     }
+    for (const command of this.#commands) {
+      if (!instances.some(({ deployment }) => deployment === command.deployment)) this.#dismiss(command);
+    }
     if (isFirst) void this.#sortOut(new Set(wanted.keys())); // It handles its errors.
     for (const [key, { spec, index }] of wanted) {
       if (!this.#running.has(key)) this.#running.set(key, this.#start(spec, index));
@@ -73,7 +87,7 @@ export class ProcessRegion implements Region {
     for (;;) {
       signal.throwIfAborted();
       if (this.#isClosed) throw new Error(`${this.name} has been closed.`);
-      const instances = [...this.#running.values()].filter(({ spec }) => spec.deployment === deployment);
+      const instances = this.#webOf(deployment);
       const addresses = instances.flatMap(({ view }) =>
         view.status === "healthy" ? (view.address ?? []) : [],
       );
@@ -101,8 +115,7 @@ export class ProcessRegion implements Region {
 
   async whenStopped(deployment: string): Promise<void> {
     await this.#sorted.promise;
-    const ends = [...this.#leaving].filter(([, leaving]) => leaving === deployment);
-    await Promise.all(ends.map(([end]) => end));
+    await Promise.all(this.#options.departures.of((leaving) => leaving.deployment === deployment));
   }
 
   list(): readonly Instance[] {
@@ -117,11 +130,11 @@ export class ProcessRegion implements Region {
 
   async runOnce(spec: InstanceSpec, command: string, signal: AbortSignal): Promise<void> {
     const { deployment } = spec;
-    const log = this.#options.logPath(deployment);
+    const log = this.#options.logPath(this.name, deployment);
     const options = { ...this.#options, region: this.name, name: `${this.name}.once`, log };
     this.#releasing.add(deployment);
     try {
-      await Promise.race([this.#options.folders.whenSorted, whenAborted(signal)]);
+      await Promise.race([this.#whenAlone(spec, options.name), whenAborted(signal)]);
       const { code, reason } = await runOnce(spec, command, options, signal);
       if (code === 0) return;
       throw new TerminalError(
@@ -135,6 +148,23 @@ export class ProcessRegion implements Region {
     } finally {
       this.#releasing.delete(deployment);
     }
+  }
+
+  async startCommand(deployment: string, commandLine: string): Promise<RunningCommand | undefined> {
+    const name = `${this.name}.run-${randomBytes(4).toString("hex")}`;
+    await this.#webOf(deployment)[0]?.mayStart;
+    const spec = this.#webOf(deployment)[0]?.spec;
+    if (spec === undefined) return undefined;
+    const started = startCommand(spec, { name, commandLine }, { ...this.#options, region: this.name });
+    const ended = started.then(({ exited }) => exited).catch(() => undefined); // The caller gets the error.
+    const command = { deployment, name, started, ended };
+    this.#commands.add(command);
+    void ended.then(() => this.#dismiss(command));
+    return started;
+  }
+
+  commandsOf(deployment: string): readonly Promise<unknown>[] {
+    return [...this.#commands].filter((each) => each.deployment === deployment).map(({ ended }) => ended);
   }
 
   async prepare(version: VersionSpec): Promise<void> {
@@ -159,30 +189,55 @@ export class ProcessRegion implements Region {
     const instances = [...this.#running.values()];
     this.#running.clear();
     this.#changed();
+    for (const command of this.#commands) this.#dismiss(command);
     await Promise.all([
       ...instances.map((instance) => (keep ? instance.letGo() : instance.stop())),
-      ...this.#leaving.keys(),
+      ...this.#options.departures.of(() => true),
     ]);
   }
 
   #instancesOf(spec: InstanceSpec): readonly (readonly [string, { spec: InstanceSpec; index: number }])[] {
     return Array.from({ length: spec.count ?? 1 }, (_, index) => [
-      keyOf(spec.deployment, `${this.name}.${index}`),
+      keyOf(spec.deployment, nameOf(this.name, spec, index)),
       { spec, index },
     ]);
   }
 
+  #webOf(deployment: string): readonly SupervisedInstance[] {
+    return [...this.#running.values()].filter(
+      ({ spec }) => spec.deployment === deployment && spec.worker === undefined,
+    );
+  }
+
   #start(spec: InstanceSpec, index: number): SupervisedInstance {
-    const { folders, logPath } = this.#options;
-    // Versions of one environment share files. The one that is leaving has to let go of them first.
-    const isSharing = (deployment: string): boolean =>
-      deployment === spec.deployment ||
-      (spec.files !== undefined && folders.filesOf(deployment) === spec.files);
-    const leaving = [...this.#leaving].filter(([, deployment]) => isSharing(deployment)).map(([end]) => end);
-    const after = Promise.allSettled([...leaving, spec.files === undefined ? undefined : folders.whenSorted]);
-    const log = logOfInstance(logPath(spec.deployment), index);
+    const { departures, logPath } = this.#options;
+    const { deployment, worker } = spec;
+    const name = nameOf(this.name, spec, index);
+    const isFree = Promise.allSettled(
+      departures.of((each) => each.deployment === deployment && each.name === name),
+    );
+    const log =
+      worker === undefined
+        ? logOfInstance(logPath(this.name, deployment), index)
+        : logPath(workerLog(workerLabel(worker, index)), deployment);
     const options = { ...this.#options, region: this.name, onChange: () => this.#changed() };
-    return new SupervisedInstance(spec, { index, log, after }, options);
+    return new SupervisedInstance(
+      spec,
+      { index, log, isFree, mayStart: this.#whenAlone(spec, name) },
+      options,
+    );
+  }
+
+  /** Versions of one environment share files. Those that are leaving have to let go of them before a program starts. */
+  async #whenAlone({ deployment, files }: InstanceSpec, name: string): Promise<void> {
+    const { folders, departures } = this.#options;
+    // Only then have all regions been told of the same change, so that those are known that leave in another one.
+    await folders.whenSorted;
+    const isInTheWay = (each: Departure): boolean =>
+      each.deployment === deployment
+        ? each.name === name
+        : files !== undefined && folders.filesOf(each.deployment) === files;
+    await Promise.allSettled(departures.of(isInTheWay));
   }
 
   /** Ends what an earlier Slipway has left running and is not wanted any more. Called with the first desired state. */
@@ -202,7 +257,6 @@ export class ProcessRegion implements Region {
         for (const name of unwanted) this.#leave(deployment, name, stop(folders.homeOf(deployment, name)));
         if (instances.length === 0) await folders.clear(deployment);
       }
-      await Promise.allSettled(this.#leaving.keys());
     } finally {
       folders.sorted(this.name);
       this.#sorted.resolve();
@@ -210,14 +264,17 @@ export class ProcessRegion implements Region {
   }
 
   /** Gives the folder of an instance free when it has ended. */
-  #leave(deployment: string, name: string, ended: Promise<void>): void {
-    const { folders } = this.#options;
-    const leaving = ended
-      .then(() => folders.leave(deployment, name))
-      .then(() => folders.clear(deployment))
-      .finally(() => this.#leaving.delete(leaving));
-    this.#leaving.set(leaving, deployment);
-    leaving.catch(() => undefined); // Callers that wait for it get the error.
+  #leave(deployment: string, name: string, ended: Promise<unknown>): void {
+    const { folders, departures } = this.#options;
+    const left = ended.then(() => folders.leave(deployment, name)).then(() => folders.clear(deployment));
+    departures.add({ deployment, name }, left);
+  }
+
+  /** Ends a command, unless it has ended by itself. */
+  #dismiss(command: Command): void {
+    if (!this.#commands.delete(command)) return;
+    command.started.then((running) => running.stop()).catch(() => undefined); // It was never started.
+    this.#leave(command.deployment, command.name, command.ended);
   }
 
   /** Resolves after a change of any instance, and at the latest after `ms`. */
@@ -240,7 +297,7 @@ export class ProcessRegion implements Region {
     return new TerminalError(`${deployment} did not become healthy in ${this.name}: ${reason}.`, {
       code: "region_unhealthy",
       status: 422,
-      data: { region: this.name, lastLines: lastWords(this.#options.logPath(deployment)) },
+      data: { region: this.name, lastLines: lastWords(this.#options.logPath(this.name, deployment)) },
     });
   }
 }

@@ -4,12 +4,12 @@ import type { Clock } from "../../model/interfaces/clock.ts";
 const TURN_MS_MAX = 5_000;
 
 /**
- * Lets the instances of a deployment restart one after the other. What they have in common, a database that went away for example,
+ * Lets the instances of a program restart one after the other. What they have in common, a database that went away for example,
  * often ends all of them at the same time. Restarted in step, they would end in step again.
  */
 export class RestartTurns {
   readonly #clock: Clock;
-  /** By deployment: resolves when the last turn that was given out is over. */
+  /** By program: resolves when the last turn that was given out is over. */
   readonly #last = new Map<string, Promise<void>>();
 
   constructor(clock: Clock) {
@@ -20,13 +20,13 @@ export class RestartTurns {
    * Waits for those who came before, or until the signal aborts. The turn is over when the returned function is called, or after some
    * seconds.
    */
-  async take(deployment: string, signal: AbortSignal): Promise<() => void> {
-    const before = this.#last.get(deployment);
+  async take(program: string, signal: AbortSignal): Promise<() => void> {
+    const before = this.#last.get(program);
     const over = new AbortController();
     const turn = this.#after(before, over.signal);
-    this.#last.set(deployment, turn);
+    this.#last.set(program, turn);
     void turn.then(() => {
-      if (this.#last.get(deployment) === turn) this.#last.delete(deployment);
+      if (this.#last.get(program) === turn) this.#last.delete(program);
     });
     await Promise.race([before, whenAborted(signal)]);
     return () => over.abort();

@@ -27,15 +27,26 @@ export interface StartedProgram {
 /** Starts a command of a deployment in its folder, with the variables that every instance gets. */
 export async function startProgram(
   spec: InstanceSpec,
-  program: StartedProgram,
-  { region, folders, environment, lingerMs, graceMs }: StartOptions,
+  { name, commandLine, port, log, note }: StartedProgram,
+  options: StartOptions,
 ): Promise<KeptProcess> {
+  const { folders, lingerMs, graceMs } = options;
+  const place = await enterFolder(spec, name, port, options);
+  const home = folders.homeOf(spec.deployment, name);
+  return KeptProcess.start(home, { ...place, commandLine, log, lingerMs, graceMs, note });
+}
+
+/** Where a program of a deployment runs, and with which variables. It uses the folder under its name from here on. */
+export async function enterFolder(
+  spec: InstanceSpec,
+  name: string,
+  port: number,
+  { region, folders, environment }: StartOptions,
+) {
   const { deployment, variables } = spec;
-  const { name, commandLine, port, log, note } = program;
   const { root, data } = await folders.enter(spec, name);
   const directory = join(root, spec.folder ?? "");
-  const home = folders.homeOf(deployment, name);
-  const place = { owner: home, directory, root };
+  const place = { owner: folders.homeOf(deployment, name), directory, root };
   const additions = {
     HOST: "127.0.0.1",
     NODE_ENV: "production",
@@ -46,14 +57,9 @@ export async function startProgram(
     REGION: region,
     DEPLOYMENT: deployment,
   };
-  return KeptProcess.start(home, {
-    commandLine,
+  return {
     directory,
     environment: childEnvironment(environment, place, additions),
     keeperEnvironment: childEnvironment(environment, place, {}),
-    log,
-    lingerMs,
-    graceMs,
-    note,
-  });
+  };
 }

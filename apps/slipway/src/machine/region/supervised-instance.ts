@@ -44,6 +44,15 @@ export interface SupervisionOptions extends StartOptions {
   readonly onChange: () => void;
 }
 
+export interface InstancePlace {
+  readonly index: number;
+  readonly log: string;
+  /** Resolves when no other program has its name any more. */
+  readonly isFree: Promise<unknown>;
+  /** Resolves when what has to end before its start has ended. An instance that is taken over does not wait for that. */
+  readonly mayStart: Promise<unknown>;
+}
+
 /** What the next Slipway has to know about a running instance. */
 interface Note {
   /** See `versionOf`. */
@@ -62,8 +71,7 @@ export class SupervisedInstance {
   failures = 0;
   /** Whether waiting will not help, because the reason is in the program. */
   isHopeless = false;
-  readonly #index: number;
-  readonly #log: string;
+  readonly #place: InstancePlace;
   readonly #options: SupervisionOptions;
   readonly #stopping = new AbortController();
   readonly #finished: Promise<void>;
@@ -81,29 +89,26 @@ export class SupervisedInstance {
   /** Its present start takes longer than it may. */
   #isLate = false;
 
-  /** `after` resolves when what has to end before its start has ended. */
-  constructor(
-    spec: InstanceSpec,
-    place: { readonly index: number; readonly log: string; readonly after: Promise<unknown> },
-    options: SupervisionOptions,
-  ) {
+  constructor(spec: InstanceSpec, place: InstancePlace, options: SupervisionOptions) {
     this.spec = spec;
-    this.#index = place.index;
-    this.#log = place.log;
+    this.#place = place;
     this.#options = options;
-    this.#finished = this.#supervise(place.after);
+    this.#finished = this.#supervise();
   }
 
   get view(): Instance {
+    const { deployment, worker } = this.spec;
+    const whose = worker === undefined ? {} : { worker };
     return {
-      deployment: this.spec.deployment,
-      index: this.#index,
+      deployment,
+      ...whose,
+      index: this.#place.index,
       status: this.#status,
       address: this.#address,
       restarts: Math.max(0, this.#restarts),
       startedAt: this.#startedAt,
       lastExit: this.#lastExit,
-      ...(this.#trouble && { trouble: this.#trouble }),
+      ...(this.#trouble && { trouble: { ...this.#trouble, ...whose } }),
     };
   }
 
@@ -117,9 +122,13 @@ export class SupervisedInstance {
     return this.#crashes > ACCIDENTS_MAX ? { kind: "end", reason: last } : undefined;
   }
 
+  get mayStart(): Promise<unknown> {
+    return this.#place.mayStart;
+  }
+
   /** Its name in the folder of its deployment. */
   get name(): string {
-    return `${this.#options.region}.${this.#index}`;
+    return nameOf(this.#options.region, this.spec, this.#place.index);
   }
 
   /** Ends it. Resolves when it has ended. */
@@ -136,10 +145,10 @@ export class SupervisedInstance {
     await this.#finished;
   }
 
-  async #supervise(after: Promise<unknown>): Promise<void> {
+  async #supervise(): Promise<void> {
     const { clock, turns } = this.#options;
     const { signal } = this.#stopping;
-    await Promise.race([after, whenAborted(signal)]);
+    await Promise.race([this.#place.isFree, whenAborted(signal)]);
     let endTurn = (): void => undefined;
     // What an earlier Slipway has left running has to be ended even if nobody wants the instance any more.
     do {
@@ -155,7 +164,7 @@ export class SupervisedInstance {
       this.#become("restarting", undefined);
       const wait = this.failures === 0 ? 0 : BACKOFF_MS * 2 ** (this.failures - 1);
       await clock.sleep(Math.min(wait, BACKOFF_MS_MAX), signal).catch(() => undefined);
-      endTurn = await turns.take(this.spec.deployment, signal);
+      endTurn = await turns.take(`${this.spec.deployment} ${this.spec.worker ?? ""}`, signal);
     } while (!signal.aborted);
   }
 
@@ -163,7 +172,7 @@ export class SupervisedInstance {
   async #live(endTurn: () => void): Promise<number> {
     const { clock, times, graceMs, healthTimeoutMs } = this.#options;
     const { signal } = this.#stopping;
-    const program = (await this.#takeOver()) ?? (signal.aborted ? undefined : await this.#start());
+    const program = (await this.#takeOver()) ?? (await this.#start());
     if (program === undefined) return 0;
     const { port } = program.note as Note;
     const ended = new AbortController();
@@ -181,7 +190,7 @@ export class SupervisedInstance {
     };
     this.#isLate = false;
     void later(healthTimeoutMs, () => (this.#isLate = healthySince === undefined));
-    const onHealthy = (address: Address): void => {
+    const onHealthy = (address: Address | undefined): void => {
       healthySince = clock.now();
       void later(WELL_MS, () => (this.#crashes = 0));
       this.#become("healthy", address);
@@ -235,7 +244,12 @@ export class SupervisedInstance {
     return undefined;
   }
 
-  async #start(): Promise<KeptProcess> {
+  /** Undefined if it is no longer wanted. */
+  async #start(): Promise<KeptProcess | undefined> {
+    const { signal } = this.#stopping;
+    // Only the first start waits.
+    if (this.#startedAt === undefined) await Promise.race([this.#place.mayStart, whenAborted(signal)]);
+    if (signal.aborted) return undefined;
     const port = await takeFreePort();
     this.#restarts += 1;
     const note: Note = {
@@ -244,7 +258,7 @@ export class SupervisedInstance {
       restarts: this.#restarts,
       lastExit: this.#lastExit,
     };
-    const program = { name: this.name, commandLine: this.spec.start, port, log: this.#log, note };
+    const program = { name: this.name, commandLine: this.spec.start, port, log: this.#place.log, note };
     try {
       return await startProgram(this.spec, program, this.#options);
     } catch (error) {
@@ -265,8 +279,8 @@ export class SupervisedInstance {
   }
 
   #noteExit(at: number, reason: string): void {
-    const lastLines = lastWords(this.#log);
-    const isTaken = lastLines.some((line) => PORT_TAKEN.test(line));
+    const lastLines = lastWords(this.#place.log);
+    const isTaken = this.spec.worker === undefined && lastLines.some((line) => PORT_TAKEN.test(line));
     this.reason = isTaken ? `${reason}, because it listens on a port that is taken. ${PORT_ADVICE}` : reason;
     this.#lastExit = { at, reason: this.reason, lastLines };
   }
@@ -276,6 +290,11 @@ export class SupervisedInstance {
     this.#address = address;
     this.#options.onChange();
   }
+}
+
+/** An instance's name in the folder of its deployment. */
+export function nameOf(region: string, { worker }: InstanceSpec, index: number): string {
+  return worker === undefined ? `${region}.${index}` : `${region}.${worker}.${index}`;
 }
 
 /** Differs where the program would notice a difference. */

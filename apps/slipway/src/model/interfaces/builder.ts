@@ -1,4 +1,5 @@
 import type { AppSettings } from "../app-settings.ts";
+import type { Worker } from "../workers.ts";
 import type { Tree } from "./tree-store.ts";
 
 export interface BuildRequest {
@@ -29,6 +30,7 @@ export interface Built {
   readonly folder?: string;
   /** Command line that runs once before a new version starts, in the same folder. */
   readonly release?: string;
+  readonly workers?: readonly Worker[];
   /** From slipway.json, with all defaults filled in. */
   readonly settings: AppSettings;
   /** What may keep it from working, without a full stop. The log had it before the build. */

@@ -1,6 +1,13 @@
-/** Instances of one deployment for a region to run. It never changes: another version is another deployment. */
+import type { Writable } from "node:stream";
+
+/** Instances of one program of a deployment for a region to run. It never changes: another version is another deployment. */
 export interface InstanceSpec {
   readonly deployment: string;
+  /**
+   * Name of the worker, unless it is the web process. A worker has no health check and no address. It starts when those of other
+   * deployments with the same `files` have ended, in whatever region.
+   */
+  readonly worker?: string;
   /** Host name that it serves. Health checks have it in their Host header. */
   readonly host: string;
   /** Digest of the artifact. */
@@ -31,6 +38,8 @@ export type InstanceStatus = "starting" | "healthy" | "restarting" | "stopping";
 /** An instance that a region is running. */
 export interface Instance {
   readonly deployment: string;
+  /** Name of the worker, unless it is the web process. A worker is healthy once it has run for a moment. */
+  readonly worker?: string;
   /** From 0 to the deployment's `count` in this region. */
   readonly index: number;
   readonly status: InstanceStatus;
@@ -50,6 +59,8 @@ export interface InstanceTrouble {
   readonly kind: "start" | "end";
   /** A sentence without its end. */
   readonly reason: string;
+  /** Name of the worker that has it, if not the web process. */
+  readonly worker?: string;
 }
 
 /** Why and when an instance last ended by itself, with the last lines that it wrote. */
@@ -65,6 +76,24 @@ export interface Address {
   readonly port: number;
 }
 
+/** A command that somebody runs beside the instances of a deployment. */
+export interface RunningCommand {
+  readonly input: Writable;
+  /** The command waits while this is not read. */
+  readonly output: AsyncIterable<CommandOutput>;
+  /** Resolves with the exit code, as a shell reports it. */
+  readonly exited: Promise<number>;
+  /** Asks it to end, as an instance is asked. */
+  stop(): void;
+  /** Nobody reads `output` any more: the command does not wait for that. */
+  ignoreOutput(): void;
+}
+
+export interface CommandOutput {
+  readonly kind: "stdout" | "stderr";
+  readonly data: Uint8Array;
+}
+
 /**
  * A place where instances run. It gets the desired state and not commands. So `apply` may be repeated, late, or follow a restart
  * in which the region lost its state, and always leads to the same instances.
@@ -74,14 +103,14 @@ export interface Region {
   /** Starts missing instances and stops surplus ones, in the background. Ignores a lower generation than before. */
   apply(desired: DesiredInstances): void;
   /**
-   * Resolves when all instances of the deployment answer their health checks, with the address of the first.
+   * Resolves when all web instances of the deployment answer their health checks, with the address of the first.
    *
    * @throws TerminalError "region_unhealthy", with the last lines of the instance's log in `data`, when they do not within
    *   the region's time limit, when one keeps exiting, or when they are no longer wanted. Another error when the signal
    *   aborts, or when the program that the region belongs to is about to end.
    */
   whenHealthy(deployment: string, signal: AbortSignal): Promise<Address>;
-  /** Resolves when the deployment has no process here any more. */
+  /** Resolves when all processes of the deployment that are no longer wanted have ended. */
   whenStopped(deployment: string): Promise<void>;
   list(): readonly Instance[];
   /** Calls the listener after each change of what `list` says. Returns a function that ends this. */
@@ -92,6 +121,13 @@ export interface Region {
    * @throws TerminalError "release_failed", with the last lines of the log in `data`, when it ends with another exit code than 0.
    */
   runOnce(spec: InstanceSpec, command: string, signal: AbortSignal): Promise<void>;
+  /**
+   * Starts a command with the folder, variables and files of a deployment. It ends at the latest with the deployment's web instances
+   * in this region, and with this process. Undefined if these are not wanted.
+   */
+  startCommand(deployment: string, commandLine: string): Promise<RunningCommand | undefined>;
+  /** The ends of the commands that run beside a deployment. */
+  commandsOf(deployment: string): readonly Promise<unknown>[];
   /**
    * Makes the folder that a deployment runs in, if it is not there. What the deployment is to replace can run meanwhile.
    *

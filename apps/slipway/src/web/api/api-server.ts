@@ -5,6 +5,7 @@ import { Hono, type Context } from "hono";
 
 import { listenNear } from "../../machine/listen.ts";
 import { Access } from "./access.ts";
+import { commandRoutes } from "./command-routes.ts";
 import { deploymentRoutes } from "./deployment-routes.ts";
 import { eventRoutes } from "./event-routes.ts";
 import { logRoutes } from "./log-routes.ts";
@@ -140,6 +141,7 @@ export function allRoutes(product: Product, access: Access): readonly Route[] {
     ...projectRoutes(product),
     ...settingsRoutes(product),
     ...previewRoutes(product),
+    ...commandRoutes(product),
     ...deploymentRoutes(product),
     ...uploadRoutes(product),
     ...logRoutes(product),

@@ -19,7 +19,8 @@ import type {
   DeploymentView,
   ProjectView,
 } from "../../operations/views.ts";
-import { followStream, type FollowOptions } from "./follow-stream.ts";
+import type { CommandEvent } from "./command-routes.ts";
+import { followStream, parseEvents, type FollowOptions } from "./follow-stream.ts";
 import type { Problem } from "./problem.ts";
 
 export interface ClientOptions {
@@ -191,6 +192,30 @@ export class SlipwayClient {
     return this.#ask("POST", `${pathOf(place)}/wake`);
   }
 
+  /** Runs a command beside what is live. It is ended when the signal aborts, or the connection is lost: then no "ended" comes. */
+  async *run(
+    place: PlaceName,
+    body: { readonly command: readonly string[]; readonly hasInput?: boolean },
+    signal?: AbortSignal,
+  ): AsyncGenerator<CommandEvent> {
+    const response = await this.#send("POST", `${pathOf(place)}/commands`, { body }, {}, signal);
+    if (response.body === null) return;
+    for await (const { data } of parseEvents(response.body))
+      if (data !== undefined) yield JSON.parse(data) as CommandEvent;
+  }
+
+  /** `data` is in Base64. False: the command does not read at the moment, and it has to be sent again. */
+  async writeToCommand(
+    id: string,
+    body: { readonly data?: string; readonly isLast?: boolean },
+  ): Promise<boolean> {
+    return (await this.#ask<{ isTaken: boolean }>("POST", path`/v1/commands/${id}/input`, { body })).isTaken;
+  }
+
+  stopCommand(id: string): Promise<void> {
+    return this.#ask("DELETE", path`/v1/commands/${id}`);
+  }
+
   /** Ends the hold after a roll back. */
   unpin(place: PlaceName): Promise<void> {
     return this.#ask("POST", `${pathOf(place)}/unpin`);
@@ -238,7 +263,7 @@ export class SlipwayClient {
     return this.#ask("DELETE", `${pathOf(place)}${path`/domains/${host}`}`);
   }
 
-  /** The newest lines of a log, or with `before` those before them. `source`: "build" or the name of a region. */
+  /** The newest lines of a log, or with `before` those before them. `source`: "build", a region, or "worker.NAME". */
   log(
     deployment: string,
     query: { readonly source?: string; readonly lines?: number; readonly before?: string } = {},

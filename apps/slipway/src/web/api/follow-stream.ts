@@ -70,7 +70,7 @@ interface ParsedEvent {
   readonly data?: string;
 }
 
-async function* parseEvents(body: ReadableStream<Uint8Array>): AsyncGenerator<ParsedEvent> {
+export async function* parseEvents(body: ReadableStream<Uint8Array>): AsyncGenerator<ParsedEvent> {
   const reader = body.getReader(); // Not every browser can iterate over a stream.
   const decoder = new TextDecoder();
   try {

@@ -1,5 +1,6 @@
 import { z } from "zod";
 
+import { labelsOf, workerLog } from "../../model/workers.ts";
 import { RefusedError } from "../../operations/core.ts";
 import type { LogView } from "../../operations/logs.ts";
 import { eventStream, type StreamedEvent } from "./event-stream.ts";
@@ -19,16 +20,28 @@ export function logRoutes({ views, logs }: Product): readonly Route[] {
         "What its build or its instances have printed. With `follow`, server-sent events go on from there.",
       role: "read",
       query: z.strictObject({
-        source: z.string().default("build").describe('"build", or the name of a region. Default: "build".'),
+        source: z
+          .string()
+          .default("build")
+          .describe(
+            '"build", the name of a region, or "worker.NAME", further instances "worker.NAME.2". Default: "build".',
+          ),
         lines: limit.default(LINES).describe(`Default: ${LINES}.`),
         before: z.string().exactOptional().describe("For the page before: its `older`."),
         follow: z.enum(["true", "false"]).default("false"),
       }),
       handle: async ({ params, query, headers }) => {
         const { deployment } = params;
-        if ((await views.deployment(deployment)) === undefined)
+        const detail = await views.deployment(deployment);
+        if (detail === undefined)
           throw new RefusedError("not_found", `There is no deployment ${deployment}.`);
         const { source, lines, before } = query;
+        const labels = labelsOf(detail.workers);
+        if (source.startsWith(workerLog("")) && !labels.map(workerLog).includes(source))
+          throw new RefusedError(
+            "not_found",
+            `${deployment} has no such process. It has: ${["web", ...labels].join(", ")}.`,
+          );
         const after = headers.get("last-event-id");
         const first =
           after === null ? logs.read(deployment, source, lines, before) : { lines: [], end: after };

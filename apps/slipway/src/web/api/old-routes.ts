@@ -91,6 +91,7 @@ async function appStatus(
     url: product.urlOf(hosts[0] ?? ""),
     live: live ?? null,
     regions: (detail?.instances ?? []).map((instance) => ({ ...instance, isLive: true })),
+    ...(detail?.workers === undefined ? {} : { workers: detail.workers }),
     history: history
       .map(({ routeVersion: version, kind, fromId, toId: to, at }) => ({
         version,

@@ -9,6 +9,7 @@ const DID: Readonly<Record<string, string>> = {
   cancel: "cancelled",
   stop: "stopped",
   wake: "started",
+  run: "ran a command in",
   unpin: "ended the hold of",
   delete: "deleted",
   restore: "restored",

@@ -3,6 +3,7 @@ import { errorText, linkTo, Name, StateMark, type Place } from "@holdfast/consol
 import { shownLines } from "@holdfast/protocol";
 import type { JSX } from "preact";
 
+import { labelsOf, workerLog } from "../../../model/workers.ts";
 import type { DeploymentDetail, DeploymentView } from "../../../operations/views.ts";
 import { DeletionOf } from "../deletion/deletion-notice.tsx";
 import { Page } from "../frame/page.tsx";
@@ -62,11 +63,13 @@ export function DeploymentPage({ id, query }: DeploymentPageProps): JSX.Element 
 type LogOfProps = { readonly deployment: DeploymentDetail; readonly wanted: string | undefined };
 
 function LogOf({ deployment, wanted }: LogOfProps): JSX.Element {
-  const { id, regions, steps, failure } = deployment;
-  const sources = ["build", ...regions];
+  const { id, regions, workers, steps, failure, unwell } = deployment;
+  const sources = ["build", ...regions, ...labelsOf(workers).map(workerLog)];
   // Where somebody finds what they came for: in the build's log until it was built, then in that of an instance.
   const isBuilt = steps.some(({ name, status }) => name === "build" && status === "done");
-  const likely = isBuilt && failure?.code !== "build_command_failed" ? (sources[1] ?? "build") : "build";
+  const ofWorker = unwell?.worker === undefined ? undefined : workerLog(unwell.worker);
+  const likely =
+    isBuilt && failure?.code !== "build_command_failed" ? (ofWorker ?? sources[1] ?? "build") : "build";
   const source = wanted !== undefined && sources.includes(wanted) ? wanted : likely;
   return <LogView key={source} deployment={id} sources={sources} source={source} />;
 }
@@ -179,7 +182,7 @@ function Waiting({ deployment }: { readonly deployment: DeploymentDetail }): JSX
     building: steps.some(({ name }) => name === "end")
       ? "It is built. The version before has ended for it, and its visitors wait."
       : steps.some(({ name }) => name === "long requests")
-        ? "It is built, and waits for the long requests of the version before. That serves everybody meanwhile."
+        ? "It is built, and waits for the long requests, commands and workers of the version before. That serves everybody meanwhile."
         : "It is being built. What is live stays live meanwhile.",
     deploying:
       unwell.length === 0

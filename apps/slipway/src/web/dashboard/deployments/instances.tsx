@@ -1,8 +1,9 @@
-/** What runs of a deployment, by region. */
+/** What runs of a deployment, by region, and its workers. */
 import { Name, StateMark, type State } from "@holdfast/console";
 import type { JSX } from "preact";
 
 import type { InstanceStatus } from "../../../model/interfaces/region.ts";
+import { workerLabel } from "../../../model/workers.ts";
 import type { DeploymentDetail } from "../../../operations/views.ts";
 import { At, Since } from "../parts/times.tsx";
 
@@ -14,14 +15,14 @@ const STATES: Readonly<Record<InstanceStatus, State>> = {
 };
 
 export function Instances({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element | null {
-  const { instances } = deployment;
+  const instances = [deployment, ...(deployment.workers ?? [])].flatMap((each) => each.instances);
   if (instances.length === 0) return null;
   return (
     <>
       <h2>Instances</h2>
       <ul class="lines instances">
         {instances.map((instance) => (
-          <InstanceRow key={`${instance.region} ${instance.index}`} instance={instance} />
+          <InstanceRow key={`${instance.region} ${instance.worker} ${instance.index}`} instance={instance} />
         ))}
       </ul>
     </>
@@ -31,18 +32,19 @@ export function Instances({ deployment }: { readonly deployment: DeploymentDetai
 type InstanceRowProps = { readonly instance: DeploymentDetail["instances"][number] };
 
 function InstanceRow({ instance }: InstanceRowProps): JSX.Element {
-  const { region, index, status, restarts, startedAt, lastExit } = instance;
+  const { region, worker, index, status, restarts, startedAt, lastExit } = instance;
   const { mark, tone, word } = STATES[status];
+  const name = worker === undefined ? region : workerLabel(worker, index);
   return (
     <li>
       <span class="step">
         <StateMark mark={mark} tone={tone} />{" "}
         <b>
-          <Name>{region}</Name>
-          {index > 0 && ` ${index + 1}`}
+          <Name>{name}</Name>
+          {worker === undefined && index > 0 && ` ${index + 1}`}
         </b>
         <span class="note">
-          {word}
+          {worker === undefined ? word : `Worker, ${status === "healthy" ? "runs" : word.toLowerCase()}`}
           {startedAt !== undefined && (
             <>
               , for <Since time={startedAt} />
@@ -61,7 +63,7 @@ function InstanceRow({ instance }: InstanceRowProps): JSX.Element {
             Ended <At time={lastExit.at} />: <Name>{lastExit.reason}</Name>
           </summary>
           {lastExit.lastLines.length > 0 && (
-            <pre tabIndex={0} aria-label={`Last lines of ${region}`} dir="ltr">
+            <pre tabIndex={0} aria-label={`Last lines of ${name}`} dir="ltr">
               {lastExit.lastLines.join("\n")}
             </pre>
           )}

@@ -1,4 +1,4 @@
-/** The log of the build, or of the instances in one region: live, searchable, with a way to the first error. */
+/** The log of the build, of the instances in one region, or of a worker: live, searchable, with a way to the first error. */
 import { errorText, Name, shownCount } from "@holdfast/console";
 import { shownLine } from "@holdfast/protocol";
 import type { JSX } from "preact";

@@ -1,0 +1,108 @@
+import type { Writable } from "node:stream";
+
+import type { Command } from "commander";
+
+import { UsageError } from "../../platform/config.ts";
+import { SlipwayError } from "../../web/api/client.ts";
+import type { CommandContext } from "../command-context.ts";
+import { ExitCode } from "../exit-code.ts";
+import type { Runner } from "../runner.ts";
+import { findPlace } from "../target.ts";
+
+/** Sent at once. In Base64 it fits into the body of a request. */
+const INPUT_BYTES = 512 * 1024;
+/** As a shell reports a program whose reader has gone. */
+const EXIT_BROKEN_PIPE = 141;
+
+export function addRun(program: Command, run: Runner): void {
+  program
+    .command("run")
+    .usage("[options] [project] -- <command...>")
+    .argument("[project]", "default: the only one there is")
+    .argument("[command...]", "behind `--`, a program and its arguments. No shell reads them")
+    .option("--env <name>", "another environment than production")
+    .summary("run a command beside what is live: run -- node seed.js")
+    .description(
+      "Run a command with the folder, variables and files of what is live: `run -- node seed.js`. " +
+        "Its input, its outputs and its exit code are those of this command. Ctrl-C ends it.",
+    )
+    .action(
+      run(async (context, first: string | undefined, rest: string[], { env }: { readonly env?: string }) => {
+        const all = first === undefined ? [] : [first, ...rest];
+        const mark = context.line.indexOf("--");
+        const command = mark === -1 ? [] : context.line.slice(mark + 1);
+        const before = all.length - command.length;
+        if (command.length === 0 || before < 0 || before > 1)
+          throw new UsageError(
+            `The command stands behind "--": ${context.words.program} run [project] -- node seed.js`,
+          );
+        const { place } = await findPlace(context, before === 1 ? first : undefined, env);
+        return follow(context, (signal) => context.client.run(place, { command, hasInput: true }, signal));
+      }),
+    );
+}
+
+async function follow(
+  context: CommandContext,
+  begin: (signal: AbortSignal) => ReturnType<CommandContext["client"]["run"]>,
+): Promise<number> {
+  const { client, caller } = context;
+  const leave = new AbortController();
+  let begun: { readonly id: string; readonly deployment: string } | undefined;
+  let isInterrupted = false;
+  // After the first Ctrl-C, what it writes while it ends is still shown. The second one does not wait for that.
+  const interrupt = (): void => {
+    if (isInterrupted || begun === undefined) leave.abort();
+    else client.stopCommand(begun.id).catch(() => leave.abort());
+    isInterrupted = true;
+  };
+  process.on("SIGINT", interrupt);
+  try {
+    for await (const event of begin(leave.signal)) {
+      if (event.kind === "begun") {
+        begun = event;
+        // A command must not take half of its input for all of it.
+        sendInput(context, event.id).catch(() => leave.abort());
+      } else if (event.kind === "ended") {
+        if (event.isCutOff)
+          caller.printError(
+            `The command was ended with ${begun?.deployment}, which has been stopped or replaced.`,
+          );
+        if (isInterrupted) return ExitCode.interrupted;
+        return event.isCutOff && event.code === 0 ? ExitCode.failed : event.code;
+      } else if (!(await write(caller.outputs[event.kind], event.data))) return EXIT_BROKEN_PIPE;
+    }
+  } catch (error) {
+    if (begun === undefined && !isInterrupted) throw error;
+  } finally {
+    process.off("SIGINT", interrupt);
+    leave.abort();
+    caller.input.destroy();
+  }
+  if (isInterrupted) return ExitCode.interrupted;
+  caller.printError(
+    "The connection to Slipway was lost, which ends the command. It may have done a part of its work.",
+  );
+  return ExitCode.failed;
+}
+
+async function sendInput({ client, caller }: CommandContext, id: string): Promise<void> {
+  const send = async (data: Buffer, isLast: boolean): Promise<void> => {
+    while (!(await client.writeToCommand(id, { data: data.toString("base64"), isLast }))); // The server waits.
+  };
+  try {
+    for await (const chunk of caller.input as AsyncIterable<Buffer>) {
+      for (let at = 0; at < chunk.length; at += INPUT_BYTES)
+        await send(chunk.subarray(at, at + INPUT_BYTES), false);
+    }
+    await send(Buffer.alloc(0), true);
+  } catch (error) {
+    // It has ended, or wants no more.
+    if (!(error instanceof SlipwayError && error.code === "not_found")) throw error;
+  }
+}
+
+/** False if nobody reads there any more. */
+function write(output: Writable, base64: string): Promise<boolean> {
+  return new Promise((resolve) => output.write(Buffer.from(base64, "base64"), (error) => resolve(!error)));
+}

@@ -1,0 +1,128 @@
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { describe, it } from "node:test";
+import { fileURLToPath } from "node:url";
+
+import { TemporaryDirectory, until } from "@holdfast/testkit";
+
+import { controlOf, fetchPage, startLive, TestData, untilNothingRuns } from "../testing/slipway-process.ts";
+import { SlipwayClient } from "../web/api/client.ts";
+
+const MAIN = fileURLToPath(new URL("../main.ts", import.meta.url));
+
+/** The worker and commands write into a diary outside of the application. The worker does not end while there is a file "busy". */
+function application(settings) {
+  const notes = new TemporaryDirectory();
+  const folder = new TemporaryDirectory();
+  const files = {
+    Procfile: "web: node web.cjs\nclock: sh long.sh clock\n",
+    "web.cjs": `require("node:http").createServer((_, answer) => answer.end(process.env.DEPLOYMENT)).listen(process.env.PORT);`,
+    "long.sh": `
+      exec 2>/dev/null
+      trap 'while [ -e ${notes.file("busy")} ]; do sleep 0.05; done; echo "$1 $DEPLOYMENT ends" >> ${notes.file("diary")}; exit' TERM
+      echo "$1 $DEPLOYMENT begins" | tee -a ${notes.file("diary")} >> ticks
+      echo "$1 ticks"
+      while :; do sleep 0.05; done`,
+  };
+  for (const [name, text] of Object.entries(files)) writeFileSync(folder.file(name), text);
+  const set = (more) =>
+    writeFileSync(folder.file("slipway.json"), JSON.stringify({ name: "shop", ...settings, ...more }));
+  set({});
+  const diary = () =>
+    existsSync(notes.file("diary")) ? readFileSync(notes.file("diary"), "utf8").trim().split("\n") : [];
+  const untilNoted = (line) =>
+    until(
+      () => diary().includes(line),
+      () => `"${line}" in ${diary().join(", ")}`,
+    );
+  return { path: folder.path, busy: notes.file("busy"), set, diary, untilNoted };
+}
+
+async function open(data, ...args) {
+  const { slipway, port } = await startLive(data, ...args);
+  const client = new SlipwayClient({ url: controlOf(data) });
+  const served = async () => (await fetchPage(port, "shop.localhost")).body;
+  return { slipway, client, served, first: await served() };
+}
+
+/** Its standard input stays open unless there is `input`. */
+function run(data, words, input) {
+  const child = spawn(process.execPath, [MAIN, "--data", data.directory, "run", "--", ...words]);
+  if (input !== undefined) child.stdin.end(input);
+  const bytes = async (stream) => Buffer.concat(await stream.toArray());
+  const ended = Promise.all([once(child, "close"), bytes(child.stdout), bytes(child.stderr)]);
+  return {
+    child,
+    ended: ended.then(([[code], stdout, stderr]) => ({ code, stdout, stderr: String(stderr) })),
+  };
+}
+
+describe("programs beside the web process", { concurrency: 2 }, () => {
+  it("a worker never runs twice, whether its region changes or Slipway is killed", async () => {
+    await using data = new TestData();
+    const app = application({ keepsFiles: false, processes: { mail: "echo no mailbox; exit 3" } });
+    const { slipway, client, served, first } = await open(data, app.path);
+    await app.untilNoted(`clock ${first} begins`);
+    await until(async () => (await client.deployment(first)).unwell?.worker === "mail");
+    const { instances, workers } = await client.deployment(first);
+    assert.equal(instances.length, 1);
+    assert.deepEqual(workers[1].instances[0].lastExit.lastLines, ["no mailbox"]);
+    assert.deepEqual((await client.log(first, { source: "worker.clock" })).lines, ["clock ticks"]);
+    assert.deepEqual((await client.log(first, { source: "fra" })).lines, []);
+    await assert.rejects(client.log(first, { source: "worker.x/../fra" }), /It has: web, clock, mail/);
+
+    writeFileSync(app.busy, "");
+    app.set({ regions: ["iad"], processes: {} });
+    const { id: second } = await client.deploy({ directory: app.path });
+    await until(async () => (await served()) === second);
+    await slipway.kill();
+    const again = await open(data);
+    assert.equal(again.first, second, "visitors do not wait for the old worker");
+    rmSync(app.busy);
+    await app.untilNoted(`clock ${second} begins`);
+    await again.slipway.terminate();
+    await untilNothingRuns(data);
+    assert.deepEqual(
+      app.diary(),
+      [first, second].flatMap((id) => [`clock ${id} begins`, `clock ${id} ends`]),
+    );
+  });
+
+  it("a command has the files of what is live, passes bytes and words on, and ends with its caller", async () => {
+    await using data = new TestData();
+    const app = application({ drain: "0s" });
+    const { slipway, client, first } = await open(data, app.path);
+    await app.untilNoted(`clock ${first} begins`);
+    const input = randomBytes(1_500_000);
+    const word = `it's $(no) "shell" *\n`;
+    const script = 'cat; printf %s "$0" >&2; cat ticks >&2; exit 7';
+    const { code, stdout, stderr } = await run(data, ["sh", "-c", script, word], input).ended;
+    assert.deepEqual({ code, stderr }, { code: 7, stderr: `${word}clock ${first} begins\n` });
+    assert.ok(stdout.equals(input));
+    const [{ action, target, detail }] = await client.audit();
+    assert.deepEqual([action, target, detail.deployment], ["run", "shop/production", first]);
+
+    const lost = run(data, ["sh", "long.sh", "lost"]);
+    const late = run(data, ["sh", "long.sh", "late"]);
+    for (const name of ["lost", "late"]) await app.untilNoted(`${name} ${first} begins`);
+    lost.child.kill("SIGKILL");
+    await app.untilNoted(`lost ${first} ends`);
+    const { id: second } = await client.deploy({ directory: app.path });
+    await app.untilNoted(`clock ${second} begins`);
+    assert.deepEqual(app.diary().slice(-3), [
+      `clock ${first} ends`,
+      `late ${first} ends`,
+      `clock ${second} begins`,
+    ]);
+    assert.match((await late.ended).stderr, new RegExp(`ended with ${first}`));
+
+    const orphan = run(data, ["sh", "long.sh", "orphan"]);
+    await app.untilNoted(`orphan ${second} begins`);
+    await slipway.kill();
+    await app.untilNoted(`orphan ${second} ends`);
+    assert.equal((await orphan.ended).code, 1);
+  });
+});

@@ -1,0 +1,118 @@
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+
+import { nameOfEnvironment, recordDeed } from "../database/audit.ts";
+import { quote } from "../machine/build/site.ts";
+import type { CommandOutput, RunningCommand } from "../model/interfaces/region.ts";
+import { ownCommand, parsePlan } from "../model/plan.ts";
+import { regionNamed } from "../workflows/regions.ts";
+import { RefusedError, type Core } from "./core.ts";
+import { Environments } from "./environments.ts";
+
+/** So much of a command is in the audit. */
+const RECORDED_LETTERS = 1_000;
+/** Less than proxies wait for an answer, ms. */
+const INPUT_PATIENCE_MS = 20_000;
+
+export interface BegunCommand {
+  readonly id: string;
+  /** What was live when it began. */
+  readonly deployment: string;
+  readonly output: AsyncIterable<CommandOutput>;
+  readonly ended: Promise<CommandEnd>;
+  /** Its caller has gone. */
+  abandon(): void;
+}
+
+export interface CommandEnd {
+  readonly code: number;
+  /** Its deployment was stopped, and it had to end with that. */
+  readonly isCutOff: boolean;
+}
+
+/**
+ * Commands that people run once, beside what is live. They have no row: each belongs to the connection of its caller, and ends with
+ * that, with its deployment, and with this process.
+ */
+export class Commands {
+  readonly #core: Core;
+  readonly #running = new Map<string, { readonly actor: string; readonly command: RunningCommand }>();
+
+  constructor(core: Core) {
+    this.#core = core;
+  }
+
+  /** `words`: a program and its arguments, which no shell reads. What sleeps is woken first, as for a visitor. */
+  async begin(environmentId: string, words: readonly string[], actor: string): Promise<BegunCommand> {
+    const { database, clock, regions } = this.#core;
+    const sleeping = await this.#live(environmentId);
+    if (sleeping.status !== "ready") await new Environments(this.#core).wake(environmentId, { actor });
+    const { deployment, plan } = await this.#live(environmentId);
+    const text = words.map(quote).join(" ");
+    await database.change(async (change) => {
+      const target = await nameOfEnvironment(change, environmentId);
+      const detail = { command: text.slice(0, RECORDED_LETTERS), deployment };
+      await recordDeed(change, { at: clock.now(), actor, action: "run", target, detail });
+    });
+    // What the build has put in front of its own commands, such as Python's virtual environment.
+    const before = plan.start.slice(0, plan.start.length - ownCommand(plan.start).length);
+    const region = regionNamed(regions, plan.regions[0] ?? "");
+    const command = await region.startCommand(deployment, `${before}exec ${text}`);
+    if (command === undefined) throw new RefusedError("conflict", `${deployment} has stopped meanwhile.`);
+    const id = randomUUID();
+    this.#running.set(id, { actor, command });
+    const ended = command.exited.then((code) => {
+      this.#running.delete(id);
+      return { code, isCutOff: !region.list().some((instance) => instance.deployment === deployment) };
+    });
+    const abandon = (): void => {
+      command.stop();
+      command.ignoreOutput();
+    };
+    return { id, deployment, output: command.output, ended, abandon };
+  }
+
+  /** Gives bytes to its standard input. False: it has not read the earlier ones yet, so these have to be sent again. */
+  async write(id: string, actor: string, data: Uint8Array, isLast: boolean): Promise<boolean> {
+    const { input } = this.#own(id, actor);
+    if (input.writableNeedDrain)
+      await once(input, "drain", { signal: AbortSignal.timeout(INPUT_PATIENCE_MS) }).catch(() => undefined); // See below.
+    if (!input.writable) throw new RefusedError("not_found", "The command takes no more input.");
+    if (input.writableNeedDrain) return false;
+    if (isLast) input.end(data);
+    else input.write(data);
+    return true;
+  }
+
+  stop(id: string, actor: string): void {
+    this.#own(id, actor).stop();
+  }
+
+  #own(id: string, actor: string): RunningCommand {
+    const running = this.#running.get(id);
+    if (running?.actor === actor) return running.command;
+    throw new RefusedError("not_found", `No command ${id} of yours is running.`);
+  }
+
+  async #live(environmentId: string) {
+    const { read } = this.#core.database;
+    const row = await read
+      .selectFrom("environment")
+      .innerJoin("project", "project.id", "environment.projectId")
+      .innerJoin("deployment", "deployment.id", "environment.liveId")
+      .select(["deployment.id", "deployment.status", "deployment.plan", "project.deletionId"])
+      .select(["environment.isStopped", "environment.replacingId", "environment.isHandingOver"])
+      .where("environment.id", "=", environmentId)
+      .executeTakeFirst();
+    const name = await nameOfEnvironment(read, environmentId);
+    const refuse = (why: string): RefusedError =>
+      new RefusedError("conflict", `No command can run in ${name}: ${why}.`);
+    const plan = parsePlan(row?.plan ?? null);
+    if (row === undefined || plan === undefined) throw refuse("nothing is live there. Deploy first");
+    if (row.deletionId !== null) throw refuse("its project is to be deleted. Restore the project first");
+    if (row.isStopped === 1) throw refuse('it was stopped. Start it again with "wake" first');
+    if (row.replacingId !== null || row.isHandingOver === 1)
+      throw refuse("its files are going to another version. Try again when that is live");
+    return { deployment: row.id, status: row.status, plan };
+  }
+}

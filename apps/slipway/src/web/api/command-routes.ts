@@ -1,0 +1,87 @@
+import { z } from "zod";
+
+import type { BegunCommand, CommandEnd } from "../../operations/commands.ts";
+import { eventStream, type StreamedEvent } from "./event-stream.ts";
+import type { Product } from "./product.ts";
+import { route, type Route } from "./route.ts";
+
+/** Linux takes 128 kB as one argument of the shell that starts it, and quoting can make four bytes of one. */
+const COMMAND_BYTES_MAX = 30_000;
+
+/** What a command does, in this order. `data` is in Base64. */
+export type CommandEvent =
+  | { readonly kind: "begun"; readonly id: string; readonly deployment: string }
+  | { readonly kind: "stdout" | "stderr"; readonly data: string }
+  | ({ readonly kind: "ended" } & CommandEnd);
+
+const command = z
+  .array(z.string().refine((word) => !word.includes("\0"), "It has a zero byte."))
+  .refine(([program = ""]) => program !== "", "It has to begin with a program.")
+  .refine(
+    (words) => Buffer.byteLength(words.join(" ")) <= COMMAND_BYTES_MAX,
+    `It has more than ${COMMAND_BYTES_MAX} bytes.`,
+  )
+  .describe("A program and its arguments. No shell reads them.");
+
+/** Commands that run once, beside what is live. */
+export function commandRoutes({ views, commands }: Product): readonly Route[] {
+  return [
+    route({
+      method: "POST",
+      path: "/v1/projects/{project}/environments/{environment}/commands",
+      summary:
+        "Runs a command beside what is live, until it ends or the connection does. Server-sent events have the `kind` `begun` " +
+        "(`id`, `deployment`), `stdout` and `stderr` (`data` in Base64), and `ended` (`code`, `isCutOff`).",
+      role: "deploy",
+      body: z.strictObject({
+        command,
+        hasInput: z.boolean().default(false).describe("Its standard input stays open. Default: false."),
+      }),
+      handle: async ({ params, body, actor, signal }) => {
+        const { environmentId } = await views.place(params.project, params.environment);
+        const begun = await commands.begin(environmentId, body.command, actor);
+        if (signal.aborted) begun.abandon();
+        else signal.addEventListener("abort", () => begun.abandon(), { once: true });
+        if (!body.hasInput)
+          await commands.write(begun.id, actor, new Uint8Array(), true).catch(() => undefined); // It has ended already.
+        return eventStream((gone) => {
+          gone.addEventListener("abort", () => begun.abandon(), { once: true });
+          return eventsOf(begun);
+        });
+      },
+    }),
+    route({
+      method: "POST",
+      path: "/v1/commands/{command}/input",
+      summary:
+        "Writes to the standard input of a command of yours. Unless it answers `isTaken`, send the same again.",
+      role: "deploy",
+      body: z.strictObject({
+        data: z.base64().default(""),
+        isLast: z.boolean().default(false).describe("Ends the input. Default: false."),
+      }),
+      handle: async ({ params, body, actor }) => ({
+        isTaken: await commands.write(params.command, actor, Buffer.from(body.data, "base64"), body.isLast),
+      }),
+    }),
+    route({
+      method: "DELETE",
+      path: "/v1/commands/{command}",
+      summary: "Asks a command of yours to end. Its events go on until it has.",
+      role: "deploy",
+      handle: ({ params, actor }) => Promise.resolve(commands.stop(params.command, actor)),
+    }),
+  ];
+}
+
+async function* eventsOf({
+  id,
+  deployment,
+  output,
+  ended,
+}: BegunCommand): AsyncGenerator<StreamedEvent & { readonly data: CommandEvent }> {
+  yield { data: { kind: "begun", id, deployment } };
+  for await (const { kind, data } of output)
+    yield { data: { kind, data: Buffer.from(data).toString("base64") } };
+  yield { data: { kind: "ended", ...(await ended) } };
+}

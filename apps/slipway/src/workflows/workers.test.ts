@@ -1,0 +1,160 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { TerminalError } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
+
+import { Commands } from "../operations/commands.ts";
+import { World } from "../testing/world.ts";
+
+const HOST = "shop.localhost";
+const ADA = { actor: "ada" };
+
+async function withClock() {
+  const world = await World.open();
+  world.machine.builder.workers = [{ name: "clock", start: "./clock", count: 1 }];
+  return world;
+}
+
+function advanceUntil(world, condition) {
+  return until(async () => {
+    await world.advance("1s");
+    return condition();
+  });
+}
+
+/** The next version of an application with files waits for the worker of the first, which takes its time. */
+async function handingOver(world) {
+  const [fra] = world.machine.regions;
+  const first = await world.deploy();
+  fra.keeping.add(first);
+  const stopped = Promise.withResolvers();
+  fra.stopped = stopped.promise;
+  const second = await world.begin();
+  await advanceUntil(world, () => fra.workers.length === 0);
+  return { fra, first, second, endWorker: stopped.resolve };
+}
+
+describe("workers", () => {
+  it("run in one region, count as instances, and are those of what is live", async () => {
+    await using world = await withClock();
+    const { builder, regions, database } = world.machine;
+    const [fra, iad] = regions;
+    builder.settings = { regions: ["fra", "iad"], keepWarmMs: 3_600_000 };
+    const first = await world.deploy();
+    assert.deepEqual([fra.workers, iad.workers], [[`${first} clock`], []]);
+    assert.deepEqual(await database.read.selectFrom("deployment").select("instances").execute(), [
+      { instances: 3 },
+    ]);
+
+    const broken = await world.begin();
+    fra.slow.add(broken);
+    await world.advance("10s");
+    assert.deepEqual(fra.running, [first, broken]);
+    assert.deepEqual(fra.workers, [`${first} clock`], "not those of a version that only starts");
+    fra.broken.set(broken, "no");
+    fra.changed();
+    await advanceUntil(world, async () => (await world.statusOf(broken)) === "failed");
+
+    const second = await world.deploy();
+    assert.deepEqual(fra.running, [first, second]);
+    assert.deepEqual(fra.workers, [`${second} clock`], "not those of a version that is kept warm");
+    const { id } = await world.production();
+    await world.environments.rollBack(id, ADA);
+    assert.deepEqual(fra.workers, [`${first} clock`]);
+    await world.environments.stop(id, "ada");
+    assert.deepEqual(fra.workers, []);
+    await world.environments.promote(second, ADA);
+    assert.deepEqual(fra.workers, [`${second} clock`]);
+    await world.deletions.delete("shop", "ada");
+    assert.deepEqual(fra.workers, []);
+  });
+
+  it("finish before visitors have to wait for a version with files, also after a crash", async () => {
+    await using world = await withClock();
+    const { fra, first, second, endWorker } = await handingOver(world);
+    await world.restart();
+    await world.advance("20s");
+    assert.deepEqual([fra.running, fra.workers], [[first], []]);
+    assert.ok(!world.machine.edge.changes.includes(`${HOST} -> held`));
+    endWorker();
+    await advanceUntil(world, () => fra.workers.length > 0);
+    assert.deepEqual([fra.running, fra.workers], [[second], [`${second} clock`]]);
+  });
+
+  for (const [how, end] of Object.entries({
+    fails: (world, second) => world.machine.regions[0].broken.set(second, "no"),
+    "is cancelled": (world, second) => world.deployments.cancel(second, "ada"),
+    "is killed by an operator": async (world, second) => {
+      const { invocationId: id } = await world.machine.database.read
+        .selectFrom("deployment")
+        .select("invocationId")
+        .where("id", "=", second)
+        .executeTakeFirstOrThrow();
+      await world.engine.engine.propose({ kind: "kill", id });
+    },
+  })) {
+    it(`come back when the version that they have ended for ${how}`, async () => {
+      await using world = await withClock();
+      const { fra, first, second, endWorker } = await handingOver(world);
+      await end(world, second);
+      endWorker();
+      await advanceUntil(world, async () => {
+        await world.look();
+        return fra.workers.length > 0;
+      });
+      assert.deepEqual([fra.running, fra.workers], [[first], [`${first} clock`]]);
+    });
+  }
+});
+
+describe("a command beside what is live", () => {
+  for (const isElsewhere of [false, true]) {
+    it(`keeps its version running${isElsewhere ? " beside the next one, whose data is elsewhere" : ", and the next one from files that it may write"}`, async () => {
+      await using world = await World.open();
+      const [fra] = world.machine.regions;
+      const first = await world.deploy();
+      if (isElsewhere) world.machine.builder.settings = { keepsFiles: false };
+      const commands = new Commands(world.core);
+      const { id } = await commands.begin((await world.production()).id, ["./seed"], "ada");
+      const second = await world.deploy();
+      await world.advance("3m");
+      assert.deepEqual(fra.running, isElsewhere ? [first, second] : [first]);
+      assert.throws(() => commands.stop(id, "eve"), /of yours/);
+      commands.stop(id, "ada");
+      await advanceUntil(world, () => fra.running.join() === second);
+    });
+  }
+
+  it("wakes a preview, and keeps it and its workers awake", async () => {
+    await using world = await withClock();
+    const [fra] = world.machine.regions;
+    const preview = await world.deploy({ environment: "draft" });
+    const idle = async () => {
+      await world.advance("2h");
+      await world.look();
+      return fra.workers;
+    };
+    assert.deepEqual(await idle(), []);
+    const { environmentId } = await world.views.place("shop", "draft");
+    const { abandon } = await new Commands(world.core).begin(environmentId, ["./seed"], "ada");
+    assert.deepEqual(await idle(), [`${preview} clock`]);
+    abandon();
+    assert.deepEqual(await idle(), []);
+  });
+
+  it("is refused with the reason where it cannot run", async () => {
+    await using world = await withClock();
+    const run = async () => new Commands(world.core).begin((await world.production()).id, ["./seed"], "ada");
+    world.machine.builder.failure = new TerminalError("no");
+    await world.deploy();
+    await assert.rejects(run(), /nothing is live there/);
+    world.machine.builder.failure = undefined;
+    const { fra, endWorker } = await handingOver(world);
+    await assert.rejects(run(), /its files are going to another version/);
+    endWorker();
+    await advanceUntil(world, () => fra.workers.length > 0);
+    await world.environments.stop((await world.production()).id, "ada");
+    await assert.rejects(run(), /it was stopped/);
+  });
+});
