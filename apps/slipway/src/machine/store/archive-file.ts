@@ -12,7 +12,8 @@ import { pipeline } from "node:stream/promises";
 import { constants, createZstdCompress, createZstdDecompress } from "node:zlib";
 
 import { requireFreeSpace } from "./free-space.ts";
-import { type ReadBytes, unpackTree } from "./tar-reader.ts";
+import { readerOf } from "./tar-header.ts";
+import { unpackTree } from "./tar-reader.ts";
 import { packTree, PIECE_BYTES, tooLarge, TREE_BYTES_MAX, type PackOptions } from "./tar-writer.ts";
 
 export const ALGORITHM = "sha256";
@@ -108,18 +109,4 @@ async function* hashed(content: Readable, hash: Hash): AsyncGenerator<Uint8Array
     hash.update(piece);
     yield piece;
   }
-}
-
-function readerOf(pieces: AsyncGenerator<Uint8Array>): ReadBytes {
-  let ahead: Uint8Array = new Uint8Array(0);
-  return async (bytes) => {
-    while (ahead.length < bytes) {
-      const next = await pieces.next();
-      if (next.done === true) throw new Error("An archive ends in the middle of an entry.");
-      ahead = ahead.length === 0 ? next.value : Buffer.concat([ahead, next.value]);
-    }
-    const wanted = ahead.subarray(0, bytes);
-    ahead = ahead.subarray(bytes);
-    return wanted;
-  };
 }

@@ -19,8 +19,8 @@ import { TerminalError } from "@holdfast/sdk";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { DirectoryStore } from "./directory-store.ts";
+import { BLOCK_BYTES } from "./tar-header.ts";
 import { unpackTree } from "./tar-reader.ts";
-import { BLOCK_BYTES } from "./tar-writer.ts";
 
 /** A tree as the first released format has it: a file, a program, a link, an empty folder, and a name that needs two headers. */
 const FIRST_FORMAT = {

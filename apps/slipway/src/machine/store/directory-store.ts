@@ -124,7 +124,7 @@ function hexOf(digest: string): string {
   return match[1];
 }
 
-async function syncDirectory(directory: string): Promise<void> {
+export async function syncDirectory(directory: string): Promise<void> {
   if (process.platform === "win32") return; // Directories cannot be opened there, and need no sync.
   await using handle = await open(directory, "r");
   await handle.sync();

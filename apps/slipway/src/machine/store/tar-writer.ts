@@ -10,13 +10,11 @@ import { isAbsolute, join, posix, relative, resolve } from "node:path";
 import { TerminalError } from "@holdfast/sdk";
 
 import type { LeaveOut, PutOptions } from "../../model/interfaces/tree-store.ts";
+import { BLOCK_BYTES, header, padding } from "./tar-header.ts";
 
-export const BLOCK_BYTES = 512;
 export const TREE_BYTES_MAX = 2 * 1024 * 1024 * 1024;
 /** Larger files are read and written in pieces of this size. */
 export const PIECE_BYTES = 1024 * 1024;
-const NAME_BYTES_MAX = 100;
-const MODE_PAX = 0o644;
 const MODE_LINK = 0o755;
 const PERMISSIONS = 0o777;
 /** Whoever owns a folder has to be able to unpack into it and to delete it. */
@@ -24,8 +22,6 @@ const OWNER_USES_FOLDER = 0o700;
 const OWNER_READS = 0o400;
 /** What a name that is not UTF-8 has after decoding. */
 const UNDECODED = "\uFFFD";
-
-const utf8 = new TextEncoder();
 
 export interface PackOptions extends PutOptions {
   readonly leaveOut: LeaveOut;
@@ -154,60 +150,4 @@ function invalid(message: string): TerminalError {
 
 function changed(path: string): Error {
   return new Error(`${path} was changed while it was read.`);
-}
-
-interface Header {
-  readonly path: string;
-  readonly type: "0" | "2" | "5" | "x";
-  readonly mode: number;
-  readonly size: number;
-  readonly target: string;
-}
-
-function* header(entry: Header): Generator<Uint8Array> {
-  const long: [string, string][] = [];
-  if (utf8.encode(entry.path).length > NAME_BYTES_MAX) long.push(["path", entry.path]);
-  if (utf8.encode(entry.target).length > NAME_BYTES_MAX) long.push(["linkpath", entry.target]);
-  if (long.length > 0) {
-    const records = utf8.encode(long.map(([key, value]) => paxRecord(key, value)).join(""));
-    yield headerBlock({ path: "pax", type: "x", mode: MODE_PAX, size: records.length, target: "" });
-    yield records;
-    yield padding(records.length);
-  }
-  yield headerBlock(entry);
-}
-
-function headerBlock({ path, type, mode, size, target }: Header): Uint8Array {
-  const block = new Uint8Array(BLOCK_BYTES);
-  const text = (offset: number, bytesMax: number, value: string): void => {
-    block.set(utf8.encode(value).subarray(0, bytesMax), offset);
-  };
-  const octal = (offset: number, digits: number, value: number): void =>
-    text(offset, digits, value.toString(8).padStart(digits, "0"));
-
-  text(0, NAME_BYTES_MAX, path);
-  octal(100, 7, mode);
-  octal(108, 7, 0); // owner
-  octal(116, 7, 0); // group
-  octal(124, 11, size);
-  octal(136, 11, 0); // time
-  text(148, 8, " ".repeat(8)); // The checksum counts itself as spaces.
-  text(156, 1, type);
-  text(157, NAME_BYTES_MAX, target);
-  text(257, 8, "ustar\u000000");
-  const checksum = block.reduce((sum, byte) => sum + byte, 0);
-  text(148, 8, `${checksum.toString(8).padStart(6, "0")}\u0000 `);
-  return block;
-}
-
-/** "27 path=some/long/name\n", where 27 is the length of all of it. */
-function paxRecord(key: string, value: string): string {
-  const rest = utf8.encode(` ${key}=${value}\n`).length;
-  let length = rest + String(rest).length;
-  if (rest + String(length).length !== length) length = rest + String(length).length;
-  return `${length} ${key}=${value}\n`;
-}
-
-function padding(size: number): Uint8Array {
-  return new Uint8Array((BLOCK_BYTES - (size % BLOCK_BYTES)) % BLOCK_BYTES);
 }
