@@ -1,5 +1,6 @@
 import { shownLine } from "@holdfast/protocol";
 
+import { BackupError } from "../machine/backup/backup-error.ts";
 import { UsageError } from "../platform/config.ts";
 import { SlipwayError } from "../web/api/client.ts";
 import type { CommandContext } from "./command-context.ts";
@@ -30,6 +31,11 @@ export function explainFailure(error: unknown, context: CommandContext): ExitCod
   if (error instanceof SlipwayError) {
     const lines = error.lines.map((line) => `  | ${line}`);
     say(error.message, error.code, [...lines, ...(error.hint === undefined ? [] : [error.hint])]);
+    return ExitCode.failed;
+  }
+  if (error instanceof BackupError) {
+    const [message = "", ...lines] = error.message.split("\n");
+    say(message, error.code, lines);
     return ExitCode.failed;
   }
   throw error;

@@ -3,6 +3,7 @@ import { Command, CommanderError, Option } from "commander";
 import { SETTINGS } from "../platform/config.ts";
 import type { Caller } from "./caller.ts";
 import { CommandContext, type SharedOptions } from "./command-context.ts";
+import { addBackup } from "./commands/backup.ts";
 import { addDemo } from "./commands/demo.ts";
 import { addDeploy } from "./commands/deploy.ts";
 import { addDoctor } from "./commands/doctor.ts";
@@ -81,6 +82,7 @@ export function createProgram(
   addTokens(program, run);
 
   addProjectCommands(program, run);
+  addBackup(program, run);
   return program;
 }
 

@@ -2,7 +2,7 @@ import { RefusedError, type Core } from "./core.ts";
 import { newId } from "./places.ts";
 
 /** Time in which the deletion of a project can be taken back, ms. */
-const DELETION_DELAY_MS = 3 * 24 * 3_600_000;
+export const DELETION_DELAY_MS = 3 * 24 * 3_600_000;
 
 export interface PlannedDeletion {
   readonly project: string;

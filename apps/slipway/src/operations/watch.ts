@@ -95,12 +95,12 @@ export class Watch {
     const { database, engine, services, clock } = this.#core;
     const rows = await database.read
       .selectFrom("deletion")
-      .select(["id", "projectId"])
+      .select(["id", "projectId", "dueAt"])
       .where("state", "in", ["scheduled", "purging"])
       .where("dueAt", "<", clock.now() - LATE_MS)
       .execute();
-    for (const { id, projectId } of rows)
-      await engine.send(services.project.purge, projectId, id, { idempotencyKey: `late:${id}` });
+    for (const { id, projectId, dueAt } of rows)
+      await engine.send(services.project.purge, projectId, id, { idempotencyKey: `late:${id}:${dueAt}` });
   }
 
   /** Previews that nobody visits, and in which no command runs. The next visitor starts them again. */

@@ -9,6 +9,7 @@ import type { EdgeServer } from "../machine/edge/edge-server.ts";
 import { openEdge } from "../machine/edge/open-edge.ts";
 import { FileSecrets } from "../machine/file-secrets.ts";
 import { LocalSources } from "../machine/local-sources.ts";
+import type { AppFolders } from "../machine/region/app-folders.ts";
 import { openRegions } from "../machine/region/open-regions.ts";
 import type { ProcessRegion } from "../machine/region/process-region.ts";
 import { Repositories } from "../machine/repositories.ts";
@@ -32,6 +33,7 @@ export interface PlatformEvents {
 export interface LocalMachine extends Machine {
   readonly edge: EdgeServer;
   readonly regions: readonly ProcessRegion[];
+  readonly folders: AppFolders;
   readonly uploads: LocalSources;
   readonly objects: FolderObjects;
   /** What was pushed with Git. */
@@ -98,6 +100,7 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
   const own = { database, secrets, store, recorder, regions, builder, ...front, desired, workspace, uploads };
   return {
     ...own,
+    folders,
     objects,
     repositories,
     clock,

@@ -14,6 +14,8 @@ import { Operations } from "../operations/operations.ts";
 import { Watch } from "../operations/watch.ts";
 import { whenServed } from "../operations/when-served.ts";
 import { defineServices, servablesOf } from "../workflows/services.ts";
+import { settleRestored } from "./backup/first-start.ts";
+import { RunningBackups } from "./backup/running-backups.ts";
 import type { Config } from "./config.ts";
 import { openMachine, type LocalMachine, type PlatformEvents } from "./local-machine.ts";
 import { upgradeData } from "./upgrade/upgrade.ts";
@@ -37,6 +39,7 @@ export interface FolderDeployment {
 export class Platform extends Operations {
   /** What was pushed with Git. */
   readonly repositories: Repositories;
+  readonly backups: RunningBackups;
   /** Number of processes of an earlier run that had to be ended. */
   readonly leftovers: number;
   readonly edgePort: number;
@@ -66,6 +69,7 @@ export class Platform extends Operations {
     this.leftovers = parts.leftovers;
     this.edgePort = parts.edgePort;
     this.repositories = parts.machine.repositories;
+    this.backups = new RunningBackups(parts.machine, parts.engine, onWarning);
     core.certificates?.onChange((hosts) => {
       this.domains
         .certificatesChanged(hosts)
@@ -85,6 +89,7 @@ export class Platform extends Operations {
     const machine = await openMachine(config, events);
     const upgrade = await upgradeData(machine);
     if (upgrade !== undefined) events.onWarning(upgrade);
+    await settleRestored(machine, events.onWarning);
 
     // 2. The machine is ready, so interrupted workflows can continue.
     const services = defineServices(machine);

@@ -9,6 +9,9 @@ import type { Machine } from "./machine.ts";
 import { deleteDeployment } from "./preview.ts";
 import { environmentActivate, projectPurge } from "./references.ts";
 
+/** The call for a deletion may come this early by the machine's clock, ms. If it comes earlier, the deletion has been postponed. */
+const EARLY_MS = 60_000;
+
 export interface DeletionRequest {
   /** Given by the caller: the same id is the same deletion. */
   readonly id: string;
@@ -61,7 +64,7 @@ export function defineProject(machine: Machine) {
     /** Deletes everything that belongs to the project. Each step can be repeated, and the rows go last. */
     purge: async (ctx, deletion: string): Promise<void> => {
       const deployments = await ctx.run("begin", () =>
-        database.change((change) => beginPurge(change, ctx.key, deletion)),
+        database.change((change) => beginPurge(change, ctx.key, deletion, clock.now())),
       );
       if (deployments === null) return;
       for (const deployment of deployments) {
@@ -193,14 +196,16 @@ async function restore(change: Change, projectId: string, actor: string, at: num
   return { id: deletion.id, call: deletion.call, stopped };
 }
 
-/** The deployments to delete. Null when the project was restored, or deleted by another call. */
+/** The deployments to delete. Null when the project was restored, deleted by another call, or is due later by now: `Watch` calls then. */
 async function beginPurge(
   change: Change,
   projectId: string,
   deletion: string,
+  now: number,
 ): Promise<readonly string[] | null> {
   const row = await change.selectFrom("deletion").selectAll().where("id", "=", deletion).executeTakeFirst();
   if (row?.state !== "scheduled" && row?.state !== "purging") return null;
+  if (row.state === "scheduled" && row.dueAt > now + EARLY_MS) return null;
   await change.updateTable("deletion").set({ state: "purging" }).where("id", "=", deletion).execute();
   const deployments = await change
     .selectFrom("deployment")

@@ -8,6 +8,7 @@ import { confirm } from "../ask.ts";
 import type { CommandContext } from "../command-context.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Runner } from "../runner.ts";
+import { meansBackup, restoreFile } from "./backup.ts";
 
 interface DeleteOptions {
   readonly env?: string;
@@ -54,15 +55,16 @@ export function addProjectCommands(program: Command, run: Runner): void {
     );
   program
     .command("restore")
-    .argument("<project>")
-    .description("Take the deletion of a project back. What was live is live again soon.")
+    .argument("<project|file>")
+    .summary("take the deletion of a project back, or restore a backup")
+    .description(
+      "With a project: take its deletion back. What was live is live again soon. With the file of a backup: check it, and fill the empty data directory (--data) from it. The next start there brings back what was live.",
+    )
     .action(
-      run(async (context, project: string) => {
-        await context.client.restoreProject(project);
-        context.answer(
-          { restored: project },
-          () => `${project} is not deleted. What was live is being started.`,
-        );
+      run(async (context, what: string) => {
+        if (await meansBackup(context, what)) return restoreFile(context, what);
+        await context.client.restoreProject(what);
+        context.answer({ restored: what }, () => `${what} is not deleted. What was live is being started.`);
       }),
     );
 }

@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import { closestName } from "@holdfast/protocol";
 import type { Command } from "commander";
 
+import { refuseHalfRestored } from "../../platform/backup/marks.ts";
 import {
   commandFlags,
   readConfig,
@@ -54,6 +55,7 @@ async function start(
   deploy: StartCommand["deploy"],
 ): Promise<ExitCode> {
   const config = readConfig(options, caller.environment, caller.folder);
+  refuseHalfRestored(config.dataDirectory);
   const { once = false, keepApps = false } = options;
   const command = { deploy, once, keepApps, program: caller.program };
   try {

@@ -167,6 +167,16 @@ export class AppFolders {
     return bytes;
   }
 
+  /**
+   * No file of the environment moves during `work`, so no version of it starts. `isAwaited` tells whether something waits for
+   * that.
+   */
+  whileInPlace<Result>(files: string, work: (isAwaited: () => boolean) => Promise<Result>): Promise<Result> {
+    const done = this.#alone(files, () => work(() => this.#work.get(files) !== mine));
+    const mine = this.#work.get(files);
+    return done;
+  }
+
   /** Deletes an environment's files for ever. None of its instances runs any more. */
   deleteFiles(files: string): Promise<void> {
     return this.#alone(files, async () => {

@@ -32,9 +32,9 @@ const CODE = /\.(py|go|[cm]?[jt]sx?)$|^package\.json$/;
 const FOR_PROCESSES = /^(run|pids?)$/;
 /** Hold no data, and are too large to look through. */
 const DEPENDENCIES = new Set(["node_modules", ".venv", "venv"]);
-const SQLITE = "SQLite format 3\0";
+export const SQLITE = "SQLite format 3\0";
 /** What SQLite keeps beside a database, and must not find beside another one. */
-const BESIDE_DATABASE = ["-wal", "-shm", "-journal"];
+export const BESIDE_DATABASE = ["-wal", "-shm", "-journal"];
 const FOLDER = "folder";
 
 /** Paths of an artifact's files, each with a stamp that changes with the file. */

@@ -42,7 +42,7 @@ export class EnvironmentFiles {
   async moveInto(version: VersionFolder): Promise<void> {
     await mkdir(this.data, PRIVATE);
     // If it has created files while another version had these, it has to be decided which go on.
-    if (this.#owner !== version.deployment) await this.moveOutOf(version, () => Promise.resolve(false));
+    if (this.owner !== version.deployment) await this.moveOutOf(version, () => Promise.resolve(false));
     await this.#belongTo(version);
     const moving = await entriesOf(this.#app);
     const unpacked = version.read();
@@ -76,7 +76,7 @@ export class EnvironmentFiles {
     created: readonly string[],
     isInUse: (deployment: string) => Promise<boolean>,
   ): Promise<string> {
-    const owner = this.#owner;
+    const owner = this.owner;
     if (owner === version.deployment) return this.#app;
     if (owner !== undefined && (await isInUse(owner))) return this.#aside(version.deployment);
     if (await hasFile(this.#app)) {
@@ -96,12 +96,12 @@ export class EnvironmentFiles {
     return join(folder, `${deployment}.${Date.now()}`);
   }
 
-  get #owner(): string | undefined {
+  get owner(): string | undefined {
     return readIfThere(join(this.path, "owner"));
   }
 
   async #belongTo({ deployment }: VersionFolder): Promise<void> {
-    if (this.#owner === deployment) return;
+    if (this.owner === deployment) return;
     await mkdir(this.path, PRIVATE);
     await replaceFile(join(this.path, "owner"), deployment);
   }
@@ -113,7 +113,8 @@ export async function createdBy(version: VersionFolder): Promise<readonly string
   return unpacked === undefined ? [] : findCreated(version.app, unpacked.contents);
 }
 
-async function lastChange(paths: readonly string[]): Promise<number> {
+/** When the newest of these files was written, ms since the epoch. */
+export async function lastChange(paths: readonly string[]): Promise<number> {
   let last = 0;
   for (const path of paths) for await (const { mtimeMs } of filesWithin(path)) last = Math.max(last, mtimeMs);
   return last;

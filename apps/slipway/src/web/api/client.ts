@@ -332,6 +332,11 @@ export class SlipwayClient {
     return this.#ask("GET", "/v1/machine");
   }
 
+  /** A backup, which arrives while it is made. The header X-Slipway-Bytes tells about how large it will be. */
+  backup(): Promise<Response> {
+    return this.#send("POST", "/v1/backups", {});
+  }
+
   async #ask<Answer>(method: string, to: string, request: Request = {}): Promise<Answer> {
     const response = await this.#send(method, to, request);
     return (response.status === 204 ? undefined : await response.json()) as Answer;

@@ -16,6 +16,21 @@ export function serverRoutes(product: Product): readonly Route[] {
       handle: () => product.machine(),
     }),
     route({
+      method: "POST",
+      path: "/v1/backups",
+      summary: "Makes a backup, and answers with it: a tar that holds all secrets.",
+      role: "admin",
+      handle: async ({ actor, signal }) => {
+        const { bytes, contents } = await product.backups.make(actor, signal);
+        const headers = {
+          "Content-Type": "application/x-tar",
+          "Cache-Control": "no-store",
+          "X-Slipway-Bytes": String(bytes),
+        };
+        return new Response(contents, { headers });
+      },
+    }),
+    route({
       method: "GET",
       path: "/v1/audit",
       summary: "What people did, newest first.",

@@ -13,6 +13,8 @@ const DID: Readonly<Record<string, string>> = {
   unpin: "ended the hold of",
   delete: "deleted",
   restore: "restored",
+  backup: "made a backup of",
+  postpone: "postponed the deletion of",
   "variable set": "set variables of",
   "variable remove": "removed variables of",
   "domain add": "added a host name to",

@@ -1,0 +1,178 @@
+import { createReadStream, existsSync, statSync } from "node:fs";
+import { open } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
+
+import { reasonOf } from "@holdfast/protocol";
+import type { PackedBackup } from "@holdfast/server/backup";
+import type { Command } from "commander";
+
+import { BackupError } from "../../machine/backup/backup-error.ts";
+import { MANIFEST, readBackup, type Manifest } from "../../machine/backup/backup-file.ts";
+import { dataDirectoryOf, UsageError } from "../../platform/config.ts";
+import { SlipwayError } from "../../web/api/client.ts";
+import type { CommandContext } from "../command-context.ts";
+import { isNotRunning, namedAddress } from "../connection.ts";
+import { ExitCode } from "../exit-code.ts";
+import type { Runner } from "../runner.ts";
+
+const BYTES_PER_MB = 1024 * 1024;
+
+/** Most commands need neither the engine nor the database, so these two load them when they run. */
+export function addBackup(program: Command, run: Runner): void {
+  program
+    .command("backup")
+    .argument("[file]", "a new file, or a folder for one; default: the present folder")
+    .option("--check", "make none, but read the file, and say whether it can be restored")
+    .summary("save everything into one file")
+    .description(
+      "Save projects, variables, artifacts and the files of all applications into one file, while Slipway runs or is stopped. The file holds all secrets.",
+    )
+    .action(
+      run((context, file: string | undefined, { check }: { readonly check?: boolean }) =>
+        check === true ? checkFile(context, file) : backUp(context, file ?? "."),
+      ),
+    );
+}
+
+async function backUp(context: CommandContext, given: string): Promise<ExitCode> {
+  const file = newFile(context, given);
+  const manifest = await explained("backup_failed", "No backup was made", async () => {
+    const { writeBackupFile } = await import("@holdfast/server/backup");
+    await using backup = await openBackup(context);
+    const checked = Promise.withResolvers<Manifest>();
+    // The file gets its name when these pieces have ended, so it is read once more before that.
+    async function* contents(): AsyncGenerator<Uint8Array, void, undefined> {
+      yield* backup.contents;
+      await using written = createReadStream(`${file}.partial`, { highWaterMark: BYTES_PER_MB });
+      checked.resolve(await readBackup(written, "No backup was made. What Slipway has sent"));
+    }
+    await writeBackupFile(file, { ...backup, contents: contents() });
+    return await checked.promise;
+  });
+  const { size: bytes } = statSync(file);
+  const { time, projects, lacks } = manifest;
+  context.answer({ file, bytes, time, projects, lacks }, () =>
+    [
+      `${file} has ${projectsText(manifest)}, ${(bytes / BYTES_PER_MB).toFixed(1)} MB.`,
+      "It holds all secrets, unencrypted: variables, private keys, and the files of the applications.",
+      ...lacksText(manifest),
+    ].join("\n"),
+  );
+  return lacks.length === 0 ? ExitCode.ok : ExitCode.failed;
+}
+
+function newFile({ caller }: CommandContext, given: string): string {
+  if (given === "-")
+    throw new UsageError("A backup is written into a file. For a pipe, use POST /v1/backups.");
+  const path = resolve(caller.folder, given);
+  const isFolder = given.endsWith("/") || (existsSync(path) && statSync(path).isDirectory());
+  const file = isFolder
+    ? join(path, `slipway-${new Date().toISOString().replaceAll(/[:-]|\.\d+/g, "")}.tar`)
+    : path;
+  if (!existsSync(dirname(file))) throw new UsageError(`There is no folder ${dirname(file)}.`);
+  if (existsSync(file))
+    throw new UsageError(
+      `${file} is there already. Name a new file, or a folder: the file is then named after the time.`,
+    );
+  return file;
+}
+
+/** From the Slipway that runs, or else from its data directory. */
+async function openBackup(context: CommandContext): Promise<PackedBackup> {
+  const { options, caller } = context;
+  try {
+    const { headers, body } = await context.client.backup();
+    async function* contents(): AsyncGenerator<Uint8Array, void, undefined> {
+      try {
+        yield* body ?? [];
+      } catch {
+        // The connection has broken. The check says that the end is missing.
+      }
+    }
+    const bytes = Number(headers.get("x-slipway-bytes"));
+    return { bytes, contents: contents(), [Symbol.asyncDispose]: () => Promise.resolve() };
+  } catch (error) {
+    if (!isNotRunning(error) || namedAddress(options, caller.environment) !== undefined) throw error;
+    const { backUpDirectory } = await import("../../platform/backup/stopped-backup.ts");
+    return backUpDirectory(dataDirectoryOf(options, caller.environment, caller.folder));
+  }
+}
+
+async function checkFile(context: CommandContext, given: string | undefined): Promise<void> {
+  if (given === undefined) throw new UsageError("--check needs the file of a backup.");
+  const file = existingFile(context, given);
+  const { checkBackup } = await import("../../platform/backup/restore.ts");
+  const manifest = await explained("backup_failed", "It cannot be checked", () => checkBackup(file));
+  const { time, projects, lacks } = manifest;
+  context.answer({ file, time, projects, lacks }, () =>
+    [`${file} is whole. It has ${projectsText(manifest)} as of ${time}.`, ...lacksText(manifest)].join("\n"),
+  );
+}
+
+/** The name of a project has neither dot nor slash. A file may be called like one, so its beginning decides then. */
+export async function meansBackup({ caller }: CommandContext, given: string): Promise<boolean> {
+  if (/[./\\]/.test(given)) return true;
+  const path = resolve(caller.folder, given);
+  try {
+    if (!statSync(path).isFile()) return false;
+    await using file = await open(path, "r");
+    return (await file.read(Buffer.alloc(MANIFEST.length))).buffer.toString() === MANIFEST;
+  } catch {
+    return false; // There is no such file.
+  }
+}
+
+export async function restoreFile(context: CommandContext, given: string): Promise<void> {
+  const { options, caller } = context;
+  if (namedAddress(options, caller.environment) !== undefined)
+    throw new UsageError("A backup is restored into a directory of this machine: name it with --data.");
+  const file = existingFile(context, given);
+  const directory = dataDirectoryOf(options, caller.environment, caller.folder);
+  const { restoreInto } = await import("../../platform/backup/restore.ts");
+  const manifest = await explained("restore_failed", "Nothing was restored", () =>
+    restoreInto(directory, file),
+  );
+  const { time, projects, lacks } = manifest;
+  const deletions = projects.flatMap(({ name, dueAt }) =>
+    dueAt === undefined
+      ? []
+      : `${name} was to be deleted on ${new Date(dueAt).toISOString()}. If that is over at the start, it gets three more days. To keep it, after the start: ${context.command(`restore ${name}`)}`,
+  );
+  context.answer({ restored: file, directory, time, projects, lacks }, () =>
+    [
+      `${directory} has ${projectsText(manifest)} as of ${time}.`,
+      ...lacksText(manifest),
+      ...deletions,
+      `Start it with the options of the original: ${context.command("serve")}`,
+    ].join("\n"),
+  );
+}
+
+function existingFile({ caller }: CommandContext, given: string): string {
+  const file = resolve(caller.folder, given);
+  if (!existsSync(file)) throw new BackupError("not_a_backup", `There is no file ${file}.`);
+  if (statSync(file).isFile()) return file;
+  throw new BackupError("not_a_backup", `${file} is not a backup of Slipway: a backup is one file.`);
+}
+
+/** Gives failures of disks and locks a sentence. Those that have their own stay as they are. */
+async function explained<Result>(
+  code: BackupError["code"],
+  outcome: string,
+  work: () => Promise<Result>,
+): Promise<Result> {
+  try {
+    return await work();
+  } catch (error) {
+    const isKnown = [BackupError, SlipwayError, UsageError].some((kind) => error instanceof kind);
+    throw isKnown || isNotRunning(error) ? error : new BackupError(code, `${outcome}: ${reasonOf(error)}`);
+  }
+}
+
+function projectsText({ projects }: Manifest): string {
+  return projects.length === 1 ? "1 project" : `${projects.length} projects`;
+}
+
+function lacksText({ lacks }: Manifest): readonly string[] {
+  return lacks.map((path) => `It lacks ${path}, which Slipway may not read.`);
+}

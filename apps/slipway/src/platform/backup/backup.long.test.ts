@@ -1,0 +1,106 @@
+import assert from "node:assert/strict";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+
+import { TemporaryDirectory, until } from "@holdfast/testkit";
+
+import { TestData } from "../../testing/slipway-process.ts";
+import { command, serve, writeShop } from "./testing/backup-rig.ts";
+
+/** Notes that it has been reached, and waits until the test opens it. */
+function gate(folder, name) {
+  return `echo >> ${folder.file(name)}; until [ -e ${folder.file(`${name}.open`)} ]; do sleep 0.05; done`;
+}
+
+async function shopOn(data, folder) {
+  const running = await serve(data);
+  writeShop(folder.file("shop"), 1);
+  await command(data, "deploy", folder.file("shop"));
+  await running.visit("/add");
+  return running;
+}
+
+describe("after a restore", { skip: process.platform !== "linux" }, () => {
+  it("a deployment goes on from its build, its release command and its switch", async () => {
+    await using original = new TestData();
+    const folder = new TemporaryDirectory();
+    await shopOn(original, folder);
+    const [build, release, start] = ["build", "release", "start"].map((name) => gate(folder, name));
+    writeShop(folder.file("shop"), 2, { build, release, start: `${start}; node server.js` });
+    const deployed = command(original, "deploy", folder.file("shop"));
+    const moments = ["build", "release", "start"];
+    for (const moment of moments) {
+      await until(
+        () => existsSync(folder.file(moment)),
+        () => moment,
+      );
+      await command(original, "backup", folder.file(`${moment}.tar`));
+      writeFileSync(folder.file(`${moment}.open`), "");
+    }
+    await deployed;
+    const runs = () => moments.map((moment) => readFileSync(folder.file(moment)).length);
+    for (const [index, moment] of moments.entries()) {
+      const before = runs();
+      await using restored = new TestData();
+      await command(restored, "restore", folder.file(`${moment}.tar`));
+      const { untilVersion } = await serve(restored);
+      assert.deepEqual((await untilVersion(2)).kept, [1, 1, 1], moment);
+      // What had ended is not done again.
+      assert.deepEqual(
+        runs(),
+        before.map((count, step) => count + (step < index ? 0 : 1)),
+        moment,
+      );
+    }
+  });
+
+  it("of a backup from any moment of switches, one version is live with all files", async () => {
+    await using original = new TestData();
+    const folder = new TemporaryDirectory();
+    const { visit } = await shopOn(original, folder);
+    writeShop(folder.file("shop"), 2);
+    await command(original, "deploy", folder.file("shop"));
+    let isOver = false;
+    let added = 1;
+    const visits = (async () => {
+      for (; !isOver; added++) assert.equal((await visit("/add")).status, undefined);
+    })();
+    const switches = (async () => {
+      for (let turn = 0; !isOver; turn++)
+        await command(original, "promote", original.deployments()[turn % 2]);
+    })();
+    const least = [];
+    for (let round = 0; round < 6; round++) {
+      least.push(added);
+      await command(original, "backup", folder.file(`${round}.tar`));
+    }
+    isOver = true;
+    await Promise.all([visits, switches]);
+    for (const [round, count] of least.entries()) {
+      await using restored = new TestData();
+      await command(restored, "restore", folder.file(`${round}.tar`));
+      const { untilVersion } = await serve(restored);
+      // It takes its turn after the switch that was under way.
+      await command(restored, "promote", original.deployments()[0]);
+      const { kept } = await untilVersion(1);
+      assert.ok(Math.min(...kept) >= count, `${kept} of ${count}`);
+      assert.equal(existsSync(join(restored.directory, "restored")), false);
+    }
+  });
+
+  it("of a stopped directory, a project whose deletion is due can be brought back", async () => {
+    await using original = new TestData();
+    await using restored = new TestData();
+    const folder = new TemporaryDirectory();
+    const { slipway } = await shopOn(original, folder);
+    await command(original, "delete", "shop", "--after", "30m", "--yes");
+    await slipway.terminate();
+    await command(original, "backup", folder.file("all.tar"));
+    assert.match(await command(restored, "restore", folder.file("all.tar")), /shop was to be deleted on/);
+    const second = await serve(restored);
+    await second.slipway.says(/shop was due to be deleted, and has three more days/);
+    await command(restored, "restore", "shop");
+    assert.deepEqual((await second.untilVersion(1)).kept, [1, 1, 1]);
+  });
+});

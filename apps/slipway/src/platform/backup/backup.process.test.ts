@@ -1,0 +1,105 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { describe, it } from "node:test";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import { FORMAT, packBackup } from "../../machine/backup/backup-file.ts";
+import { controlOf, TestData } from "../../testing/slipway-process.ts";
+import { attempt, command, serve, writeShop } from "./testing/backup-rig.ts";
+
+function emptyBackup(schema = []) {
+  const about = { format: FORMAT, time: new Date().toISOString(), dataDirectory: "/old", bytes: 0 };
+  return buffer(packBackup({ ...about, schema, projects: [], lacks: [] }, []));
+}
+
+describe("a backup", { skip: process.platform !== "linux" }, () => {
+  it("of a running Slipway brings everything back beside it", async () => {
+    await using original = new TestData();
+    await using restored = new TestData();
+    const folder = new TemporaryDirectory();
+    const [shop, file] = [folder.file("shop"), folder.file("all.tar")];
+    const git = (...words) =>
+      execFileSync("git", ["-c", "user.name=t", "-c", "user.email=t@localhost", ...words], {
+        cwd: shop,
+        stdio: "pipe",
+      });
+    const push = (data, version) => {
+      writeShop(shop, version);
+      git("init", "--initial-branch=main");
+      git("add", ".");
+      git("commit", "-m", `version ${version}`);
+      git("push", `${controlOf(data)}/git/shop`, "main");
+    };
+    const first = await serve(original);
+    await command(original, "env", "set", "SECRET=sesame", "--project", "shop");
+    for (const version of [1, 2]) push(original, version);
+    await command(original, "domain", "add", "shop.example", "--project", "shop");
+    const token = (await command(original, "tokens", "create", "ci", "--role", "deploy")).trim();
+    const { pid } = await first.visit("/add");
+
+    const refused = await attempt("backup", file, "--url", controlOf(original), "--token", token);
+    assert.match(refused.output, /may only deploy/);
+    assert.match(await command(original, "backup", file), /1 project.*holds all secrets/s);
+    assert.equal(statSync(file).mode & 0o777, 0o600);
+    assert.deepEqual(readdirSync(join(original.directory, "work")), []);
+    await first.visit("/add");
+    assert.match((await attempt("restore", file, "--data", original.directory)).output, /replaces nothing/);
+
+    // What a restore leaves that was killed.
+    mkdirSync(join(restored.directory, "engine/restoring"), { recursive: true });
+    for (const name of ["restore-unfinished", "slipway.db"])
+      writeFileSync(join(restored.directory, name), "half");
+    assert.match((await attempt("serve", "--data", restored.directory)).output, /run it again/);
+    await command(restored, "restore", file);
+    const second = await serve(restored);
+    const { secret, kept } = await second.untilVersion(2);
+    assert.deepEqual({ secret, kept }, { secret: "sesame", kept: [1, 1, 1] });
+    assert.equal((await second.visit("/add", "shop.example")).version, 2);
+    assert.equal((await attempt("status", "--url", controlOf(restored), "--token", token)).code, 0);
+    await command(restored, "rollback", "shop");
+    assert.deepEqual((await second.untilVersion(1)).kept, [2, 2, 2]);
+    execFileSync("git", ["--git-dir", join(restored.directory, "git/shop.git"), "fsck"], { stdio: "pipe" });
+    push(restored, 3);
+    assert.deepEqual((await second.untilVersion(3)).kept, [2, 2, 2]);
+    await second.slipway.terminate();
+    assert.deepEqual(await first.visit(), { version: 2, secret: "sesame", kept: [2, 2, 2], pid });
+  });
+
+  it("that cannot be restored leaves no directory", async () => {
+    const folder = new TemporaryDirectory();
+    const whole = await emptyBackup();
+    const cases = [
+      [whole.subarray(0, -600), /is cut off/],
+      [Buffer.from(whole.toString("latin1").replace("/old", "/new"), "latin1"), /is damaged/],
+      ["a shopping list", /is not a backup of Slipway/],
+      [await emptyBackup(["9999-future"]), /newer Slipway/],
+    ];
+    for (const [content, message] of cases) {
+      writeFileSync(folder.file("b.tar"), content);
+      for (const words of [["restore"], ["backup", "--check"]]) {
+        const { code, output } = await attempt(...words, folder.file("b.tar"), "--data", folder.file("data"));
+        assert.match(output, message);
+        assert.deepEqual([code, existsSync(folder.file("data"))], [1, false]);
+      }
+    }
+  });
+
+  it("that does not arrive whole makes no file, and none replaces a file", async () => {
+    const folder = new TemporaryDirectory();
+    const whole = await emptyBackup();
+    await using server = createServer((_, response) => response.end(whole.subarray(0, -600)));
+    await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
+    const backUp = () =>
+      attempt("backup", folder.file("b.tar"), "--url", `127.0.0.1:${server.address().port}`);
+    assert.match((await backUp()).output, /No backup was made.*cut off/);
+    assert.deepEqual(readdirSync(folder.path), []);
+    writeFileSync(folder.file("b.tar"), "yesterday's");
+    assert.match((await backUp()).output, /is there already/);
+    assert.equal(readFileSync(folder.file("b.tar"), "utf8"), "yesterday's");
+  });
+});

@@ -1,0 +1,54 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { describe, it } from "node:test";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import { World } from "../../testing/world.ts";
+import { settleRestored } from "./first-start.ts";
+import { RESTORED } from "./marks.ts";
+
+const HOUR_MS = 3_600_000;
+
+/** Returns what it has told. The clock is `laterMs` ahead of the engine's, which has not yet noticed what is due. */
+async function startRestored({ machine }, laterMs = 0) {
+  const folder = new TemporaryDirectory();
+  writeFileSync(folder.file(RESTORED), "");
+  const told = [];
+  const clock = { now: () => machine.clock.now() + laterMs };
+  await settleRestored({ ...machine, clock, dataDirectory: folder.path }, (text) => told.push(text));
+  return told.join("\n");
+}
+
+describe("the first start after a restore", () => {
+  it("gives an overdue deletion three more days, and leaves a later one as it is", async () => {
+    await using world = await World.open();
+    for (const [name, hours] of [
+      ["shop", 2],
+      ["blog", 10],
+    ]) {
+      await world.deploy({ name, origin: `/${name}` });
+      await world.deletions.delete(name, "ada", { afterMs: hours * HOUR_MS });
+    }
+    assert.match(await startRestored(world, 3 * HOUR_MS), /^shop was due[^\n]*restore shop$/);
+    const namesAfter = async (time) => {
+      await world.advance(time);
+      await world.look();
+      await world.advance("1s");
+      return (await world.views.projects()).map(({ name }) => name);
+    };
+    assert.deepEqual(await namesAfter("9h"), ["blog", "shop"]);
+    assert.deepEqual(await namesAfter("65h"), ["shop"]);
+    assert.deepEqual(await namesAfter("2h"), []);
+  });
+
+  it("does not start a replaced version, which would take the files of the live one", async () => {
+    await using world = await World.open();
+    const [old, live] = [await world.deploy(), await world.deploy()];
+    await world.machine.database.change((change) =>
+      change.updateTable("deployment").set({ status: "ready" }).execute(),
+    );
+    await startRestored(world);
+    assert.deepEqual([await world.statusOf(old), await world.statusOf(live)], ["stopped", "ready"]);
+  });
+});

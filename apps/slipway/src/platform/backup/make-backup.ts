@@ -1,0 +1,178 @@
+/**
+ * Makes a backup: first rows and engine, as of one moment, then the files. docs/decisions/slipway-backup.md says why work goes on
+ * rightly from that.
+ */
+
+import { existsSync } from "node:fs";
+import { mkdir, mkdtemp, rm, stat } from "node:fs/promises";
+import { join } from "node:path";
+
+import type { PackedBackup } from "@holdfast/server/backup";
+
+import { Database, sqliteDialect, type Reader } from "../../database/database.ts";
+import { migrations } from "../../database/migrations.ts";
+import { snapshotFiles } from "../../machine/backup/application-files.ts";
+import { FORMAT, packBackup, type Entry, type Manifest } from "../../machine/backup/backup-file.ts";
+import { bytesOf, Snapshot } from "../../machine/backup/snapshot.ts";
+import type { AppFolders } from "../../machine/region/app-folders.ts";
+import { entriesOf } from "../../machine/region/created-files.ts";
+import { isFinal } from "../../model/deployment-status.ts";
+
+export const ROWS = "slipway.db";
+/** A backup of Holdfast. */
+export const ENGINE = "engine.tar";
+/** Versions that start may interrupt the snapshot of their environment this often. Then they wait for it. */
+const YIELDS_MAX = 20;
+const REPOSITORY_TRIES_MAX = 3;
+const GIT_LOCKS = /\.lock$|\/gc\.pid$/;
+
+/** A Slipway that runs, or one that is stopped. */
+export interface BackupSource {
+  readonly dataDirectory: string;
+  /** Writes the file `ROWS` into `scratch`, and returns the engine's backup, as of the same moment. */
+  readonly cut: (scratch: string) => Promise<PackedBackup>;
+  readonly whileInPlace: AppFolders["whileInPlace"];
+  readonly signal?: AbortSignal;
+}
+
+export interface Backup extends PackedBackup {
+  /** Environments that have a live version in it. */
+  readonly served: readonly string[];
+}
+
+/** Resolves when everything is set aside. Slipway may change or delete what it likes while the contents are read. */
+export async function makeBackup(source: BackupSource): Promise<Backup> {
+  const { dataDirectory } = source;
+  await using stack = new AsyncDisposableStack();
+  // Every start empties this folder.
+  await mkdir(join(dataDirectory, "work"), { recursive: true });
+  const scratch = await mkdtemp(join(dataDirectory, "work", "backup-"));
+  stack.defer(() => rm(scratch, { recursive: true, force: true }));
+  const time = new Date();
+  const engine = stack.use(await source.cut(scratch));
+  const rows = await readRows(join(scratch, ROWS));
+
+  const parts = [await snapshotOwn(dataDirectory, scratch, rows)];
+  for (const { id, liveId } of rows.environments) parts.push(await filesOf(source, scratch, id, liveId));
+  for (const { name } of rows.projects) parts.push(await snapshotRepository(dataDirectory, scratch, name));
+
+  const manifest: Manifest = {
+    format: FORMAT,
+    time: time.toISOString(),
+    schema: Object.keys(migrations),
+    dataDirectory,
+    bytes: parts.reduce((sum, { bytes }) => sum + bytes, engine.bytes),
+    projects: rows.projects.map(({ name, dueAt }) => (dueAt === null ? { name } : { name, dueAt })),
+    lacks: parts.flatMap(({ lacks }) => lacks),
+  };
+  async function* entries(): AsyncGenerator<Entry> {
+    const facts = { type: "0", mode: 0o600, target: "", time: Math.floor(time.getTime() / 1_000) };
+    yield { ...facts, path: ENGINE, size: engine.bytes, content: engine.contents };
+    for (const part of parts) yield* part.entries();
+  }
+  const kept = stack.move();
+  return {
+    bytes: manifest.bytes,
+    contents: packBackup(manifest, entries()),
+    served: rows.served,
+    [Symbol.asyncDispose]: () => kept.disposeAsync(),
+  };
+}
+
+/** Environments that have a live version, and that nobody has begun to delete. */
+export async function servedIn(reader: Reader): Promise<readonly string[]> {
+  const rows = await reader
+    .selectFrom("environment")
+    .innerJoin("project", "project.id", "environment.projectId")
+    .leftJoin("deletion", "deletion.id", "project.deletionId")
+    .select(["environment.id", "deletion.state"])
+    .where("environment.liveId", "is not", null)
+    .execute();
+  return rows.filter(({ state }) => state !== "purging").map(({ id }) => id);
+}
+
+type Rows = Awaited<ReturnType<typeof readRows>>;
+
+/** Brings the copy to the schema of this version. */
+async function readRows(path: string) {
+  const database = await Database.open(sqliteDialect(path));
+  const { read } = database;
+  try {
+    return {
+      projects: await read
+        .selectFrom("project")
+        .leftJoin("deletion", "deletion.id", "project.deletionId")
+        .select(["project.name", "deletion.dueAt"])
+        .orderBy("project.name")
+        .execute(),
+      environments: await read.selectFrom("environment").select(["id", "liveId"]).execute(),
+      deployments: await read.selectFrom("deployment").select(["id", "status", "sourceDigest"]).execute(),
+      served: await servedIn(read),
+    };
+  } finally {
+    await database.close();
+  }
+}
+
+async function snapshotOwn(dataDirectory: string, scratch: string, { deployments }: Rows): Promise<Snapshot> {
+  const snapshot = await Snapshot.begin(scratch);
+  const add = (path: string): Promise<void> => snapshot.add(bytesOf(join(dataDirectory, path)), path, stat);
+  await snapshot.add(bytesOf(join(scratch, ROWS)), ROWS);
+  for (const path of ["secrets.key", "certificates", "uploads"]) await add(path);
+  const byId = new Map(deployments.map((deployment) => [deployment.id, deployment]));
+  const holders = join(dataDirectory, "store", "holders");
+  for (const hex of await namesIn(holders)) {
+    // A deployment that has failed never runs again, but its source can be deployed once more.
+    const users = (await namesIn(join(holders, hex))).filter((holder) => {
+      const row = byId.get(holder);
+      return row !== undefined && (!isFinal(row.status) || row.sourceDigest === `sha256:${hex}`);
+    });
+    if (users.length > 0) await add(`store/trees/${hex}.tar`);
+    for (const user of users) await add(`store/holders/${hex}/${user}`);
+  }
+  return snapshot;
+}
+
+/** A version that is to start does not wait for the snapshot, because visitors may be waiting for that version. */
+async function filesOf(source: BackupSource, scratch: string, environment: string, live: string | null) {
+  const { dataDirectory, signal } = source;
+  for (let yields = 0; ; yields++) {
+    const own = await mkdtemp(join(scratch, "files-"));
+    let hasYielded = false;
+    try {
+      return await source.whileInPlace(environment, (isAwaited) => {
+        const goOn = (): void => {
+          signal?.throwIfAborted();
+          hasYielded = yields < YIELDS_MAX && isAwaited();
+          if (hasYielded) throw new Error("A version is to start.");
+        };
+        return snapshotFiles({ dataDirectory, environment, live, scratch: own, goOn });
+      });
+    } catch (error) {
+      if (!hasYielded) throw error;
+      await rm(own, { recursive: true });
+    }
+  }
+}
+
+/** Refs come before objects, so that none names what is missing. Git may join packs meanwhile: then it begins again. */
+async function snapshotRepository(
+  dataDirectory: string,
+  scratch: string,
+  project: string,
+): Promise<Snapshot> {
+  const path = `git/${project}.git`;
+  const from = join(dataDirectory, path);
+  for (let tries = 1; ; tries++) {
+    const snapshot = await Snapshot.begin(scratch, { leaveOut: (name) => GIT_LOCKS.test(name) });
+    // Without its repository, a project only gets a larger push.
+    if (tries > REPOSITORY_TRIES_MAX) return snapshot;
+    for (const name of ["HEAD", "config", "refs", "packed-refs", "objects"])
+      if (existsSync(join(from, name))) await snapshot.add(bytesOf(join(from, name)), `${path}/${name}`);
+    if (!snapshot.hasMissed) return snapshot;
+  }
+}
+
+async function namesIn(folder: string): Promise<readonly string[]> {
+  return (await entriesOf(folder)).map(({ name }) => name);
+}

@@ -1,0 +1,115 @@
+import { mkdir, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { backup as copyRows } from "node:sqlite";
+
+import { reasonOf } from "@holdfast/protocol";
+import type { Holdfast } from "@holdfast/server";
+import { backUpStopped, type PackedBackup } from "@holdfast/server/backup";
+
+import packageJson from "../../../package.json" with { type: "json" };
+import { recordDeed } from "../../database/audit.ts";
+import { beginReading } from "../../machine/backup/sqlite-copy.ts";
+import { RefusedError } from "../../operations/core.ts";
+import type { LocalMachine } from "../local-machine.ts";
+import { makeBackup, ROWS, servedIn, type Backup } from "./make-backup.ts";
+
+/** A reader who takes nothing for so long has gone, and would keep everybody else from making a backup, ms. */
+const READER_MS_MAX = 10 * 60_000;
+const TRIES_MAX = 3;
+
+export interface SentBackup {
+  /** About its size. */
+  readonly bytes: number;
+  readonly contents: ReadableStream<Uint8Array>;
+}
+
+/** Backups of the Slipway that runs in this process, one at a time. */
+export class RunningBackups {
+  readonly #machine: LocalMachine;
+  readonly #engine: Holdfast;
+  readonly #onWarning: (message: string) => void;
+  #isMaking = false;
+
+  constructor(machine: LocalMachine, engine: Holdfast, onWarning: (message: string) => void) {
+    this.#machine = machine;
+    this.#engine = engine;
+    this.#onWarning = onWarning;
+  }
+
+  /** `signal` aborts when nobody wants it any more. */
+  async make(actor: string, signal: AbortSignal): Promise<SentBackup> {
+    if (this.#isMaking) throw new RefusedError("conflict", "Another backup is under way.");
+    this.#isMaking = true;
+    await using stack = new AsyncDisposableStack();
+    stack.defer(() => void (this.#isMaking = false));
+    const backup = stack.use(await this.#setAside(signal));
+    signal.throwIfAborted();
+    const { database, clock } = this.#machine;
+    const deed = { at: clock.now(), actor, action: "backup", target: "all data" };
+    await database.change((change) => recordDeed(change, deed));
+    return { bytes: backup.bytes, contents: this.#send(backup, stack.move(), signal) };
+  }
+
+  /** Begins again if the files of an environment may have been deleted between the rows and their turn. */
+  async #setAside(signal: AbortSignal): Promise<Backup> {
+    const { dataDirectory, database, folders } = this.#machine;
+    for (let tries = 0; tries < TRIES_MAX; tries++) {
+      const backup = await makeBackup({
+        dataDirectory,
+        signal,
+        cut: (scratch) => this.#cut(scratch),
+        whileInPlace: (files, work) => folders.whileInPlace(files, work),
+      });
+      const served = new Set(await servedIn(database.read));
+      if (backup.served.every((environment) => served.has(environment))) return backup;
+      await backup[Symbol.asyncDispose]();
+    }
+    throw new RefusedError("conflict", "Environments were being deleted all the time. Try again.");
+  }
+
+  /** Other changes wait for this one, which only fixes what the two copies will hold. They are written afterwards. */
+  async #cut(scratch: string): Promise<PackedBackup> {
+    const { dataDirectory, database } = this.#machine;
+    const { engine } = this.#engine;
+    await using stack = new AsyncDisposableStack();
+    await engine.checkpoint(); // It leaves little for the next one.
+    const { rows, store } = await database.change(async () => {
+      await engine.checkpoint();
+      const copy = await engine.store.copy?.();
+      if (copy === undefined) throw new Error("The engine keeps its data in no file.");
+      stack.defer(() => copy.close());
+      return { store: copy, rows: stack.use(beginReading(join(dataDirectory, ROWS))) };
+    });
+    await copyRows(rows, join(scratch, ROWS));
+    // A store right after a checkpoint needs no log: this is the directory of an engine that has stopped there.
+    const directory = join(scratch, "engine");
+    await mkdir(join(directory, "log"), { recursive: true });
+    await writeFile(join(directory, "checkpoint.db"), store.contents);
+    return backUpStopped(directory, packageJson.version);
+  }
+
+  #send({ contents }: Backup, held: AsyncDisposableStack, signal: AbortSignal): ReadableStream<Uint8Array> {
+    const warn = (error: unknown): void => this.#onWarning(`A backup has failed: ${reasonOf(error)}`);
+    let ended: Promise<void> | undefined;
+    const end = (): Promise<void> => {
+      clearTimeout(idle);
+      return (ended ??= contents
+        .return()
+        .then(() => held.disposeAsync())
+        .catch(warn));
+    };
+    const idle = setTimeout(() => void end(), READER_MS_MAX).unref();
+    signal.addEventListener("abort", () => void end());
+    return new ReadableStream({
+      pull: async (controller) => {
+        idle.refresh();
+        const next = await contents.next().catch((error: unknown) => warn(error));
+        if (next?.done === false) return controller.enqueue(next.value);
+        // Before the end of the answer, after which the next backup may be asked for. One that has failed ends without its hash.
+        await end();
+        controller.close();
+      },
+      cancel: end,
+    });
+  }
+}

@@ -1,0 +1,78 @@
+/** Slipways in processes of their own, with an application that keeps files of every kind. */
+
+import assert from "node:assert/strict";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { PassThrough } from "node:stream";
+
+import { until } from "@holdfast/testkit";
+
+import { runCommandLine } from "../../../cli/program.ts";
+import { fetchPage, type TestData } from "../../../testing/slipway-process.ts";
+import { styleOf } from "../../../text/style.ts";
+
+/** `/add` notes a visit in a database in DATA_DIR, in one beside the program, and in a file there. */
+const SERVER = `
+  const fs = require("node:fs");
+  const { DatabaseSync } = require("node:sqlite");
+  const [far, near] = [process.env.DATA_DIR + "/far.db", "near.db"].map((path) => new DatabaseSync(path));
+  far.exec("PRAGMA journal_mode = WAL");
+  for (const database of [far, near]) database.exec("CREATE TABLE IF NOT EXISTS visit (at)");
+  fs.mkdirSync("uploads", { recursive: true });
+  const count = (database) => database.prepare("SELECT count(*) n FROM visit").get().n;
+  require("node:http").createServer((request, response) => {
+    if (request.url === "/add") {
+      for (const database of [far, near]) database.exec("INSERT INTO visit VALUES (1)");
+      fs.writeFileSync("uploads/" + count(far) + ".log", "sent");
+    }
+    const kept = [count(far), count(near), fs.readdirSync("uploads").length];
+    response.end(JSON.stringify({ version: VERSION, secret: process.env.SECRET, kept, pid: process.pid }));
+  }).listen(process.env.PORT);`;
+
+export function writeShop(folder: string, version: number, settings: object = {}): void {
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(join(folder, "server.js"), SERVER.replace("VERSION", String(version)));
+  writeFileSync(
+    join(folder, "slipway.json"),
+    JSON.stringify({ start: "node server.js", regions: ["fra"], ...settings }),
+  );
+}
+
+/** A command in this process. */
+export async function attempt(...words: readonly string[]) {
+  let output = "";
+  const write = (text: string): void => void (output += text);
+  const code = await runCommandLine(words, {
+    environment: {},
+    folder: process.cwd(),
+    program: "slipway",
+    terminal: { screen: { isTerminal: false, columns: 100, write }, style: styleOf(false), keys: undefined },
+    input: new PassThrough() as unknown as NodeJS.ReadStream,
+    printError: (text) => write(`${text}\n`),
+  });
+  return { code, output };
+}
+
+/** Fails unless the command ends well. Returns what it has printed. */
+export async function command(data: TestData, ...words: readonly string[]): Promise<string> {
+  const { code, output } = await attempt(...words, "--data", data.directory);
+  assert.equal(code, 0, output);
+  return output;
+}
+
+export async function serve(data: TestData) {
+  const slipway = data.start("serve");
+  const [, port] = await slipway.says(/visitors on port (\d+)/);
+  const visit = async (path = "/", host = "shop.localhost") => {
+    const { status, body } = await fetchPage(Number(port), host, path);
+    return status === 200 ? JSON.parse(body) : { status };
+  };
+  const untilVersion = async (version: number) => {
+    await until(
+      async () => (await visit()).version === version,
+      () => `version ${version}. Slipway said:\n${slipway.output}`,
+    );
+    return visit();
+  };
+  return { slipway, visit, untilVersion };
+}
