@@ -38,11 +38,11 @@ export function addRecords(program: Command, run: Runner): void {
     .action(
       run(async (context, { limit }: { readonly limit: string }) => {
         const deeds = await context.client.audit({ limit: numberOf("--limit", limit) });
-        const rows = deeds.map(({ at, actor, action, target }) => [
+        const rows = deeds.map(({ at, actor, action, target, detail }) => [
           formatWhen(at, Date.now()),
           actor,
           action,
-          target,
+          action === "run" ? `${target}: ${shownLine(String(detail["command"]))}` : target,
         ]);
         context.answer(deeds, () =>
           formatTable(["WHEN", "WHO", "WHAT", "OF"], rows, context.caller.terminal),
@@ -74,7 +74,7 @@ async function showLog(
     (each) => options.process === undefined || each.startsWith(`${label}.`),
   );
   if (source !== "build" && others.length > 0 && context.options.json !== true)
-    caller.printError(`With logs of their own: ${others.map((each) => `--process ${each}`).join(", ")}`);
+    caller.printError(`Other processes have logs of their own: ${others.map((each) => `--process ${each}`).join(", ")}`);
   const lines = numberOf("--lines", options.lines);
   if (options.follow !== true) {
     const log = await client.log(id, { source, lines });

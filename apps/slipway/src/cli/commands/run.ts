@@ -11,7 +11,8 @@ import { findPlace } from "../target.ts";
 
 /** Sent at once. In Base64 it fits into the body of a request. */
 const INPUT_BYTES = 512 * 1024;
-/** As a shell reports a program whose reader has gone. */
+/** As a shell reports a program that is not there, and one whose reader has gone. */
+const EXIT_NOT_FOUND = 127;
 const EXIT_BROKEN_PIPE = 141;
 
 export function addRun(program: Command, run: Runner): void {
@@ -37,7 +38,10 @@ export function addRun(program: Command, run: Runner): void {
             `The command stands behind "--": ${context.words.program} run [project] -- node seed.js`,
           );
         const { place } = await findPlace(context, before === 1 ? first : undefined, env);
-        return follow(context, (signal) => context.client.run(place, { command, hasInput: true }, signal));
+        const code = await follow(context, (signal) => context.client.run(place, { command, hasInput: true }, signal));
+        if (code === EXIT_NOT_FOUND && /[ =]/.test(command[0] ?? ""))
+          context.caller.printError("No shell reads the command. For one that does: run -- sh -c 'COMMAND'");
+        return code;
       }),
     );
 }
