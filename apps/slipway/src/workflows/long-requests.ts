@@ -64,9 +64,10 @@ export async function windDown(
       `a command beside ${live} ${hasCommands() ? "has not ended" : "has ended"}`;
     if (hasCommands()) await shown("slipway run", () => awaitCommands(machine, live, signal), describe);
     for (const deployment of lingering) await whenUnused(machine, deployment, signal);
-    await whenUnused(machine, live, signal, { isLive: true });
-    if (workers === "") return;
-    await endWorkers();
+    if (workers !== "") {
+      await whenUnused(machine, live, signal, { isLive: true, staysOpen: true });
+      await endWorkers();
+    }
     await whenUnused(machine, live, signal, { isLive: true });
   });
   if (workers !== "") await endWorkers(); // In case the limit came first.

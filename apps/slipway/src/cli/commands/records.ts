@@ -74,7 +74,9 @@ async function showLog(
     (each) => options.process === undefined || each.startsWith(`${label}.`),
   );
   if (source !== "build" && others.length > 0 && context.options.json !== true)
-    caller.printError(`Other processes have logs of their own: ${others.map((each) => `--process ${each}`).join(", ")}`);
+    caller.printError(
+      `Other processes have logs of their own: ${others.map((each) => `--process ${each}`).join(", ")}`,
+    );
   const lines = numberOf("--lines", options.lines);
   if (options.follow !== true) {
     const log = await client.log(id, { source, lines });

@@ -38,7 +38,9 @@ export function addRun(program: Command, run: Runner): void {
             `The command stands behind "--": ${context.words.program} run [project] -- node seed.js`,
           );
         const { place } = await findPlace(context, before === 1 ? first : undefined, env);
-        const code = await follow(context, (signal) => context.client.run(place, { command, hasInput: true }, signal));
+        const code = await follow(context, (signal) =>
+          context.client.run(place, { command, hasInput: true }, signal),
+        );
         if (code === EXIT_NOT_FOUND && /[ =]/.test(command[0] ?? ""))
           context.caller.printError("No shell reads the command. For one that does: run -- sh -c 'COMMAND'");
         return code;

@@ -121,6 +121,14 @@ describe("a switch with open connections", () => {
     assert.equal((await next).body, "two");
   });
 
+  it("lets a live version that stays open serve on once it is drained", async () => {
+    await rig.edge.whenDrained("one", signal, { isLive: true, staysOpen: true });
+    const page = fetchPage(rig.port, HOST);
+    await until(() => rig.edge.traffic()[0]?.requests > 0);
+    rig.route("two", 2);
+    assert.equal((await page).body, "one");
+  });
+
   it("drains a live version whose short requests always overlap", async () => {
     // Each request is answered when the next one has come, or after a moment.
     let last;

@@ -117,8 +117,8 @@ export class UnderWay {
     const drains = this.#drains.get(deployment);
     if (drains === undefined) return;
     this.#drains.delete(deployment);
-    for (const { isLive, tell } of drains) {
-      if (isLive === true) this.#sealed.set(deployment, performance.now() + SEALED_MS);
+    for (const { isLive, staysOpen, tell } of drains) {
+      if (isLive === true && staysOpen !== true) this.#sealed.set(deployment, performance.now() + SEALED_MS);
       tell();
     }
     drains.clear();

@@ -39,6 +39,8 @@ export interface DrainOptions {
    * requests wait for the short ones, at most a second. Once it is drained they wait some seconds more: the time to hold its host names.
    */
   readonly isLive?: boolean;
+  /** With `isLive`: its host names are not about to be held, so nobody waits once it is drained. */
+  readonly staysOpen?: boolean;
 }
 
 /** The public server. Its routes are a copy of those in the durable objects. */
