@@ -1,14 +1,14 @@
 import { shownLine } from "@holdfast/protocol";
 
 import { BackupError } from "../machine/backup/backup-error.ts";
-import { UsageError } from "../platform/config.ts";
+import { dataDirectoryOf, UsageError } from "../platform/config.ts";
 import { SlipwayError } from "../web/api/client.ts";
 import type { CommandContext } from "./command-context.ts";
 import { isNotRunning, namedAddress, NotRunningError } from "./connection.ts";
 import { ExitCode } from "./exit-code.ts";
 
 /** Prints why a command could not be carried out, and what helps. */
-export function explainFailure(error: unknown, context: CommandContext): ExitCode {
+export async function explainFailure(error: unknown, context: CommandContext): Promise<ExitCode> {
   const { caller, options } = context;
   const { printError } = caller;
   const say = (message: string, code: string, more: readonly string[] = []): void =>
@@ -25,7 +25,11 @@ export function explainFailure(error: unknown, context: CommandContext): ExitCod
     const message = error instanceof NotRunningError ? error.message : `Slipway does not run${at(where)}.`;
     const { program, flags } = context.words;
     const start = flags === "" ? program.replace(/ --$/, "") : `${program}${flags}`;
-    say(message, "not_running", where === undefined ? [`Start it in another terminal: ${start}`] : []);
+    say(
+      message,
+      "not_running",
+      where === undefined ? [`Start it in another terminal: ${start}`, ...(await leftRunning(context))] : [],
+    );
     return ExitCode.notRunning;
   }
   if (error instanceof SlipwayError) {
@@ -39,6 +43,14 @@ export function explainFailure(error: unknown, context: CommandContext): ExitCod
     return ExitCode.failed;
   }
   throw error;
+}
+
+/** A line about the applications that go on without a Slipway, if there are any. */
+export async function leftRunning(context: CommandContext): Promise<readonly string[]> {
+  const { isServing } = await import("../platform/left-running.ts");
+  const { options, caller } = context;
+  if (!(await isServing(dataDirectoryOf(options, caller.environment, caller.folder)))) return [];
+  return [`Applications go on without Slipway. To end them: ${context.command("end-apps")}`];
 }
 
 function at(url: string | undefined): string {

@@ -11,6 +11,7 @@ import { lockData, type DataLock } from "../platform/data-lock.ts";
 import { Platform } from "../platform/platform.ts";
 import { ProgressView } from "../text/progress-view.ts";
 import {
+  commandText,
   deploymentTitle,
   endReport,
   failureReport,
@@ -298,7 +299,7 @@ export class Foreground {
     const open = await platform.views.deployments({ status: UNDER_WAY });
     for (const { id } of open) view.print(`${id} goes on at the next start.`);
     if (command.keepApps)
-      view.print("Applications go on, and end in a minute if Slipway is not started again.");
+      view.print(`Applications go on without Slipway. To end them: ${commandText(this.#words, "end-apps")}`);
     else if (!command.once) view.print("Applications end, and are started again at the next start.");
     await api.close();
     await platform.close({ keep: command.keepApps });

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
+import { readFileSync, rmSync } from "node:fs";
+import { connect } from "node:net";
 import { it } from "node:test";
 
-import { isRunning } from "@holdfast/testkit";
+import { isRunning, until } from "@holdfast/testkit";
 
 import { findInstances } from "../testing/find-instances.ts";
 import { fetchPage, startLive, TestData, untilNothingRuns } from "../testing/slipway-process.ts";
@@ -31,3 +33,47 @@ it(
     await untilNothingRuns(data);
   },
 );
+
+it(
+  "applications go on after a crash until end-apps, or until the data directory is deleted",
+  OPTIONS,
+  async () => {
+    await using data = new TestData();
+    const endApps = async () => {
+      const command = data.start("end-apps");
+      return [await command.exited, command.output.trim()];
+    };
+    const { slipway, port } = await startLive(data, "--linger", "");
+    assert.match((await endApps()).join(), /^1,Slipway is already running/);
+    await slipway.kill();
+    for (const pid of findInstances(data.directory).keepers)
+      assert.match(readFileSync(`/proc/${pid}/cmdline`, "utf8"), /\0Infinity\0/);
+    assert.equal((await fetchPage(port, HOST)).status, 200);
+    await data.start("status").says(/Applications go on without Slipway.*end-apps/);
+    assert.deepEqual(await endApps(), [0, "Ended the edge and 2 instances."]);
+    await untilNothingRuns(data);
+    assert.deepEqual(await endApps(), [0, `Nothing runs on ${data.directory}.`]);
+
+    await (await startLive(data, "--linger", "")).slipway.kill();
+    rmSync(data.directory, { recursive: true });
+    await untilNothingRuns(data);
+  },
+);
+
+it("a stop that is killed while it waits for a request still ends everything", OPTIONS, async () => {
+  await using data = new TestData();
+  const { slipway, port } = await startLive(data, "--linger", "");
+  const visitor = connect(port, "127.0.0.1").on("error", () => undefined);
+  visitor.write("GET / HTTP/1.1\r\n");
+  await fetchPage(port, HOST);
+  void slipway.terminate();
+  await until(() =>
+    fetchPage(port, HOST).then(
+      () => false,
+      () => true,
+    ),
+  );
+  await slipway.kill();
+  visitor.destroy();
+  await untilNothingRuns(data);
+});

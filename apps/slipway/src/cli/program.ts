@@ -32,7 +32,7 @@ export async function runCommandLine(words: readonly string[], caller: Caller): 
       try {
         code = (await work(context, ...(given.slice(0, -1) as unknown as Args))) ?? ExitCode.ok;
       } catch (error) {
-        code = explainFailure(error, context);
+        code = await explainFailure(error, context);
       }
     };
   const program = createProgram(run, caller);

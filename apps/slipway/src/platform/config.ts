@@ -22,6 +22,8 @@ export interface Config {
   /** Address on which dashboard and API listen. Undefined: loopback, without tokens. */
   readonly apiHost: string | undefined;
   readonly healthTimeoutMs: number;
+  /** How long applications and the edge go on without a Slipway. May be infinite. */
+  readonly lingerMs: number;
   /** The first one is for applications that ask for none. */
   readonly regions: readonly string[];
   /** What follows an application's name in its host name. */
@@ -88,6 +90,14 @@ export const SETTINGS = {
     standard: 60,
     max: HEALTH_TIMEOUT_S_MAX,
   }),
+  linger: {
+    flag: "--linger S",
+    variable: "SLIPWAY_LINGER",
+    help: "seconds for which applications go on when Slipway is gone; default: no limit",
+    read: (text: string) => (/^[1-9]\d*$/.test(text) ? Number(text) : undefined),
+    expected: "a whole number from 1 on",
+    standard: undefined,
+  },
   regions: {
     flag: "--regions NAMES",
     variable: "SLIPWAY_REGIONS",
@@ -128,6 +138,7 @@ export function readConfig(given: GivenSettings, environment: Environment, cwd: 
     controlPort: value("controlPort", SETTINGS.controlPort),
     apiHost: value("apiHost", SETTINGS.apiHost),
     healthTimeoutMs: 1_000 * value("healthTimeout", SETTINGS.healthTimeout),
+    lingerMs: 1_000 * (value("linger", SETTINGS.linger) ?? Number.POSITIVE_INFINITY),
     regions: value("regions", SETTINGS.regions),
     baseDomain: "localhost",
     instancesMax: value("instancesMax", SETTINGS.instancesMax),

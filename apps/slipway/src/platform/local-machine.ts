@@ -45,7 +45,7 @@ export interface LocalMachine extends Machine {
 
 /** Opens all parts of the machine, each with its own place in the data directory. */
 export async function openMachine(config: Config, events: PlatformEvents): Promise<LocalMachine> {
-  const { dataDirectory: owner, environment, healthTimeoutMs, npm } = config;
+  const { dataDirectory: owner, environment, healthTimeoutMs, lingerMs, npm } = config;
   const clock = systemClock;
   const deploymentsDirectory = join(owner, "deployments");
   const workDirectory = join(owner, "work");
@@ -64,6 +64,7 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
     logPath: (name, deployment) => join(deploymentsDirectory, deployment, `${name}.log`),
     environment,
     healthTimeoutMs,
+    lingerMs,
   });
   const caches = new FolderCaches(join(owner, "cache"));
   const builder = new LocalBuilder({
@@ -77,7 +78,7 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
     npm,
   });
   const { onWarning } = events;
-  const front = openEdge({ config: config.edge, clock, dataDirectory: owner, regions, onWarning });
+  const front = openEdge({ config: config.edge, clock, dataDirectory: owner, lingerMs, regions, onWarning });
   const { baseDomain, instancesMax } = config;
   const { edge } = front;
   const desired = new DesiredState({ database, secrets, regions, edge, baseDomain, onWarning });

@@ -17,6 +17,7 @@ import { defineServices, servablesOf } from "../workflows/services.ts";
 import { settleRestored } from "./backup/first-start.ts";
 import { RunningBackups } from "./backup/running-backups.ts";
 import type { Config } from "./config.ts";
+import { disown } from "./left-running.ts";
 import { openMachine, type LocalMachine, type PlatformEvents } from "./local-machine.ts";
 import { upgradeData } from "./upgrade/upgrade.ts";
 
@@ -166,12 +167,10 @@ export class Platform extends Operations {
     return whenServed(this.#core, this.views, { host, live }, signal);
   }
 
-  /**
-   * Stops everything. Interrupted deployments continue at the next start. With `keep`, edge and applications stay for that one, which
-   * has a minute.
-   */
+  /** Stops everything. Interrupted deployments continue at the next start. With `keep`, edge and applications stay for that one. */
   async close(options: { readonly keep?: boolean } = {}): Promise<void> {
     this.#closing.abort();
+    if (options.keep !== true) disown(this.#machine.dataDirectory);
     await this.#watch.close();
     await this.#news.close();
     await this.#machine.edge.close(options);

@@ -84,8 +84,9 @@ export class SlipwayProcess {
   readonly #child: Child;
 
   constructor(data: TestData, words: readonly string[]) {
-    const args = [MAIN, ...words, "--data", data.directory, "--edge-port", "0", "--control-port", "0"];
-    this.#child = new Child({ command: process.execPath, args });
+    const args = [...words, "--data", data.directory, "--edge-port", "0", "--control-port", "0"];
+    // Applications end with their data directory. This is for a test that is killed before it can delete that.
+    this.#child = new Child({ command: process.execPath, args: [MAIN, "--linger", "120", ...args] });
     this.exited = this.#child.ended.then(({ code }) => code ?? undefined);
   }
 

@@ -65,13 +65,17 @@ async function examine({ caller, options }: CommandContext): Promise<readonly Fi
   const { dataDirectory, edgePort, controlPort } = config;
   const run = readRunFacts(dataDirectory);
   const isRunning = run !== undefined && isAlive(run.pid);
+  const { isServing } = await import("../../platform/left-running.ts");
+  const edge = { subject: "visitors", isFine: true, text: "are served without Slipway, until end-apps" };
+  const visitors = async (): Promise<Finding> =>
+    (await isServing(dataDirectory)) ? edge : freePort("visitors", edgePort);
   return [
     ...(await Promise.all(TOOLS.map(findTool))),
     freeSpace(dataDirectory),
     isRunning
       ? { subject: "Slipway", isFine: true, text: `runs as process ${run.pid}, ${run.control}` }
       : { subject: "Slipway", isFine: true, text: `does not run on ${dataDirectory}` },
-    ...(isRunning ? [] : [await freePort("visitors", edgePort), await freePort("commands", controlPort)]),
+    ...(isRunning ? [] : [await visitors(), await freePort("commands", controlPort)]),
   ];
 }
 

@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { resolve } from "node:path";
+import { join, resolve } from "node:path";
 
 import { closestName } from "@holdfast/protocol";
 import type { Command } from "commander";
@@ -7,14 +7,17 @@ import type { Command } from "commander";
 import { refuseHalfRestored } from "../../platform/backup/marks.ts";
 import {
   commandFlags,
+  dataDirectoryOf,
   readConfig,
   UsageError,
   type Config,
   type GivenSettings,
 } from "../../platform/config.ts";
-import { DataLockedError } from "../../platform/data-lock.ts";
+import { DataLockedError, lockData, readRunFacts } from "../../platform/data-lock.ts";
 import type { CommandContext } from "../command-context.ts";
+import { namedAddress } from "../connection.ts";
 import { ExitCode } from "../exit-code.ts";
+import { leftRunning } from "../failure.ts";
 import type { StartCommand } from "../foreground.ts";
 import type { Runner } from "../runner.ts";
 
@@ -25,7 +28,7 @@ interface StartOptions extends GivenSettings {
 
 const KEEP_APPS = [
   "--keep-apps",
-  "when it is stopped, leave the applications running for the next start, which has a minute",
+  "when it is stopped, leave the applications running for the next start",
 ] as const;
 
 /** Slipway itself: without a command, and as `serve`. */
@@ -47,13 +50,48 @@ export function addStart(program: Command, run: Runner): void {
     .description("Start without deploying anything, for a service manager.")
     .option(...KEEP_APPS)
     .action(run((context) => start(context, context.options as StartOptions, "nothing")));
+  program
+    .command("end-apps")
+    .summary("end the applications that go on without Slipway")
+    .description(
+      "End the applications and the edge that go on after a crash of Slipway or a stop with --keep-apps. The next start brings them back.",
+    )
+    .action(run(endApps));
+}
+
+async function endApps(context: CommandContext): Promise<ExitCode> {
+  const { options, caller } = context;
+  if (namedAddress(options, caller.environment) !== undefined)
+    throw new UsageError("end-apps works on this machine only. Name the data directory: --data FOLDER");
+  const directory = dataDirectoryOf(options, caller.environment, caller.folder);
+  if (readRunFacts(directory) === undefined && !existsSync(join(directory, "edge")))
+    throw new UsageError(`Slipway has never run on ${directory}.`);
+  const { endLeftRunning } = await import("../../platform/left-running.ts");
+  try {
+    const lock = lockData(directory, { pid: process.pid, startedAt: new Date().toISOString() });
+    const ended = await endLeftRunning(directory).finally(() => lock.release());
+    const { edge, instances } = ended;
+    const parts = [
+      ...(edge ? ["the edge"] : []),
+      ...(instances === 0 ? [] : [`${instances} instance${instances === 1 ? "" : "s"}`]),
+    ];
+    context.answer(ended, () =>
+      parts.length === 0 ? `Nothing runs on ${directory}.` : `Ended ${parts.join(" and ")}.`,
+    );
+    return ExitCode.ok;
+  } catch (error) {
+    if (!(error instanceof DataLockedError)) throw error;
+    caller.printError(`${error.message} Stop it first; without --keep-apps, its applications end with it.`);
+    return ExitCode.failed;
+  }
 }
 
 async function start(
-  { caller }: CommandContext,
+  context: CommandContext,
   options: StartOptions,
   deploy: StartCommand["deploy"],
 ): Promise<ExitCode> {
+  const { caller } = context;
   const config = readConfig(options, caller.environment, caller.folder);
   refuseHalfRestored(config.dataDirectory);
   const { once = false, keepApps = false } = options;
@@ -63,7 +101,10 @@ async function start(
     const { Foreground } = await import("../foreground.ts");
     return (await Foreground.run(config, command, caller.terminal)) === 0 ? ExitCode.ok : ExitCode.failed;
   } catch (error) {
-    if (!(error instanceof DataLockedError)) throw error;
+    if (!(error instanceof DataLockedError)) {
+      for (const line of await leftRunning(context)) caller.printError(line);
+      throw error;
+    }
     caller.printError(lockedText(error, config, command));
     return ExitCode.failed;
   }

@@ -60,7 +60,10 @@ export class Stage implements AsyncDisposable {
   async start(...settings: readonly string[]): Promise<void> {
     const words = ["serve", "--data", this.data, "--edge-port", "0", "--control-port", "0", ...settings];
     this.#output = "";
-    const slipway = spawn(process.execPath, [MAIN, ...words], { stdio: ["ignore", "pipe", "pipe"] });
+    // A demonstration that is interrupted while its Slipway is down can end nothing.
+    const slipway = spawn(process.execPath, [MAIN, ...words, "--linger", "60"], {
+      stdio: ["ignore", "pipe", "pipe"],
+    });
     this.#slipway = slipway;
     for (const stream of [slipway.stdout, slipway.stderr])
       stream.setEncoding("utf8").on("data", (text: string) => (this.#output += text));

@@ -1,13 +1,13 @@
 import { createHash } from "node:crypto";
 import { closeSync, mkdirSync, openSync, readdirSync, readFileSync } from "node:fs";
 import type { Socket } from "node:net";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
 import type { DrainOptions, HostTraffic } from "../../model/interfaces/edge.ts";
-import { OWNER_VARIABLE } from "../process/leftovers.ts";
-import { holdAgain, startHeld } from "../process/lifeline.ts";
+import { killLeftovers, OWNER_VARIABLE } from "../process/leftovers.ts";
+import { holdAgain, LINGER_MS, startHeld } from "../process/lifeline.ts";
 import type { Certificate } from "./certificate.ts";
 import type { Front, FrontSettings, Ports } from "./front.ts";
 import { onMessage, sendMessage, type Order, type Report } from "./messages.ts";
@@ -23,6 +23,8 @@ const FOLDER_MODE = 0o700;
 export interface EdgeProcessOptions {
   readonly dataDirectory: string;
   readonly onWarning: (message: string) => void;
+  /** How long it goes on without a Slipway, ms. Default: no limit. */
+  readonly lingerMs?: number;
   /** Which version of the program to run. Default: what its source code says. */
   readonly version?: string;
 }
@@ -48,8 +50,8 @@ export class EdgeProcess implements Front {
 
   constructor(options: EdgeProcessOptions) {
     this.#options = options;
-    this.#directory = join(options.dataDirectory, "edge");
-    this.#version = options.version ?? versionOfProgram();
+    this.#directory = dirname(this.#file);
+    this.#version = options.version ?? versionOfProgram(options.lingerMs ?? LINGER_MS);
   }
 
   listen(settings: FrontSettings): Promise<Ports> {
@@ -109,6 +111,8 @@ export class EdgeProcess implements Front {
   /** Resolves when the process listens, and knows what this one knows. */
   async #connect(settings: FrontSettings): Promise<Ports> {
     const known = await holdAgain(this.#file);
+    // One that cannot be reached, such as that of a data directory that was here before, may still have the ports.
+    if (known === undefined) killLeftovers(this.#directory);
     const connection = known ?? (await this.#start());
     const held = Promise.withResolvers<string>();
     const listening = Promise.withResolvers<Ports>();
@@ -166,7 +170,7 @@ export class EdgeProcess implements Front {
   }
 
   get #file(): string {
-    return join(this.#directory, "socket");
+    return edgeLineIn(this.#options.dataDirectory);
   }
 
   #start(launch?: (args: readonly string[]) => void): Promise<Socket> {
@@ -177,6 +181,7 @@ export class EdgeProcess implements Front {
       module: PROGRAM,
       args: [this.#version],
       file: this.#file,
+      lingerMs: this.#options.lingerMs ?? LINGER_MS,
       directory,
       environment: { [OWNER_VARIABLE]: directory },
       stdio: ["ignore", log, log],
@@ -219,9 +224,14 @@ export class EdgeProcess implements Front {
   }
 }
 
-/** Changes with the source code of the edge, and with Node. */
-function versionOfProgram(): string {
-  const digest = createHash("sha256").update(process.version);
+/** The file by which the edge of a data directory is found. */
+export function edgeLineIn(dataDirectory: string): string {
+  return join(dataDirectory, "edge", "socket");
+}
+
+/** Changes with the source code of the edge, with Node, and with what the program is told only at its start. */
+function versionOfProgram(lingerMs: number): string {
+  const digest = createHash("sha256").update(`${process.version} ${lingerMs}`);
   const folder = fileURLToPath(new URL(".", import.meta.url));
   for (const name of readdirSync(folder).toSorted()) {
     if (name.endsWith(".ts") && !name.endsWith(".test.ts")) digest.update(readFileSync(join(folder, name)));

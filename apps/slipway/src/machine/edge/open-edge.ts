@@ -20,6 +20,8 @@ export interface EdgeParts {
   readonly config: EdgeConfig;
   readonly clock: Clock;
   readonly dataDirectory: string;
+  /** How long it goes on without a Slipway, ms. */
+  readonly lingerMs: number;
   readonly regions: readonly RegionView[];
   readonly onWarning: (message: string) => void;
 }
@@ -31,9 +33,16 @@ export interface OpenEdge {
 }
 
 /** The edge in a process of its own, with its certificates. */
-export function openEdge({ config, clock, dataDirectory, regions, onWarning }: EdgeParts): OpenEdge {
+export function openEdge({
+  config,
+  clock,
+  dataDirectory,
+  lingerMs,
+  regions,
+  onWarning,
+}: EdgeParts): OpenEdge {
   const { authority, certificateFolder, ...settings } = config;
-  const edge = new EdgeServer(regions, new EdgeProcess({ dataDirectory, onWarning }), settings);
+  const edge = new EdgeServer(regions, new EdgeProcess({ dataDirectory, lingerMs, onWarning }), settings);
   if (settings.tlsPort === undefined) return { edge, certificates: undefined };
   const folder = join(dataDirectory, "certificates");
   const answerChallenge: EdgeServer["answerChallenge"] = (token, answer) =>

@@ -1,8 +1,8 @@
 // The edge's process. It outlives Slipway, so that a Slipway that is killed costs no visitor a request.
 //
-//   node program.ts SOCKET LINGER_MS VERSION
+//   node program.ts SOCKET LINGER_MS FILE VERSION
 //
-// Slipway holds it by the socket, and tells it through that where requests go. It ends when nobody has held it for LINGER_MS.
+// Slipway holds it by the socket, and tells it through that where requests go. `lifeline.ts` says when it ends without.
 //
 // Another version of the program is started by this one, and gets its listening sockets. Both are open until the other one
 // listens, so no connection is refused.
@@ -21,7 +21,9 @@ const PROBLEMS_MAX = 20;
 /** How long connections of visitors stay open for another request after this program has been replaced, ms. */
 const LEAVE_MS = 5_000;
 
-const [socket = "", lingerMs, program = ""] = process.argv.slice(2);
+const words = process.argv.slice(2);
+const program = words.at(-1) ?? "";
+let isLeaving = false;
 const holders = new Set<Socket>();
 const tell = (report: Report): void => {
   for (const holder of holders) sendMessage(holder, report);
@@ -50,7 +52,7 @@ const reporting = setInterval(() => {
 
 if (process.connected) await inherit();
 front.onWanted((host, deployment) => tell({ kind: "wanted", host, deployment }));
-const line = await Lifeline.open({ socket, lingerMs: Number(lingerMs), onHolder: hold, onAbandoned: end });
+const line = await Lifeline.open({ words, onHolder: hold, onAbandoned: end });
 // Slipway ends it through the socket. A Ctrl-C in its terminal is for Slipway, which may still have something to say.
 for (const signal of ["SIGINT", "SIGHUP"] as const) process.on(signal, () => undefined);
 process.on("SIGTERM", end);
@@ -126,12 +128,15 @@ function replace(args: readonly string[]): void {
   next.send("all");
   next.once("message", () => {
     next.unref();
+    isLeaving = true;
     clearInterval(reporting);
     void front.leave(LEAVE_MS).finally(exit);
   });
 }
 
 function end(): void {
+  if (isLeaving) return; // Its requests have their time.
+  isLeaving = true;
   clearInterval(reporting);
   void front.close().finally(exit);
 }

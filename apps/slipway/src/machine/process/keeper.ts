@@ -1,73 +1,118 @@
-// The process between Slipway and an instance of an application. It outlives Slipway by a minute (`lifeline.ts`), and with it the
-// instance, whose log it writes, whose end it notes, and which it ends when no Slipway comes back.
+// The process between Slipway and an instance of an application. It outlives Slipway (`lifeline.ts`), and with it the instance, whose
+// log it writes, whose end it notes, and which it starts again while no Slipway is there to do that.
 //
-//   node keeper.ts SOCKET LINGER_MS
+//   node keeper.ts SOCKET LINGER_MS FILE
 //
 // What to run comes over the socket, because it holds secrets, and every user of the machine may read command lines. Nothing runs
 // before, so a keeper that its Slipway never reached does no harm.
 
-import { writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import type { Socket } from "node:net";
+import { setTimeout as delay } from "node:timers/promises";
 
 import { onJson, sendJson } from "./json-lines.ts";
-import type { FromKeeper, ProgramExit, ProgramRun, ToKeeper } from "./kept-process.ts";
+import type { FromKeeper, ProgramExit, ProgramRun, Revivals, ToKeeper } from "./kept-process.ts";
 import { Lifeline } from "./lifeline.ts";
 import { LimitedLog } from "./limited-log.ts";
 import { Program } from "./program.ts";
 
+/**
+ * Slipway imports this, and so has the module in Node's cache of compiled code before the first keeper starts. A keeper that has to
+ * remove the types itself needs more than twice the memory for all its life.
+ */
+export const KEEPER = import.meta.filename;
+
 /** How long holders may take to read the last message, ms. */
 const FAREWELL_MS = 5_000;
+/** Pause before a program is started again, ms. Each life that is shorter than the longest pause doubles it. */
+const BACKOFF_MS = 200;
+const BACKOFF_MS_MAX = 10_000;
 const PRIVATE_MODE = 0o600;
 
-const [socket = "", lingerMs = ""] = process.argv.slice(2);
 const holders = new Set<Socket>();
+let lifeline: Lifeline | undefined = undefined;
 let state: FromKeeper = { kind: "idle" };
 let program: Program | undefined = undefined;
+/** Ends the pause between two lives of the program. */
+let pause: AbortController | undefined = undefined;
 let graceMs = 0;
 let isEnding = false;
 
-const lifeline = await Lifeline.open({
-  socket,
-  lingerMs: Number(lingerMs),
-  onHolder: (holder) => {
-    holders.add(holder);
-    holder.once("close", () => holders.delete(holder));
-    onJson(holder, (message) => obey(message as ToKeeper));
-    sendJson(holder, state);
-  },
-  onAbandoned: () => end(graceMs),
-});
-// Service managers may ask all processes of a service to end.
-for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const) process.on(signal, () => end(graceMs));
+if (process.argv[1] === KEEPER) {
+  lifeline = await Lifeline.open({
+    words: process.argv.slice(2),
+    onHolder: hold,
+    onAbandoned: () => end(graceMs),
+  });
+  // Service managers may ask all processes of a service to end.
+  for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const) process.on(signal, () => end(graceMs));
+}
+
+function hold(holder: Socket): void {
+  holders.add(holder);
+  holder.once("close", () => holders.delete(holder));
+  onJson(holder, (message) => obey(message as ToKeeper));
+  sendJson(holder, state);
+  pause?.abort(); // The holder has heard of the end, and starts the program itself.
+}
 
 function obey(message: ToKeeper): void {
   if (message.kind === "end") end(message.graceMs);
-  else if (program === undefined && !isEnding) void keep(message.run); // It handles its errors.
+  else if (state.kind === "idle" && !isEnding) void keep(message.run); // It handles its errors.
 }
 
 function end(withinMs: number): void {
   isEnding = true;
-  if (program === undefined) leave();
-  else program.end(withinMs);
+  pause?.abort();
+  if (state.kind === "idle") leave();
+  else program?.end(withinMs);
 }
 
 async function keep(run: ProgramRun): Promise<void> {
-  const log = new LimitedLog(run.log);
   ({ graceMs } = run);
+  let revivals: Revivals | undefined;
+  for (let count = 1, pauseMs = 0; ; count++) {
+    const begin = performance.now();
+    const exit = await live(run, revivals);
+    // What does not linger is a command, which is meant to end.
+    if (isEnding || holders.size > 0 || lifeline?.lingerMs === 0) break;
+    const wasShort = performance.now() - begin < BACKOFF_MS_MAX;
+    pauseMs = wasShort ? Math.min(2 * pauseMs || BACKOFF_MS, BACKOFF_MS_MAX) : 0;
+    const { signal } = (pause = new AbortController());
+    await delay(pauseMs, undefined, { signal }).catch(() => undefined);
+    if (signal.aborted) break;
+    revivals = { count, at: exit.at, reason: exit.reason };
+  }
+  leave();
+}
+
+/** One life of the program. */
+async function live(run: ProgramRun, revivals: Revivals | undefined): Promise<ProgramExit> {
+  const { note, exitFile } = run;
+  const log = new LimitedLog(run.log);
+  if (revivals !== undefined) {
+    log.note(`${new Date().toISOString()} it is started again, while Slipway does not run`);
+    quietly(() => rmSync(exitFile, { force: true }));
+  }
   program = Program.start({ ...run, onOutput: (data) => log.write(data) });
-  tell({ kind: "running", pid: program.pid ?? 0, startedAt: Date.now(), note: run.note });
+  tell({ kind: "running", pid: program.pid ?? 0, startedAt: Date.now(), note, revivals });
   const end = await program.exited;
-  const exit: ProgramExit = { ...end, at: Date.now(), wasAsked: isEnding, note: run.note };
+  program = undefined;
+  const exit: ProgramExit = { ...end, at: Date.now(), wasAsked: isEnding, note };
   if (!isEnding) log.note(`${new Date(exit.at).toISOString()} ${end.reason}`);
   log.close();
+  // Before anybody is told: a Slipway that dies at this moment finds it at its next start.
+  quietly(() => writeFileSync(exitFile, JSON.stringify(exit), { mode: PRIVATE_MODE }));
+  tell({ kind: "exited", exit });
+  return exit;
+}
+
+function quietly(write: () => void): void {
   try {
-    // Before anybody is told: a Slipway that dies at this moment finds it at its next start.
-    writeFileSync(run.exitFile, JSON.stringify(exit), { mode: PRIVATE_MODE });
+    write();
   } catch {
     // The disk is full, or the instance's folder is gone. Whoever holds this process is told anyway.
   }
-  tell({ kind: "exited", exit });
-  leave();
 }
 
 function tell(message: FromKeeper): void {
@@ -76,6 +121,6 @@ function tell(message: FromKeeper): void {
 }
 
 function leave(): void {
-  lifeline.close();
+  lifeline?.close();
   setTimeout(() => process.exit(), FAREWELL_MS).unref();
 }

@@ -1,14 +1,15 @@
 import { closeSync, openSync, readFileSync, rmSync } from "node:fs";
 import type { Socket } from "node:net";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 
 import { onJson, sendJson } from "./json-lines.ts";
+import { KEEPER } from "./keeper.ts";
 import { killLeftovers, OWNER_VARIABLE } from "./leftovers.ts";
 import { holdAgain, startHeld } from "./lifeline.ts";
 import { type ProgramEnd, type ProgramOptions, signalGroup } from "./program.ts";
 
-const KEEPER = fileURLToPath(new URL("keeper.ts", import.meta.url));
+/** The file in a program's folder by which its keeper is found. */
+export const LINE_FILE = "lifeline";
 
 export interface ProgramRun extends Omit<ProgramOptions, "onOutput"> {
   readonly log: string;
@@ -28,24 +29,37 @@ export interface ProgramExit extends ProgramEnd {
   readonly note: unknown;
 }
 
+/** How often a keeper has started its program again while no Slipway ran, and when and why it had ended last. */
+export interface Revivals {
+  readonly count: number;
+  readonly at: number;
+  readonly reason: string;
+}
+
 export type ToKeeper =
   | { readonly kind: "run"; readonly run: ProgramRun }
   | { readonly kind: "end"; readonly graceMs: number };
 
 export type FromKeeper =
   | { readonly kind: "idle" }
-  | { readonly kind: "running"; readonly pid: number; readonly startedAt: number; readonly note: unknown }
+  | {
+      readonly kind: "running";
+      readonly pid: number;
+      readonly startedAt: number;
+      readonly note: unknown;
+      readonly revivals?: Revivals | undefined;
+    }
   | { readonly kind: "exited"; readonly exit: ProgramExit };
 
 export interface KeptProgram extends Omit<ProgramRun, "exitFile"> {
-  /** How long it goes on without a Slipway, ms. */
+  /** How long it goes on without a Slipway, ms. Unless that is 0, its keeper starts it again when it ends in that time. */
   readonly lingerMs: number;
   /** Environment of its keeper. The program's own may have settings for Node that would change the keeper too. */
   readonly keeperEnvironment: Readonly<Record<string, string>>;
 }
 
 /**
- * A program that outlives this process for a while. It has a folder, by which the next process finds it and how it ended, and which
+ * A program that outlives this process. It has a folder, by which the next process finds it and how it ended, and which
  * its environment names, so that it is found even if its keeper was killed.
  */
 export class KeptProcess {
@@ -131,6 +145,10 @@ export class KeptProcess {
     return this.#running?.note;
   }
 
+  get revivals(): Revivals | undefined {
+    return this.#running?.revivals;
+  }
+
   /** Leader of its process group. */
   get pid(): number | undefined {
     return this.#running?.pid;
@@ -141,7 +159,7 @@ export class KeptProcess {
     this.#say({ kind: "end", graceMs });
   }
 
-  /** Leaves it to the next process that takes it over in time. */
+  /** Leaves it to the next process that takes it over. */
   letGo(): void {
     this.#hasLetGo = true;
     this.#holder.destroy();
@@ -170,7 +188,7 @@ export function readExit(folder: string): ProgramExit | undefined {
 }
 
 function lineIn(folder: string): string {
-  return join(folder, "lifeline");
+  return join(folder, LINE_FILE);
 }
 
 function exitFileIn(folder: string): string {

@@ -7,7 +7,7 @@ import { ProcessRegion } from "./process-region.ts";
 import { RestartTurns } from "./restart-turns.ts";
 
 /** Time to end for an instance that is asked to, ms. */
-const GRACE_MS = 30_000;
+export const GRACE_MS = 30_000;
 const CHECK_MS = 10_000;
 const OTHER_PORT_MS = 15_000;
 
@@ -21,7 +21,7 @@ export interface RegionsOptions {
   /** Slipway's own. `childEnvironment` decides what instances get. */
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly healthTimeoutMs: number;
-  /** How long instances go on without a Slipway, ms. Default: a minute. */
+  /** How long instances go on without a Slipway, ms. Default: no limit. */
   readonly lingerMs?: number;
   /** Time to end for an instance that is asked to, ms. Default: half a minute. */
   readonly graceMs?: number;

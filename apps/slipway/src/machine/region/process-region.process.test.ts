@@ -273,7 +273,27 @@ describe("a region on this machine", { concurrency: 4 }, () => {
     await untilNothingRuns();
   });
 
-  it("ends an instance by itself when no Slipway comes back", async (t) => {
+  it("has an instance started again that ends while no Slipway is there, and tells the next one", async (t) => {
+    const { region, openRegion, logOf, specOf } = await open(t);
+    const instances = [await specOf("shop-1", SERVER)];
+    region.apply({ generation: 1, instances });
+    const address = await region.whenHealthy("shop-1", signal);
+    const first = await get(address, "/");
+    await region.close({ keep: true });
+    await get(address, "/die");
+    let pid = first;
+    await until(async () => /^\d+$/.test((pid = await get(address, "/"))));
+    assert.notEqual(pid, first);
+    assert.match(readFileSync(logOf("shop-1"), "utf8"), /exit code 7\n.*started again/);
+
+    const next = openRegion();
+    next.apply({ generation: 1, instances });
+    assert.equal(await get(await next.whenHealthy("shop-1", signal), "/"), pid);
+    const [{ restarts, lastExit }] = next.list();
+    assert.deepEqual([restarts, lastExit.reason], [1, "its process ended with exit code 7"]);
+  });
+
+  it("ends an instance by itself when no Slipway comes back in the time that was set", async (t) => {
     const { region, untilNothingRuns, specOf } = await open(t, { lingerMs: 100 });
     region.apply({ generation: 1, instances: [await specOf("shop-1", SERVER)] });
     await region.whenHealthy("shop-1", signal);

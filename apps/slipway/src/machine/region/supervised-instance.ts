@@ -236,6 +236,9 @@ export class SupervisedInstance {
     const note = program.note as Note;
     if (note.version === versionOf(this.spec)) {
       this.#remember(note);
+      const { revivals } = program;
+      this.#restarts += revivals?.count ?? 0;
+      if (revivals) this.#lastExit = { at: revivals.at, reason: revivals.reason, lastLines: [] };
       takePort(note.port);
       return program;
     }

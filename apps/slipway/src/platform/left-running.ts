@@ -1,0 +1,51 @@
+/** The edge and the instances of a data directory, which go on when no Slipway runs on it. */
+
+import { globSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+
+import { edgeLineIn } from "../machine/edge/edge-process.ts";
+import { sendMessage } from "../machine/edge/messages.ts";
+import { KeptProcess, LINE_FILE } from "../machine/process/kept-process.ts";
+import { killLeftovers } from "../machine/process/leftovers.ts";
+import { holdAgain, isRunningAt } from "../machine/process/lifeline.ts";
+import { GRACE_MS } from "../machine/region/open-regions.ts";
+
+/** Whether the edge of the data directory runs. */
+export function isServing(dataDirectory: string): Promise<boolean> {
+  return isRunningAt(edgeLineIn(dataDirectory));
+}
+
+/** Ends them as an orderly stop does, and returns what there was. The caller holds the lock on the data directory. */
+export async function endLeftRunning(
+  dataDirectory: string,
+): Promise<{ readonly edge: boolean; readonly instances: number }> {
+  const edge = await holdAgain(edgeLineIn(dataDirectory));
+  const held = await Promise.all(
+    instanceLines(dataDirectory).map((file) => KeptProcess.takeOver(dirname(file))),
+  );
+  const instances = held.filter((instance) => instance !== undefined);
+  disown(dataDirectory);
+  if (edge !== undefined) {
+    sendMessage(edge, { kind: "close" });
+    await new Promise((resolve) =>
+      edge.destroyed ? resolve(undefined) : edge.resume().once("close", resolve),
+    );
+  }
+  for (const instance of instances) instance.stop(GRACE_MS);
+  await Promise.all(instances.map(({ exited }) => exited));
+  killLeftovers(dataDirectory);
+  return { edge: edge !== undefined, instances: instances.length };
+}
+
+/** Whoever holds them calls this before ending them. If that one is killed half-way, they then end by themselves. */
+export function disown(dataDirectory: string): void {
+  for (const file of [edgeLineIn(dataDirectory), ...instanceLines(dataDirectory)])
+    rmSync(file, { force: true });
+}
+
+function instanceLines(dataDirectory: string): readonly string[] {
+  const apps = join(dataDirectory, "apps");
+  // The folder `app` is the application's own.
+  const files = globSync(`*/*/${LINE_FILE}`, { cwd: apps, exclude: ["*/app/*"] });
+  return files.map((file) => join(apps, file));
+}
