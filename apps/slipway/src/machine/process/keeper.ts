@@ -11,7 +11,7 @@ import type { Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 
 import { onJson, sendJson } from "./json-lines.ts";
-import type { FromKeeper, ProgramExit, ProgramRun, Revivals, ToKeeper } from "./kept-process.ts";
+import type { FromKeeper, ProgramExit, ProgramRun, Revivals, ToKeeper } from "./keeper-messages.ts";
 import { Lifeline } from "./lifeline.ts";
 import { LimitedLog } from "./limited-log.ts";
 import { Program } from "./program.ts";

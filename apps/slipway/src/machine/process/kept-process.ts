@@ -3,53 +3,16 @@ import type { Socket } from "node:net";
 import { join } from "node:path";
 
 import { onJson, sendJson } from "./json-lines.ts";
+import type { FromKeeper, ProgramExit, ProgramRun, Revivals, ToKeeper } from "./keeper-messages.ts";
 import { KEEPER } from "./keeper.ts";
 import { killLeftovers, OWNER_VARIABLE } from "./leftovers.ts";
 import { holdAgain, startHeld } from "./lifeline.ts";
-import { type ProgramEnd, type ProgramOptions, signalGroup } from "./program.ts";
+import { signalGroup } from "./program.ts";
+
+export type { ProgramExit };
 
 /** The file in a program's folder by which its keeper is found. */
 export const LINE_FILE = "lifeline";
-
-export interface ProgramRun extends Omit<ProgramOptions, "onOutput"> {
-  readonly log: string;
-  /** Where its end is written. */
-  readonly exitFile: string;
-  /** Time to end when nobody holds it any more, ms. */
-  readonly graceMs: number;
-  /** Anything that the next Slipway has to know about it. */
-  readonly note: unknown;
-}
-
-export interface ProgramExit extends ProgramEnd {
-  /** In ms since the Unix epoch. */
-  readonly at: number;
-  /** Whether it was asked to end. */
-  readonly wasAsked: boolean;
-  readonly note: unknown;
-}
-
-/** How often a keeper has started its program again while no Slipway ran, and when and why it had ended last. */
-export interface Revivals {
-  readonly count: number;
-  readonly at: number;
-  readonly reason: string;
-}
-
-export type ToKeeper =
-  | { readonly kind: "run"; readonly run: ProgramRun }
-  | { readonly kind: "end"; readonly graceMs: number };
-
-export type FromKeeper =
-  | { readonly kind: "idle" }
-  | {
-      readonly kind: "running";
-      readonly pid: number;
-      readonly startedAt: number;
-      readonly note: unknown;
-      readonly revivals?: Revivals | undefined;
-    }
-  | { readonly kind: "exited"; readonly exit: ProgramExit };
 
 export interface KeptProgram extends Omit<ProgramRun, "exitFile"> {
   /** How long it goes on without a Slipway, ms. Unless that is 0, its keeper starts it again when it ends in that time. */
