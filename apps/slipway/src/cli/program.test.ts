@@ -204,6 +204,11 @@ describe("the command line", () => {
       failed,
       /www\.shop\.example +no certificate\n\n.*: Nobody answers\. Open port 80\. .* in 1m/,
     );
+    const [{ domains }] = JSON.parse((await rig.run("status")).output).apps;
+    assert.equal(domains[0].certificate.problem, "Nobody answers.");
+    rig.isTerminal = true;
+    assert.match((await rig.run("status")).output, /Certificates\nwww\.shop\.example: Nobody answers\./);
+    rig.isTerminal = false;
     await rig.run(...domain);
     assert.match(
       (await rig.run("domain", "list")).output,

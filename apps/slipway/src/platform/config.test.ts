@@ -1,5 +1,9 @@
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { describe, it } from "node:test";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { commandFlags, readConfig, type GivenSettings } from "./config.ts";
 
@@ -47,6 +51,31 @@ describe("the settings", () => {
     assert.throws(() => edge({ trustProxies: "nginx" }), /--trust-proxies: "nginx" is neither/);
     assert.throws(() => edge({ acmeEmail: "ann@shop.example" }), /--tls-port 443/);
     assert.throws(() => edge({ tlsPort: "443", certificates: "none" }), /There is no folder/);
+  });
+
+  it("take the secret of an account binding from a file, and never quote it", () => {
+    using folder = new TemporaryDirectory();
+    const hmacKey = "c2VjcmV0-_c2VjcmV0";
+    const account = { tlsPort: "443", acmeServer: "https://ca.example/", acmeEmail: "ann@shop.example" };
+    const read = (given: GivenSettings) =>
+      readConfig({ ...account, ...given }, {}, folder.path).edge.authority;
+    const given = { acmeEabId: "ann", acmeEabKeyFile: "key" };
+    for (const encoding of ["utf8", "utf16le"] as const) {
+      writeFileSync(join(folder.path, "key"), `\uFEFF${hmacKey}\r\n`, encoding);
+      assert.deepEqual(read(given)?.binding, { kid: "ann", hmacKey });
+    }
+    writeFileSync(join(folder.path, "key"), JSON.stringify({ hmacKey }));
+    for (const [wrong, reason] of [
+      [given, /key alone/],
+      [{ ...given, acmeEabKeyFile: hmacKey }, /takes a path/],
+      [{ acmeEabId: "ann" }, /needs all of/],
+      [{ ...given, acmeServer: "" }, /needs all of/],
+    ] as const) {
+      assert.throws(
+        () => read(wrong),
+        ({ message }: Error) => reason.test(message) && !message.includes(hmacKey),
+      );
+    }
   });
 
   it("say what they have to be", () => {

@@ -6,6 +6,8 @@ import { fileURLToPath } from "node:url";
 
 import { reasonOf } from "@holdfast/protocol";
 
+import { readText } from "../machine/build/text-files.ts";
+import type { AuthoritySettings } from "../machine/edge/certificate-authority.ts";
 import { FRONT_DEFAULTS } from "../machine/edge/front.ts";
 import type { EdgeConfig } from "../machine/edge/open-edge.ts";
 import { trustProxies } from "../machine/edge/origin.ts";
@@ -82,6 +84,8 @@ export const SETTINGS = {
     "order missing certificates from Let's Encrypt, and accept its terms",
   ),
   acmeServer: text("--acme-server URL", "order them from another authority"),
+  acmeEabId: text("--acme-eab-id ID", "key ID for external account binding, if the authority gives you one"),
+  acmeEabKeyFile: text("--acme-eab-key-file FILE", "a file with the secret HMAC key that belongs to it"),
   trustProxies: text(
     "--trust-proxies LIST",
     "proxies that say where visitors come from; default: 127.0.0.0/8,::1",
@@ -211,7 +215,12 @@ function whole(
   };
 }
 
-type EdgeSetting = "host" | "tlsPort" | "certificates" | "acmeEmail" | "acmeServer" | "trustProxies";
+type EdgeSetting =
+  | "host"
+  | "tlsPort"
+  | "certificates"
+  | `acme${"Email" | "Server" | "EabId" | "EabKeyFile"}`
+  | "trustProxies";
 
 function edgeConfig(given: (name: EdgeSetting) => string | undefined, from: string): EdgeConfig {
   const host = given("host") ?? FRONT_DEFAULTS.host;
@@ -224,8 +233,6 @@ function edgeConfig(given: (name: EdgeSetting) => string | undefined, from: stri
   const certificateFolder = certificates && resolve(from, certificates);
   if (certificateFolder !== undefined && !existsSync(certificateFolder))
     throw new UsageError(`There is no folder ${certificateFolder} for --certificates.`);
-  const server = given("acmeServer") ?? LETS_ENCRYPT;
-  if (!URL.canParse(server)) throw new UsageError(`--acme-server is "${server}"; it has to be a URL.`);
   const proxies = given("trustProxies");
   const trustedProxies = proxies === undefined ? FRONT_DEFAULTS.trustedProxies : proxies.split(/[\s,]+/);
   try {
@@ -238,8 +245,42 @@ function edgeConfig(given: (name: EdgeSetting) => string | undefined, from: stri
     tlsPort: tlsPort === undefined ? undefined : readSetting(TLS_PORT, tlsPort),
     trustedProxies,
     certificateFolder,
-    authority: email === undefined ? undefined : { server, email },
+    authority: authorityOf(given, from),
   };
+}
+
+function authorityOf(
+  given: (name: EdgeSetting) => string | undefined,
+  from: string,
+): AuthoritySettings | undefined {
+  const server = given("acmeServer") ?? LETS_ENCRYPT;
+  if (!URL.canParse(server)) throw new UsageError(`--acme-server is "${server}"; it has to be a URL.`);
+  const [email, kid, file] = [given("acmeEmail"), given("acmeEabId"), given("acmeEabKeyFile")];
+  if (kid === undefined && file === undefined) return email === undefined ? undefined : { server, email };
+  if (kid === undefined || file === undefined || email === undefined || given("acmeServer") === undefined) {
+    const flags = "--acme-server, --acme-email, --acme-eab-id and --acme-eab-key-file";
+    throw new UsageError(`An external account binding needs all of ${flags}.`);
+  }
+  return { server, email, binding: { kid, hmacKey: hmacKeyIn(resolve(from, file)) } };
+}
+
+/** No message has the path: somebody may have given the key in its place. */
+function hmacKeyIn(path: string): string {
+  let key: string | undefined;
+  try {
+    key = readText(path)?.trim();
+  } catch {
+    // It is told as a missing file is.
+  }
+  if (key === undefined)
+    throw new UsageError(
+      "--acme-eab-key-file names no file that can be read. It takes a path, not the key itself.",
+    );
+  if (!/^[\w+/-]{2,}={0,2}$/.test(key))
+    throw new UsageError(
+      "The file of --acme-eab-key-file has to hold the HMAC key alone: one line of Base64.",
+    );
+  return key;
 }
 
 /** The npm that started this process, otherwise the one on the path. */

@@ -5,6 +5,7 @@ import type { Command } from "commander";
 import { UNDER_WAY } from "../../model/deployment-status.ts";
 import { troubleWords } from "../../model/instance-trouble.ts";
 import type { DeploymentView, ProjectView } from "../../operations/views.ts";
+import { certificateProblems } from "../../text/certificate-words.ts";
 import { describeDeployment, liveText } from "../../text/deployment-report.ts";
 import { formatWhen } from "../../text/elapsed.ts";
 import { sourceText } from "../../text/report.ts";
@@ -93,6 +94,9 @@ async function showAll(context: CommandContext): Promise<void> {
   context.print(
     formatTable(["PROJECT", "ENVIRONMENT", "STATE", "DEPLOYMENT", "ADDRESS"], rows, caller.terminal),
   );
+  const domains = status.apps.flatMap((each) => each.domains ?? []);
+  const problems = certificateProblems(domains, now);
+  if (problems.length > 0) context.print(`\nCertificates\n${problems.join("\n")}`);
   const open = await client.deployments({ status: UNDER_WAY });
   if (open.length > 0) context.print(`\nUnder way\n${deploymentTable(context, open)}`);
 }

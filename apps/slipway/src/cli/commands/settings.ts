@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 
-import { reasonOf, shownLine } from "@holdfast/protocol";
+import { reasonOf } from "@holdfast/protocol";
 import type { Command } from "commander";
 
 import type { CertificateState } from "../../model/interfaces/certificates.ts";
@@ -9,6 +9,7 @@ import { ALL_PREVIEWS, PRODUCTION } from "../../model/production.ts";
 import type { DomainView } from "../../operations/domains.ts";
 import type { VariableChange } from "../../operations/variables.ts";
 import { UsageError } from "../../platform/config.ts";
+import { certificateProblems } from "../../text/certificate-words.ts";
 import { formatWhen } from "../../text/elapsed.ts";
 import { formatTable } from "../../text/table.ts";
 import type { PlaceName } from "../../web/api/client.ts";
@@ -64,12 +65,7 @@ function domainTable({ caller }: CommandContext, domains: readonly DomainView[])
   if (domains.length === 0) return "There are none.";
   const now = Date.now();
   const rows = domains.map(({ host, certificate }) => [host, httpsText(certificate, now)]);
-  const problems = domains.flatMap(({ host, certificate }) => {
-    if (certificate?.problem === undefined) return [];
-    const { problem, hint = "", retryAt } = certificate;
-    const retry = retryAt === undefined ? "" : ` It is ordered again ${formatWhen(retryAt, now)}.`;
-    return [`\n${shownLine(`${host}: ${problem} ${hint}${retry}`)}`];
-  });
+  const problems = certificateProblems(domains, now).map((line) => `\n${line}`);
   return [formatTable(["HOST", "HTTPS"], rows, caller.terminal), ...problems].join("\n");
 }
 

@@ -1,7 +1,7 @@
 /** Orders certificates from Pebble, a small authority by the makers of Let's Encrypt. It is built from its Go module. */
 
 import assert from "node:assert/strict";
-import { X509Certificate } from "node:crypto";
+import { randomBytes, X509Certificate } from "node:crypto";
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { createServer, type AddressInfo, type Server } from "node:net";
 import { join } from "node:path";
@@ -10,7 +10,8 @@ import { getCACertificates, setDefaultCACertificates } from "node:tls";
 
 import { Child, freePort, makeCertificate, runBuild, TemporaryDirectory } from "@holdfast/testkit";
 
-import { CertificateAuthority } from "./certificate-authority.ts";
+import { CertificateAuthority, type AuthorityOptions } from "./certificate-authority.ts";
+import type { OrderError } from "./order-failures.ts";
 import { EdgeRig } from "./testing/edge-rig.ts";
 
 const PEBBLE = "github.com/letsencrypt/pebble/v2/cmd/pebble@v2.10.3";
@@ -35,7 +36,7 @@ async function openNameServer(): Promise<Server> {
   return server;
 }
 
-it("an authority asks the edge, and signs", async (t) => {
+it("an authority binds the account, asks the edge, and signs", async (t) => {
   using folder = new TemporaryDirectory();
   const environment = { ...process.env, GOBIN: folder.path };
   const built = runBuild("go", ["install", PEBBLE], { env: environment });
@@ -51,6 +52,7 @@ it("an authority asks the edge, and signs", async (t) => {
     writeFileSync(join(folder.path, name), text);
     return join(folder.path, name);
   };
+  const binding = { kid: "ann", hmacKey: randomBytes(32).toString("base64url") };
   const pebble = {
     listenAddress: `127.0.0.1:${port}`,
     managementListenAddress: `127.0.0.1:${await freePort()}`,
@@ -58,6 +60,8 @@ it("an authority asks the edge, and signs", async (t) => {
     privateKey: file("key.pem", ours.key),
     httpPort: rig.port,
     tlsPort: 1,
+    externalAccountBindingRequired: true,
+    externalAccountMACKeys: { [binding.kid]: binding.hmacKey },
     profiles: { default: { description: "90 days", validityPeriod: 7_776_000 } },
   };
   const args = [
@@ -74,12 +78,19 @@ it("an authority asks the edge, and signs", async (t) => {
   try {
     await authority.says(/ACME directory available/);
     setDefaultCACertificates([...trusted, ours.cert]);
-    const orders = new CertificateAuthority({
+    const options = {
       server: `https://127.0.0.1:${port}/dir`,
       email: "ann@shop.example",
       folder: folder.path,
       answerChallenge: (token, answer) => rig.edge.answerChallenge(token, answer),
-    });
+    } satisfies AuthorityOptions;
+    const wrong = { ...binding, hmacKey: randomBytes(32).toString("base64url") };
+    for (const refused of [options, { ...options, binding: wrong }]) {
+      await assert.rejects(new CertificateAuthority(refused).order(HOST), ({ trouble }: OrderError) =>
+        trouble.hint.includes("--acme-eab-id"),
+      );
+    }
+    const orders = new CertificateAuthority({ ...options, binding });
     const pem = await orders.order(HOST);
     const certificate = new X509Certificate(pem);
     assert.equal(certificate.subjectAltName, `DNS:${HOST}`);
@@ -87,7 +98,7 @@ it("an authority asks the edge, and signs", async (t) => {
     const account = join(folder.path, "account.key");
     assert.equal(statSync(account).mode & 0o077, 0);
     const before = readFileSync(account, "utf8");
-    await orders.order(`www.${HOST}`);
+    await Promise.all([HOST, `www.${HOST}`, "wiki.corp.internal"].map((host) => orders.order(host)));
     assert.equal(readFileSync(account, "utf8"), before, "the account stays");
   } finally {
     setDefaultCACertificates(trusted);

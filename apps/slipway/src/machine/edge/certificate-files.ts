@@ -1,15 +1,17 @@
 import { X509Certificate, createPrivateKey, type KeyObject } from "node:crypto";
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import { readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import type { Certificate } from "./certificate.ts";
 
 /** Larger files are neither certificates nor keys. */
 const FILE_BYTES_MAX = 262_144;
+/** Readable for nobody else. */
+const PRIVATE_MODE = 0o600;
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 const KEY = /-----BEGIN [A-Z ]*PRIVATE KEY-----[^-]+-----END [A-Z ]*PRIVATE KEY-----/g;
 
-interface FoundCertificates {
+export interface FoundCertificates {
   readonly certificates: readonly Certificate[];
   /** Files that cannot be used, and why. */
   readonly problems: readonly FileProblem[];
@@ -74,6 +76,24 @@ export function readCertificates(folder: string, now: number): FoundCertificates
 /** Changes when a file does. */
 export function stateOf(folder: string): string {
   return JSON.stringify(filesOf(folder));
+}
+
+/** Throws unless a text has a certificate for the host name, with its key, that is still valid at a time. */
+export function checkCertificate(text: string, host: string, at: number): void {
+  const [[certificate], [key]] = [text.match(CERTIFICATE) ?? [], text.match(KEY) ?? []];
+  if (certificate === undefined || key === undefined) throw new Error("it is no certificate");
+  const leaf = new X509Certificate(certificate);
+  if (leaf.checkHost(host, { subject: "never" }) === undefined)
+    throw new Error("it is for another host name");
+  if (!leaf.checkPrivateKey(createPrivateKey(key))) throw new Error("it is for another private key");
+  if (leaf.validToDate.getTime() <= at)
+    throw new Error(`it is valid until ${leaf.validToDate.toISOString()}`);
+}
+
+/** A crash leaves the file as it was, or whole. */
+export function writePrivate(path: string, text: string): void {
+  writeFileSync(`${path}.new`, text, { mode: PRIVATE_MODE, flush: true });
+  renameSync(`${path}.new`, path);
 }
 
 function problemOf(leaf: X509Certificate, key: KeyObject | undefined, now: number): string | undefined {

@@ -1,22 +1,31 @@
 import { X509Certificate } from "node:crypto";
-import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, statSync, utimesSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
 
+import { reasonOf } from "@holdfast/protocol";
+
 import type { Certificates, CertificateState } from "../../model/interfaces/certificates.ts";
 import type { Clock } from "../../model/interfaces/clock.ts";
-import { readCertificates, stateOf } from "./certificate-files.ts";
-import { certificateState, type OrderFailure, type ServedCertificate } from "./certificate-state.ts";
+import {
+  checkCertificate,
+  readCertificates,
+  stateOf,
+  writePrivate,
+  type FoundCertificates,
+} from "./certificate-files.ts";
+import { certificateState, type ServedCertificate } from "./certificate-state.ts";
 import { findForHost, type Certificate } from "./certificate.ts";
+import { failed, interrupted, OrderError, type OrderFailure } from "./order-failures.ts";
 
 /** How often the folders are looked at, ms. */
 const LOOK_MS = 10_000;
-const DAY_MS = 86_400_000;
-/** A certificate is renewed when it has less than this left, ms. */
-const RENEWAL_MS = 30 * DAY_MS;
-/** Wait after an order that failed, ms. Each further one doubles it. Authorities allow about five an hour. */
-const RETRY_MS = 3_600_000;
-const PRIVATE_FILE = 0o600;
+/** A certificate is renewed when a third of its life is left, and never earlier than this before its end, ms. */
+const RENEWAL_MS_MAX = 30 * 86_400_000;
+/** A certificate with a shorter life would have to be ordered at every look, ms. */
+const LIFE_MS_MIN = 1.5 * LOOK_MS;
+/** Orders that are under way at a time. */
+const ORDERS_MAX = 8;
 const PRIVATE_FOLDER = 0o700;
 
 export interface KeeperOptions {
@@ -26,7 +35,9 @@ export interface KeeperOptions {
   /** Those that were ordered, and when orders failed. */
   readonly ownFolder: string;
   /** Orders a certificate for a host name: with its private key, as PEM. Undefined: none are ordered. */
-  readonly order: ((host: string) => Promise<string>) | undefined;
+  readonly order: ((host: string, signal: AbortSignal) => Promise<string>) | undefined;
+  /** Whom `order` asks: whether it may sign internal names, and for which account. Failures of another account hold nothing up. */
+  readonly authority?: { readonly isPrivate: boolean; readonly account: string } | undefined;
   /** Host names that visitors use. */
   readonly hosts: () => readonly string[];
   readonly onCertificates: (all: readonly Certificate[]) => void;
@@ -38,12 +49,18 @@ type Failures = Readonly<Record<string, OrderFailure>>;
 
 /**
  * Keeps a certificate for every host name: those in the users' folder, which is read again when it changes, and those that it orders.
- * Its files are all that it knows. An order that a crash interrupts is made again.
+ * Its files are all that it knows. It waits for no order, so that one host name holds up nothing else.
  */
 export class CertificateKeeper implements Certificates {
   readonly #options: KeeperOptions;
   readonly #closing = new AbortController();
+  /** Host names whose order is under way. */
+  readonly #ordering = new Set<string>();
   #state = "";
+  /** What the users' folder had when it could last be read. */
+  #users: FoundCertificates = { certificates: [], problems: [] };
+  /** What has been said about it. */
+  #warnings: readonly string[] = [];
   /** What is served, by host name. */
   #served: ReadonlyMap<string, ServedCertificate> = new Map();
   /** When the first of them expires, ms since the epoch. */
@@ -61,17 +78,10 @@ export class CertificateKeeper implements Certificates {
 
   /** Looks until it is closed. */
   async run(): Promise<void> {
-    const { clock, onWarning } = this.#options;
     const { signal } = this.#closing;
     while (!signal.aborted) {
-      try {
-        this.read();
-        await this.#orderNext();
-        if (!signal.aborted) this.#tellChanges();
-      } catch (error) {
-        onWarning(`The certificates could not be looked at: ${reasonOf(error)}`);
-      }
-      await clock.sleep(LOOK_MS, signal).catch(() => undefined);
+      this.#look();
+      await this.#options.clock.sleep(LOOK_MS, signal).catch(() => undefined);
     }
   }
 
@@ -84,8 +94,9 @@ export class CertificateKeeper implements Certificates {
   }
 
   retry(host: string): void {
-    const { [host]: failure, ...others } = this.#failures();
-    if (failure !== undefined) this.#writeFailures({ ...others, [host]: { ...failure, retryAt: 0 } });
+    const failure = this.#failures()[host];
+    if (failure !== undefined && !this.#ordering.has(host)) this.#note(host, { ...failure, retryAt: 0 });
+    this.#look();
   }
 
   onChange(listener: (hosts: readonly string[]) => void): void {
@@ -94,66 +105,146 @@ export class CertificateKeeper implements Certificates {
 
   /** Reads the folders if they have changed, or if something in them has expired. */
   read(): void {
-    const { clock, userFolder, ownFolder, onCertificates, onWarning } = this.#options;
-    const folders = userFolder === undefined ? [ownFolder] : [ownFolder, userFolder];
-    const state = folders.map(stateOf).join("\n");
+    const { clock, userFolder, ownFolder, onCertificates } = this.#options;
+    const state = `${stateOf(ownFolder)}\n${userFolder === undefined ? "" : stateOrReason(userFolder)}`;
     const now = clock.now();
     if (state === this.#state && now < this.#firstEnd) return;
-    this.#state = state;
-    const { certificates: users, problems } =
-      userFolder === undefined ? { certificates: [], problems: [] } : readCertificates(userFolder, now);
-    for (const { message } of problems) onWarning(message);
+    if (userFolder !== undefined) this.#readUsers(userFolder, now);
+    const users = this.#users.certificates.filter(
+      ({ certificate }) => endOf(new X509Certificate(certificate)) > now,
+    );
     this.#fileProblems = new Map(
-      problems.flatMap(({ hosts, message }) => hosts.map((host) => [host, message])),
+      this.#users.problems.flatMap(({ hosts, message }) => hosts.map((host) => [host, message])),
     );
     const userHosts = new Map(users.map((each) => [each.host, each]));
     const own = readCertificates(ownFolder, now).certificates.filter(
       ({ host }) => findForHost(userHosts, host) === undefined,
     );
     this.#served = new Map(
-      [...own, ...users].map((each) => [each.host, factsOf(each, userHosts.has(each.host))]),
+      [...own, ...users].map((each) => [each.host, this.#factsOf(each, userHosts.has(each.host))]),
     );
     this.#firstEnd = Math.min(...[...this.#served.values()].map(({ validUntil }) => validUntil));
+    this.#state = state;
     onCertificates([...own, ...users]);
   }
 
-  /** Orders one certificate, if one is due. */
-  async #orderNext(): Promise<void> {
-    const { clock, hosts, order, ownFolder, onWarning } = this.#options;
-    if (order === undefined) return;
-    const failures = this.#failures();
-    const isDue = (host: string): boolean =>
-      isPublic(host) && this.#needsOne(host) && (failures[host]?.retryAt ?? 0) <= clock.now();
-    const host = hosts().find(isDue);
-    if (host === undefined) return;
+  #readUsers(folder: string, now: number): void {
+    const before = this.#warnings;
     try {
-      this.#write(join(ownFolder, `${host}.pem`), await order(host));
-      const { [host]: _, ...others } = this.#failures();
-      this.#writeFailures(others);
-      this.read();
+      this.#users = readCertificates(folder, now);
+      this.#warnings = this.#users.problems.map(({ message }) => message);
     } catch (error) {
-      const before = this.#failures(); // Somebody may have changed it since the order began.
-      const count = (before[host]?.count ?? 0) + 1;
-      const wait = Math.min(RETRY_MS * 2 ** (count - 1), DAY_MS);
-      const reason = reasonOf(error);
-      this.#writeFailures({ ...before, [host]: { count, retryAt: clock.now() + wait, reason } });
-      onWarning(`No certificate for ${host}: ${reason} It is tried again in ${wait / RETRY_MS} h.`);
+      this.#warnings = [`The folder of --certificates cannot be read: ${reasonOf(error)}`];
+    }
+    for (const warning of this.#warnings) if (!before.includes(warning)) this.#options.onWarning(warning);
+  }
+
+  #factsOf({ host, certificate }: Certificate, isUsers: boolean): ServedCertificate {
+    const leaf = new X509Certificate(certificate);
+    const [, issuer = "unknown"] = /^O=(.+)$/m.exec(leaf.issuer) ?? /^CN=(.+)$/m.exec(leaf.issuer) ?? [];
+    const validUntil = endOf(leaf);
+    if (isUsers) return { issuer, validUntil, renewAt: Infinity, isUsers };
+    // Authorities date certificates back, so a life begins when its file is written.
+    const written = statSync(this.#fileOf(host), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+    const begun = Math.min(Math.max(leaf.validFromDate.getTime(), written), this.#options.clock.now());
+    return {
+      issuer,
+      validUntil,
+      renewAt: validUntil - Math.min((validUntil - begun) / 3, RENEWAL_MS_MAX),
+      isUsers,
+    };
+  }
+
+  #look(): void {
+    if (this.#closing.signal.aborted) return;
+    try {
+      this.read();
+      this.#beginOrders();
+      this.#tellChanges();
+    } catch (error) {
+      this.#options.onWarning(`The certificates could not be looked at: ${reasonOf(error)}`);
     }
   }
 
+  #beginOrders(): void {
+    const { clock, hosts, order } = this.#options;
+    if (order === undefined) return;
+    const failures = this.#failures();
+    const countOf = (host: string): number => failures[host]?.count ?? 0;
+    const now = clock.now();
+    const due = hosts()
+      .filter((host) => this.#isCheckable(host) && this.#needsOne(host) && !this.#ordering.has(host))
+      .filter((host) => (failures[host]?.retryAt ?? 0) <= now)
+      .toSorted((one, other) => countOf(one) - countOf(other));
+    for (const host of due.slice(0, ORDERS_MAX - this.#ordering.size)) {
+      // Noted first: a Slipway that keeps crashing, or cannot write, must not keep ordering.
+      this.#note(host, interrupted(countOf(host), now));
+      this.#ordering.add(host);
+      void this.#order(host, countOf(host), order);
+    }
+  }
+
+  /** Never rejects. */
+  async #order(host: string, failures: number, order: NonNullable<KeeperOptions["order"]>): Promise<void> {
+    const { clock, onWarning } = this.#options;
+    const { signal } = this.#closing;
+    try {
+      this.#keep(host, await order(host, signal));
+    } catch (error) {
+      if (signal.aborted) return;
+      const failure = failed(error, failures, clock.now(), findForHost(this.#served, host)?.validUntil);
+      const { reason, hint = "", retryAt } = failure;
+      const minutes = Math.ceil((retryAt - clock.now()) / 60_000);
+      const wait = minutes < 60 ? `${minutes} min` : `${Math.round(minutes / 60)} h`;
+      onWarning(`No certificate for ${host}: ${`${reason} ${hint}`.trim()} It is tried again in ${wait}.`);
+      try {
+        this.#note(host, failure);
+      } catch {
+        // What was noted before the order stands, and the next look reports why nothing can be written.
+      }
+    }
+    this.#ordering.delete(host);
+    queueMicrotask(() => this.#look());
+  }
+
+  /** What cannot be used does not replace the certificate before it. */
+  #keep(host: string, pem: string): void {
+    const now = this.#options.clock.now();
+    try {
+      checkCertificate(pem, host, now + LIFE_MS_MIN);
+    } catch (error) {
+      const hint = "Check the clock of this machine, and ask those who run the authority.";
+      throw new OrderError(`What the authority sent cannot be used: ${reasonOf(error)}`, {
+        kind: "refused",
+        hint,
+      });
+    }
+    writePrivate(this.#fileOf(host), pem);
+    utimesSync(this.#fileOf(host), new Date(now), new Date(now));
+    if (this.#closing.signal.aborted) return;
+    this.#state = "";
+    this.read();
+    if (this.#needsOne(host)) throw new Error(`${this.#fileOf(host)} cannot be used.`);
+    this.#note(host, undefined);
+  }
+
   #needsOne(host: string): boolean {
-    const served = findForHost(this.#served, host);
-    if (served === undefined) return true;
-    return !served.isUsers && served.validUntil - this.#options.clock.now() < RENEWAL_MS;
+    return (findForHost(this.#served, host)?.renewAt ?? 0) <= this.#options.clock.now();
+  }
+
+  /** Whether the authority could ask the host name. */
+  #isCheckable(host: string): boolean {
+    if (!host.includes(".") || isIP(host) !== 0 || /\.(localhost|invalid)$/.test(host)) return false;
+    return this.#options.authority?.isPrivate === true || !/\.(local|internal|test|home\.arpa)$/.test(host);
   }
 
   #stateOf(host: string, failures: Failures, isInUse: boolean): CertificateState {
     const { clock, order } = this.#options;
     return certificateState({
       served: findForHost(this.#served, host),
-      failure: failures[host],
+      failure: this.#ordering.has(host) ? undefined : failures[host],
       fileProblem: findForHost(this.#fileProblems, host),
-      isPublic: isPublic(host),
+      isCheckable: this.#isCheckable(host),
       isOrdering: order !== undefined,
       isInUse,
       now: clock.now(),
@@ -176,38 +267,34 @@ export class CertificateKeeper implements Certificates {
     return join(this.#options.ownFolder, "failures.json");
   }
 
+  #fileOf(host: string): string {
+    return join(this.#options.ownFolder, `${host}.pem`);
+  }
+
   #failures(): Failures {
+    const ours = this.#options.authority?.account;
     try {
-      return JSON.parse(readFileSync(this.#failureFile, "utf8")) as Failures;
+      const all = Object.entries(JSON.parse(readFileSync(this.#failureFile, "utf8")) as Failures);
+      return Object.fromEntries(all.filter(([, { account = ours }]) => account === ours));
     } catch {
       return {}; // None has failed yet.
     }
   }
 
-  #writeFailures(failures: Failures): void {
-    this.#write(this.#failureFile, JSON.stringify(failures));
-  }
-
-  #write(path: string, text: string): void {
-    writeFileSync(`${path}.new`, text, { mode: PRIVATE_FILE });
-    renameSync(`${path}.new`, path);
+  #note(host: string, failure: OrderFailure | undefined): void {
+    const noted = failure && { ...failure, account: this.#options.authority?.account };
+    writePrivate(this.#failureFile, JSON.stringify({ ...this.#failures(), [host]: noted }));
   }
 }
 
-function factsOf({ certificate }: Certificate, isUsers: boolean): ServedCertificate {
-  const { issuer, validToDate } = new X509Certificate(certificate);
-  const [, name = "unknown"] = /^O=(.+)$/m.exec(issuer) ?? /^CN=(.+)$/m.exec(issuer) ?? [];
-  return { issuer: name, validUntil: validToDate.getTime(), isUsers };
+function endOf({ validToDate }: X509Certificate): number {
+  return validToDate.getTime();
 }
 
-/** Whether an authority could ask the host name. */
-function isPublic(host: string): boolean {
-  return (
-    host.includes(".") && !/(^|\.)(localhost|local|internal|test|invalid)$/.test(host) && isIP(host) === 0
-  );
-}
-
-function reasonOf(error: unknown): string {
-  const text = error instanceof Error ? error.message : String(error);
-  return /[.!?]$/.test(text) ? text : `${text}.`;
+function stateOrReason(folder: string): string {
+  try {
+    return stateOf(folder);
+  } catch (error) {
+    return reasonOf(error);
+  }
 }

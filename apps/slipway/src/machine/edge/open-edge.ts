@@ -1,7 +1,7 @@
 import { join } from "node:path";
 
 import type { Clock } from "../../model/interfaces/clock.ts";
-import { CertificateAuthority } from "./certificate-authority.ts";
+import { CertificateAuthority, type AuthoritySettings } from "./certificate-authority.ts";
 import { CertificateKeeper } from "./certificate-keeper.ts";
 import { EdgeProcess } from "./edge-process.ts";
 import { EdgeServer } from "./edge-server.ts";
@@ -12,8 +12,7 @@ import type { RegionView } from "./snapshot.ts";
 export type EdgeConfig = Pick<FrontSettings, "host" | "tlsPort" | "trustedProxies"> & {
   /** Folder with certificates and private keys. */
   readonly certificateFolder: string | undefined;
-  /** Where certificates are ordered, and for whom. */
-  readonly authority: { readonly server: string; readonly email: string } | undefined;
+  readonly authority: AuthoritySettings | undefined;
 };
 
 export interface EdgeParts {
@@ -52,7 +51,8 @@ export function openEdge({
     clock,
     userFolder: certificateFolder,
     ownFolder: folder,
-    order: orders && ((host) => orders.order(host)),
+    order: orders && ((host, signal) => orders.order(host, signal)),
+    authority: orders,
     hosts: () => edge.hosts(),
     onCertificates: (all) => edge.certificates(all),
     onWarning,

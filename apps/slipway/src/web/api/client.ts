@@ -87,7 +87,13 @@ export type NewDeploymentRequest = ({ readonly directory: string } | UploadedSou
 };
 
 export interface StatusAnswer {
-  readonly apps: readonly { readonly app: string; readonly environment: string; readonly url: string }[];
+  readonly apps: readonly {
+    readonly app: string;
+    readonly environment: string;
+    readonly url: string;
+    /** Left out if it has none. */
+    readonly domains?: readonly DomainView[];
+  }[];
 }
 
 interface Request {

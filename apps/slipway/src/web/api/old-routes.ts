@@ -85,11 +85,13 @@ async function appStatus(
 ): Promise<object> {
   const detail = live === undefined ? undefined : await product.views.deployment(live);
   const history = await product.views.history(id);
+  const domains = await product.domains.list(id);
   return {
     app,
     environment,
     url: product.urlOf(hosts[0] ?? ""),
     live: live ?? null,
+    ...(domains.length === 0 ? {} : { domains }),
     regions: (detail?.instances ?? []).map((instance) => ({ ...instance, isLive: true })),
     ...(detail?.workers === undefined ? {} : { workers: detail.workers }),
     history: history

@@ -1,0 +1,183 @@
+/** How the requests of `acme-client` are made. Left alone, it waits for an answer for ever, and sleeps for days in an order. */
+
+import { AsyncLocalStorage } from "node:async_hooks";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { reasonOf } from "@holdfast/protocol";
+import type Acme from "acme-client";
+
+import { DNS_HINT } from "./certificate-state.ts";
+import { OrderError } from "./order-failures.ts";
+
+const ANSWER_BYTES_MAX = 131_072;
+/** How often one step of an order is tried. */
+const TRIES = 4;
+/** For one try. The library asks without end for an account that comes without its address. */
+const ANSWERS_MAX = 20;
+/** An order ends if an authority that refuses a step wants a longer pause. */
+const PAUSE_MS_MAX = 10_000;
+
+const SERVER_HINT = "If that lasts, check --acme-server and the way from this machine to it.";
+const LATER_HINT = "Slipway waits as long as the authority asks.";
+const TRUST_HINT = "Name a file with the authority's root certificate in NODE_EXTRA_CA_CERTS.";
+const BINDING_HINT = "If it gave you a key for your account, check --acme-eab-id and --acme-eab-key-file.";
+const NAME_HINT = "Ask another authority with --acme-server, or bring one with --certificates DIR.";
+
+export interface Patience {
+  /** For the whole answer to one request. */
+  readonly answerMs: number;
+  /** For a whole order. */
+  readonly orderMs: number;
+  /** The first pause before the authority is asked again, unless it names a longer one. */
+  readonly pauseMs: number;
+}
+
+/** The library has one HTTP client for the whole process. By this, its requests find their order. */
+const current = new AsyncLocalStorage<AcmeRequests>();
+
+/** The requests of one order. */
+export class AcmeRequests {
+  static #library: Promise<typeof Acme> | undefined;
+  readonly #patience: Patience;
+  readonly #signal: AbortSignal;
+  readonly #endsAt: number;
+  /** What Retry-After said in the last answer. */
+  #askedMs: number | undefined;
+  /** Since the try began. */
+  #answers = 0;
+
+  constructor(patience: Patience, signal: AbortSignal) {
+    this.#patience = patience;
+    this.#signal = signal;
+    this.#endsAt = performance.now() + patience.orderMs;
+  }
+
+  /** Only who needs the library loads it. */
+  static library(): Promise<typeof Acme> {
+    return (this.#library ??= import("acme-client").then(({ default: acme }) => {
+      const { request, response } = acme.axios.interceptors;
+      request.clear();
+      response.clear();
+      request.use((config) => {
+        const requests = current.getStore();
+        if (requests === undefined) return config;
+        const signal = AbortSignal.any([requests.#signal, AbortSignal.timeout(requests.#patience.answerMs)]);
+        return Object.assign(config, { signal, maxContentLength: ANSWER_BYTES_MAX });
+      });
+      response.use(
+        (answer) => {
+          const requests = current.getStore();
+          if (requests !== undefined) requests.#check(answer);
+          return answer;
+        },
+        (error: unknown) => Promise.reject(noAnswer(error)),
+      );
+      return acme;
+    }));
+  }
+
+  /** Makes a call of the library's, and again after trouble that may pass in seconds. */
+  async step<Result>(call: () => Promise<Result>): Promise<Result> {
+    for (let tries = 1; ; tries++) {
+      this.#answers = 0;
+      try {
+        return await current.run(this, call);
+      } catch (error) {
+        if (!(error instanceof OrderError)) throw notAcme(reasonOf(error));
+        const { kind, askedMs = 0 } = error.trouble;
+        const isPassing = kind !== "refused" && error.message !== SILENT && askedMs <= PAUSE_MS_MAX;
+        if (!isPassing || tries === TRIES) throw error;
+        await sleep(Math.max(askedMs, tries * this.#patience.pauseMs), undefined, { signal: this.#signal });
+      }
+    }
+  }
+
+  /** Waits before the authority is asked for the `count`th time whether it has done `work`. */
+  async pause(count: number, work: string): Promise<void> {
+    const askedMs = this.#askedMs;
+    const ms = Math.max(askedMs ?? 0, Math.min(count, 10) * this.#patience.pauseMs);
+    if (performance.now() + ms <= this.#endsAt) return sleep(ms, undefined, { signal: this.#signal });
+    const hint = "If that lasts, ask those who run it.";
+    throw new OrderError(`The authority takes too long to ${work}.`, { kind: "refused", hint, askedMs });
+  }
+
+  #check({ status, headers, data }: Answer): void {
+    if (++this.#answers > ANSWERS_MAX) throw notAcme("it leads round in circles");
+    const askedMs = (this.#askedMs = retryAfterMs(headers["retry-after"], headers["date"]));
+    const { type, detail } = problemOf(data);
+    // The library sends such a request again itself.
+    if (status < 300 || (status === 400 && type === "badNonce")) return;
+    const said = detail ?? `HTTP status ${status}`;
+    if (status === 429 || type === "rateLimited") {
+      const hint = askedMs === undefined ? "It has named no time." : LATER_HINT;
+      const kind = askedMs === undefined ? "refused" : "later";
+      throw new OrderError(`The authority limits orders: ${said}`, { kind, hint, askedMs });
+    }
+    if (status < 500 && type !== undefined) throw refusal(data, askedMs);
+    const [kind, hint] =
+      askedMs === undefined ? (["outage", SERVER_HINT] as const) : (["later", LATER_HINT] as const);
+    throw new OrderError(`The authority does not work: ${said}`, { kind, hint, askedMs });
+  }
+}
+
+interface Answer {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, unknown>>;
+  readonly data: unknown;
+}
+
+const SILENT = "The authority does not answer.";
+
+/** For a problem document (RFC 8555, 6.7), or whatever the authority has sent in its place. */
+export function refusal(problem: unknown, askedMs?: number): OrderError {
+  const { type = "", detail = type || "it gives no reason" } = problemOf(problem);
+  let hint = DNS_HINT;
+  if (/external ?account|\bEAB\b|\bH?MAC\b/i.test(`${type} ${detail}`)) hint = BINDING_HINT;
+  else if (/^(rejectedIdentifier|unsupportedIdentifier|caa)$/.test(type)) hint = NAME_HINT;
+  return new OrderError(`The authority refuses: ${detail}`, { kind: "refused", hint, askedMs });
+}
+
+/** An error of the step that opens the account has nothing to do with a host name. */
+export function ofAccount(error: unknown): unknown {
+  if (!(error instanceof OrderError) || error.trouble.hint !== DNS_HINT) return error;
+  return new OrderError(error.message, { ...error.trouble, hint: `Check --acme-email. ${BINDING_HINT}` });
+}
+
+export function notAcme(detail: string): OrderError {
+  const message = `The authority's answer is not ACME: ${oneLine(detail)}`;
+  return new OrderError(message, { kind: "outage", hint: SERVER_HINT });
+}
+
+function noAnswer(error: unknown): OrderError {
+  // The causes of the HTTP client's errors only repeat them.
+  const { code = "", message: said = "" } = error as Partial<NodeJS.ErrnoException>;
+  if (code === "ERR_CANCELED") return new OrderError(SILENT, { kind: "outage", hint: SERVER_HINT });
+  if (code === "ERR_BAD_RESPONSE") return notAcme("it breaks off, or is too long");
+  const hint = /SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/.test(code) ? TRUST_HINT : SERVER_HINT;
+  const message = `The authority cannot be reached: ${oneLine(said) || code}`;
+  return new OrderError(message, { kind: "outage", hint });
+}
+
+function problemOf(data: unknown): {
+  readonly type: string | undefined;
+  readonly detail: string | undefined;
+} {
+  const { type, detail } = (data ?? {}) as { readonly type?: unknown; readonly detail?: unknown };
+  return {
+    type: typeof type === "string" ? oneLine(type.replace(/^.*:/, "")) : undefined,
+    detail: typeof detail === "string" ? oneLine(detail) : undefined,
+  };
+}
+
+function oneLine(text: string): string {
+  return text.replaceAll(/[\s\p{C}]+/gu, " ").trim();
+}
+
+/** Retry-After has seconds, or a date by the clock of the authority, which may differ from ours. */
+function retryAfterMs(header: unknown, date: unknown): number | undefined {
+  if (typeof header !== "string") return undefined;
+  if (/^\d+(\.\d+)?$/.test(header)) return 1_000 * Number(header);
+  // One of HTTP's three forms of a date does not name its zone.
+  const at = /:\d\d/.test(header) ? Date.parse(header.replace(/(:\d\d \d{4})$/, "$1 GMT")) : Number.NaN;
+  return Number.isNaN(at) ? undefined : Math.max(0, at - (Date.parse(String(date)) || Date.now()));
+}
