@@ -1,4 +1,4 @@
-import { createReadStream, existsSync, statSync } from "node:fs";
+import { createReadStream, existsSync, rmSync, statSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 
@@ -39,11 +39,13 @@ async function backUp(context: CommandContext, given: string): Promise<ExitCode>
   const manifest = await explained("backup_failed", "No backup was made", async () => {
     const { writeBackupFile } = await import("@holdfast/server/backup");
     await using backup = await openBackup(context);
+    const partial = `${file}.partial`;
+    using _ = removedAtSignal(partial);
     const checked = Promise.withResolvers<Manifest>();
     // The file gets its name when these pieces have ended, so it is read once more before that.
     async function* contents(): AsyncGenerator<Uint8Array, void, undefined> {
       yield* backup.contents;
-      await using written = createReadStream(`${file}.partial`, { highWaterMark: BYTES_PER_MB });
+      await using written = createReadStream(partial, { highWaterMark: BYTES_PER_MB });
       checked.resolve(await readBackup(written, "No backup was made. What Slipway has sent"));
     }
     await writeBackupFile(file, { ...backup, contents: contents() });
@@ -59,6 +61,21 @@ async function backUp(context: CommandContext, given: string): Promise<ExitCode>
     ].join("\n"),
   );
   return lacks.length === 0 ? ExitCode.ok : ExitCode.failed;
+}
+
+/** Half a backup is of no use, and has the secrets all the same. The signal ends the process afterwards. */
+function removedAtSignal(path: string): Disposable {
+  const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+  const stop = (): void => {
+    for (const signal of signals) process.off(signal, remove);
+  };
+  const remove = (signal: NodeJS.Signals): void => {
+    rmSync(path, { force: true });
+    stop();
+    process.kill(process.pid, signal);
+  };
+  for (const signal of signals) process.on(signal, remove);
+  return { [Symbol.dispose]: stop };
 }
 
 function newFile({ caller }: CommandContext, given: string): string {

@@ -5,10 +5,19 @@
  * Names need not be UTF-8. In texts of the type `Bytes`, each character stands for one byte.
  */
 
-import { constants, createReadStream, type Stats } from "node:fs";
-import { appendFile, copyFile, link, lstat, mkdtemp, open, readdir, readlink } from "node:fs/promises";
+import { constants, type Stats } from "node:fs";
+import {
+  copyFile,
+  link,
+  lstat,
+  mkdtemp,
+  open,
+  readdir,
+  readFile,
+  readlink,
+  writeFile,
+} from "node:fs/promises";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { BESIDE_DATABASE, SQLITE } from "../region/created-files.ts";
@@ -65,7 +74,8 @@ export class Snapshot {
   readonly #options: SnapshotOptions;
   readonly #databases = new Set<Bytes>();
   readonly #folders = new Set<Bytes>();
-  #listed: Listed[] = [];
+  readonly #listed: Listed[] = [];
+  #lists = 0;
   #files = 0;
 
   private constructor(directory: string, options: SnapshotOptions) {
@@ -136,21 +146,20 @@ export class Snapshot {
     if (this.#listed.length >= LISTED_MAX) await this.#writeList();
   }
 
-  async #writeList(): Promise<string> {
-    const list = join(this.#directory, "list");
-    await appendFile(list, this.#listed.map((listed) => `${JSON.stringify(listed)}\n`).join(""));
-    this.#listed = [];
-    return list;
+  async #writeList(): Promise<void> {
+    await writeFile(join(this.#directory, `list-${this.#lists++}`), JSON.stringify(this.#listed.splice(0)));
   }
 
   /** The caller reads the content of each before it asks for the next. */
   async *entries(): AsyncGenerator<Entry> {
-    await using input = createReadStream(await this.#writeList());
-    for await (const line of createInterface({ input })) {
-      const listed = JSON.parse(line) as Listed;
-      const entry = { ...listed, path: raw(listed.path), target: "" };
-      if (listed.type === "0") yield { ...entry, ...(await contentOf(join(this.#directory, listed.target))) };
-      else yield { ...entry, target: raw(listed.target), size: 0, content: [] };
+    await this.#writeList();
+    for (let list = 0; list < this.#lists; list++) {
+      const text = await readFile(join(this.#directory, `list-${list}`), "utf8");
+      for (const { path, target, ...facts } of JSON.parse(text) as readonly Listed[]) {
+        const entry = { ...facts, path: raw(path), target: "", size: 0, content: [] };
+        if (facts.type === "0") yield { ...entry, ...(await contentOf(join(this.#directory, target))) };
+        else yield { ...entry, target: raw(target) };
+      }
     }
   }
 }

@@ -1,6 +1,15 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
@@ -44,6 +53,18 @@ describe("a backup", { skip: process.platform !== "linux" }, () => {
 
     const refused = await attempt("backup", file, "--url", controlOf(original), "--token", token);
     assert.match(refused.output, /may only deploy/);
+    // More than the connection holds, so that the first one is in the middle of it when it is given up.
+    const [environment] = readdirSync(join(original.directory, "files"));
+    const large = join(original.directory, "files", environment, "data/large");
+    writeFileSync(large, "");
+    truncateSync(large, 2 ** 30);
+    const unread = await fetch(`${controlOf(original)}/v1/backups`, { method: "POST" });
+    assert.match((await attempt("backup", file, "--data", original.directory)).output, /Another backup/);
+    const reader = unread.body.getReader();
+    for (let bytes = 0; bytes < 3_000_000;) bytes += (await reader.read()).value.length;
+    await reader.cancel();
+    rmSync(large);
+    await first.slipway.until(() => readdirSync(join(original.directory, "work")).length === 0);
     assert.match(await command(original, "backup", file), /1 project.*holds all secrets/s);
     assert.equal(statSync(file).mode & 0o777, 0o600);
     assert.deepEqual(readdirSync(join(original.directory, "work")), []);

@@ -42,11 +42,15 @@ export class RunningBackups {
     this.#isMaking = true;
     await using stack = new AsyncDisposableStack();
     stack.defer(() => void (this.#isMaking = false));
-    const backup = stack.use(await this.#setAside(signal));
-    signal.throwIfAborted();
+    const backup = stack.use(
+      await this.#setAside(signal).catch((error: unknown) => {
+        throw signal.aborted ? givenUp() : error;
+      }),
+    );
     const { database, clock } = this.#machine;
     const deed = { at: clock.now(), actor, action: "backup", target: "all data" };
     await database.change((change) => recordDeed(change, deed));
+    if (signal.aborted) throw givenUp();
     return { bytes: backup.bytes, contents: this.#send(backup, stack.move(), signal) };
   }
 
@@ -112,4 +116,9 @@ export class RunningBackups {
       cancel: end,
     });
   }
+}
+
+/** Nobody reads this, and it is no failure of Slipway. */
+function givenUp(): RefusedError {
+  return new RefusedError("conflict", "The backup was given up.");
 }
