@@ -12,6 +12,8 @@ const NAMES: Readonly<Record<string, string>> = {
   unpack: "Unpack",
   release: "Release command",
   "long requests": "Long requests of the version before",
+  "slipway run": "Command beside the version before",
+  "end workers": "Workers of the version before end",
   end: "Version before ends",
   start: "Start",
   visit: "First visit",
