@@ -9,7 +9,7 @@ import { World } from "../testing/world.ts";
 import { LocalSources } from "./local-sources.ts";
 import { DirectoryStore } from "./store/directory-store.ts";
 
-it("the source of a folder is without what is installed in it, and without Slipway's own data", async () => {
+it("the source of a folder is without what is installed in it, and without Slipway's own data", async (t) => {
   await using world = await World.open();
   const directory = new TemporaryDirectory().path;
   const dataDirectory = join(directory, "data");
@@ -27,7 +27,10 @@ it("the source of a folder is without what is installed in it, and without Slipw
     trigger: "test",
     actor: "ada",
   });
-  const tree = await sources.find(id);
+  const put = t.mock.method(store, "put");
+  const [tree, same] = await Promise.all([sources.find(id), sources.find(id)]);
+  assert.deepEqual(same, tree);
+  assert.equal(put.mock.callCount(), 1, "it is packed once for all who ask meanwhile");
   assert.equal(tree?.files, 1);
   writeFileSync(join(dataDirectory, "more"), "");
   assert.equal(await sources.digestOf(directory), tree.digest);

@@ -34,12 +34,23 @@ export interface LocalSourcesParts {
 /** Sources in folders of this machine, those that were pushed with Git, and those that were sent from other machines. */
 export class LocalSources implements Uploads {
   readonly #parts: LocalSourcesParts;
+  /** By deployment. Its workflow looks for a source that is late, while whoever has begun it may still be packing. */
+  readonly #underWay = new Map<string, Promise<Tree | null>>();
 
   constructor(parts: LocalSourcesParts) {
     this.#parts = parts;
   }
 
   async find(deployment: string): Promise<Tree | null> {
+    const earlier = this.#underWay.get(deployment);
+    // An upload may have arrived since the earlier call has looked.
+    if (earlier !== undefined) return (await earlier) ?? this.find(deployment);
+    const found = this.#fetch(deployment).finally(() => this.#underWay.delete(deployment));
+    this.#underWay.set(deployment, found);
+    return found;
+  }
+
+  async #fetch(deployment: string): Promise<Tree | null> {
     const row = await this.#parts.database.read
       .selectFrom("deployment")
       .select("source")
