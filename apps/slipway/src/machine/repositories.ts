@@ -1,11 +1,12 @@
 import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
-import { mkdir, readdir, readFile, rename, rm } from "node:fs/promises";
+import { mkdir, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { reasonOf } from "@holdfast/protocol";
 import { TerminalError } from "@holdfast/sdk";
 
+import { readText } from "./build/text-files.ts";
 import { runGit } from "./run-git.ts";
 
 /** Followed by a commit that is there with its whole history. */
@@ -153,7 +154,7 @@ export class Repositories {
         .split("\n")
         .filter((line) => line.startsWith("160000 "))
         .map((line) => line.split("\t")[1]);
-      const attributes = await readFile(join(folder, ".gitattributes"), "utf8").catch(() => "");
+      const attributes = readText(join(folder, ".gitattributes")) ?? "";
       return [
         ...(submodules.length === 0
           ? []
