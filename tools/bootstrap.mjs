@@ -4,16 +4,19 @@
 //
 //   node tools/bootstrap.mjs start|test|package|bench|sim|crucible|fuzz|interop [arguments]
 
-import { spawn, spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
+import { once } from "node:events";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
 const BOOTSTRAP_MAJOR_MIN = 20;
 const NODE_MAJOR_MIN = 24;
 const PARENT_POLL_MS = 500;
 const INSTALL_POLL_MS = 200;
+const PROGRESS_MS = 5_000;
 
 const ENTRIES = {
   start: "apps/slipway/src/main.ts",
@@ -39,14 +42,14 @@ const entry = Object.hasOwn(ENTRIES, verb ?? "") ? ENTRIES[verb] : undefined;
 if (entry === undefined)
   fail(`usage: node tools/bootstrap.mjs ${Object.keys(ENTRIES).join("|")} [arguments]`);
 
-install();
+await install();
 run(findNode(), [join(root, entry), ...args]);
 
 /**
  * Brings node_modules in line with package-lock.json. A hash of the lock file left behind says that it is, and so does npm's own list
  * after an `npm ci` by hand.
  */
-function install() {
+async function install() {
   const stamp = join(root, "node_modules", ".holdfast-lock");
   const hash = createHash("sha256")
     .update(readFileSync(join(root, "package-lock.json")))
@@ -60,14 +63,37 @@ function install() {
 
   // `npm start` and `npm test` in two terminals of a fresh clone: the second one waits for the first.
   const turn = join(root, ".install-turn");
-  while (!takeTurn(turn)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, INSTALL_POLL_MS);
+  const waiting = showProgress(() => "Waiting for the installation that another command has begun");
+  while (!takeTurn(turn)) await sleep(INSTALL_POLL_MS);
+  clearInterval(waiting);
   process.once("exit", () => rmSync(turn, { force: true }));
   if (!isInstalled()) {
-    console.error("Installing dependencies (once per change of package-lock.json)…");
-    installLocked();
+    console.error("Installing dependencies and the pinned Node (once per change of package-lock.json)…");
+    const installing = showProgress(describeInstallation);
+    await installLocked();
+    clearInterval(installing);
+    console.error("Installed.");
     writeFileSync(stamp, `${hash}\n`);
   }
   rmSync(turn, { force: true });
+}
+
+/** Writes whole lines, so that a log shows the same as a terminal. Returns the timer. */
+function showProgress(describe) {
+  const begin = Date.now();
+  const show = () => console.error(`  ${describe()} (${Math.round((Date.now() - begin) / 1_000)} s)`);
+  return setInterval(show, PROGRESS_MS);
+}
+
+/** npm itself says nothing until its end. What it is doing shows in the files that it has written. */
+function describeInstallation() {
+  if (existsSync(join(root, "node_modules", ".package-lock.json"))) return "Building Holdfast";
+  const fits = (list, own) => list === undefined || list.includes(own);
+  const wanted = Object.entries(packagesIn(join(root, "package-lock.json")))
+    .filter(([, { os, cpu }]) => fits(os, process.platform) && fits(cpu, process.arch))
+    .map(([path]) => path);
+  const arrived = wanted.filter((path) => existsSync(join(root, path, "package.json")));
+  return `${arrived.length} of ${wanted.length} packages have arrived`;
 }
 
 /** Whether npm's own list says that what the lock file names is installed, but for packages for other machines. */
@@ -109,17 +135,21 @@ function takeTurn(path) {
   return false;
 }
 
-function installLocked() {
+async function installLocked() {
   const [command, prefix, shell] = npmCommand();
-  const npm = spawnSync(command, [...prefix, "ci", "--no-audit", "--no-fund", "--loglevel=error"], {
+  const npm = spawn(command, [...prefix, "ci", "--no-audit", "--no-fund", "--loglevel=error"], {
     cwd: root,
-    encoding: "utf8",
     shell,
     stdio: ["ignore", "pipe", "pipe"],
   });
-  if (npm.error !== undefined) fail(`npm could not be started: ${npm.error.message}`);
-  if (npm.signal !== null) fail(`npm ci was ended by ${npm.signal}.`);
-  if (npm.status !== 0) fail(`${npm.stdout}${npm.stderr}npm ci failed with exit code ${npm.status}.`);
+  let output = "";
+  for (const stream of [npm.stdout, npm.stderr])
+    stream.setEncoding("utf8").on("data", (text) => (output += text));
+  const [status, signal] = await once(npm, "close").catch((error) =>
+    fail(`npm could not be started: ${error.message}`),
+  );
+  if (signal !== null) fail(`npm ci was ended by ${signal}.`);
+  if (status !== 0) fail(`${output}npm ci failed with exit code ${status}.`);
 }
 
 /**
