@@ -86,6 +86,8 @@ export interface DeploymentView {
   readonly failure?: FailureView;
   /** Its place among the builds that wait, from 1. */
   readonly queuePlace?: number;
+  /** Deployments whose running builds it waits for. */
+  readonly queuedBehind?: readonly string[];
 }
 
 export interface FailureView {
@@ -348,7 +350,7 @@ export class Views {
   #view(row: DeploymentRow): DeploymentView {
     const { builder, baseDomain } = this.#core;
     const { id, project, environment, environmentId, number, status, trigger, actor, createdAt } = row;
-    const place = builder.placeOf(id);
+    const queued = builder.placeOf(id);
     const instances = status === "ready" ? this.#instancesOf(id) : undefined;
     return {
       ...(instances?.healthy === 0 ? { isDown: true } : {}),
@@ -372,7 +374,7 @@ export class Views {
       ...given("removeAt", row.removeAt),
       ...given("supersededBy", row.supersededBy),
       ...(row.failureCode === null ? {} : { failure: failureView(row, row.failureCode) }),
-      ...(place === undefined ? {} : { queuePlace: place }),
+      ...(queued === undefined ? {} : { queuePlace: queued.place, queuedBehind: queued.behind }),
     };
   }
 }

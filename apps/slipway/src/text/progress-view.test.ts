@@ -61,11 +61,20 @@ describe("the view of a deployment", () => {
 
   it("says why nothing happens, when that lasts", () => {
     const { view, clock, written } = createView();
-    const waiting = detail([], { status: "queued", queuePlace: 3 });
+    const waiting = detail([], { status: "queued", queuePlace: 3, queuedBehind: ["blog-1", "wiki-4"] });
     view.show(waiting);
     assert.equal(written(), "");
     for (clock.now += 2_000; clock.now < 6_000; clock.now += 1_000) view.show(waiting);
-    assert.equal(written(), "  · waits for its turn to be built: place 3\n");
+    assert.equal(written(), "  · waits for its turn to be built: place 3, behind blog-1 and wiki-4\n");
+  });
+
+  it("is never silent for long where no clock runs", () => {
+    const { view, clock, written } = createView();
+    for (; clock.now < 45_000; clock.now += 500) {
+      if (clock.now === 25_000) view.print("compiled");
+      view.show(detail([BUILD]));
+    }
+    assert.equal(written(), "  · build for 16.5 s\ncompiled\n  · build for 39.0 s\n");
   });
 
   it("writes nothing while somebody is asked something", () => {

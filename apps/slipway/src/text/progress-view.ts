@@ -12,6 +12,8 @@ import { waitingReason } from "./waiting.ts";
 
 const REDRAW_MS = 100;
 const MOMENT_MS = 1_500;
+/** Where no clock runs, something is written at least so often while a deployment is under way. */
+const SILENCE_MS = 15_000;
 const NAME_WIDTH = 14;
 const TIME_WIDTH = 8;
 /** More than a failure repeats of a build's output. */
@@ -48,16 +50,19 @@ export class ProgressView {
   /** Lines of the block at the bottom, to be drawn over. */
   #drawn = 0;
   #frame = 0;
+  #printedAt: number;
   #timer: NodeJS.Timeout | undefined = undefined;
   /** Texts that wait, see `hold`. */
   #held: string[] | undefined = undefined;
 
   constructor(options: ProgressViewOptions) {
     this.#options = options;
+    this.#printedAt = options.now();
   }
 
   /** Text above the block, which stays. */
   print(text: string): void {
+    this.#printedAt = this.#options.now();
     if (this.#held !== undefined) {
       this.#held.push(`${text}\n`);
       return;
@@ -100,6 +105,7 @@ export class ProgressView {
       shown.active.length > 0 ? undefined : waitingReason(detail, this.#options.now()),
       whose,
     );
+    this.#breakSilence(shown, whose);
     this.#erase();
     this.#draw();
   }
@@ -141,6 +147,14 @@ export class ProgressView {
       return;
     shown.hasSaid = true;
     this.print(`  · ${waiting}${whose}`);
+  }
+
+  #breakSilence({ active, waiting, since }: Shown, whose: string): void {
+    const { screen, now } = this.#options;
+    if (screen.isTerminal || now() - this.#printedAt < SILENCE_MS) return;
+    const steps = active.map((step) => `${nameOf(step)} for ${formatElapsed(now() - step.begunAt)}`);
+    const text = waiting === undefined ? steps.join(", ") : `${waiting} (${formatElapsed(now() - since)})`;
+    if (text !== "") this.print(`  · ${text}${whose}`);
   }
 
   #ended(step: StepView, remark: string): string {

@@ -1,4 +1,4 @@
-import type { DeploymentDetail } from "../operations/views.ts";
+import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
 import { formatWhen } from "./elapsed.ts";
 
 /** Why a deployment does not go on at this moment, in one sentence. Undefined if it has ended. */
@@ -18,7 +18,7 @@ export function waitingReason(detail: DeploymentDetail, now: number): string | u
     case "queued":
       return queuePlace === undefined
         ? "waits for its build"
-        : `waits for its turn to be built: place ${queuePlace}`;
+        : `waits for its turn to be built: place ${queuePlace}${behindText(detail)}`;
     case "building":
       return "is being built";
     case "deploying":
@@ -31,4 +31,9 @@ export function waitingReason(detail: DeploymentDetail, now: number): string | u
     case "superseded":
       return undefined;
   }
+}
+
+/** What follows the words that a deployment is queued: ", behind shop-1 and blog-4". Empty if it waits for no build. */
+export function behindText({ queuedBehind = [] }: DeploymentView): string {
+  return queuedBehind.length === 0 ? "" : `, behind ${new Intl.ListFormat("en-GB").format(queuedBehind)}`;
 }

@@ -133,6 +133,7 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
         .innerJoin("environment", "environment.id", "deployment.environmentId")
         .select(["deployment.sourceDigest", "deployment.source", "deployment.variables"])
         .select(["deployment.trigger", "environment.id as environment", "environment.name"])
+        .select("environment.projectId")
         .where("deployment.id", "=", deployment)
         .executeTakeFirstOrThrow();
       const { folder } = JSON.parse(row.source) as DeploymentSource;
@@ -141,6 +142,7 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
       const built = await builder.build(
         {
           deployment,
+          project: row.projectId,
           source: row.sourceDigest ?? "",
           key,
           isFresh: row.trigger === "redeploy",

@@ -10,6 +10,7 @@ import { describeDeployment, liveText } from "../../text/deployment-report.ts";
 import { formatWhen } from "../../text/elapsed.ts";
 import { sourceText } from "../../text/report.ts";
 import { formatTable } from "../../text/table.ts";
+import { behindText } from "../../text/waiting.ts";
 import type { CommandContext } from "../command-context.ts";
 import { ExitCode } from "../exit-code.ts";
 import { addressOfPlace } from "../places.ts";
@@ -136,7 +137,7 @@ function deploymentTable({ caller }: CommandContext, deployments: readonly Deplo
   const rows = deployments.map((each) => [
     each.id,
     each.environment,
-    liveText(each) ?? each.status,
+    liveText(each) ?? each.status + behindText(each),
     formatWhen(each.createdAt, now),
     each.actor,
     sourceText(each.source),

@@ -7,15 +7,19 @@ export const killedBuild: Demo = {
   promise: "A build that is killed from outside fails its own deployment, and makes room for the next one.",
   play: async (stage) => {
     const slots = [0, 1];
-    const held = await Promise.all(
-      slots.map((slot) =>
-        stage.begin(`app-${slot}`, { version: "held", build: stage.heldBuild(`held-${slot}`) }),
-      ),
-    );
-    await stage.awaitThat("Two builds run: that is as many as there may be.", () =>
+    const held: string[] = [];
+    for (const slot of slots)
+      held.push(
+        await stage.begin(
+          "shop",
+          { version: "held", build: stage.heldBuild(`held-${slot}`) },
+          `preview-${slot}`,
+        ),
+      );
+    await stage.awaitThat("Two builds run: that is as many as the previews of a project may have.", () =>
       slots.every((slot) => stage.buildsOf(`held-${slot}`).length === 1),
     );
-    const next = await stage.begin("next", { version: "next" });
+    const next = await stage.begin("shop", { version: "next" }, "next");
     stage.see("A third one waits.", (await stage.client.deployment(next)).status, "queued");
     for (const pid of stage.buildsOf("held-0")) signal(pid, "SIGKILL");
     const { status, failure } = await stage.ended(held[0] ?? "");

@@ -16,11 +16,12 @@ export const productionFirst: Demo = {
       () => stage.buildsOf("previews").length === 2,
     );
     const production = await stage.begin("shop", { version: "production" });
-    const place = await stage.awaitThat(
-      "A production comes last.",
-      async () => (await stage.client.deployment(production)).queuePlace,
-    );
-    stage.see("It is the first of those that wait.", place, 1);
+    const { queuePlace = 1 } = await stage.awaitThat("A production comes last.", async () => {
+      const view = await stage.client.deployment(production);
+      // It begins beside the previews when those have had their turn.
+      return view.queuePlace !== undefined || view.isLive ? view : undefined;
+    });
+    stage.see("Nothing that waits comes before it.", queuePlace, 1);
     stage.release("previews");
     stage.see("It is live.", (await stage.ended(production)).isLive);
     const ends = await Promise.all(previews.map((id) => stage.ended(id)));

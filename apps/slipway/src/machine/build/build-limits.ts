@@ -24,8 +24,12 @@ export interface BuildLimits {
   readonly diskBytes: number;
   /** What all of a build's processes may take together. Linux only. */
   readonly memoryBytes: number;
-  /** Number of builds that run at the same time. */
+  /** Number of builds that run at the same time, without those of other projects that have had their turn. */
   readonly atOnce: number;
+  /** Number of builds with those. */
+  readonly atMost: number;
+  /** How long a build may hold up those of other projects. */
+  readonly turnMs: number;
 }
 
 export const BUILD_LIMITS: BuildLimits = {
@@ -34,6 +38,9 @@ export const BUILD_LIMITS: BuildLimits = {
   diskBytes: 6 * 1024 * MB,
   memoryBytes: Math.min(totalmem(), process.constrainedMemory() || totalmem()) * 0.75,
   atOnce: 2,
+  // Two projects whose builds all hang, in production and in previews, leave two places.
+  atMost: 10,
+  turnMs: 15_000,
 };
 
 /** Aborts its signal, with the reason, when a build exceeds a limit. Disposed of when the build has ended. */
@@ -44,6 +51,7 @@ export class LimitWatch implements Disposable {
   readonly #limits: BuildLimits;
   readonly #exceeded = new AbortController();
   readonly #timers: readonly NodeJS.Timeout[];
+  #memoryBytes = 0;
   #measureAt = 0;
   #isLooking = false;
 
@@ -69,6 +77,11 @@ export class LimitWatch implements Disposable {
     return this.#exceeded.signal;
   }
 
+  /** What its processes took when they were last measured. */
+  get memoryBytes(): number {
+    return this.#memoryBytes;
+  }
+
   [Symbol.dispose](): void {
     for (const timer of this.#timers) clearTimeout(timer);
   }
@@ -81,7 +94,8 @@ export class LimitWatch implements Disposable {
       await requireFreeSpace(dirname(this.#directory), 0);
       const begin = performance.now();
       if (begin < this.#measureAt) return;
-      if (memoryOf(this.groups) > memoryBytes) {
+      this.#memoryBytes = memoryOf(this.groups);
+      if (this.#memoryBytes > memoryBytes) {
         this.#end(
           "build_oom",
           `The build took more than ${inMegabytes(memoryBytes)} of memory, and was ended.`,

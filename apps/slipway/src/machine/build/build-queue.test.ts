@@ -1,17 +1,24 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { BuildQueue, type Priority } from "./build-queue.ts";
+import { BuildQueue } from "./build-queue.ts";
 
 describe("the queue of builds", () => {
   const never = new AbortController().signal;
 
   function rig(atOnce: number) {
-    const queue = new BuildQueue(atOnce);
+    const machine = { now: 0, hasRoom: true };
+    const queue = new BuildQueue({
+      atOnce,
+      atMost: 5,
+      turnMs: 100,
+      now: () => machine.now,
+      hasRoom: () => machine.hasRoom,
+    });
     const begun: string[] = [];
     const end = new Map<string, () => void>();
-    const add = (name: string, priority: Priority = "production", signal = never): Promise<void> =>
-      queue.run(name, priority, signal, () => {
+    const add = (name: string, priority = "production", signal = never): Promise<void> =>
+      queue.run({ deployment: name, project: /^\w+(?=-)/.exec(name)?.[0], priority }, signal, () => {
         begun.push(name);
         return new Promise((resolve) => end.set(name, resolve));
       });
@@ -19,7 +26,7 @@ describe("the queue of builds", () => {
       end.get(name)?.();
       await new Promise(setImmediate);
     };
-    return { queue, begun, add, finish };
+    return { queue, machine, begun, add, finish };
   }
 
   it("lets so many run at a time, production first, then in the order of arrival", async () => {
@@ -28,12 +35,40 @@ describe("the queue of builds", () => {
     await new Promise(setImmediate);
     assert.deepEqual(begun, ["a", "b"]);
     assert.deepEqual(
-      ["a", "d", "f", "c", "e"].map((name) => queue.placeOf(name)),
+      ["a", "d", "f", "c", "e"].map((name) => queue.placeOf(name)?.place),
       [undefined, 1, 2, 3, 4],
     );
     for (const name of ["a", "b", "d", "f", "c", "e"]) await finish(name);
     await Promise.all(all);
     assert.deepEqual(begun, ["a", "b", "d", "f", "c", "e"]);
+  });
+
+  it("lets a long build hold up only its own project, and says behind what the others wait", async (t) => {
+    t.mock.timers.enable({ apis: ["setTimeout"] });
+    const { queue, machine, begun, add } = rig(2);
+    const later = async () => {
+      machine.now += 100;
+      t.mock.timers.tick(1_000);
+      await new Promise(setImmediate);
+    };
+    for (const name of ["shop-1", "shop-2", "shop-3", "blog-1"]) void add(name, "preview");
+    assert.deepEqual(queue.placeOf("blog-1"), { place: 1, behind: ["shop-1", "shop-2"] });
+    await later();
+    assert.deepEqual(begun, ["shop-1", "shop-2", "blog-1"]);
+    assert.deepEqual(queue.placeOf("shop-3"), { place: 1, behind: ["shop-1", "shop-2", "blog-1"] });
+
+    machine.hasRoom = false;
+    void add("shop-live");
+    await later();
+    assert.equal(begun.length, 3, "no more begin while memory is short");
+    machine.hasRoom = true;
+    await later();
+    assert.equal(begun.at(-1), "shop-live");
+
+    for (const name of ["wiki-1", "docs-1"]) void add(name);
+    await later();
+    assert.deepEqual(begun.slice(4), ["wiki-1"], "there is a most");
+    assert.deepEqual(queue.placeOf("docs-1")?.behind, begun);
   });
 
   it("forgets at once who does not wait any more", async () => {
@@ -44,7 +79,7 @@ describe("the queue of builds", () => {
     const last = add("c");
     abort.abort(new Error("cancelled"));
     assert.equal(queue.placeOf("b"), undefined);
-    assert.equal(queue.placeOf("c"), 1);
+    assert.equal(queue.placeOf("c")?.place, 1);
     await assert.rejects(cancelled, /cancelled/);
     await finish("a");
     await finish("c");
@@ -54,9 +89,9 @@ describe("the queue of builds", () => {
   });
 
   it("gives the turn to the next one when a build fails", async () => {
-    const queue = new BuildQueue(1);
-    const failed = queue.run("a", "production", never, () => Promise.reject(new Error("broken")));
-    const next = queue.run("b", "production", never, () => Promise.resolve("built"));
+    const queue = rig(1).queue;
+    const failed = queue.run({ deployment: "a" }, never, () => Promise.reject(new Error("broken")));
+    const next = queue.run({ deployment: "b" }, never, () => Promise.resolve("built"));
     await assert.rejects(failed, /broken/);
     assert.equal(await next, "built");
   });

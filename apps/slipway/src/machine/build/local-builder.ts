@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { TerminalError } from "@holdfast/sdk";
 
 import { parseSettings, SETTINGS_FILE } from "../../model/app-settings.ts";
-import type { Builder, BuildRequest, Built } from "../../model/interfaces/builder.ts";
+import type { Builder, BuildRequest, Built, QueuePlace } from "../../model/interfaces/builder.ts";
 import type { TreeStore } from "../../model/interfaces/tree-store.ts";
 import { diskFull, isDiskFull, requireFreeSpace } from "../store/free-space.ts";
 import { BuildCache, type EarlierBuild } from "./build-cache.ts";
@@ -61,31 +61,38 @@ export class LocalBuilder implements Builder {
   readonly #queue: BuildQueue;
   readonly #cache: BuildCache;
   readonly #toolbox: Toolbox;
+  /** Of the builds that run. */
+  readonly #watches = new Set<LimitWatch>();
   #builds = 0;
 
   constructor(options: LocalBuilderOptions) {
     this.#options = options;
     this.#limits = { ...BUILD_LIMITS, ...options.limits };
-    this.#queue = new BuildQueue(this.#limits.atOnce);
+    this.#queue = new BuildQueue({ ...this.#limits, hasRoom: () => this.#hasRoom() });
     this.#cache = new BuildCache(join(options.caches.directory, "builds"), options.store);
     this.#toolbox = new Toolbox(join(options.caches.directory, "tools"), options.workDirectory);
   }
 
-  placeOf(deployment: string): number | undefined {
+  placeOf(deployment: string): QueuePlace | undefined {
     return this.#queue.placeOf(deployment);
   }
 
   async build(request: BuildRequest, signal: AbortSignal): Promise<Built> {
-    const { deployment, priority = "production" } = request;
     const known = await this.#findEarlier(request);
     if (known !== undefined) return known;
-    return this.#queue.run(deployment, priority, signal, async () => {
+    return this.#queue.run(request, signal, async () => {
       // The same may have been built while this waited.
       const built = await this.#findEarlier(request);
       if (built !== undefined) return built;
       await request.onBegin?.();
       return this.#options.caches.use(() => this.#buildNow(request, signal));
     });
+  }
+
+  /** Together, the builds that run take less than half of the memory that one may take. */
+  #hasRoom(): boolean {
+    const bytes = [...this.#watches].reduce((sum, watch) => sum + watch.memoryBytes, 0);
+    return bytes < this.#limits.memoryBytes / 2;
   }
 
   async #findEarlier(request: BuildRequest): Promise<Built | undefined> {
@@ -104,10 +111,11 @@ export class LocalBuilder implements Builder {
     this.#builds += 1;
     const root = join(workDirectory, `${request.deployment}.${this.#builds}`);
     const log = this.#openLog(request.deployment);
+    using watch = new LimitWatch(root, this.#limits);
+    this.#watches.add(watch);
     try {
       await requireFreeSpace(workDirectory, 0);
       await store.unpack(request.source, root);
-      using watch = new LimitWatch(root, this.#limits);
       const earlier = await this.#earlier(request);
       const isGood = earlier !== undefined && !(await mentionsAny(root, earlier.changedLinks));
       const built = isGood
@@ -118,6 +126,7 @@ export class LocalBuilder implements Builder {
     } catch (error) {
       throw isDiskFull(error) ? diskFull(`The disk with ${workDirectory} is full.`) : error;
     } finally {
+      this.#watches.delete(watch);
       log.end();
       await rm(root, { recursive: true, force: true, maxRetries: 5 });
     }

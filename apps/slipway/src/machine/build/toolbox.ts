@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
-import { accessSync, constants, existsSync } from "node:fs";
-import { mkdir, rename, rm } from "node:fs/promises";
+import { accessSync, constants, existsSync, renameSync } from "node:fs";
+import { mkdir, rm } from "node:fs/promises";
 import { delimiter, join } from "node:path";
 
 import { UV } from "./python-plan.ts";
@@ -10,14 +10,12 @@ import { quote } from "./site.ts";
 export type RunCommand = (command: string, directory: string) => Promise<void>;
 
 /**
- * Package managers that the machine does not have. Each version is installed once, in a folder of the data directory, and put on
+ * Package managers that the machine does not have. Each version is kept in a folder of the data directory, and put on
  * the search path of the builds that need it.
  */
 export class Toolbox {
   readonly #directory: string;
   readonly #workDirectory: string;
-  /** One installation at a time: two builds may need the same tool. */
-  #turn: Promise<unknown> = Promise.resolve();
 
   /** Installations begin in the directory for work, which is cleared at a start: a crash leaves nothing. */
   constructor(directory: string, workDirectory: string) {
@@ -30,9 +28,7 @@ export class Toolbox {
     const folders: string[] = [];
     for (const tool of tools) {
       if (tool === UV && isOnPath(UV, path)) continue;
-      const work = this.#turn.then(() => this.#install(tool, run));
-      this.#turn = work.catch(() => undefined);
-      folders.push(await work);
+      folders.push(await this.#install(tool, run));
     }
     return folders;
   }
@@ -51,7 +47,8 @@ export class Toolbox {
           ? `python3 -m pip install --quiet --disable-pip-version-check --target . ${UV}`
           : `npm install --prefix . --no-audit --no-fund --loglevel=error ${quote(tool)}`;
       await run(command, aside);
-      await rename(aside, home);
+      // Another build may have installed it meanwhile. None waits for another's installation, which may hang.
+      if (!existsSync(home)) renameSync(aside, home);
     } finally {
       await rm(aside, { recursive: true, force: true });
     }

@@ -4,6 +4,8 @@ import type { Tree } from "./tree-store.ts";
 
 export interface BuildRequest {
   readonly deployment: string;
+  /** Id of its project. A long build holds up only builds of the same one. */
+  readonly project?: string;
   /** Digest of the source tree. */
   readonly source: string;
   /** Constant over all executions of this build. */
@@ -39,6 +41,13 @@ export interface Built {
   readonly isCached: boolean;
 }
 
+export interface QueuePlace {
+  /** Among the builds that wait, from 1. */
+  readonly place: number;
+  /** Deployments whose running builds it waits for. */
+  readonly behind: readonly string[];
+}
+
 /** Builds an artifact from uploaded source. */
 export interface Builder {
   /**
@@ -48,6 +57,6 @@ export interface Builder {
    *   own build fails. Other errors are worth another try.
    */
   build(request: BuildRequest, signal: AbortSignal): Promise<Built>;
-  /** Place of the deployment's build in the queue from 1, or undefined when it does not wait. */
-  placeOf(deployment: string): number | undefined;
+  /** Undefined when the deployment's build does not wait. */
+  placeOf(deployment: string): QueuePlace | undefined;
 }

@@ -116,6 +116,7 @@ function deploymentStatus(view: DeploymentView, isLive: boolean): object {
     number,
     createdAt,
     status: wordFor(view, isLive),
+    ...(view.queuedBehind === undefined ? {} : { queuedBehind: view.queuedBehind }),
     ...(failure === undefined ? {} : { reason: failure.message }),
   };
 }

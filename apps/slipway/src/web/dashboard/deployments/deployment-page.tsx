@@ -5,6 +5,7 @@ import type { JSX } from "preact";
 
 import { labelsOf, workerLog } from "../../../model/workers.ts";
 import type { DeploymentDetail, DeploymentView } from "../../../operations/views.ts";
+import { behindText } from "../../../text/waiting.ts";
 import { DeletionOf } from "../deletion/deletion-notice.tsx";
 import { Page } from "../frame/page.tsx";
 import { useAnswer } from "../frame/session.ts";
@@ -177,8 +178,8 @@ function Waiting({ deployment }: { readonly deployment: DeploymentDetail }): JSX
     awaiting_upload: "Its source is still on its way here. It may take an hour.",
     queued:
       queuePlace === undefined || queuePlace <= 1
-        ? "It is the next to be built."
-        : `Other builds come first: it has place ${queuePlace}.`,
+        ? `It is the next to be built${behindText(deployment)}.`
+        : `Other builds come first: it has place ${queuePlace}${behindText(deployment)}.`,
     building: steps.some(({ name }) => name === "end")
       ? "It is built. The version before has ended for it, and its visitors wait."
       : steps.some(({ name }) => name === "long requests")
