@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { reasonOf } from "@holdfast/protocol";
 import { TerminalError } from "@holdfast/sdk";
 
-import { readText } from "./build/text-files.ts";
+import { skimText } from "./build/text-files.ts";
 import { runGit } from "./run-git.ts";
 
 /** Followed by a commit that is there with its whole history. */
@@ -154,7 +154,7 @@ export class Repositories {
         .split("\n")
         .filter((line) => line.startsWith("160000 "))
         .map((line) => line.split("\t")[1]);
-      const attributes = readText(join(folder, ".gitattributes")) ?? "";
+      const attributes = skimText(join(folder, ".gitattributes"));
       return [
         ...(submodules.length === 0
           ? []

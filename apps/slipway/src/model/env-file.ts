@@ -1,6 +1,6 @@
 /** The reader of `.env` files. A value arrives whole, or the file is refused. */
 
-import { lineAt, plainLines } from "./user-text.ts";
+import { lineAt, plainLines, zeroBytesFault } from "./user-text.ts";
 
 /** Slipway sets these for each instance. */
 export const OWN_VARIABLES: readonly string[] = ["PORT", "HOST", "REGION", "DEPLOYMENT"];
@@ -33,12 +33,8 @@ const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", '"': '"', 
  */
 export function parseEnvFile(file: string): ReadonlyMap<string, string> {
   const text = plainLines(file).replaceAll(/\r+\n?/g, "\n");
-  if (text.includes("\0"))
-    throw fault(
-      text,
-      text.indexOf("\0"),
-      "has zero bytes, as when PowerShell adds to a file. Save all of it as UTF-8.",
-    );
+  const zeroBytes = zeroBytesFault(text);
+  if (zeroBytes !== undefined) throw new EnvFileError(`Line ${zeroBytes}`);
   const variables = new Map<string, string>();
   for (let at = 0; ;) {
     at += matchAt(BLANKS_AND_COMMENTS, text, at)?.[0].length ?? 0;

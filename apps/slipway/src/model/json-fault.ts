@@ -6,6 +6,7 @@ import { lineAt } from "./user-text.ts";
 const CAUSES = [
   [/^[“”„‘’']/, 'Only straight double quotes (") count'],
   [/^[^\S \t\r\n]|^\u200B/, "An invisible character stands there, such as a no-break space"],
+  [/^```/, "The lines with ``` around a copied example do not belong to it"],
   [/^\/[/*]/, "This file cannot have comments"],
   [/^[}\]]/, "A comma before it may be one too many"],
   [/^"[^"\n]*\\[^"\\/bfnrt]/, "A backslash has to be written twice"],

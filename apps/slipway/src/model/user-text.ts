@@ -15,7 +15,13 @@ const WINDOWS_1252 = "€\x81‚ƒ„…†‡ˆ‰Š‹Œ\x8DŽ\x8F\x90‘’�
 /** Takes UTF-8 and UTF-16, with a byte-order mark or without. Each line that is neither is taken for Windows-1252. */
 export function decodeText(bytes: Uint8Array): UserText {
   const wide = utf16Of(bytes);
-  if (wide !== undefined) return { text: new TextDecoder(wide).decode(bytes) };
+  if (wide !== undefined) {
+    const end = endOfUtf16(bytes);
+    const text = new TextDecoder(wide).decode(bytes.subarray(0, end));
+    const { text: added, guessedLine } = decodeText(bytes.subarray(end));
+    if (guessedLine === undefined) return { text: text + added };
+    return { text: text + added, guessedLine: lineAt(text, text.length) - 1 + guessedLine };
+  }
   const whole = asUtf8(bytes);
   if (whole !== undefined) return { text: whole };
   // Line by line, because another editor may have added to the file.
@@ -33,12 +39,19 @@ export function decodeText(bytes: Uint8Array): UserText {
 }
 
 /**
- * Ends every line with a line feed, and drops the Ctrl-Z with which DOS ends a file. In a file that has line feeds, other carriage
- * returns stay: the `.gitignore` of many Macs names the file "Icon\r".
+ * Ends every line with a line feed. Drops the byte-order marks of files that were joined, and the Ctrl-Z with which DOS ends a file.
+ * A second carriage return stays unless all lines have it: the `.gitignore` of many Macs names the file "Icon\r".
  */
 export function plainLines(text: string): string {
-  const lines = text.replaceAll(text.includes("\n") ? /(?<!\r)\r\n/g : /\r/g, "\n");
+  const lineEnd = /(?<!\r\r)\n/.test(text) ? /(?<!\r)\r\n/g : /\r\r\n|\r/g;
+  const lines = text.replaceAll(lineEnd, "\n").replaceAll(/^\uFEFF+/gm, "");
   return lines.endsWith("\x1A") ? lines.slice(0, -1) : lines;
+}
+
+/** Says where a text has zero bytes, to follow the word "line". Undefined if it has none. */
+export function zeroBytesFault(text: string): string | undefined {
+  if (!text.includes("\0")) return undefined;
+  return `${lineAt(text, text.indexOf("\0"))} has zero bytes, as when PowerShell adds to a file. Save all of it as UTF-8.`;
 }
 
 /** Number of the line, from 1, that the character at this offset is in. */
@@ -51,6 +64,12 @@ function utf16Of([first, second, third, fourth]: Uint8Array): string | undefined
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0 && fourth === 0)) return "utf-16le";
   if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0 && third === 0)) return "utf-16be";
   return undefined;
+}
+
+/** Another shell may have added lines to a file of PowerShell's. They stand behind the last zero byte, which is then that of a line feed. */
+function endOfUtf16(bytes: Uint8Array): number {
+  const end = bytes.lastIndexOf(0) + 1;
+  return end % 2 === 0 && bytes[end - 2] === LINE_FEED && bytes.at(-1) === LINE_FEED ? end : bytes.length;
 }
 
 function asUtf8(bytes: Uint8Array): string | undefined {

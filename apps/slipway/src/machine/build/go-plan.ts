@@ -4,7 +4,7 @@ import { join, posix } from "node:path";
 import type { LanguagePlan, Place } from "./language-plan.ts";
 import { detectFailed } from "./manifest.ts";
 import { OWN_FOLDER, quote } from "./site.ts";
-import { readText } from "./text-files.ts";
+import { readText, skimText } from "./text-files.ts";
 
 const PROGRAM = `${OWN_FOLDER}/program`;
 
@@ -45,6 +45,6 @@ function isMain(folder: string): boolean {
       entry.isFile() &&
       entry.name.endsWith(".go") &&
       !entry.name.endsWith("_test.go") &&
-      /^package main\b/m.test(readText(join(folder, entry.name)) ?? ""),
+      /^package main\b/m.test(skimText(join(folder, entry.name))),
   );
 }

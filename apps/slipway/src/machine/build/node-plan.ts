@@ -5,7 +5,7 @@ import { installerOf } from "./installer.ts";
 import type { LanguagePlan, Place, Start, Step } from "./language-plan.ts";
 import { type Manifest, readManifest } from "./manifest.ts";
 import { findSite, quote } from "./site.ts";
-import { readText } from "./text-files.ts";
+import { skimText } from "./text-files.ts";
 import { neededPackages } from "./workspace.ts";
 
 /** Files to start if there is no start script, in this order. */
@@ -113,7 +113,7 @@ function entryOf(directory: string, manifest: Manifest | undefined): string | un
   return names.find((name) => {
     const path = join(directory, name);
     if (!/\.[cm]?[jt]s$/.test(name) || !existsSync(path)) return false;
-    return !hasPages || /\blisten\s*\(|\bcreateServer\s*\(/.test(readText(path) ?? "");
+    return !hasPages || /\blisten\s*\(|\bcreateServer\s*\(/.test(skimText(path));
   });
 }
 

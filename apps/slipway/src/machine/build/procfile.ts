@@ -23,10 +23,6 @@ export function readProcfile(directory: string): Procfile {
     let line = lines[index] ?? "";
     if (line.startsWith("#")) continue;
     while (line.endsWith("\\")) line = line.slice(0, -1) + (lines[++index] ?? "");
-    if (line.includes("\0"))
-      throw detectFailed(
-        `${place} has zero bytes, as when PowerShell adds to a file. Save all of it as UTF-8.`,
-      );
     const [, kind, command] = PROCESS.exec(line) ?? [];
     if (kind !== undefined && command !== undefined) {
       if (!processes.has(kind.toLowerCase())) processes.set(kind.toLowerCase(), command);

@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import type { LanguagePlan, Place, Start, Step } from "./language-plan.ts";
 import { detectFailed } from "./manifest.ts";
-import { readText } from "./text-files.ts";
+import { readText, skimText } from "./text-files.ts";
 
 /** The program that installs Python's packages. It also fetches a Python if the machine has none that fits. */
 export const UV = "uv";
@@ -73,7 +73,7 @@ function serverOf(directory: string): Server | undefined {
     };
   }
   for (const path of modules(directory)) {
-    const text = readText(join(directory, path)) ?? "";
+    const text = skimText(join(directory, path));
     const module = path.replace(/(\/__init__)?\.py$/, "").replaceAll("/", ".");
     const [, fast] = /^(\w+)\s*(?::[^=\n]+)?=\s*(?:fastapi\.)?FastAPI\(/m.exec(text) ?? [];
     if (fast !== undefined) {
@@ -91,7 +91,7 @@ function serverOf(directory: string): Server | undefined {
 
 /** The package with a Django program's settings: "shop" for "shop.settings". */
 function djangoModule(directory: string): string | undefined {
-  const manage = readText(join(directory, "manage.py")) ?? "";
+  const manage = skimText(join(directory, "manage.py"));
   return /DJANGO_SETTINGS_MODULE["'],\s*["']([\w.]+?)\.settings/.exec(manage)?.[1];
 }
 

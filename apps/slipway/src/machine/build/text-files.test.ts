@@ -28,7 +28,15 @@ describe("the text files of an application", () => {
   });
 
   it("say what is left out, also with the line ends of old Macs and the name of their icons", (t) => {
-    for (const content of [wide("*.log\r\n.env\r\n").swap16(), "*.log\r.env\r", "Icon\r\r\n.env\n"]) {
+    for (const content of [
+      wide("*.log\r\n.env\r\n").swap16(),
+      "*.log\r.env\r",
+      "Icon\r\r\n.env\n",
+      "*.log\r\r\n.env\r\r\n",
+      "*.log\n\uFEFF.env\n",
+      Buffer.concat([wide("上海\r\n"), Buffer.from(".env\n")]),
+      wide(".env\r\n上海"),
+    ]) {
       const rules = new IgnoreRules(folder(t, { ".gitignore": content }), []);
       assert.deepEqual([rules.ignores(".env", false), rules.ignores("Icon", true)], [true, false]);
     }
@@ -37,6 +45,7 @@ describe("the text files of an application", () => {
   it("are refused with the line and the cause, and without a secret", (t) => {
     for (const [name, content, cause] of [
       ["Procfile", "\nweb serve --key hush", /line 2 .* a colon/],
+      [".gitignore", "*.log\nh\0u\0s\0h\0\r\0\n\0", /line 2 .*PowerShell/],
       ["package.json", '{\n"token": hush }', /line 2/],
       ["package.json", '{ "token": "hush",\n}', /line 2.*comma/],
       ["package.json", "{\n// hush\n}", /line 2.*comments/],
@@ -45,7 +54,8 @@ describe("the text files of an application", () => {
       ["slipway.json", '{\n"start": ["serve", "hush"] }', /command line.*line 2/],
     ] as const) {
       assert.throws(
-        () => findSource(folder(t, { [name]: content }), "/data"),
+        () =>
+          findSource(folder(t, { "server.js": "", [name]: content }), "/data").leaveOut("server.js", false),
         ({ message }) => message.startsWith(name) && cause.test(message) && !message.includes("hush"),
         content,
       );

@@ -1,9 +1,11 @@
 /** Text files of an application, as Slipway reads them and as the tools of a build get them. */
 
 import { globSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 
-import { decodeText, plainLines } from "../../model/user-text.ts";
+import { TerminalError } from "@holdfast/sdk";
+
+import { decodeText, plainLines, zeroBytesFault } from "../../model/user-text.ts";
 
 /** Package managers, compilers and Node read these themselves, and most of them know nothing but plain UTF-8. */
 const READ_BY_TOOLS = [
@@ -12,8 +14,24 @@ const READ_BY_TOOLS = [
   "go.mod",
 ];
 
-/** Undefined if there is no such file. */
+/**
+ * Undefined if there is no such file.
+ *
+ * @throws TerminalError "build_detect_failed" if lines of it would be misread.
+ */
 export function readText(path: string): string | undefined {
+  const text = decodeFile(path);
+  const fault = zeroBytesFault(text ?? "");
+  if (fault === undefined) return text;
+  throw new TerminalError(`${basename(path)}: line ${fault}`, { code: "build_detect_failed", status: 422 });
+}
+
+/** For a file in which only some words of ASCII are looked for, and which is never refused. Empty if there is none. */
+export function skimText(path: string): string {
+  return decodeFile(path)?.replaceAll("\0", "") ?? "";
+}
+
+function decodeFile(path: string): string | undefined {
   return isFile(path) ? plainLines(decodeText(readFileSync(path)).text) : undefined;
 }
 

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 
 import { OWN_VARIABLES, parseEnvFile } from "../../model/env-file.ts";
-import { readText } from "./text-files.ts";
+import { skimText } from "./text-files.ts";
 
 /** Files in which an application says which variables it needs. The first that exists counts. */
 const EXAMPLES = [".env.example", ".env.sample", ".env.template", ".env.dist"];
@@ -9,7 +9,7 @@ const GIVEN_BY_SLIPWAY = [...OWN_VARIABLES, "NODE_ENV", "DATA_DIR"];
 
 /** Names the variables of the application's example file that it gets neither from Slipway nor from a `.env` of its own. */
 export function unsetVariablesWarning(directory: string, set: readonly string[]): string | undefined {
-  const example = EXAMPLES.find((name) => readText(join(directory, name)) !== undefined);
+  const example = EXAMPLES.find((name) => skimText(join(directory, name)) !== "");
   if (example === undefined) return undefined;
   const given = new Set([...GIVEN_BY_SLIPWAY, ...set, ...namesIn(join(directory, ".env"))]);
   const unset = [...new Set(namesIn(join(directory, example)))].filter((name) => !given.has(name));
@@ -18,7 +18,7 @@ export function unsetVariablesWarning(directory: string, set: readonly string[])
 
 /** Nobody runs an example, so it may have prose and unclosed quotes. Then the lines count that look like variables. */
 function namesIn(path: string): readonly string[] {
-  const text = readText(path) ?? "";
+  const text = skimText(path);
   try {
     return [...parseEnvFile(text).keys()];
   } catch {
