@@ -77,7 +77,7 @@ export function liveText({ isLive, awaited, isDown, unwell, status }: Deployment
 function statusText(detail: DeploymentDetail, now: number): string {
   const live = liveText(detail);
   if (live !== undefined) return live;
-  const active = activeSteps(detail.steps).map(
+  const active = activeSteps(detail).map(
     ({ name, begunAt }) => `${name} for ${formatElapsed(now - begunAt)}`,
   );
   const reason =
@@ -86,15 +86,15 @@ function statusText(detail: DeploymentDetail, now: number): string {
 }
 
 function stepLines(
-  { steps }: DeploymentDetail,
+  detail: DeploymentDetail,
   now: number,
   { green, red, cyan, dim }: Style,
 ): readonly string[] {
-  const active = activeSteps(steps);
+  const active = activeSteps(detail);
   const mark = { done: green("✓"), failed: red("✗"), begun: cyan("…") };
   return [
     "",
-    ...steps
+    ...detail.steps
       .filter((step) => step.status !== "begun" || active.includes(step))
       .map((step) => {
         const time = formatElapsed((step.endedAt ?? now) - step.begunAt).padStart(9);

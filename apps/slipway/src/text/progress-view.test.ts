@@ -61,7 +61,7 @@ describe("the view of a deployment", () => {
 
   it("says why nothing happens, when that lasts", () => {
     const { view, clock, written } = createView();
-    const waiting = detail([], { status: "queued", queuePlace: 3, queuedBehind: ["blog-1", "wiki-4"] });
+    const waiting = detail([BUILD], { status: "queued", queuePlace: 3, queuedBehind: ["blog-1", "wiki-4"] });
     view.show(waiting);
     assert.equal(written(), "");
     for (clock.now += 2_000; clock.now < 6_000; clock.now += 1_000) view.show(waiting);

@@ -99,7 +99,7 @@ export class ProgressView {
       const remark = (step.endedAt ?? 0) < resumedAt ? "(before the restart)" : "";
       this.print(`${this.#ended(step, remark)}${whose}`);
     }
-    shown.active = activeSteps(detail.steps);
+    shown.active = activeSteps(detail);
     this.#wait(
       shown,
       shown.active.length > 0 ? undefined : waitingReason(detail, this.#options.now()),
@@ -201,8 +201,12 @@ export class ProgressView {
   }
 }
 
-/** The steps that are being executed. An execution that a crash has interrupted has no end, but a later one follows it. */
-export function activeSteps(steps: readonly StepView[]): readonly StepView[] {
+/**
+ * The steps that are being executed. An execution that a crash has interrupted has no end, but a later one follows it. The step of a
+ * build has begun already while it waits for its turn.
+ */
+export function activeSteps({ steps, queuePlace }: DeploymentDetail): readonly StepView[] {
+  if (queuePlace !== undefined) return [];
   return steps.filter(
     ({ name, attempt, status }) =>
       status === "begun" && !steps.some((other) => other.name === name && other.attempt > attempt),
