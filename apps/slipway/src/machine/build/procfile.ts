@@ -8,7 +8,7 @@ export type Procfile = ReadonlyMap<string, string>;
 
 const PROCESS = /^([\w-]+)\s*:\s*(\S.*)$/s;
 /** Other lines that are not understood are passed over. Without one of these, something else would run than the file means. */
-const MEANT_TO_RUN = /^["']?(web|release)(?![\w-])/i;
+const MEANT_TO_RUN = /^["']?((web|release|clock|scheduler)(?![\w-])|[\w-]*worker|--?\w)/i;
 
 /**
  * Empty if the folder has none. Of two lines for a process the first counts, and a backslash continues a line.
@@ -26,7 +26,7 @@ export function readProcfile(directory: string): Procfile {
     const [, kind, command] = PROCESS.exec(line) ?? [];
     if (kind !== undefined && command !== undefined) {
       if (!processes.has(kind.toLowerCase())) processes.set(kind.toLowerCase(), command);
-    } else if (MEANT_TO_RUN.test(line) && !/^release\s*:$/i.test(line)) {
+    } else if (MEANT_TO_RUN.test(line) && !/^(?!web\b)[\w-]+\s*:$/i.test(line)) {
       throw detectFailed(`${place} has to be a name, a colon and a command, such as: web: node server.js`);
     }
   }

@@ -45,6 +45,8 @@ describe("the text files of an application", () => {
   it("are refused with the line and the cause, and without a secret", (t) => {
     for (const [name, content, cause] of [
       ["Procfile", "\nweb serve --key hush", /line 2 .* a colon/],
+      ["Procfile", "web: serve\nmail-worker send hush", /line 2 .* a colon/],
+      ["Procfile", "web: serve\n  --key hush", /line 2 .* a colon/],
       [".gitignore", "*.log\nh\0u\0s\0h\0\r\0\n\0", /line 2 .*PowerShell/],
       ["package.json", '{\n"token": hush }', /line 2/],
       ["package.json", '{ "token": "hush",\n}', /line 2.*comma/],
