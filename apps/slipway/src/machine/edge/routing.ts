@@ -9,6 +9,7 @@ import { hasBody, type Outcome } from "./proxy-request.ts";
 import type { DeploymentTargets, Snapshot, Target } from "./snapshot.ts";
 import { cookieFor, TargetChoice, type Visitor } from "./target-choice.ts";
 import type { Traffic } from "./traffic.ts";
+import { Turnstile } from "./turnstile.ts";
 import type { Passage, UnderWay } from "./under-way.ts";
 
 /** How often a request may reach an instance that then does not answer. One that ends instances must not end all of them. */
@@ -55,6 +56,7 @@ export class Routing {
   readonly #traffic: Traffic;
   readonly #underWay: UnderWay;
   readonly #choice = new TargetChoice();
+  readonly #turnstile = new Turnstile();
   readonly #waiting = new Set<() => void>();
   /** When somebody last asked for a deployment that does not run. */
   readonly #asked = new Map<string, number>();
@@ -96,19 +98,31 @@ export class Routing {
     const silent = new Set<string>(); // Instances that got the request and did not answer.
     let arrived = performance.now();
     if (this.#hosts?.has(host) === true && !this.#isOurs(call)) this.#traffic.visited(host);
+    let hasWaited = false;
+    let leave: (() => void) | undefined = undefined; // Gives its place at the turnstile back.
     for (let sent = 0; ;) {
       const place = this.#placeOf(call);
-      if (place.kind === "page") return place.page;
+      if (place.kind === "page" || (leave !== undefined && call.isGone())) {
+        leave?.();
+        return place.kind === "page" ? place.page : undefined;
+      }
       const { deployment, targets } = place;
       const isPaused = this.#underWay.isPaused(deployment, arrived);
       const target = isPaused ? undefined : this.#choice.choose(targets, visitor, silent);
       if (target === undefined) {
+        leave?.();
         if (place.isAsleep) this.#want(host, deployment);
         const left = arrived + this.heldMsMax - performance.now();
         if (left <= 0 || this.isClosing) return place.page;
         await this.#nextChange(Math.min(left, LOOK_MS));
         if (call.isGone()) return undefined;
+        hasWaited = true;
         continue;
+      }
+      if (hasWaited) {
+        hasWaited = false;
+        leave = await this.#turnstile.enter(deployment);
+        continue; // Its host name may lead elsewhere by now.
       }
       const cookie = cookieFor(target, targets.length, visitor, origin.protocol === "https");
       const additions = {
@@ -120,7 +134,11 @@ export class Routing {
       const outcome = await attempt({ target, additions, passage }).finally(() =>
         this.#underWay.end(passage),
       );
-      if (outcome.kind === "over") return undefined;
+      leave?.();
+      if (outcome.kind === "over") {
+        this.#choice.answered(target);
+        return undefined;
+      }
       if (!outcome.isSent) {
         this.#choice.failed(target);
         continue;

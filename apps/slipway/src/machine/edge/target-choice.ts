@@ -35,15 +35,18 @@ export class TargetChoice {
     return usable.reduce((best, target) => (rank(target) > rank(best) ? target : best));
   }
 
-  /** No connection to the instance could be made. */
+  /** No connection to the instance could be made. Those that fail while it is left out were begun before, and do not count again. */
   failed(target: Target): void {
-    const count = (this.#failed.get(keyOf(target))?.count ?? 0) + 1;
+    const before = this.#failed.get(keyOf(target));
+    if (before !== undefined && performance.now() < before.until) return;
+    const count = (before?.count ?? 0) + 1;
     const pause = Math.min(LEFT_OUT_MS * 2 ** (count - 1), LEFT_OUT_MS_MAX);
     this.#failed.set(keyOf(target), { count, until: performance.now() + pause });
   }
 
+  /** Its next failure is a first one again. */
   answered(target: Target): void {
-    this.#failed.delete(keyOf(target));
+    if (this.#failed.size > 0) this.#failed.delete(keyOf(target));
   }
 
   /** Forgets instances that are gone: another one may get their port. */

@@ -1,0 +1,103 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as settle } from "node:timers/promises";
+
+import { Routing } from "./routing.ts";
+import { Traffic } from "./traffic.ts";
+import { PLACE_MS, PLACES } from "./turnstile.ts";
+import { UnderWay } from "./under-way.ts";
+
+const HOST = "shop.localhost";
+const REFUSED = { kind: "failed", reason: "refused", isSent: false, isBrokenOff: true };
+
+/** Routing on a clock that the test moves. `arrived` has the requests that have reached an instance. */
+function rig(t) {
+  let now = 0;
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  t.mock.method(performance, "now", () => now);
+  const routing = new Routing(new Traffic(), new UnderWay());
+  const arrived = [];
+  const gone = new Set();
+  let visitors = 0;
+  const targets = [{ id: "fra-0", region: "fra", address: { host: "127.0.0.1", port: 1 } }];
+  const lead = (deployment, state = "open") => {
+    const hosts = [[HOST, { deployment, state, version: 1 }]];
+    routing.take({
+      hosts,
+      deployments: [[deployment, { targets, states: "" }]],
+      pass: "pass",
+      challenges: [],
+    });
+    return settle();
+  };
+  const come = (count) => {
+    for (let made = 0; made < count; made++) {
+      const number = visitors++;
+      const call = {
+        request: { method: "GET", headers: {} },
+        origin: { address: "::1" },
+        host: HOST,
+        visit: "",
+      };
+      void routing.send(
+        { ...call, isGone: () => gone.has(number) },
+        ({ passage }) => new Promise((end) => arrived.push({ number, deployment: passage.deployment, end })),
+      );
+    }
+    return settle();
+  };
+  const pass = (ms) => {
+    now += ms;
+    t.mock.timers.tick(ms);
+    return settle();
+  };
+  const end = (requests, outcome = { kind: "over" }) => {
+    for (const each of requests) each.end(outcome);
+    return settle();
+  };
+  return { arrived, gone, lead, come, pass, end };
+}
+
+test("those who have waited reach the new version a few at a time, in order, and new visitors do not wait for them", async (t) => {
+  const { arrived, lead, come, pass, end } = rig(t);
+  await lead("shop-1", "held");
+  await come(3 * PLACES);
+  await lead("shop-2");
+  assert.equal(arrived.length, PLACES);
+  await end(arrived.slice(0, 10));
+  assert.equal(arrived.length, PLACES + 10);
+  await pass(PLACE_MS);
+  assert.equal(arrived.length, 2 * PLACES + 10, "slow requests make room");
+  await end(arrived.slice(0, PLACES + 10));
+  assert.equal(arrived.length, 2 * PLACES + 10, "and do not make it again at their end");
+  assert(arrived.every(({ number }, index) => number === index));
+  await come(1);
+  assert.equal(arrived.at(-1).number, 3 * PLACES);
+});
+
+test("a request in line goes where the host name leads at its turn, or nowhere if its visitor has left", async (t) => {
+  const { arrived, gone, lead, come, end } = rig(t);
+  await lead("shop-1", "held");
+  await come(PLACES + 2);
+  await lead("shop-2");
+  gone.add(PLACES);
+  await lead("shop-3");
+  await end(arrived.slice(0, 1));
+  assert.deepEqual(
+    arrived.slice(PLACES).map(({ number, deployment }) => [number, deployment]),
+    [[PLACES + 1, "shop-3"]],
+  );
+});
+
+test("an instance is left out briefly, however many connections failed at once, and however often before it last answered", async (t) => {
+  const { arrived, lead, come, pass, end } = rig(t);
+  await lead("shop-1");
+  for (let round = 0; round < 5; round++) {
+    await come(10);
+    await end(arrived.splice(0), REFUSED);
+    assert.equal(arrived.length, 0);
+    await pass(500);
+    assert.equal(arrived.length, 10, `round ${round}`);
+    await end(arrived.splice(0));
+  }
+});

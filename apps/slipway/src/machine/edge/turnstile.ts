@@ -1,0 +1,32 @@
+/** So many of those who have waited go to a deployment at a time. Servers let 128 or more connections wait to be accepted. */
+export const PLACES = 100;
+/** A request that takes longer gives its place to the next one, ms. So slow ones hold nobody up for long. */
+export const PLACE_MS = 250;
+
+/**
+ * Lets visitors who have waited go on a few at a time, in the order in which they came. All at once, they would open more connections
+ * than the system keeps for an instance. It drops the others without a word, and those hang for many seconds or break off.
+ */
+export class Turnstile {
+  /** By deployment. A line exists while one of its places is taken. */
+  readonly #lines = new Map<string, { taken: number; readonly waiting: (() => void)[] }>();
+
+  /** Resolves with the function that gives the place back. Calling that again changes nothing. */
+  async enter(deployment: string): Promise<() => void> {
+    const line = this.#lines.get(deployment) ?? { taken: 0, waiting: [] };
+    this.#lines.set(deployment, line);
+    if (line.taken < PLACES) line.taken += 1;
+    else await new Promise<void>((resolve) => line.waiting.push(resolve));
+    let hasLeft = false;
+    const leave = (): void => {
+      if (hasLeft) return;
+      hasLeft = true;
+      clearTimeout(timer);
+      const next = line.waiting.shift();
+      if (next !== undefined) next();
+      else if (--line.taken === 0) this.#lines.delete(deployment);
+    };
+    const timer = setTimeout(leave, PLACE_MS);
+    return leave;
+  }
+}
