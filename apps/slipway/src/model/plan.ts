@@ -8,6 +8,8 @@ import { labelsOf, type Worker } from "./workers.ts";
 export interface Plan {
   /** Digest of the artifact. */
   readonly artifact: string;
+  /** See `Built`. */
+  readonly image?: string;
   readonly start: string;
   readonly folder?: string;
   /** Runs once before the deployment starts for the first time. */
@@ -21,7 +23,7 @@ export interface Plan {
 
 /** `regions`: those that exist. The first one is for whoever asks for none. */
 export function planOf(built: Built, regions: readonly string[]): Plan {
-  const { artifact, settings, start, folder, release, workers } = built;
+  const { artifact, image, settings, start, folder, release, workers } = built;
   const wanted = settings.regions ?? regions.slice(0, 1);
   const unknown = wanted.find((name) => !regions.includes(name));
   if (unknown !== undefined) {
@@ -35,6 +37,7 @@ export function planOf(built: Built, regions: readonly string[]): Plan {
     start,
     settings,
     regions: wanted,
+    ...(image === undefined ? {} : { image }),
     ...(folder === undefined ? {} : { folder }),
     ...(release === undefined ? {} : { release }),
     ...(workers === undefined ? {} : { workers }),

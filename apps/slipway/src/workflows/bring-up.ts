@@ -75,12 +75,17 @@ function release(ctx: Context, machine: Machine, deployment: string, facts: Fact
       const own = readVariables(machine.secrets, row.variables, environment);
       // It may compile something, such as the migration itself.
       await machine.caches.use((caches) => {
-        const variables = { ...caches, ...own };
+        const variables = plan.image === undefined ? { ...caches, ...own } : own;
         const spec = { deployment, host, artifact, start: startCommand, variables, files: environment };
-        return region.runOnce(folder === undefined ? spec : { ...spec, folder }, command, signal);
+        const place = { ...(folder === undefined ? {} : { folder }), ...imageOf(plan) };
+        return region.runOnce({ ...spec, ...place }, command, signal);
       });
     },
   );
+}
+
+function imageOf({ image }: Plan): { readonly image?: string } {
+  return image === undefined ? {} : { image };
 }
 
 /** Makes the folder that it runs in. For an application with many dependencies, that takes longer than its start. */
@@ -92,7 +97,7 @@ export async function unpack({ database, regions }: Machine, deployment: string)
     .executeTakeFirst();
   const plan = parsePlan(row?.plan ?? null);
   if (row === undefined || plan === undefined) throw gone(deployment);
-  const version = { deployment, artifact: plan.artifact, files: row.environmentId };
+  const version = { deployment, artifact: plan.artifact, files: row.environmentId, ...imageOf(plan) };
   await Promise.all(plan.regions.map((name) => regionNamed(regions, name).prepare(version)));
 }
 

@@ -88,7 +88,7 @@ export class DesiredState {
       if (isTooEarly || plan === undefined) return [];
       try {
         const variables = readVariables(secrets, row.variables, row.environmentId);
-        const { artifact, start, folder, settings, regions: where } = plan;
+        const { artifact, image, start, folder, settings, regions: where } = plan;
         const spec = {
           deployment: row.id,
           host: `${row.label}.${baseDomain}`,
@@ -97,6 +97,7 @@ export class DesiredState {
           count: settings.instances,
           variables,
           files: row.environmentId,
+          ...(image === undefined ? {} : { image }),
           ...(folder === undefined ? {} : { folder }),
           ...(settings.health === undefined ? {} : { health: settings.health }),
         };

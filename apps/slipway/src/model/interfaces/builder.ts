@@ -26,7 +26,9 @@ export interface BuildRequest {
 
 export interface Built {
   readonly artifact: Tree;
-  /** The command line that starts it, to be run in `folder` of the unpacked artifact with PORT set. */
+  /** With its digest, as `Images` names it. It runs in containers then, and the artifact has nothing that runs. */
+  readonly image?: string;
+  /** The command line that starts it, to be run in `folder` of the unpacked artifact with PORT set. Empty: the image's own command. */
   readonly start: string;
   /** Folder of the artifact that holds the application. Default: the root. */
   readonly folder?: string;

@@ -12,6 +12,9 @@ export interface InstanceSpec {
   readonly host: string;
   /** Digest of the artifact. */
   readonly artifact: string;
+  /** With its digest, as `Images` names it. It runs in containers then, and the artifact has nothing that runs. */
+  readonly image?: string;
+  /** Empty: the image's own command. */
   readonly start: string;
   /** Folder in the artifact that it runs in. Default: the artifact's root. */
   readonly folder?: string;
@@ -25,7 +28,7 @@ export interface InstanceSpec {
 }
 
 /** What the folder of a deployment is made of. */
-export type VersionSpec = Pick<InstanceSpec, "deployment" | "artifact" | "files">;
+export type VersionSpec = Pick<InstanceSpec, "deployment" | "artifact" | "image" | "files">;
 
 /** The complete desired state of a region. A higher generation replaces a lower one. */
 export interface DesiredInstances {
