@@ -14,6 +14,7 @@ import type { Uploads } from "../model/interfaces/uploads.ts";
 import { findSource } from "./build/source.ts";
 import type { Repositories } from "./repositories.ts";
 import { unpackFrom } from "./store/archive-file.ts";
+import { piecesOf } from "./store/folder-blobs.ts";
 
 const BYTES_PER_KB = 1024;
 const SUFFIX_BYTES = 4;
@@ -149,7 +150,7 @@ function sizeOf(tree: Tree): string {
 /** It has the right digest, so it was packed like this. */
 async function unpackSource(file: string, folder: string): Promise<void> {
   try {
-    await unpackFrom(file, folder);
+    await unpackFrom(piecesOf(file), folder);
   } catch (error) {
     throw new TerminalError(`The source cannot be unpacked: ${reasonOf(error)}`, {
       code: "source_invalid",

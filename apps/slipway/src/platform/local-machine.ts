@@ -14,8 +14,10 @@ import { openRegions } from "../machine/region/open-regions.ts";
 import type { ProcessRegion } from "../machine/region/process-region.ts";
 import { Repositories } from "../machine/repositories.ts";
 import { DirectoryStore } from "../machine/store/directory-store.ts";
+import { FolderBlobs } from "../machine/store/folder-blobs.ts";
 import { FolderObjects } from "../machine/store/folder-objects.ts";
 import { systemClock } from "../machine/system-clock.ts";
+import type { Blobs } from "../model/interfaces/blobs.ts";
 import type { BegunDeployment } from "../operations/deployments.ts";
 import { DesiredState } from "../workflows/desired-state.ts";
 import type { Machine } from "../workflows/machine.ts";
@@ -34,6 +36,7 @@ export interface LocalMachine extends Machine {
   readonly edge: EdgeServer;
   readonly regions: readonly ProcessRegion[];
   readonly folders: AppFolders;
+  readonly blobs: Blobs;
   readonly uploads: LocalSources;
   readonly objects: FolderObjects;
   /** What was pushed with Git. */
@@ -54,7 +57,8 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
 
   const database = await Database.open(sqliteDialect(join(owner, "slipway.db")));
   const secrets = FileSecrets.open(join(owner, "secrets.key"));
-  const store = await DirectoryStore.open(join(owner, "store"));
+  const blobs = await FolderBlobs.open(join(owner, "store"));
+  const store = await DirectoryStore.open(join(owner, "store"), blobs);
   const recorder = new DatabaseRecorder({ database, clock });
   const { regions, folders } = openRegions({
     names: config.regions,
@@ -102,6 +106,7 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
   return {
     ...own,
     folders,
+    blobs,
     objects,
     repositories,
     clock,

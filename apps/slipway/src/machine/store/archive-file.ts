@@ -4,10 +4,10 @@
  */
 
 import { createHash, type Hash } from "node:crypto";
-import { createReadStream, createWriteStream } from "node:fs";
+import { createWriteStream } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname } from "node:path";
-import type { Readable } from "node:stream";
+import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { constants, createZstdCompress, createZstdDecompress } from "node:zlib";
 
@@ -61,52 +61,50 @@ export async function packInto(target: string, directory: string, options: PackO
   return { hex: hash.digest("hex"), files, bytes };
 }
 
-/** Unpacks the file into `directory`, which exists and is empty. Returns the digest of what it has read. */
-export async function unpackFrom(path: string, directory: string): Promise<string> {
+/** Unpacks a packed tree into `directory`, which exists and is empty. Returns the digest of what it has read. */
+export async function unpackFrom(packed: AsyncIterable<Uint8Array>, directory: string): Promise<string> {
   const hash = createHash(ALGORITHM);
-  await using archive = await openArchive(path);
-  const pieces = hashed(archive.content, hash);
-  await unpackTree(readerOf(pieces), directory);
-  for await (const _ of pieces); // The end of the archive is part of its digest.
+  const pieces = tarOf(packed, hash);
+  try {
+    await unpackTree(readerOf(pieces), directory);
+    for await (const _ of pieces); // The end of the archive is part of its digest.
+  } finally {
+    await pieces.return();
+  }
   return hash.digest("hex");
 }
 
-/** Digest of what the file contains. Undefined if that cannot be read. */
-export async function digestOfFile(path: string): Promise<string | undefined> {
+/** Digest of a packed tree. Throws if it is cut, or no longer what was compressed. */
+export async function digestOfPacked(packed: AsyncIterable<Uint8Array>): Promise<string> {
   const hash = createHash(ALGORITHM);
-  try {
-    await using archive = await openArchive(path);
-    for await (const _ of hashed(archive.content, hash));
-    return hash.digest("hex");
-  } catch {
-    return undefined; // It is cut, or no longer what was compressed.
+  for await (const _ of tarOf(packed, hash));
+  return hash.digest("hex");
+}
+
+async function* tarOf(packed: AsyncIterable<Uint8Array>, hash: Hash): AsyncGenerator<Uint8Array, void> {
+  const rest = packed[Symbol.asyncIterator]();
+  let start: Uint8Array = new Uint8Array(0);
+  while (start.length < COMPRESSED.length) {
+    const next = await rest.next();
+    if (next.done === true) break;
+    start = start.length === 0 ? next.value : Buffer.concat([start, next.value]);
   }
-}
-
-interface Archive extends AsyncDisposable {
-  readonly content: Readable;
-}
-
-async function openArchive(path: string): Promise<Archive> {
-  const file = await open(path, "r");
-  const { buffer } = await file.read(Buffer.alloc(COMPRESSED.length), 0, COMPRESSED.length, 0);
-  const input = createReadStream(path, { fd: file, start: 0, highWaterMark: PIECE_BYTES });
-  const isCompressed = buffer.equals(COMPRESSED);
+  async function* whole(): AsyncGenerator<Uint8Array> {
+    yield start;
+    for (let next = await rest.next(); next.done !== true; next = await rest.next()) yield next.value;
+  }
+  const input = Readable.from(whole(), { objectMode: false });
+  const isCompressed = COMPRESSED.equals(start.subarray(0, COMPRESSED.length));
   const content = isCompressed ? input.pipe(createZstdDecompress({ chunkSize: PIECE_BYTES })) : input;
   input.on("error", (error) => content.destroy(error));
-  return {
-    content,
-    [Symbol.asyncDispose]: async () => {
-      content.destroy();
-      input.destroy();
-      await file.close();
-    },
-  };
-}
-
-async function* hashed(content: Readable, hash: Hash): AsyncGenerator<Uint8Array> {
-  for await (const piece of content as AsyncIterable<Uint8Array>) {
-    hash.update(piece);
-    yield piece;
+  try {
+    for await (const piece of content as AsyncIterable<Uint8Array>) {
+      hash.update(piece);
+      yield piece;
+    }
+  } finally {
+    content.destroy();
+    input.destroy();
+    await rest.return?.();
   }
 }

@@ -16,7 +16,7 @@ import { migrations } from "../../database/migrations.ts";
 import { BackupError } from "../../machine/backup/backup-error.ts";
 import { damaged, readBackup, tooNew, type Manifest } from "../../machine/backup/backup-file.ts";
 import { Unpacker } from "../../machine/backup/unpacker.ts";
-import { syncDirectory } from "../../machine/store/directory-store.ts";
+import { syncDirectory } from "../../machine/store/folder-blobs.ts";
 import { PIECE_BYTES } from "../../machine/store/tar-writer.ts";
 import { lockData } from "../data-lock.ts";
 import { ENGINE, ROWS } from "./make-backup.ts";
