@@ -5,6 +5,7 @@ import { connectionFlags, findSlipway, type ConnectionOptions, type Found } from
 
 /** Options that every command takes. */
 export interface SharedOptions extends ConnectionOptions {
+  readonly config?: string;
   readonly json?: boolean;
 }
 

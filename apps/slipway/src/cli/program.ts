@@ -1,5 +1,6 @@
 import { Command, CommanderError, Option } from "commander";
 
+import { CONFIG_FILE, withConfigFile } from "../platform/config-file.ts";
 import { SETTINGS } from "../platform/config.ts";
 import type { Caller } from "./caller.ts";
 import { CommandContext, type SharedOptions } from "./command-context.ts";
@@ -28,8 +29,13 @@ export async function runCommandLine(words: readonly string[], caller: Caller): 
     <Args extends readonly unknown[]>(work: Work<Args>) =>
     async (...given) => {
       const command = given.at(-1) as Command;
-      const context = new CommandContext(caller, command.optsWithGlobals<SharedOptions>(), words);
+      const options = command.optsWithGlobals<SharedOptions>();
+      let context = new CommandContext(caller, options, words);
       try {
+        if (options.url === undefined) {
+          const environment = withConfigFile(options, caller.environment, caller.folder);
+          context = new CommandContext({ ...caller, environment }, options, words);
+        }
         code = (await work(context, ...(given.slice(0, -1) as unknown as Args))) ?? ExitCode.ok;
       } catch (error) {
         code = await explainFailure(error, context);
@@ -94,7 +100,11 @@ function addSharedOptions(program: Command): void {
     .option("--url <address>", "one on another machine (SLIPWAY_URL)")
     .option("--token <token>", "for that one (SLIPWAY_TOKEN, which other users of this machine cannot see)")
     .option("--json", "print the result for programs")
-    .optionsGroup("How it starts:");
+    .optionsGroup("How it starts:")
+    .option(
+      "--config <FILE>",
+      `has these settings as JSON (SLIPWAY_CONFIG; default: ${CONFIG_FILE} in the data directory)`,
+    );
   for (const { flag, variable, help, standard } of Object.values(SETTINGS)) {
     const [name, value] = flag.split(" ");
     const usual = standard === undefined ? "" : `; default: ${String(standard)}`;

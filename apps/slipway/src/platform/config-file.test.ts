@@ -1,0 +1,63 @@
+import assert from "node:assert/strict";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import { withConfigFile } from "./config-file.ts";
+import { readConfig } from "./config.ts";
+
+function read(content, { flags = {}, environment = {} } = {}) {
+  using folder = new TemporaryDirectory();
+  mkdirSync(join(folder.path, "tls"));
+  writeFileSync(join(folder.path, "config.json"), content);
+  const given = { data: folder.path, ...flags };
+  return readConfig(given, withConfigFile(given, environment, "/"), "/");
+}
+
+describe("the configuration file", () => {
+  it("counts after flags and variables", () => {
+    const file = '{ "edgePort": 81, "controlPort": 82, "healthTimeout": "83", "linger": null }';
+    const environment = { SLIPWAY_CONTROL_PORT: "2", SLIPWAY_HEALTH_TIMEOUT: "" };
+    const config = read(file, { flags: { edgePort: "1" }, environment });
+    assert.deepEqual(
+      [config.edgePort, config.controlPort, config.healthTimeoutMs, config.lingerMs],
+      [1, 2, 83_000, Infinity],
+    );
+  });
+
+  it("has lists, comments, and paths from its own folder, however it was saved", () => {
+    const file =
+      '\uFEFF{\r\n// ours\r\n"regions": ["lhr", "syd"], "tlsPort": 443, "certificates": "tls",\r\n}';
+    for (const encoding of ["utf8", "utf16le"]) {
+      const config = read(Buffer.from(file, encoding));
+      assert.deepEqual(config.regions, ["fra", "iad", "lhr", "syd"]);
+      assert.equal(config.edge.certificateFolder, join(config.dataDirectory, "tls"));
+    }
+  });
+
+  it("may be empty, and missing unless it is named", () => {
+    using folder = new TemporaryDirectory();
+    assert.equal(read("\n").edgePort, 8_000);
+    assert.deepEqual(withConfigFile({ data: folder.path }, {}, "/"), {});
+    assert.throws(() => withConfigFile({ config: "own.json" }, {}, folder.path), /There is no .*own\.json/);
+    writeFileSync(join(folder.path, "own.json"), '{ "edgePort": 81 }');
+    assert.equal(withConfigFile({}, { SLIPWAY_CONFIG: "own.json" }, folder.path)["SLIPWAY_EDGE_PORT"], "81");
+  });
+
+  it("is refused with the line of a fault, and no value", () => {
+    for (const [file, reason] of [
+      ['{\n"edge-port": "hunter2" }', /line 2: there is no setting "edge-port"\. Did you mean "edgePort"/],
+      ['{\n\n"edgePort": "hunter2" }', /line 3: "edgePort" has to be a whole number/],
+      ['{ "host": { "a": "hunter2" } }', /line 1: "host" has to be a text/],
+      ['{ "host": "a",\n"host": "hunter2" }', /line 2: "host" is there twice/],
+      ['{ "host": hunter2 }', /not valid JSON: .* line 1, column 11/],
+      ['["hunter2"]', /has to hold an object/],
+    ])
+      assert.throws(
+        () => read(file),
+        ({ message }) => reason.test(message) && !message.includes("hunter2"),
+      );
+  });
+});

@@ -1,0 +1,95 @@
+/** The configuration file. It has the settings of the command line by their names in camel case, and counts after flags and variables. */
+
+import { existsSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+
+import { closestName, reasonOf } from "@holdfast/protocol";
+import { parseTree, type Node } from "jsonc-parser";
+
+import { readText } from "../machine/build/text-files.ts";
+import { jsonFault } from "../model/json-fault.ts";
+import { lineAt } from "../model/user-text.ts";
+import {
+  dataDirectoryOf,
+  SETTINGS,
+  UsageError,
+  userFolder,
+  type Environment,
+  type Setting,
+} from "./config.ts";
+
+export const CONFIG_FILE = "config.json";
+
+const JSON_OPTIONS = { allowTrailingComma: true };
+const BY_NAME: ReadonlyMap<string, Setting<unknown>> = new Map(Object.entries(SETTINGS));
+const TAKES_PATH = / (?:DIR|FILE)$/;
+
+/**
+ * The environment, with the variable of each setting that only the file has. So whoever reads a setting need not know of the file.
+ *
+ * @throws UsageError with the line of a fault. It quotes no value, because that may be a password.
+ */
+export function withConfigFile(
+  options: { readonly config?: string; readonly data?: string },
+  environment: Environment,
+  cwd: string,
+): Environment {
+  const named = options.config ?? environment["SLIPWAY_CONFIG"] ?? "";
+  const usual = join(dataDirectoryOf(options, environment, cwd), CONFIG_FILE);
+  if (named === "" && !existsSync(usual)) return environment;
+  const path = named === "" ? usual : resolve(userFolder(environment, cwd), named);
+  const added = variablesIn(path).filter(([variable]) => (environment[variable] ?? "") === "");
+  return { ...environment, ...Object.fromEntries(added) };
+}
+
+function variablesIn(path: string): readonly (readonly [variable: string, value: string])[] {
+  const json = jsonIn(path);
+  const root = parseTree(json, [], JSON_OPTIONS);
+  if (root?.type !== "object")
+    throw new UsageError(`${path} has to hold an object, such as { "edgePort": 80 }.`);
+  const seen = new Set<string>();
+  return (root.children ?? []).map(({ offset, children: [key, value] = [] }) => {
+    const name = String(key?.value);
+    const fault = (reason: string): UsageError =>
+      new UsageError(`${path}, line ${lineAt(json, offset)}: ${reason}`);
+    const setting = BY_NAME.get(name);
+    if (setting === undefined) throw fault(`there is no setting "${name}". ${wayOut(name)}`);
+    if (seen.has(name)) throw fault(`"${name}" is there twice.`);
+    seen.add(name);
+    const text = textOf(value);
+    if (text === undefined || (text !== "" && setting.read(text) === undefined))
+      throw fault(`"${name}" has to be ${setting.expected}.`);
+    const isPath = text !== "" && TAKES_PATH.test(setting.flag);
+    return [setting.variable, isPath ? resolve(dirname(path), text) : text];
+  });
+}
+
+function jsonIn(path: string): string {
+  let json: string | undefined;
+  try {
+    json = readText(path);
+  } catch (error) {
+    throw new UsageError(`${path} cannot be read: ${reasonOf(error)}`);
+  }
+  if (json === undefined) throw new UsageError(`There is no configuration file ${path}.`);
+  if (json.trim() === "") return "{}";
+  const fault = jsonFault(json, JSON_OPTIONS);
+  if (fault !== undefined) throw new UsageError(`${path} is not valid JSON: ${fault}`);
+  return json;
+}
+
+/** A value as a flag would have it. Null is the default. */
+function textOf(node: Node | undefined): string | undefined {
+  if (node === undefined || node.type === "object") return undefined;
+  if (node.type !== "array") return String(node.value ?? "");
+  const items = (node.children ?? []).map(textOf);
+  return items.includes(undefined) ? undefined : items.join(",");
+}
+
+function wayOut(name: string): string {
+  if (name === "data") return "Name the data directory with --data or SLIPWAY_DATA.";
+  const closest = closestName(name, [...BY_NAME.keys()]);
+  return closest === undefined
+    ? `The settings are ${[...BY_NAME.keys()].join(", ")}.`
+    : `Did you mean "${closest}"?`;
+}
