@@ -24,6 +24,7 @@ describe("slipway.json", () => {
       instances: 2,
       ready: "all but one",
       health: "/up?deep=1",
+      protocol: "http1",
       keepWarmMs: 1_800_000,
       drainMs: 3_600_000,
       keepsFiles: false,

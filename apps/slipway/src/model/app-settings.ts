@@ -19,6 +19,8 @@ export interface AppSettings {
   readonly ready: "all" | "all but one";
   /** Path of the health check. Undefined: `/healthz`, or the front page where there is none. */
   readonly health: string | undefined;
+  /** What its instances speak. "h2c" is HTTP/2 without TLS, which gRPC needs. */
+  readonly protocol: "http1" | "h2c";
   /** How long a replaced version stays up, ms. */
   readonly keepWarmMs: number;
   /** A preview is stopped after this time without a visitor, ms. */
@@ -65,6 +67,7 @@ export const DEFAULT_SETTINGS: AppSettings = {
   instances: 1,
   ready: "all",
   health: undefined,
+  protocol: "http1",
   keepWarmMs: 0,
   idleStopMs: HOUR_MS,
   drainMs: DRAIN_MS,
@@ -131,6 +134,10 @@ const APP_SETTINGS = {
     read: (value) => (typeof value === "string" && /^\/[^\s#]*$/.test(value) ? value : undefined),
     expected: 'a path, such as "/healthz"',
   },
+  protocol: {
+    read: (value) => (value === "http1" || value === "h2c" ? value : undefined),
+    expected: '"http1", or "h2c" for gRPC and HTTP/2',
+  },
   keepWarm: duration,
   idleStop: duration,
   drain: {
@@ -174,14 +181,16 @@ export function parseSettings(content: string | undefined): SettingsFile {
       throw invalid(`"${key}" has to be ${setting?.expected}, and ${found}. ${placeOf(json, key)}`);
     }
   }
-  const { regions, instances, ready, health, keepWarm, idleStop, drain, keepsFiles, ...build } = read as {
-    readonly [Key in keyof typeof APP_SETTINGS]?: ReturnType<(typeof APP_SETTINGS)[Key]["read"]>;
-  } & BuildSettings;
+  const { regions, instances, ready, health, protocol, keepWarm, idleStop, drain, keepsFiles, ...build } =
+    read as {
+      readonly [Key in keyof typeof APP_SETTINGS]?: ReturnType<(typeof APP_SETTINGS)[Key]["read"]>;
+    } & BuildSettings;
   const app = {
     regions: regions ?? DEFAULT_SETTINGS.regions,
     instances: instances ?? DEFAULT_SETTINGS.instances,
     ready: ready ?? DEFAULT_SETTINGS.ready,
     health: health ?? DEFAULT_SETTINGS.health,
+    protocol: protocol ?? DEFAULT_SETTINGS.protocol,
     keepWarmMs: keepWarm ?? DEFAULT_SETTINGS.keepWarmMs,
     idleStopMs: idleStop ?? DEFAULT_SETTINGS.idleStopMs,
     drainMs: drain ?? DEFAULT_SETTINGS.drainMs,

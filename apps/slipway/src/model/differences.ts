@@ -41,7 +41,7 @@ export function differences(before: Version, after: Version): readonly Differenc
 /** By the names that `slipway.json` has for them. */
 function settingsOf(plan: Plan): Readonly<Record<string, string>> {
   const { start, folder, release, regions, settings, workers = [] } = plan;
-  const { instances, ready, health, keepWarmMs, idleStopMs, drainMs, keepsFiles } = settings;
+  const { instances, ready, health, protocol, keepWarmMs, idleStopMs, drainMs, keepsFiles } = settings;
   const commands = { start: ownCommand(start), release: release && ownCommand(release) };
   const all = { ...commands, folder, regions: regions.join(", "), instances, ready, health, keepsFiles };
   const times = {
@@ -53,7 +53,7 @@ function settingsOf(plan: Plan): Readonly<Record<string, string>> {
     workers.map((each) => [`processes.${each.name}`, `${each.count} × ${ownCommand(each.start)}`]),
   );
   return Object.fromEntries(
-    Object.entries({ ...all, ...times, ...processes }).flatMap(([name, value]) =>
+    Object.entries({ ...all, protocol, ...times, ...processes }).flatMap(([name, value]) =>
       value === undefined ? [] : [[name, String(value)]],
     ),
   );

@@ -100,6 +100,7 @@ export class DesiredState {
           ...(image === undefined ? {} : { image }),
           ...(folder === undefined ? {} : { folder }),
           ...(settings.health === undefined ? {} : { health: settings.health }),
+          ...(settings.protocol === "h2c" ? { protocol: settings.protocol } : {}),
         };
         const isWorking = row.liveId === row.id && row.status === "ready" && row.isHandingOver === 0;
         const workers = (isWorking ? (plan.workers ?? []) : []).map((each) => ({

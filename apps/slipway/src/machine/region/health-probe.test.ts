@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
+import { createServer as createHttp2Server } from "node:http2";
 import { it } from "node:test";
 
 import { probe } from "./health-probe.ts";
@@ -11,4 +12,41 @@ it("a health check that is refused names the host that it has asked for", async 
   const ask = (path: string) => probe({ port: server.address().port, host: "shop.localhost", path });
   assert.match((await ask("/400")).reason, /with 400\. .* allow shop\.localhost$/);
   assert.match((await ask("/500")).reason, /with 500$/);
+});
+
+it("a gRPC server is as healthy as its health service says, and healthy without one", async () => {
+  let [code, serving, page] = ["0", 1, 0];
+  await using server = createHttp2Server().on("stream", (stream, headers) => {
+    stream.on("error", () => undefined).resume();
+    if (headers[":path"] !== "/grpc.health.v1.Health/Check")
+      return page === 0 ? stream.close(2) : stream.respond({ ":status": page }, { endStream: true });
+    stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
+    stream.once("wantTrailers", () => stream.sendTrailers({ "grpc-status": code }));
+    stream.end(code === "0" ? Buffer.from([0, 0, 0, 0, 2, 8, serving]) : undefined);
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const { port } = server.address();
+  const ask = (path?: string) => probe({ port, host: "shop.localhost", path, protocol: "h2c" });
+  assert.deepEqual(await ask(), { kind: "healthy", address: { host: "127.0.0.1", port, protocol: "h2c" } });
+  serving = 2;
+  assert.equal((await ask()).kind, "unhealthy");
+  for (const [status, kind] of Object.entries({ 12: "healthy", 16: "healthy", 14: "unhealthy" })) {
+    code = status;
+    assert.equal((await ask()).kind, kind, status);
+  }
+  [code, page] = ["12", 500];
+  assert.equal((await ask()).kind, "unhealthy");
+  [code, page] = ["14", 204];
+  assert.equal((await ask("/ready")).kind, "healthy");
+  assert.match((await probe({ port, host: "shop.localhost" })).reason, /needs "protocol": "h2c"/);
+});
+
+it("a server without HTTP/2 is told what its settings say", async () => {
+  const server = createServer((_, response) => response.end());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const target = { port: server.address().port, host: "shop.localhost", protocol: "h2c" };
+  const { reason } = await probe(target);
+  await server[Symbol.asyncDispose]();
+  assert.match(reason, /has to speak HTTP\/2/);
+  assert.deepEqual(await probe(target), { kind: "absent" });
 });

@@ -2,6 +2,7 @@ import { request } from "node:http";
 
 import type { Address } from "../../model/interfaces/region.ts";
 import { HEADERS_BYTES_MAX } from "../headers-limit.ts";
+import { checkGrpcHealth, getWithHttp2, type Question } from "../http2-question.ts";
 
 const PROBE_TIMEOUT_MS = 2_000;
 const STATUS_OK = 200;
@@ -12,6 +13,11 @@ const STATUS_SERVER_ERROR = 500;
 const HOST_REFUSALS = [400, 403, 421];
 /** A server that listens on "localhost" may have chosen either. */
 const LOOPBACKS = ["127.0.0.1", "::1"];
+/** For the errors of a server that speaks the other protocol. */
+const HINTS: Readonly<Record<string, string>> = {
+  HPE_INVALID_CONSTANT: '. If it speaks gRPC or HTTP/2, its slipway.json needs "protocol": "h2c"',
+  ERR_HTTP2_ERROR: '. Its slipway.json says "protocol": "h2c", so it has to speak HTTP/2 without TLS',
+};
 
 export type ProbeResult =
   | { readonly kind: "healthy"; readonly address: Address }
@@ -27,16 +33,18 @@ export interface ProbeTarget {
   readonly host: string;
   /** Default: /healthz, or the front page where there is no /healthz. */
   readonly path: string | undefined;
+  readonly protocol?: Address["protocol"];
 }
 
 /** Asks once. Any answer from 200 to 499 counts, and up to 399 if the path was chosen for this. */
-export async function probe({ port, host: hostHeader, path }: ProbeTarget): Promise<ProbeResult> {
+export async function probe({ port, host: hostHeader, path, protocol }: ProbeTarget): Promise<ProbeResult> {
   const tooHigh = path === undefined ? STATUS_SERVER_ERROR : STATUS_CLIENT_ERROR;
   let result: ProbeResult = { kind: "absent" };
   for (const host of LOOPBACKS) {
-    const status = await ask({ host, port }, hostHeader, path);
+    const address = protocol === undefined ? { host, port } : { host, port, protocol };
+    const status = await ask(address, hostHeader, path);
     if (typeof status === "number" && status >= STATUS_OK && status < tooHigh) {
-      return { kind: "healthy", address: { host, port } };
+      return { kind: "healthy", address };
     }
     if (typeof status === "number") {
       result = {
@@ -44,7 +52,10 @@ export async function probe({ port, host: hostHeader, path }: ProbeTarget): Prom
         reason: `it answers its health check${path === undefined ? "" : ` ${path}`} with ${status}${HOST_REFUSALS.includes(status) ? `. If it checks the host name, it has to allow ${hostHeader}` : ""}`,
       };
     } else if (status !== "ECONNREFUSED" && host === LOOPBACKS[0]) {
-      result = { kind: "silent", reason: `it does not answer its health check (${status})` };
+      result = {
+        kind: "silent",
+        reason: `it does not answer its health check (${status})${HINTS[status] ?? ""}`,
+      };
     }
   }
   return result;
@@ -52,12 +63,31 @@ export async function probe({ port, host: hostHeader, path }: ProbeTarget): Prom
 
 async function ask(address: Address, hostHeader: string, path: string | undefined): Promise<number | string> {
   if (path !== undefined) return get(address, path, hostHeader);
-  const status = await get(address, "/healthz", hostHeader);
-  return status === STATUS_NOT_FOUND ? get(address, "/", hostHeader) : status;
+  const grpc =
+    address.protocol === "h2c"
+      ? await checkGrpcHealth(questionTo(address, hostHeader)).catch(() => undefined)
+      : undefined;
+  if (grpc?.isKnown === true) return grpc.status;
+  const first = await get(address, "/healthz", hostHeader);
+  const status = first === STATUS_NOT_FOUND ? await get(address, "/", hostHeader) : first;
+  // A server that knows only gRPC may reset other requests. It has answered the call.
+  return typeof status === "string" ? (grpc?.status ?? status) : status;
+}
+
+function questionTo(address: Address, hostHeader: string): Question {
+  return { address, headers: { ":authority": hostHeader }, signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) };
+}
+
+function codeOf({ name, code, message }: NodeJS.ErrnoException): string {
+  if (name === "AbortError") return `nothing within ${PROBE_TIMEOUT_MS / 1_000} s`;
+  return code ?? message;
 }
 
 /** The status, or the code of the error. */
-function get({ host, port }: Address, path: string, hostHeader: string): Promise<number | string> {
+function get(address: Address, path: string, hostHeader: string): Promise<number | string> {
+  const { host, port, protocol } = address;
+  if (protocol === "h2c")
+    return getWithHttp2(questionTo(address, hostHeader), path).then(({ status }) => status, codeOf);
   return new Promise((resolve) => {
     const asked = request({
       host,
@@ -68,9 +98,7 @@ function get({ host, port }: Address, path: string, hostHeader: string): Promise
       maxHeaderSize: HEADERS_BYTES_MAX,
       signal: AbortSignal.timeout(PROBE_TIMEOUT_MS),
     });
-    asked.once("error", ({ name, code, message }: NodeJS.ErrnoException) =>
-      resolve(name === "AbortError" ? `nothing within ${PROBE_TIMEOUT_MS / 1_000} s` : (code ?? message)),
-    );
+    asked.once("error", (error) => resolve(codeOf(error)));
     asked.once("response", (response) => {
       response.on("error", () => undefined); // The body does not matter, the status has arrived.
       response.resume();

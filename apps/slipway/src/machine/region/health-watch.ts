@@ -87,7 +87,7 @@ async function untilHealthy(
 }
 
 function check({ spec, port }: WatchedProgram): ReturnType<typeof probe> {
-  return probe({ port, host: spec.host, path: spec.health });
+  return probe({ port, host: spec.host, path: spec.health, protocol: spec.protocol });
 }
 
 function absenceOf(port: number, others: readonly number[]): string {

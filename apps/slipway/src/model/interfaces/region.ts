@@ -23,6 +23,8 @@ export interface InstanceSpec {
   readonly variables?: Readonly<Record<string, string>>;
   /** Path of the health check. Default: /healthz, or / where that is 404. */
   readonly health?: string;
+  /** Default: HTTP/1.1. The region checks health with it, and names it in the addresses of the instances. */
+  readonly protocol?: "h2c";
   /** Names the files that survive deployments: the environment's id. Without it there are none. */
   readonly files?: string;
 }
@@ -75,6 +77,8 @@ export interface InstanceExit {
 }
 
 export interface Address {
+  /** What is spoken there. Default: HTTP/1.1. */
+  readonly protocol?: "h2c";
   readonly host: string;
   readonly port: number;
 }

@@ -1,0 +1,84 @@
+/** Single requests with plain HTTP/2, by which Slipway finds out whether an application is well. */
+
+import { connect, type IncomingHttpHeaders, type OutgoingHttpHeaders } from "node:http2";
+import { connect as connectSocket } from "node:net";
+
+import type { Address } from "../model/interfaces/region.ts";
+
+const STATUS_OK = 200;
+const STATUS_UNAVAILABLE = 503;
+/** The message with no field: the question about the server as a whole. */
+const EMPTY_MESSAGE = new Uint8Array(5);
+/** A message of two bytes, not compressed, whose field 1 is 1. */
+const SERVING = "00000000020801";
+/** gRPC's statuses of a server in trouble: UNKNOWN, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE, DATA_LOSS. */
+const TROUBLES = new Set(["2", "4", "13", "14", "15"]);
+const BODY_BYTES_MAX = 64;
+
+export interface Question {
+  readonly address: Address;
+  /** With `:authority`. */
+  readonly headers: OutgoingHttpHeaders;
+  readonly signal: AbortSignal;
+}
+
+export interface Answer {
+  readonly status: number;
+  /** With the trailers, if the body was waited for. */
+  readonly headers: IncomingHttpHeaders;
+}
+
+export interface GrpcHealth extends Answer {
+  /** False if the server has no health service, or refuses to tell strangers. */
+  readonly isKnown: boolean;
+}
+
+/** Resolves when the answer begins. */
+export function getWithHttp2(question: Question, path: string): Promise<Answer> {
+  return ask(question, { ":path": path }, undefined);
+}
+
+/** Calls grpc.health.v1.Health/Check. The status is 200 or 503. Undefined if the answer is not gRPC. */
+export async function checkGrpcHealth(question: Question): Promise<GrpcHealth | undefined> {
+  const call = {
+    ":method": "POST",
+    ":path": "/grpc.health.v1.Health/Check",
+    "content-type": "application/grpc",
+    te: "trailers",
+  };
+  const { headers, body } = await ask(question, call, EMPTY_MESSAGE);
+  const code = headers["grpc-status"];
+  if (typeof code !== "string") return undefined;
+  const isWell = code === "0" ? body.toString("hex") === SERVING : !TROUBLES.has(code);
+  return { status: isWell ? STATUS_OK : STATUS_UNAVAILABLE, headers, isKnown: code === "0" || !isWell };
+}
+
+/** On a connection of its own. With a message, the end of an answer in gRPC is waited for. */
+function ask(
+  { address: { host, port }, headers: common, signal }: Question,
+  own: OutgoingHttpHeaders,
+  message: Uint8Array | undefined,
+): Promise<Answer & { readonly body: Buffer }> {
+  const socket = connectSocket({ host, port });
+  const session = connect("http://localhost", { createConnection: () => socket });
+  return new Promise<Answer & { readonly body: Buffer }>((resolve, reject) => {
+    const answer = { status: 0, headers: {}, body: Buffer.alloc(0) };
+    const stream = session.request({ ...common, ...own }, { signal, endStream: message === undefined });
+    session.on("error", reject);
+    // A stream that never had a connection says why in its cause.
+    stream.on("error", (error: Error) => reject(signal.aborted ? error : (error.cause ?? error)));
+    stream.once("response", (headers) => {
+      Object.assign(answer, { status: headers[":status"], headers });
+      if (message === undefined || !headers["content-type"]?.startsWith("application/grpc")) resolve(answer);
+    });
+    stream.on("data", (data: Buffer) => {
+      if (answer.body.length < BODY_BYTES_MAX) answer.body = Buffer.concat([answer.body, data]);
+    });
+    stream.once("trailers", (trailers) => Object.assign(answer.headers, trailers));
+    stream.once("close", () => (answer.status === 0 ? reject(new Error("no answer")) : resolve(answer)));
+    if (message !== undefined) stream.end(message);
+  }).finally(() => {
+    session.destroy();
+    socket.destroy();
+  });
+}
