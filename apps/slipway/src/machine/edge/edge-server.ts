@@ -3,6 +3,7 @@ import { request as httpRequest } from "node:http";
 
 import type { DrainOptions, Edge, EdgeAnswer, EdgeRoute, HostTraffic } from "../../model/interfaces/edge.ts";
 import { HEADERS_BYTES_MAX } from "../headers-limit.ts";
+import { checkGrpcHealth } from "../http2-question.ts";
 import type { Certificate } from "./certificate.ts";
 import { VISIT_HEADER } from "./forwarded-headers.ts";
 import { FRONT_DEFAULTS, type Front, type FrontSettings } from "./front.ts";
@@ -13,6 +14,8 @@ import { VisitorServer } from "./visitor-server.ts";
 const CHALLENGE_MS_MAX = 10_000;
 /** The edge adds some to those of the instance. */
 const VISIT_HEADERS_BYTES_MAX = 2 * HEADERS_BYTES_MAX;
+/** How gRPC servers refuse to show a page. */
+const NO_PAGES = new Set([405, 415]);
 
 /** Tells the front where every host name leads: the routes of the durable objects, and the instances of the regions. */
 export class EdgeServer implements Edge {
@@ -61,14 +64,33 @@ export class EdgeServer implements Edge {
   }
 
   async visit(host: string, signal: AbortSignal, deployment?: string): Promise<EdgeAnswer> {
+    const page = this.#visitPage(host, signal, deployment);
+    const { targets = [] } =
+      targetsOf(this.#regions).get(deployment ?? this.#routes.get(host)?.deployment ?? "") ?? {};
+    if (targets[0]?.address.protocol !== "h2c") return page;
+    const shown = await page.catch(() => undefined);
+    if (shown !== undefined && !NO_PAGES.has(shown.status)) return shown;
+    const address = await this.#listening.promise;
+    const headers = { ":authority": `${host}:${address.port}`, [VISIT_HEADER]: this.#choiceOf(deployment) };
+    const health = await checkGrpcHealth({ address, headers, signal });
+    const answered = health?.headers["x-slipway-deployment"];
+    return health !== undefined && typeof answered === "string"
+      ? { status: health.status, deployment: answered }
+      : page;
+  }
+
+  #choiceOf(deployment: string | undefined): string {
+    return deployment === undefined ? this.#pass : `${this.#pass} ${deployment}`;
+  }
+
+  async #visitPage(host: string, signal: AbortSignal, deployment: string | undefined): Promise<EdgeAnswer> {
     const address = await this.#listening.promise;
     return new Promise((resolve, reject) => {
       // Node's resolver does not know names below "localhost" everywhere, so the name is only in the header.
-      const choice = deployment === undefined ? this.#pass : `${this.#pass} ${deployment}`;
       const headers = {
         host: `${host}:${address.port}`,
         accept: "text/html, application/json",
-        [VISIT_HEADER]: choice,
+        [VISIT_HEADER]: this.#choiceOf(deployment),
       };
       const visit = httpRequest({
         ...address,

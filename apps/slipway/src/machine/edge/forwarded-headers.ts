@@ -2,6 +2,9 @@ import type { IncomingMessage } from "node:http";
 
 import type { Origin } from "./origin.ts";
 
+type Head = Pick<IncomingMessage, "headers"> & { readonly rawHeaders: readonly string[] };
+type Fields = Record<string, string | string[]>;
+
 /** Headers that concern a single connection, and are not forwarded. */
 const HOP_BY_HOP = new Set([
   "connection",
@@ -55,16 +58,35 @@ export function upgradeHeaders(request: IncomingMessage, origin: Origin): string
   return [...requestHeaders(request, origin), "Connection", "Upgrade", "Upgrade", protocol];
 }
 
+/** The same for an instance that speaks HTTP/2. The edge answers `Expect` itself. */
+export function http2Headers(request: IncomingMessage, origin: Origin): Fields {
+  const fields = fieldsOf(requestHeaders(request, origin));
+  for (const name of ["host", "transfer-encoding", "expect", "http2-settings"]) delete fields[name];
+  if (/\btrailers\b/i.test(String(request.headers["te"]))) fields["te"] = "trailers";
+  fields[":method"] = request.method ?? "GET";
+  fields[":authority"] = request.headers.host ?? "";
+  fields[":path"] = pathOf(request);
+  return fields;
+}
+
+/** By their names in lower case, without HTTP/2's own. Values are not joined: gRPC's metadata would change by that. */
+export function fieldsOf(raw: readonly string[]): Fields {
+  const fields = Object.create(null) as Fields;
+  for (let index = 0; index + 1 < raw.length; index += 2) {
+    const [name, value] = [raw[index]?.toLowerCase() ?? "", raw[index + 1] ?? ""];
+    const known = fields[name];
+    if (!name.startsWith(":")) fields[name] = known === undefined ? value : [known, value].flat();
+  }
+  return fields;
+}
+
 /** Headers for the visitor. */
-export function responseHeaders(
-  response: IncomingMessage,
-  additions: Readonly<Record<string, string>>,
-): string[] {
+export function responseHeaders(response: Head, additions: Readonly<Record<string, string>>): string[] {
   return [...forwarded(response, () => false), ...Object.entries(additions).flat()];
 }
 
 /** The headers of a message without those of its connection. */
-function forwarded({ rawHeaders, headers }: IncomingMessage, isLeftOut: (name: string) => boolean): string[] {
+function forwarded({ rawHeaders, headers }: Head, isLeftOut: (name: string) => boolean): string[] {
   const { connection = "close" } = headers;
   const isUsual = connection === "keep-alive" || connection === "close";
   const named = isUsual ? undefined : connection.split(",").map((name) => name.trim().toLowerCase());

@@ -1,5 +1,11 @@
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
-import { createServer, type Http2ServerRequest, type ServerHttp2Session } from "node:http2";
+import {
+  createServer,
+  Http2ServerResponse,
+  type Http2ServerRequest,
+  type ServerHttp2Session,
+} from "node:http2";
+import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 
 /** How TLS tells which protocol a visitor chose. */
@@ -12,13 +18,30 @@ export const PROTOCOLS: readonly string[] = ["h2", "http/1.1"];
 const REQUEST_WINDOW = 2 * 1_024 * 1_024;
 const CONNECTION_WINDOW = 2 * REQUEST_WINDOW;
 
-/**
- * Serves HTTP/2 for visitors that choose it with TLS. Requests arrive as if they had come with HTTP/1.1, so the rest of the edge, and the
- * applications, need to know nothing else.
- */
+/** Node refuses requests on a connection that has more than this waiting for the visitor, MB. A gRPC client has all its calls on one. */
+const MEMORY_MB_MAX = 64;
+
+/** Says whether the visitor has gone, as a response of HTTP/1.1 does. */
+class Response extends Http2ServerResponse {
+  static {
+    // Node's types have the property, and Node has not.
+    Object.defineProperty(this.prototype, "destroyed", {
+      get(this: Response): boolean {
+        return this.stream.destroyed || this.stream.closed;
+      },
+    });
+  }
+}
+
+/** Serves visitors with HTTP/2. Requests arrive as if they had come with HTTP/1.1, so that the rest of the edge has one way for both. */
 export class Http2Front {
-  readonly #server = createServer({ settings: { enablePush: false, initialWindowSize: REQUEST_WINDOW } });
+  readonly #server = createServer({
+    settings: { enablePush: false, initialWindowSize: REQUEST_WINDOW },
+    maxSessionMemory: MEMORY_MB_MAX,
+    Http2ServerResponse: Response,
+  });
   readonly #sessions = new Set<ServerHttp2Session>();
+  #isLeaving = false;
 
   constructor(onRequest: (request: IncomingMessage, response: ServerResponse) => void) {
     const serve = (request: Http2ServerRequest, response: unknown): void => {
@@ -33,7 +56,12 @@ export class Http2Front {
       this.#sessions.add(session);
       session.once("close", () => this.#sessions.delete(session));
       session.on("error", () => session.destroy());
+      if (this.#isLeaving) setImmediate(() => session.close()); // After the requests that came with its first bytes.
     });
+  }
+
+  take(socket: Socket): void {
+    this.#server.emit("connection", socket);
   }
 
   /** Takes the connections of a server for TLS that have chosen HTTP/2. */
@@ -41,13 +69,14 @@ export class Http2Front {
     const others = server.listeners("secureConnection");
     server.removeAllListeners("secureConnection");
     server.on("secureConnection", (socket: TLSSocket) => {
-      if (socket.alpnProtocol === "h2") this.#server.emit("connection", socket);
+      if (socket.alpnProtocol === "h2") this.take(socket);
       else for (const listener of others) listener.call(server, socket);
     });
   }
 
   /** Tells visitors to use another connection for what they ask next. Requests that are under way go on. */
   leave(): void {
+    this.#isLeaving = true;
     for (const session of this.#sessions) session.close();
   }
 

@@ -1,6 +1,7 @@
 import {
   request as httpRequest,
   type Agent,
+  type IncomingHttpHeaders,
   type IncomingMessage,
   type InformationEvent,
   type ServerResponse,
@@ -10,14 +11,14 @@ import { Transform } from "node:stream";
 import { HEADERS_BYTES_MAX } from "../headers-limit.ts";
 import { pathOf, requestHeaders, responseHeaders } from "./forwarded-headers.ts";
 import type { Origin } from "./origin.ts";
-import { BYTES, Events, relay, type CloseStream } from "./relay.ts";
+import { BYTES, Events, relay, type CloseStream, type Units } from "./relay.ts";
 import type { Target } from "./snapshot.ts";
 import type { Passage } from "./under-way.ts";
 
 /** How long neither side may send anything before the answer begins, ms. After that, silence may last as long as it likes. */
 export const SILENCE_MS_MAX = 60_000;
 /** Time limit for a connection to an instance, ms. */
-const CONNECT_MS_MAX = 1_000;
+export const CONNECT_MS_MAX = 1_000;
 /** How long a visitor who asked whether to send the body waits for an instance that does not say, ms. */
 const CONTINUE_MS_MAX = 1_000;
 /** Lower statuses are provisional. */
@@ -37,7 +38,7 @@ export interface Exchange {
   /** Called when the head of a stream has been passed on. */
   readonly onStream: (close: CloseStream) => void;
   /** Called when the answer begins. */
-  readonly onHead: (answer: IncomingMessage) => void;
+  readonly onHead: (status: number) => void;
 }
 
 export type Outcome =
@@ -104,7 +105,7 @@ export function proxyRequest(exchange: Exchange, { address }: Target, agent: Age
       const { statusCode = 0 } = incoming;
       // Node reads statuses that it would not write.
       if (statusCode < FINAL_STATUS_MIN) return fail(`its status was ${statusCode}`);
-      onHead(incoming);
+      onHead(statusCode);
       try {
         // Without the instance's reason phrase: it has no meaning, and Node may refuse to write it.
         response.writeHead(statusCode, responseHeaders(incoming, additions));
@@ -122,8 +123,7 @@ export function proxyRequest(exchange: Exchange, { address }: Target, agent: Age
 }
 
 function passBody(incoming: IncomingMessage, { request, response, onStream }: Exchange): void {
-  const type = incoming.headers["content-type"] ?? "";
-  const isStream = STREAM.test(type);
+  const units = streamOf(incoming.headers);
   let isClosing = false;
   incoming.once("end", () => response.addTrailers(fieldsOf(incoming.rawTrailers)));
   // If the instance's response breaks off, the visitor's must, too: its head is sent, so nothing else can show the error.
@@ -131,7 +131,7 @@ function passBody(incoming: IncomingMessage, { request, response, onStream }: Ex
     "close",
     () => !incoming.complete && !isClosing && !response.writableEnded && response.destroy(),
   );
-  if (isStream) {
+  if (units !== undefined) {
     response.flushHeaders(); // The first event may take long.
     if (request.httpVersionMajor === 1) {
       if (request.socket.readableEnded) return void response.destroy();
@@ -142,9 +142,8 @@ function passBody(incoming: IncomingMessage, { request, response, onStream }: Ex
   }
   // Clients ask again only for what they can ask with GET. Events that answer a POST are a long answer like any other.
   // `pipeline` would take as much time again as the rest of this file.
-  if (!isStream || request.method !== "GET") return void incoming.pipe(response);
-  const isReadable = EVENTS.test(type) && (incoming.headers["content-encoding"] ?? "identity") === "identity";
-  const stop = relay(incoming, response, isReadable ? new Events() : BYTES);
+  if (units === undefined || request.method !== "GET") return void incoming.pipe(response);
+  const stop = relay(incoming, response, units);
   incoming.once("end", () => response.end());
   onStream(async (withinMs) => {
     isClosing = true;
@@ -156,8 +155,19 @@ function passBody(incoming: IncomingMessage, { request, response, onStream }: Ex
   });
 }
 
+/** What an answer without an end consists of. Undefined for other answers. */
+export function streamOf(headers: IncomingHttpHeaders): Units | undefined {
+  const type = headers["content-type"] ?? "";
+  if (!STREAM.test(type)) return undefined;
+  const isReadable = EVENTS.test(type) && (headers["content-encoding"] ?? "identity") === "identity";
+  return isReadable ? new Events() : BYTES;
+}
+
 /** With early hints a browser loads what a page needs while the page is being made. */
-function passHints({ statusCode, headers }: InformationEvent, { request, response }: Exchange): void {
+export function passHints(
+  { statusCode, headers }: Pick<InformationEvent, "statusCode" | "headers">,
+  { request, response }: Exchange,
+): void {
   const { link } = headers;
   if (statusCode !== EARLY_HINTS || typeof link !== "string" || request.httpVersion === "1.0") return;
   try {

@@ -11,10 +11,14 @@ import type { Certificate } from "./certificate.ts";
 import { pageHeaders, renderPage, type EdgePage } from "./edge-page.ts";
 import { pathOf, VISIT_HEADER } from "./forwarded-headers.ts";
 import { FRONT_DEFAULTS, type Front, type FrontSettings, type Ports } from "./front.ts";
+import { isGrpcCall, pageAsStatus } from "./grpc.ts";
 import { Http2Front, PROTOCOLS } from "./http2-front.ts";
+import { Http2Pool } from "./http2-pool.ts";
 import { LinkPorts } from "./link-ports.ts";
 import { originOf, trustProxies, type Origin } from "./origin.ts";
 import { httpsRequired } from "./pages.ts";
+import { PriorKnowledge } from "./prior-knowledge.ts";
+import { answerWithHeaders, proxyHttp2 } from "./proxy-http2.ts";
 import { proxyRequest } from "./proxy-request.ts";
 import { proxyUpgrade, refuseUpgrade } from "./proxy-upgrade.ts";
 import type { CloseStream } from "./relay.ts";
@@ -56,6 +60,7 @@ export interface ListeningPort {
 export class VisitorServer implements Front {
   readonly #servers: Server[] = [];
   readonly #agent = new Agent({ keepAlive: true, timeout: IDLE_MS_MAX });
+  readonly #pool = new Http2Pool();
   readonly #traffic = new Traffic();
   readonly #underWay = new UnderWay();
   readonly #routing = new Routing(this.#traffic, this.#underWay);
@@ -63,6 +68,7 @@ export class VisitorServer implements Front {
   /** Connections that have asked for another protocol. Node's servers no longer know them. */
   readonly #upgraded = new Set<Duplex>();
   readonly #http2 = new Http2Front((request, response) => this.#serveRequest(request, response));
+  readonly #priorKnowledge = new PriorKnowledge((socket) => this.#http2.take(socket));
   readonly #onProblem: (message: string) => void;
   readonly #links: LinkPorts;
   #trusted: BlockList = trustProxies(FRONT_DEFAULTS.trustedProxies);
@@ -152,11 +158,11 @@ export class VisitorServer implements Front {
   async leave(idleMs: number): Promise<void> {
     this.#isLeaving = true;
     const servers = this.#servers.filter(({ listening }) => listening);
+    const links = this.#links.servers.filter(({ listening }) => listening);
     const closed = Promise.all(
-      servers.map((server) => new Promise((resolve) => server.once("close", resolve))),
+      [...servers, ...links].map((server) => new Promise((resolve) => server.once("close", resolve))),
     );
     for (const server of servers) stopListening(server);
-    const links = this.#links.servers;
     this.#links.close();
     this.#http2.leave();
     const begin = performance.now();
@@ -167,6 +173,7 @@ export class VisitorServer implements Front {
         if (ms >= idleMs) server.closeIdleConnections();
         if (ms >= CLOSE_MS_MAX) server.closeAllConnections();
       }
+      if (ms >= idleMs) this.#priorKnowledge.dropOlderThan(idleMs);
       if (ms >= CLOSE_MS_MAX) this.#http2.destroy();
       if (ms >= CLOSE_MS_MAX) for (const connection of this.#upgraded) connection.destroy();
     }, CLOSING_MS);
@@ -174,6 +181,7 @@ export class VisitorServer implements Front {
     clearInterval(closing);
     clearInterval(this.#sweeper);
     this.#agent.destroy();
+    this.#pool.destroy();
   }
 
   #serve(isSecure: boolean): Server {
@@ -208,6 +216,7 @@ export class VisitorServer implements Front {
     server.on("checkContinue", onRequest); // The instance decides whether it wants the body.
     server.on("upgrade", (request, socket, head) => void this.#onUpgrade(request, socket, head));
     if (isSecure) this.#http2.attachTo(server);
+    else this.#priorKnowledge.attachTo(server);
     return server;
   }
 
@@ -224,7 +233,7 @@ export class VisitorServer implements Front {
     this.#open.add(response);
     response.once("close", () => this.#open.delete(response));
     const call = this.#callOf(request, () => response.destroyed);
-    const onAnswer = (status: number): void => {
+    const onHead = (status: number): void => {
       if (this.#isLeaving) response.shouldKeepAlive = false;
       this.#traffic.answered(call.host, status, performance.now() - begin);
     };
@@ -232,14 +241,15 @@ export class VisitorServer implements Front {
     if (challenge !== undefined) return void response.end(challenge);
     const elsewhere = this.#secureAddress(call);
     if (elsewhere !== undefined) return answer(request, response, httpsRequired(elsewhere));
-    const onHead = ({ statusCode = 0 }: IncomingMessage): void => onAnswer(statusCode);
     const page = await this.#routing.send(call, ({ target, additions, passage }) => {
       const onStream = (close: CloseStream): void => this.#underWay.keepAsStream(passage, response, close);
       const exchange = { request, response, origin: call.origin, additions, passage, onHead, onStream };
-      return proxyRequest(exchange, target, this.#agent);
+      return target.address.protocol === "h2c"
+        ? proxyHttp2(exchange, target, this.#pool, begin)
+        : proxyRequest(exchange, target, this.#agent);
     });
     if (page === undefined || response.destroyed) return;
-    onAnswer(page.status);
+    onHead(page.status);
     answer(request, response, page);
   }
 
@@ -280,11 +290,17 @@ export class VisitorServer implements Front {
     return `https://${host}${tlsPort === TLS_PORT ? "" : `:${tlsPort}`}${path}`;
   }
 
+  #sweep(): void {
+    this.#priorKnowledge.dropOlderThan(HEADERS_MS_MAX);
+    this.#pool.sweep();
+    this.#findGone();
+  }
+
   /**
    * A visitor that has ended its side may wait for the answer, or be gone. Only writing tells: with that, the system of one that
    * is gone resets the connection. Clients ignore a "continue" that they did not ask for.
    */
-  #sweep(): void {
+  #findGone(): void {
     for (const response of this.#open) {
       const { req } = response;
       if (response.headersSent || req.httpVersionMinor === 0 || !req.socket.readableEnded) continue;
@@ -294,6 +310,10 @@ export class VisitorServer implements Front {
 }
 
 function answer(request: IncomingMessage, response: ServerResponse, page: EdgePage): void {
+  if (isGrpcCall(request)) {
+    request.resume();
+    return answerWithHeaders(response, pageAsStatus(page));
+  }
   const { type, body } = renderPage(page, request);
   response.writeHead(page.status, pageHeaders(page, type)).end(request.method === "HEAD" ? "" : body);
   request.resume(); // The rest of a body must not block the next request.

@@ -49,7 +49,7 @@ export interface Edge {
 
   /**
    * Requests the host name's front page like a visitor. With `deployment`, requests that one, independent of the route. Throws if
-   * no instance answered.
+   * no instance answered. A gRPC server without pages is asked for its health instead, which is 200 or 503.
    */
   visit(host: string, signal: AbortSignal, deployment?: string): Promise<EdgeAnswer>;
 

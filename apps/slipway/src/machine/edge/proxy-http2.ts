@@ -1,0 +1,265 @@
+/** Requests to instances that speak HTTP/2, from visitors with either protocol. */
+
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { constants, Http2ServerResponse, type ClientHttp2Stream, type IncomingHttpHeaders } from "node:http2";
+
+import { fieldsOf, http2Headers, responseHeaders } from "./forwarded-headers.ts";
+import * as grpc from "./grpc.ts";
+import type { Http2Pool, Place } from "./http2-pool.ts";
+import {
+  hasBody,
+  passHints,
+  SILENCE_MS_MAX,
+  streamOf,
+  type Exchange,
+  type Outcome,
+} from "./proxy-request.ts";
+import { BYTES, relay, type CloseStream, type Units } from "./relay.ts";
+import type { Target } from "./snapshot.ts";
+
+const { NGHTTP2_FLAG_END_STREAM, NGHTTP2_NO_ERROR, NGHTTP2_REFUSED_STREAM } = constants;
+/** A unary call ends with the message that answers it. One that goes on for so long after that is a stream, ms. */
+const STREAM_MS = 1_000;
+const OVER: Outcome = { kind: "over" };
+const TOO_LATE = "Slipway: The deadline has passed.";
+
+/** Like `proxyRequest`. `arrived` is when the request came, by `performance.now()`. */
+export async function proxyHttp2(
+  exchange: Exchange,
+  { address }: Target,
+  pool: Http2Pool,
+  arrived: number,
+): Promise<Outcome> {
+  const { request, response } = exchange;
+  let place: Place;
+  try {
+    place = await pool.take(address);
+  } catch (error) {
+    if (response.destroyed) return OVER;
+    return { kind: "failed", reason: (error as Error).message, isSent: false, isBrokenOff: true };
+  }
+  try {
+    if (response.destroyed) return OVER;
+    const timeout = grpc.isGrpcCall(request) ? grpc.timeoutOf(request) : undefined;
+    const deadline = arrived + (timeout ?? Infinity);
+    if (performance.now() < deadline) return await new Http2Exchange(exchange, place, deadline).outcome;
+    answerWithHeaders(response, grpc.statusHeaders(grpc.DEADLINE_EXCEEDED, TOO_LATE));
+    return OVER;
+  } catch (error) {
+    // HTTP/1.1 has requests that HTTP/2 has not, such as those with two content types.
+    return { kind: "failed", reason: String(error), isSent: true, isBrokenOff: false };
+  } finally {
+    place.release();
+  }
+}
+
+/** An answer that is one frame of headers, as gRPC has it for a status alone. */
+export function answerWithHeaders(response: ServerResponse, headers: Readonly<Record<string, string>>): void {
+  for (const [name, value] of Object.entries(headers)) response.setHeader(name, value);
+  end(response);
+}
+
+/** One request at an instance, from its headers to its trailers. */
+class Http2Exchange {
+  readonly #result = Promise.withResolvers<Outcome>();
+  readonly outcome = this.#result.promise;
+  readonly #exchange: Exchange;
+  readonly #outgoing: ClientHttp2Stream;
+  /** Resets the request. `close` would end its body first, and the instance would take half an upload for the whole. */
+  readonly #cancel = new AbortController();
+  /** By `performance.now()`. Infinity without one. */
+  readonly #deadline: number;
+  #state: "asking" | "answering" | "closing" | "over" = "asking";
+  #isGrpcAnswer = false;
+  /** Why the request was broken off. */
+  #reason: string | undefined;
+  #streamTimer: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(exchange: Exchange, { session }: Place, deadline: number) {
+    const { request, response, origin, passage } = exchange;
+    this.#exchange = exchange;
+    this.#deadline = deadline;
+    const headers = http2Headers(request, origin);
+    if (deadline < Infinity)
+      headers["grpc-timeout"] = grpc.timeoutText(Math.max(1, deadline - performance.now()));
+    const isBodyless = !hasBody(request);
+    const options = { endStream: isBodyless, waitForTrailers: !isBodyless, signal: this.#cancel.signal };
+    const outgoing = session.request(headers, options);
+    this.#outgoing = outgoing;
+    passage.cut = () => this.#breakOff("its version was stopped");
+    response.once("close", this.#onVisitorGone);
+    // A gRPC stream may be silent for days before its first message. Its client says how long it waits.
+    if (!grpc.isGrpcCall(request)) outgoing.setTimeout(SILENCE_MS_MAX, () => this.#breakOff("silence"));
+    outgoing.on("error", ({ message }: Error) => (this.#reason ??= message)); // "close" follows.
+    outgoing.on("headers", (hints: IncomingHttpHeaders) =>
+      passHints({ statusCode: Number(hints[":status"]), headers: hints }, exchange),
+    );
+    outgoing.once("response", (head, flags, raw: readonly string[]) => this.#onHead(head, flags, raw));
+    outgoing.once("trailers", (_, __, raw: readonly string[]) => this.#onEnd(raw));
+    outgoing.once("end", () => this.#onEnd()).once("close", () => this.#onEnd());
+    if (!isBodyless) this.#sendBody();
+  }
+
+  readonly #onVisitorGone = (): void => {
+    this.#leaveInstance();
+    this.#result.resolve(OVER);
+  };
+
+  #sendBody(): void {
+    const { request, response } = this.#exchange;
+    const outgoing = this.#outgoing;
+    if (request.headers.expect !== undefined) response.writeContinue();
+    outgoing.once("wantTrailers", () => {
+      if (outgoing.closed || outgoing.destroyed) return;
+      try {
+        outgoing.sendTrailers(fieldsOf(request.rawTrailers));
+      } catch (error) {
+        this.#breakOff(String(error)); // HTTP/2 does not have these trailers.
+      }
+    });
+    // Node also ends the body of a visitor with HTTP/2 who has cancelled.
+    request.once("end", () => !response.destroyed && outgoing.end()).pipe(outgoing, { end: false });
+  }
+
+  #onHead(headers: IncomingHttpHeaders, flags: number, rawHeaders: readonly string[]): void {
+    if (this.#state !== "asking") return;
+    const { request, response, additions, onHead } = this.#exchange;
+    const status = Number(headers[":status"]);
+    const isAll = (flags & NGHTTP2_FLAG_END_STREAM) !== 0;
+    this.#outgoing.setTimeout(0);
+    try {
+      const fields = fieldsOf(responseHeaders({ headers, rawHeaders }, additions));
+      for (const [name, value] of Object.entries(fields)) response.setHeader(name, value);
+      response.statusCode = status;
+      onHead(status);
+      if (isAll) end(response);
+      else response.flushHeaders();
+    } catch (error) {
+      // Node reads headers that it would not write.
+      for (const name of response.getHeaderNames()) response.removeHeader(name);
+      response.statusCode = 200;
+      return this.#fail(String(error), false);
+    }
+    if (isAll) return this.#leaveInstance();
+    this.#state = "answering";
+    this.#isGrpcAnswer = grpc.isGrpcCall(request) && grpc.isGrpcType(headers["content-type"]);
+    if (this.#isGrpcAnswer && this.#deadline === Infinity) {
+      const onMessage = (): void => void (this.#streamTimer ??= setTimeout(keep, STREAM_MS));
+      const keep = this.#relay(new grpc.Messages(onMessage), false);
+      return;
+    }
+    const units = request.method === "GET" ? streamOf(headers) : undefined;
+    const keep = this.#relay(units ?? BYTES, headers["content-length"] !== undefined);
+    if (units === undefined) return;
+    keep();
+    if (request.httpVersionMajor === 2) return;
+    // A visitor who has ended its side of the connection is gone: it would never get the end.
+    const onGone = (): void => void response.destroy();
+    if (request.socket.readableEnded) return onGone();
+    request.socket.once("end", onGone);
+    response.once("finish", () => request.socket.off("end", onGone));
+  }
+
+  /** Passes the body on. The function that it returns declares it a stream, which a switch does not wait for. */
+  #relay(units: Units, hasLength: boolean): () => void {
+    const { response, onStream } = this.#exchange;
+    const stop = relay(this.#outgoing, response, units);
+    const close: CloseStream = async (withinMs) => {
+      if (this.#state !== "answering") return;
+      this.#state = "closing";
+      await stop(withinMs);
+      if (response.destroyed) return;
+      if (this.#isGrpcAnswer) this.#endWith(grpc.UNAVAILABLE, "Slipway: The server changes. Call again.");
+      else if (hasLength) response.destroy(new Error("closed"));
+      else end(response);
+      this.#leaveInstance();
+    };
+    return () => onStream(close);
+  }
+
+  /** The instance has ended its answer, reset it, or lost the connection. */
+  #onEnd(trailers?: readonly string[]): void {
+    if (this.#state === "asking") return this.#onNoAnswer();
+    if (this.#state !== "answering") return;
+    const { response } = this.#exchange;
+    const outgoing = this.#outgoing;
+    // An instance may close the connection after its last byte, while a slow visitor has not taken it yet.
+    outgoing.removeAllListeners("data");
+    for (let rest: unknown; (rest = outgoing.read()) !== null;) response.write(rest);
+    const isBroken = this.#reason !== undefined || (outgoing.rstCode ?? 0) !== NGHTTP2_NO_ERROR;
+    if (trailers !== undefined) this.#passTrailers(trailers);
+    else if (this.#isGrpcAnswer && this.#isLate()) this.#endWith(grpc.DEADLINE_EXCEEDED, TOO_LATE);
+    else if (this.#isGrpcAnswer)
+      this.#endWith(grpc.UNAVAILABLE, `Slipway: The instance broke off (${this.#why()}).`);
+    else if (isBroken) response.destroy(new Error(this.#why()));
+    else end(response);
+    this.#leaveInstance();
+  }
+
+  #passTrailers(trailers: readonly string[]): void {
+    const { response } = this.#exchange;
+    try {
+      response.addTrailers(fieldsOf(trailers));
+      end(response);
+    } catch (error) {
+      response.destroy(error as Error); // Node reads trailers that it would not write.
+    }
+  }
+
+  #onNoAnswer(): void {
+    const { request, response } = this.#exchange;
+    const isRefused = this.#outgoing.rstCode === NGHTTP2_REFUSED_STREAM && hasBody(request);
+    if (this.#isLate()) answerWithHeaders(response, grpc.statusHeaders(grpc.DEADLINE_EXCEEDED, TOO_LATE));
+    // The instance has processed nothing. The visitor still has the body, and HTTP/2 lets it send that again.
+    else if (isRefused && response instanceof Http2ServerResponse)
+      response.stream.close(NGHTTP2_REFUSED_STREAM);
+    else return this.#fail(this.#why(), this.#reason !== "silence");
+    this.#leaveInstance();
+  }
+
+  #isLate(): boolean {
+    return performance.now() >= this.#deadline;
+  }
+
+  #why(): string {
+    return this.#reason ?? "the request was reset, or the connection closed";
+  }
+
+  #endWith(status: number, message: string): void {
+    this.#exchange.response.addTrailers(grpc.statusFields(status, message));
+    end(this.#exchange.response);
+  }
+
+  #breakOff(reason: string): void {
+    this.#reason ??= reason;
+    this.#cancel.abort();
+  }
+
+  /** The visitor has got nothing. */
+  #fail(reason: string, isBrokenOff: boolean): void {
+    const { response } = this.#exchange;
+    this.#leaveInstance();
+    response.off("close", this.#onVisitorGone);
+    this.#result.resolve(response.destroyed ? OVER : { kind: "failed", reason, isSent: true, isBrokenOff });
+  }
+
+  #leaveInstance(): void {
+    if (this.#state === "over") return;
+    this.#state = "over";
+    clearTimeout(this.#streamTimer);
+    this.#exchange.request.unpipe(this.#outgoing).resume();
+    // Node learns that a request is closed just after its last frame. Servers take many needless resets for an attack.
+    setImmediate(() => (this.#outgoing.closed ? this.#outgoing.destroy() : this.#cancel.abort()));
+  }
+}
+
+/** Ends an answer. A visitor with HTTP/2 who is still sending is told to stop, after the last frame. */
+function end(response: ServerResponse<IncomingMessage>): void {
+  if (response instanceof Http2ServerResponse && response.stream.state.remoteClose === 0) {
+    const { stream } = response;
+    const hangUp = (): void => void setImmediate(() => stream.close());
+    if (response.headersSent) stream.once("wantTrailers", hangUp);
+    else hangUp();
+  }
+  response.end();
+}
