@@ -7,6 +7,9 @@ enableCompileCache();
 const { callerOf } = await import("./cli/caller.ts");
 const { runCommandLine } = await import("./cli/program.ts");
 
+// Every user of this machine can read the command line of a process.
+if (process.argv.some((word) => /(mysql|mariadb):\/\/[^:]*:.*@/is.test(word))) process.title = "slipway";
+
 /** Time for writing the last output, ms. */
 const EXIT_MS = 500;
 

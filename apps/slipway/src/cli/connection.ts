@@ -1,3 +1,4 @@
+import { DatabaseError } from "../database/database-error.ts";
 import {
   commandFlags,
   dataDirectoryOf,
@@ -38,11 +39,13 @@ export function findSlipway(options: ConnectionOptions, environment: Environment
   const access = token === "" ? {} : { token };
   const named = namedAddress(options, environment);
   const dataDirectory = dataDirectoryOf(options, environment, folder);
-  const { control, pid, token: own } = readRunFacts(dataDirectory) ?? {};
+  const { control, pid, token: own, waitsFor } = readRunFacts(dataDirectory) ?? {};
   const atPort = portAddress(options);
   const isItsPort = atPort !== undefined && atPort === control && pid !== undefined && isAlive(pid);
   if (named !== undefined && !isItsPort)
     return { client: new SlipwayClient({ url: named, ...access }), url: named, isHere: named === atPort };
+  if (waitsFor !== undefined && pid !== undefined && isAlive(pid))
+    throw new DatabaseError("database_away", waitsFor, `Slipway (process ${pid}) starts when it is back.`);
   if (control === undefined || pid === undefined)
     throw new NotRunningError(`Slipway does not run on ${dataDirectory}.`);
   return {

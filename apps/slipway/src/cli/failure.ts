@@ -1,5 +1,6 @@
 import { shownLine } from "@holdfast/protocol";
 
+import { DatabaseError } from "../database/database-error.ts";
 import { BackupError } from "../machine/backup/backup-error.ts";
 import { dataDirectoryOf, UsageError } from "../platform/config.ts";
 import { SlipwayError } from "../web/api/client.ts";
@@ -37,7 +38,7 @@ export async function explainFailure(error: unknown, context: CommandContext): P
     say(error.message, error.code, [...lines, ...(error.hint === undefined ? [] : [error.hint])]);
     return ExitCode.failed;
   }
-  if (error instanceof BackupError) {
+  if (error instanceof BackupError || error instanceof DatabaseError) {
     const [message = "", ...lines] = error.message.split("\n");
     say(message, error.code, lines);
     return ExitCode.failed;

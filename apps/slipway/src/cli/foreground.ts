@@ -82,7 +82,11 @@ export class Foreground {
     // What is interrupted goes on while the platform opens, before there is anybody to show it.
     const early: BegunDeployment[] = [];
     let onDeployment = (deployment: BegunDeployment): void => void early.push(deployment);
+    let isStarting = true;
     const platform = await Platform.open(config, {
+      onDatabase: (waitsFor) => {
+        if (isStarting) lock.describe(waitsFor === undefined ? facts : { ...facts, waitsFor });
+      },
       onDeployment: (deployment) => onDeployment(deployment),
       onBuildOutput: (_deployment, line) => view.printOutput(line),
       onWarning,
@@ -98,6 +102,7 @@ export class Foreground {
       ...(config.apiHost === undefined ? {} : { host: config.apiHost }),
     });
     const address = await api.listen(config.controlPort);
+    isStarting = false;
     lock.describe({ ...facts, control: address, token });
     const first = config.apiHost === undefined ? undefined : await platform.tokens.createFirst();
     if (first !== undefined) view.print(`Token for dashboard and API, shown only this once: ${first.token}`);
@@ -296,8 +301,8 @@ export class Foreground {
   async #close(): Promise<void> {
     const { view, platform, api, lock, command } = this.#parts;
     view.close();
-    const open = await platform.views.deployments({ status: UNDER_WAY });
-    for (const { id } of open) view.print(`${id} goes on at the next start.`);
+    const open = await platform.presence.ifThere(platform.views.deployments({ status: UNDER_WAY }));
+    for (const { id } of open ?? []) view.print(`${id} goes on at the next start.`);
     if (command.keepApps)
       view.print(`Applications go on without Slipway. To end them: ${commandText(this.#words, "end-apps")}`);
     else if (!command.once) view.print("Applications end, and are started again at the next start.");

@@ -9,6 +9,7 @@ import { addDemo } from "./commands/demo.ts";
 import { addDeploy } from "./commands/deploy.ts";
 import { addDoctor } from "./commands/doctor.ts";
 import { addLook } from "./commands/look.ts";
+import { addMoveRows } from "./commands/move-rows.ts";
 import { addProjectCommands } from "./commands/project.ts";
 import { addRecords } from "./commands/records.ts";
 import { addRun } from "./commands/run.ts";
@@ -89,6 +90,7 @@ export function createProgram(
 
   addProjectCommands(program, run);
   addBackup(program, run);
+  addMoveRows(program, run);
   return program;
 }
 

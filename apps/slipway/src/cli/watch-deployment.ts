@@ -1,3 +1,4 @@
+import { DatabaseError } from "../database/database-error.ts";
 import { follow } from "../operations/follow.ts";
 import type { DeploymentDetail } from "../operations/views.ts";
 import { ProgressView } from "../text/progress-view.ts";
@@ -107,30 +108,42 @@ interface Patience {
   readonly patienceMs: number;
 }
 
-/** Reads it from the Slipway that runs. While none does, the deployment waits, and so does this for a while. */
+/** Reads it from the Slipway that runs. While none does, the deployment waits, and so does this: for a while, or for its database. */
 async function readPatiently(
   context: CommandContext,
   id: string,
   { view, signal, patienceMs }: Patience,
 ): Promise<DeploymentDetail | undefined> {
   let awaySince: number | undefined = undefined;
+  let reason: string | undefined = undefined;
   const say = (text: string): void => void (context.options.json !== true && view.print(`  ${text}`));
   for (;;) {
     try {
       const detail = await context.client.deployment(id);
       if (awaySince !== undefined) say("Slipway is back.");
+      if (reason !== undefined) say("The database is back.");
       return detail;
     } catch (error) {
       if (error instanceof SlipwayError && error.code === "not_found") return undefined;
-      if (!isNotRunning(error)) throw error;
+      const outage = outageIn(error);
+      if (outage === undefined && !isNotRunning(error)) throw error;
+      if (signal.aborted) return undefined;
+      if (outage !== undefined && outage !== reason) say(`${outage} ${id} waits for it.`);
+      if (outage === undefined && awaySince === undefined)
+        say("Slipway has stopped. This waits for its next start.");
+      reason = outage;
+      awaySince = outage === undefined ? (awaySince ?? Date.now()) : undefined;
     }
-    if (signal.aborted) return undefined;
-    if (awaySince === undefined) say("Slipway has stopped. This waits for its next start.");
-    awaySince ??= Date.now();
-    if (Date.now() - awaySince >= patienceMs)
+    if (awaySince !== undefined && Date.now() - awaySince >= patienceMs)
       throw new NotRunningError(`Slipway has stopped. ${id} goes on at its next start.`);
     await new Promise((resolve) => setTimeout(resolve, RECONNECT_MS));
     // It has another process then, and may have another port.
     context.lookAgain();
   }
+}
+
+/** Why the database is away, if that is what the error says. */
+function outageIn(error: unknown): string | undefined {
+  if (error instanceof DatabaseError) return error.reason;
+  return error instanceof SlipwayError && error.code === "database_away" ? error.message : undefined;
 }

@@ -10,6 +10,9 @@ import { Tokens } from "../operations/tokens.ts";
 import { UploadRequests } from "../operations/upload-requests.ts";
 import { Variables } from "../operations/variables.ts";
 import { World } from "../testing/world.ts";
+import { recordDeed } from "./audit.ts";
+import { copyRows, findDifference } from "./copy-rows.ts";
+import { Database, sqliteDialect } from "./database.ts";
 
 /** What Slipway does with its database, on an empty one each time. Queries and migrations are the same for all of them. */
 export function testDatabase(name: string, open: () => Promise<Dialect>): void {
@@ -114,5 +117,92 @@ export function testDatabase(name: string, open: () => Promise<Dialect>): void {
       assert.deepEqual(await world.views.deployments(), []);
       await world.look();
     });
+
+    testValues(open);
+  });
+}
+
+/** Where databases differ by their defaults. */
+function testValues(open: () => Promise<Dialect>): void {
+  it("keeps every text as it is, and tells names apart by their bytes", async () => {
+    await using database = await Database.open(await open());
+    const { read } = database;
+    const names = ["A", "a", "a ", "a'; --\\?", "e", "\u00e9", "\u{1F680}".repeat(191), "\u{1F681}"];
+    for (const [value, name] of names.entries())
+      await read.insertInto("counter").values({ name, value }).execute();
+    const counters = read.selectFrom("counter");
+    const all = await counters.select("name").orderBy("name").execute();
+    assert.deepEqual(
+      all.map(({ name }) => name),
+      names,
+    );
+    assert.equal((await counters.select("value").where("name", "=", "a ").execute()).length, 1);
+    const { sum } = await counters.select(({ fn }) => fn.sum("value").as("sum")).executeTakeFirstOrThrow();
+    assert.equal(sum, 28);
+    const same = await read
+      .updateTable("counter")
+      .set({ value: 0 })
+      .where("name", "=", "A")
+      .executeTakeFirst();
+    assert.equal(same.numUpdatedRows, 1n);
+
+    const deed = { at: 2 ** 53 - 1, actor: "\0", action: "domain add", target: "x".repeat(500) };
+    const detail = { text: "\u{1F680}\n".repeat(300_000) };
+    await database.change((change) => recordDeed(change, { ...deed, detail }));
+    const { id: _, ...row } = await read
+      .selectFrom("audit")
+      .selectAll()
+      .orderBy("at")
+      .executeTakeFirstOrThrow();
+    assert.deepEqual(row, { ...deed, detail: JSON.stringify(detail) });
+  });
+
+  it("refuses a row that refers to nothing, and keeps nothing of a change that fails", async () => {
+    await using database = await Database.open(await open());
+    const change = database.change(async (change) => {
+      await change.insertInto("counter").values({ name: "a", value: 1 }).execute();
+      await change.insertInto("domain").values({ host: "a", environmentId: "none", createdAt: 0 }).execute();
+    });
+    await assert.rejects(change, /foreign key/i);
+    assert.deepEqual(await database.read.selectFrom("counter").selectAll().execute(), []);
+  });
+
+  it("makes one change after another", async () => {
+    await using database = await Database.open(await open());
+    await database.read.insertInto("counter").values({ name: "a", value: 0 }).execute();
+    const count = (): Promise<number> =>
+      database.change(async (change) => {
+        const { value } = await change.selectFrom("counter").select("value").executeTakeFirstOrThrow();
+        await change
+          .updateTable("counter")
+          .set({ value: value + 1 })
+          .execute();
+        return value;
+      });
+    assert.equal(new Set(await Promise.all(Array.from({ length: 20 }, count))).size, 20);
+  });
+
+  it("gives all its rows to another database, and takes them back", async () => {
+    await using world = await World.open(await open());
+    const { database } = world.machine;
+    const deploymentId = await world.deploy();
+    const step = { deploymentId, stepKey: "", status: "done", begunAt: 0 } as const;
+    const steps = Array.from({ length: 450 }, (_, at) => ({
+      ...step,
+      name: "aB"[at % 2] ?? "",
+      attempt: at,
+    }));
+    await database.read.insertInto("step").values(steps).execute();
+    await using other = await Database.open(sqliteDialect(":memory:"));
+    const count = await copyRows(database.read, other.read);
+    assert.equal(
+      (await other.read.selectFrom("step").selectAll().where("begunAt", "=", 0).execute()).length,
+      450,
+    );
+    assert.equal(await findDifference(database.read, other.read), undefined);
+    await other.read.updateTable("step").set({ note: "" }).where("attempt", "=", 448).execute();
+    assert.equal(await findDifference(database.read, other.read), "step");
+    assert.equal(await copyRows(other.read, database.read), count);
+    assert.equal(await findDifference(other.read, database.read), undefined);
   });
 }

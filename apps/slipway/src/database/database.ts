@@ -13,6 +13,7 @@ import {
 import { Migrator } from "kysely/migration";
 
 import { migrations } from "./migrations.ts";
+import { Presence } from "./presence.ts";
 import type { Tables } from "./tables.ts";
 
 /** Somebody may look at the file with another program. */
@@ -24,20 +25,22 @@ export type Change = Transaction<Tables>;
 export type Reader = Kysely<Tables>;
 
 /** Slipway's domain model: which projects there are, and what has become of their deployments. */
-export class Database {
+export class Database implements AsyncDisposable {
   readonly read: Reader;
+  readonly presence: Presence;
   readonly #listeners = new Set<() => void>();
 
-  private constructor(read: Reader) {
+  private constructor(read: Reader, presence: Presence) {
     this.read = read;
+    this.presence = presence;
   }
 
   /** Opens the database and brings its schema up to date. Fails if a newer Slipway wrote it. */
-  static async open(dialect: Dialect): Promise<Database> {
+  static async open(dialect: Dialect, presence = new Presence()): Promise<Database> {
     const read: Reader = new Kysely<Tables>({ dialect, plugins: [new CamelCasePlugin()] });
     const provider = { getMigrations: () => Promise.resolve({ ...migrations }) };
     const { error } = await new Migrator({ db: read, provider }).migrateToLatest();
-    if (error === undefined) return new Database(read);
+    if (error === undefined) return new Database(read, presence);
     await read.destroy();
     throw error instanceof Error
       ? error
@@ -62,6 +65,11 @@ export class Database {
 
   async close(): Promise<void> {
     await this.read.destroy();
+    this.presence.found();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
   }
 }
 

@@ -2,14 +2,18 @@
  * The schema, step by step. What has been released is never changed: a change is another step.
  *
  * Types and statements are those that SQLite, MySQL 8 and MariaDB take alike: keys are short texts, times and truth values whole
- * numbers, documents JSON as text. There are no automatic numbers, no enumerations and no `RETURNING`.
+ * numbers, documents JSON as text. There are no automatic numbers, no enumerations and no `RETURNING`. Each table has a primary key.
+ *
+ * In MySQL a step that was cut off begins again, and its changes of the schema find their own work (`mysql/link.ts`). What it does to rows
+ * has to be harmless when it is done twice.
  */
 
 import { sql, type ColumnDefinitionBuilder, type Kysely } from "kysely";
 import type { Migration } from "kysely/migration";
 
 const ID = "varchar(80)";
-const NAME = "varchar(191)";
+/** SQLite ignores lengths. This one holds every name, also with others around it, and fits into a key of MySQL beside an `ID`. */
+const NAME = "varchar(600)";
 const HOST = "varchar(253)";
 const TIME = "bigint";
 const FLAG = "integer";

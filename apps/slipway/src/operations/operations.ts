@@ -1,3 +1,4 @@
+import type { Presence } from "../database/presence.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";
 import { listDeeds, type DeedView } from "./audit.ts";
 import { Commands } from "./commands.ts";
@@ -15,6 +16,8 @@ import { Views } from "./views.ts";
 
 /** Everything that people can do and see. Commands, API and pages use nothing else. */
 export class Operations {
+  /** Of the database. Everything here waits while it is away. */
+  readonly presence: Presence;
   readonly views: Views;
   readonly events: Events;
   readonly deployments: Deployments;
@@ -32,6 +35,7 @@ export class Operations {
 
   /** `logs` has a folder for each deployment. */
   constructor(core: Core, logs: string, onDeployment?: (deployment: BegunDeployment) => void) {
+    this.presence = core.database.presence;
     this.views = new Views(core);
     this.events = new Events(core);
     this.deployments = new Deployments(core, onDeployment);

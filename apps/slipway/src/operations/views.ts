@@ -264,6 +264,8 @@ export class Views {
       .select(["name", "attempt", "status", "begunAt", "endedAt", "note"])
       .where("deploymentId", "=", id)
       .orderBy("begunAt")
+      .orderBy("name")
+      .orderBy("attempt")
       .execute();
     const trouble = troubleOf(engine.engine.tables.invocations.get(row.invocationId ?? ""));
     const againstLive = await this.#againstLive(row);

@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 
 import { reasonOf } from "@holdfast/protocol";
 
+import { readMysqlAddress, type MysqlAddress } from "../database/mysql/address.ts";
 import { readText } from "../machine/build/text-files.ts";
 import type { AuthoritySettings } from "../machine/edge/certificate-authority.ts";
 import { FRONT_DEFAULTS } from "../machine/edge/front.ts";
@@ -17,6 +18,8 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 /** How Slipway runs on this machine. */
 export interface Config {
   readonly dataDirectory: string;
+  /** Undefined: the rows are in a file of the data directory. */
+  readonly database: MysqlAddress | undefined;
   readonly sampleDirectory: string;
   readonly edgePort: number;
   readonly edge: EdgeConfig;
@@ -90,6 +93,10 @@ export const SETTINGS = {
     "--trust-proxies LIST",
     "proxies that say where visitors come from; default: 127.0.0.0/8,::1",
   ),
+  database: text(
+    "--database URL",
+    "MySQL or MariaDB for the rows: mysql://USER:PASSWORD@HOST/NAME; default: a file in the data directory",
+  ),
   healthTimeout: whole("--health-timeout S", "seconds in which an instance has to become healthy", {
     standard: 60,
     max: HEALTH_TIMEOUT_S_MAX,
@@ -135,7 +142,7 @@ export function readConfig(given: GivenSettings, environment: Environment, cwd: 
   const value = <Value>(name: keyof typeof SETTINGS, setting: Setting<Value>): Value =>
     readSetting(setting, given[name] ?? environment[setting.variable]);
   return {
-    dataDirectory: dataDirectoryOf(given, environment, cwd),
+    ...readRowsConfig(given, environment, cwd),
     sampleDirectory: SAMPLE,
     edgePort: value("edgePort", SETTINGS.edgePort),
     edge: edgeConfig((name) => value(name, SETTINGS[name]), userFolder(environment, cwd)),
@@ -213,6 +220,20 @@ function whole(
     expected: `a whole number from 0 to ${max}`,
     standard,
   };
+}
+
+/** Where the rows are. It is all that a command needs which works on them without a Slipway. */
+export type RowsConfig = Pick<Config, "dataDirectory" | "database">;
+
+export function readRowsConfig(given: GivenSettings, environment: Environment, cwd: string): RowsConfig {
+  const dataDirectory = dataDirectoryOf(given, environment, cwd);
+  const url = readSetting(SETTINGS.database, given.database ?? environment[SETTINGS.database.variable]);
+  try {
+    const database = url === undefined ? undefined : readMysqlAddress(url, userFolder(environment, cwd));
+    return { dataDirectory, database };
+  } catch (error) {
+    throw new UsageError(`--database ${reasonOf(error)}.`);
+  }
 }
 
 type EdgeSetting =

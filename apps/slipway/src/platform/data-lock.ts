@@ -22,6 +22,8 @@ export interface RunFacts {
   readonly control?: string;
   /** Lets commands of the same user in. */
   readonly token?: string;
+  /** While it starts: why it waits for its database. */
+  readonly waitsFor?: string;
 }
 
 export class DataLockedError extends Error {
@@ -77,13 +79,14 @@ export function lockData(directory: string, facts: RunFacts): DataLock {
 export function readRunFacts(directory: string): RunFacts | undefined {
   try {
     const facts = properties(JSON.parse(readFileSync(join(directory, RUN_FILE), "utf8")));
-    const { pid, startedAt, control, token } = facts;
+    const { pid, startedAt, control, token, waitsFor } = facts;
     if (typeof pid !== "number" || typeof startedAt !== "string") return undefined;
     return {
       pid,
       startedAt,
       ...(typeof control === "string" ? { control } : {}),
       ...(typeof token === "string" ? { token } : {}),
+      ...(typeof waitsFor === "string" ? { waitsFor } : {}),
     };
   } catch {
     return undefined; // Never started here, or writing it at this moment.

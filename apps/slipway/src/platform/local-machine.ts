@@ -2,7 +2,6 @@ import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { DatabaseRecorder } from "../database/database-recorder.ts";
-import { Database, sqliteDialect } from "../database/database.ts";
 import { FolderCaches } from "../machine/build/folder-caches.ts";
 import { LocalBuilder } from "../machine/build/local-builder.ts";
 import type { EdgeServer } from "../machine/edge/edge-server.ts";
@@ -22,13 +21,13 @@ import type { BegunDeployment } from "../operations/deployments.ts";
 import { DesiredState } from "../workflows/desired-state.ts";
 import type { Machine } from "../workflows/machine.ts";
 import type { Config } from "./config.ts";
+import { openRows, type Waiting } from "./rows/open-rows.ts";
 
 /** Events of the platform, for display. */
-export interface PlatformEvents {
+export interface PlatformEvents extends Waiting {
   /** Somebody has begun a deployment, in whatever way. */
   readonly onDeployment: (deployment: BegunDeployment) => void;
   readonly onBuildOutput: (deployment: string, line: string) => void;
-  readonly onWarning: (message: string) => void;
 }
 
 /** The real machine, with what the workflows do not need to know. */
@@ -55,7 +54,7 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
   await rm(workDirectory, { recursive: true, force: true });
   await mkdir(workDirectory, { recursive: true });
 
-  const database = await Database.open(sqliteDialect(join(owner, "slipway.db")));
+  const database = await openRows(config, events);
   const secrets = FileSecrets.open(join(owner, "secrets.key"));
   const blobs = await FolderBlobs.open(join(owner, "store"));
   const store = await DirectoryStore.open(join(owner, "store"), blobs);

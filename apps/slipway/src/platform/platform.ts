@@ -171,8 +171,7 @@ export class Platform extends Operations {
   async close(options: { readonly keep?: boolean } = {}): Promise<void> {
     this.#closing.abort();
     if (options.keep !== true) disown(this.#machine.dataDirectory);
-    await this.#watch.close();
-    await this.#news.close();
+    await this.presence.ifThere(Promise.all([this.#watch.close(), this.#news.close()]));
     await this.#machine.edge.close(options);
     // Close the engine first: its steps may wait for regions, which answer nothing once they are closed.
     await this.#engine.close();

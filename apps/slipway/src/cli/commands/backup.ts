@@ -6,9 +6,10 @@ import { reasonOf } from "@holdfast/protocol";
 import type { PackedBackup } from "@holdfast/server/backup";
 import type { Command } from "commander";
 
+import { DatabaseError } from "../../database/database-error.ts";
 import { BackupError } from "../../machine/backup/backup-error.ts";
 import { MANIFEST, readBackup, type Manifest } from "../../machine/backup/backup-file.ts";
-import { dataDirectoryOf, UsageError } from "../../platform/config.ts";
+import { dataDirectoryOf, readRowsConfig, UsageError, type GivenSettings } from "../../platform/config.ts";
 import { SlipwayError } from "../../web/api/client.ts";
 import type { CommandContext } from "../command-context.ts";
 import { isNotRunning, namedAddress } from "../connection.ts";
@@ -111,7 +112,7 @@ async function openBackup(context: CommandContext): Promise<PackedBackup> {
   } catch (error) {
     if (!isNotRunning(error) || namedAddress(options, caller.environment) !== undefined) throw error;
     const { backUpDirectory } = await import("../../platform/backup/stopped-backup.ts");
-    return backUpDirectory(dataDirectoryOf(options, caller.environment, caller.folder));
+    return backUpDirectory(readRowsConfig(options as GivenSettings, caller.environment, caller.folder));
   }
 }
 
@@ -181,7 +182,9 @@ async function explained<Result>(
   try {
     return await work();
   } catch (error) {
-    const isKnown = [BackupError, SlipwayError, UsageError].some((kind) => error instanceof kind);
+    const isKnown = [BackupError, DatabaseError, SlipwayError, UsageError].some(
+      (kind) => error instanceof kind,
+    );
     throw isKnown || isNotRunning(error) ? error : new BackupError(code, `${outcome}: ${reasonOf(error)}`);
   }
 }

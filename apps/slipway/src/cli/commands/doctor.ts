@@ -7,8 +7,9 @@ import { promisify } from "node:util";
 import type { Command } from "commander";
 
 import { listen } from "../../machine/listen.ts";
-import { readConfig, type GivenSettings } from "../../platform/config.ts";
+import { readConfig, type Config, type GivenSettings } from "../../platform/config.ts";
 import { isAlive, readRunFacts } from "../../platform/data-lock.ts";
+import { findRows } from "../../platform/rows/whereabouts.ts";
 import type { CommandContext } from "../command-context.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Runner } from "../runner.ts";
@@ -72,11 +73,23 @@ async function examine({ caller, options }: CommandContext): Promise<readonly Fi
   return [
     ...(await Promise.all(TOOLS.map(findTool))),
     freeSpace(dataDirectory),
+    ...(await findDatabase(config, isRunning)),
     isRunning
       ? { subject: "Slipway", isFine: true, text: `runs as process ${run.pid}, ${run.control}` }
       : { subject: "Slipway", isFine: true, text: `does not run on ${dataDirectory}` },
     ...(isRunning ? [] : [await visitors(), await freePort("commands", controlPort)]),
   ];
+}
+
+/** Nothing can be wrong with the embedded one. A Slipway that runs may have been given settings that this command lacks. */
+async function findDatabase(config: Config, isRunning: boolean): Promise<readonly Finding[]> {
+  const subject = "database";
+  const rows = findRows(config.dataDirectory);
+  if (config.database === undefined && rows.kind !== "mysql") return [];
+  if (config.database === undefined && rows.kind === "mysql" && isRunning)
+    return [{ subject, isFine: true, text: `${rows.address} was not asked: --database names none` }];
+  const { examineRows } = await import("../../platform/rows/examine-rows.ts");
+  return [{ subject, ...(await examineRows(config, isRunning)) }];
 }
 
 async function findTool({ subject, command, without }: (typeof TOOLS)[number]): Promise<Finding> {

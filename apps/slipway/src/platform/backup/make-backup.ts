@@ -17,8 +17,8 @@ import { bytesOf, Snapshot } from "../../machine/backup/snapshot.ts";
 import type { AppFolders } from "../../machine/region/app-folders.ts";
 import { entriesOf } from "../../machine/region/created-files.ts";
 import { isFinal } from "../../model/deployment-status.ts";
+import { ROWS } from "../rows/whereabouts.ts";
 
-export const ROWS = "slipway.db";
 /** A backup of Holdfast. */
 export const ENGINE = "engine.tar";
 /** Versions that start may interrupt the snapshot of their environment this often. Then they wait for it. */

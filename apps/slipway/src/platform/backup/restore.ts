@@ -19,7 +19,8 @@ import { Unpacker } from "../../machine/backup/unpacker.ts";
 import { syncDirectory } from "../../machine/store/folder-blobs.ts";
 import { PIECE_BYTES } from "../../machine/store/tar-writer.ts";
 import { lockData } from "../data-lock.ts";
-import { ENGINE, ROWS } from "./make-backup.ts";
+import { ROWS } from "../rows/whereabouts.ts";
+import { ENGINE } from "./make-backup.ts";
 import { RESTORED, UNFINISHED } from "./marks.ts";
 
 /** What a restore writes. */

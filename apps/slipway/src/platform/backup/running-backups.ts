@@ -8,10 +8,12 @@ import { backUpStopped, type PackedBackup } from "@holdfast/server/backup";
 
 import packageJson from "../../../package.json" with { type: "json" };
 import { recordDeed } from "../../database/audit.ts";
+import { copyRowsToFile } from "../../database/copy-rows.ts";
 import { beginReading } from "../../machine/backup/sqlite-copy.ts";
 import { RefusedError } from "../../operations/core.ts";
 import type { LocalMachine } from "../local-machine.ts";
-import { makeBackup, ROWS, servedIn, type Backup } from "./make-backup.ts";
+import { findRows, ROWS } from "../rows/whereabouts.ts";
+import { makeBackup, servedIn, type Backup } from "./make-backup.ts";
 
 /** A reader who takes nothing for so long has gone, and would keep everybody else from making a backup, ms. */
 const READER_MS_MAX = 10 * 60_000;
@@ -71,20 +73,23 @@ export class RunningBackups {
     throw new RefusedError("conflict", "Environments were being deleted all the time. Try again.");
   }
 
-  /** Other changes wait for this one, which only fixes what the two copies will hold. They are written afterwards. */
+  /** Other changes wait for this one, which only fixes what the two copies will hold. They are written afterwards, except rows from MySQL. */
   async #cut(scratch: string): Promise<PackedBackup> {
     const { dataDirectory, database } = this.#machine;
     const { engine } = this.#engine;
     await using stack = new AsyncDisposableStack();
     await engine.checkpoint(); // It leaves little for the next one.
-    const { rows, store } = await database.change(async () => {
+    const { rows, store } = await database.change(async (change) => {
       await engine.checkpoint();
       const copy = await engine.store.copy?.();
       if (copy === undefined) throw new Error("The engine keeps its data in no file.");
       stack.defer(() => copy.close());
-      return { store: copy, rows: stack.use(beginReading(join(dataDirectory, ROWS))) };
+      if (findRows(dataDirectory).kind === "sqlite")
+        return { store: copy, rows: stack.use(beginReading(join(dataDirectory, ROWS))) };
+      await copyRowsToFile(change, join(scratch, ROWS));
+      return { store: copy };
     });
-    await copyRows(rows, join(scratch, ROWS));
+    if (rows !== undefined) await copyRows(rows, join(scratch, ROWS));
     // A store right after a checkpoint needs no log: this is the directory of an engine that has stopped there.
     const directory = join(scratch, "engine");
     await mkdir(join(directory, "log"), { recursive: true });

@@ -1,27 +1,36 @@
-import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { backup as copyRows } from "node:sqlite";
 
 import { backUpStopped, type PackedBackup } from "@holdfast/server/backup";
 
 import packageJson from "../../../package.json" with { type: "json" };
+import { copyRowsToFile } from "../../database/copy-rows.ts";
 import { BackupError } from "../../machine/backup/backup-error.ts";
 import { beginReading } from "../../machine/backup/sqlite-copy.ts";
+import type { RowsConfig } from "../config.ts";
 import { lockData } from "../data-lock.ts";
-import { makeBackup, ROWS } from "./make-backup.ts";
+import { openRows } from "../rows/open-rows.ts";
+import { findRows, ROWS } from "../rows/whereabouts.ts";
+import { makeBackup } from "./make-backup.ts";
 import { refuseHalfRestored } from "./marks.ts";
 
 /** A backup of a data directory that no Slipway runs on. None starts there until it is disposed of. */
-export async function backUpDirectory(dataDirectory: string): Promise<PackedBackup> {
+export async function backUpDirectory(config: RowsConfig): Promise<PackedBackup> {
+  const { dataDirectory } = config;
   refuseHalfRestored(dataDirectory);
-  if (!existsSync(join(dataDirectory, ROWS)))
+  if (findRows(dataDirectory).kind === "nowhere")
     throw new BackupError("backup_failed", `There is no data of Slipway in ${dataDirectory}.`);
   await using stack = new AsyncDisposableStack();
   const lock = lockData(dataDirectory, { pid: process.pid, startedAt: new Date().toISOString() });
   stack.defer(() => lock.release());
   const cut = async (scratch: string): Promise<PackedBackup> => {
-    using rows = beginReading(join(dataDirectory, ROWS));
-    await copyRows(rows, join(scratch, ROWS));
+    if (findRows(dataDirectory).kind === "mysql") {
+      await using database = await openRows(config);
+      await copyRowsToFile(database.read, join(scratch, ROWS));
+    } else {
+      using rows = beginReading(join(dataDirectory, ROWS));
+      await copyRows(rows, join(scratch, ROWS));
+    }
     return await backUpStopped(join(dataDirectory, "engine"), packageJson.version);
   };
   const { bytes, contents } = stack.use(

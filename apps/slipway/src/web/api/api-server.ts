@@ -3,6 +3,7 @@ import { createServer, type Server } from "node:http";
 import { getRequestListener } from "@hono/node-server";
 import { Hono, type Context } from "hono";
 
+import { DatabaseError } from "../../database/database-error.ts";
 import { listenNear } from "../../machine/listen.ts";
 import { Access } from "./access.ts";
 import { commandRoutes } from "./command-routes.ts";
@@ -59,12 +60,18 @@ export class ApiServer {
     const app = new Hono();
     for (const route of allRoutes(product, this.#access)) {
       const path = route.path.replaceAll(/\{(\w+)\}/g, ":$1");
-      app.on(route.method, path, (context) => this.#answer(route, context));
+      app.on(route.method, path, (context) => {
+        const answer = (): Promise<Response> => this.#answer(route, context);
+        // An upload needs no database before its end.
+        return route.role === "none" ? answer() : this.#withDatabase(context.req.raw, answer);
+      });
     }
     for (const { method, path, role } of OLD_ROUTES) {
-      app.on(method, path, ({ req }) => {
-        return answerOld(options.product, req.raw, this.#access.require(req.raw, this.#port, role));
-      });
+      app.on(method, path, ({ req }) =>
+        this.#withDatabase(req.raw, () =>
+          answerOld(options.product, req.raw, this.#access.require(req.raw, this.#port, role)),
+        ),
+      );
     }
     app.all("/git/*", ({ req }) => this.#answerGit(req.raw));
     app.notFound(({ req }) => this.#answerPage(req.raw));
@@ -88,6 +95,19 @@ export class ApiServer {
     await closed;
   }
 
+  /** Nobody waits long for a database that is away. A request that has begun cannot be taken back, and its answer says so. */
+  async #withDatabase({ method }: Request, answer: () => Promise<Response>): Promise<Response> {
+    const { presence } = this.#options.product;
+    await presence.require();
+    try {
+      return await presence.unlessAway(answer());
+    } catch (error) {
+      if (!(error instanceof DatabaseError) || method === "GET") throw error;
+      const hint = "This had begun, and goes on when the database is back. Look before you repeat it.";
+      throw new ApiError(503, "database_away_meanwhile", error.reason, { hint });
+    }
+  }
+
   async #answer(route: Route, { req }: Context): Promise<Response> {
     const { headers, signal, body } = req.raw;
     const visitor = await this.#access.require(req.raw, this.#port, route.role);
@@ -109,9 +129,12 @@ export class ApiServer {
   /** Git asks its user for name and password when it is told to, and sends the token as the password then. */
   async #answerGit(request: Request): Promise<Response> {
     try {
+      await this.#options.product.presence.require();
       const { actor } = await this.#access.require(request, this.#port, "deploy");
       return (await this.#options.git?.(request, actor)) ?? new Response(null, { status: 404 });
     } catch (error) {
+      // Git shows its user a plain text.
+      if (error instanceof DatabaseError) return new Response(`${error.reason}\n`, { status: 503 });
       if (!(error instanceof ApiError) || error.status !== 401) throw error;
       const headers = { "WWW-Authenticate": 'Basic realm="Slipway"' };
       return new Response(`${error.message}\n`, { status: 401, headers });
@@ -130,7 +153,9 @@ export class ApiServer {
 
   #refuse(error: unknown): Response {
     const problem = problemOf(error);
-    if (problem.status >= 500) this.#options.onWarning(`A request to the API failed: ${problem.detail}`);
+    // An outage of the database has been told once.
+    if (problem.status >= 500 && !problem.code.startsWith("database_away"))
+      this.#options.onWarning(`A request to the API failed: ${problem.detail}`);
     const headers = error instanceof ApiError ? error.headers : {};
     return json(problem, problem.status, { "Content-Type": "application/problem+json", ...headers });
   }

@@ -2,6 +2,7 @@ import { HoldfastError } from "@holdfast/protocol";
 import { TerminalError } from "@holdfast/sdk";
 import { InvocationFailedError } from "@holdfast/server";
 
+import { DatabaseError } from "../../database/database-error.ts";
 import { FAILURES, isFailureCode } from "../../model/failure-codes.ts";
 import { describeFailure } from "../../model/failure.ts";
 import { RefusedError } from "../../operations/core.ts";
@@ -54,6 +55,7 @@ const TITLES: Readonly<Record<number, string>> = {
   421: "Somebody else's request",
   422: "Failed",
   429: "Too many attempts",
+  503: "Not available at present",
 };
 
 const REFUSALS: Readonly<Record<RefusedError["code"], number>> = {
@@ -62,6 +64,9 @@ const REFUSALS: Readonly<Record<RefusedError["code"], number>> = {
   conflict: 409,
   name_taken: 409,
 };
+
+const WITHOUT_DATABASE =
+  "Nothing was done. Visitors are served, and deployments under way go on by themselves when it is back.";
 
 export function problemOf(error: unknown): Problem {
   const { message: detail, lines } = describeFailure(error);
@@ -78,6 +83,7 @@ export function problemOf(error: unknown): Problem {
 
 function factsOf(error: unknown): Pick<Problem, "status" | "code"> & { readonly hint?: string | undefined } {
   if (error instanceof ApiError || error instanceof HoldfastError) return error;
+  if (error instanceof DatabaseError) return { status: 503, code: error.code, hint: WITHOUT_DATABASE };
   if (error instanceof RefusedError) return { status: REFUSALS[error.code], code: error.code };
   if (!(error instanceof TerminalError || error instanceof InvocationFailedError))
     return { status: 500, code: "internal", hint: FAILURES.internal.hint };

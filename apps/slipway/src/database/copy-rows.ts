@@ -1,0 +1,103 @@
+/** Copies all rows between two databases with the schema of this version, of whatever kind each is. */
+
+import { sql, type Kysely } from "kysely";
+
+import { Database, sqliteDialect, type Reader } from "./database.ts";
+
+const PAGE_ROWS = 200;
+/** Of one statement, unless a single row has more. */
+const STATEMENT_CHARACTERS_MAX = 250_000;
+
+type Row = Record<string, unknown>;
+/** With the names that tables and columns have in the database. */
+type Plain = Kysely<Record<string, Row>>;
+
+interface Table {
+  readonly name: string;
+  readonly key: readonly string[];
+}
+
+/** Replaces what `to` has. Nobody else changes either meanwhile. Returns the number of rows. */
+export async function copyRows(from: Reader, to: Reader): Promise<number> {
+  const tables = await allTables();
+  const target = plain(to);
+  for (const { name } of tables.toReversed()) await target.deleteFrom(name).execute();
+  let count = 0;
+  for (const table of tables) {
+    for await (const page of pagesOf(from, table)) {
+      for (const rows of batchesOf(page)) await target.insertInto(table.name).values(rows).execute();
+      count += page.length;
+    }
+  }
+  return count;
+}
+
+/** Compares every value. Returns the name of a table that differs, if there is one. */
+export async function findDifference(one: Reader, other: Reader): Promise<string | undefined> {
+  for (const table of await allTables()) {
+    const others = pagesOf(other, table);
+    for await (const page of pagesOf(one, table)) {
+      const { value: same = [] } = await others.next();
+      const isEqual = (row: Row, index: number): boolean =>
+        Object.keys(row).every((column) => row[column] === same[index]?.[column]);
+      if (page.length !== same.length || !page.every(isEqual)) return table.name;
+    }
+    if ((await others.next()).done !== true) return table.name;
+  }
+  return undefined;
+}
+
+/** As the migrations make them, so none is forgotten, and each comes behind those that it refers to. */
+async function allTables(): Promise<readonly Table[]> {
+  await using empty = await Database.open(sqliteDialect(":memory:"));
+  const { rows } = await sql<{ name: string; column: string }>`
+    select t.name, c.name as "column" from sqlite_master t, pragma_table_info(t.name) c
+    where t.type = 'table' and t.name not like 'kysely%' and c.pk > 0 order by t.rowid, c.pk`.execute(
+    empty.read,
+  );
+  return [...Map.groupBy(rows, ({ name }) => name)].map(([name, columns]) => ({
+    name,
+    key: columns.map(({ column }) => column),
+  }));
+}
+
+/** In the order of their keys, which is that of bytes in every database. */
+async function* pagesOf(reader: Reader, { name, key }: Table): AsyncGenerator<readonly Row[], undefined> {
+  let all = plain(reader).selectFrom(name).selectAll().limit(PAGE_ROWS);
+  for (const column of key) all = all.orderBy(column);
+  const [first = ""] = key;
+  for (let page = await all.execute(); page.length > 0;) {
+    yield page;
+    const last = page.at(-1) ?? {};
+    const [columns, values] = [key.map((each) => sql.ref(each)), key.map((each) => last[each])];
+    page = await all
+      .where(first, ">=", last[first]) // MariaDB uses no index for the next line.
+      .where(sql<boolean>`(${sql.join(columns)}) > (${sql.join(values)})`)
+      .execute();
+  }
+}
+
+function* batchesOf(page: readonly Row[]): Generator<readonly Row[]> {
+  let batch: Row[] = [];
+  let characters = 0;
+  for (const row of page) {
+    const own = Object.values(row).reduce((sum: number, value) => sum + String(value).length, 0);
+    if (batch.length > 0 && characters + own > STATEMENT_CHARACTERS_MAX) {
+      yield batch;
+      [batch, characters] = [[], 0];
+    }
+    batch.push({ ...row });
+    characters += own;
+  }
+  yield batch;
+}
+
+function plain(reader: Reader): Plain {
+  return reader.withoutPlugins() as unknown as Plain;
+}
+
+/** Writes the rows into a new file of SQLite, which has no files beside it afterwards. */
+export async function copyRowsToFile(from: Reader, path: string): Promise<number> {
+  await using file = await Database.open(sqliteDialect(path));
+  return await file.change((change) => copyRows(from, change));
+}

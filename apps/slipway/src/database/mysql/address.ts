@@ -1,0 +1,78 @@
+/** Reads `mysql://USER:PASSWORD@HOST:PORT/NAME?OPTIONS`. No message repeats any part of the text: each may be a piece of the password. */
+
+import { readFileSync } from "node:fs";
+import { resolve } from "node:path";
+
+export interface MysqlAddress {
+  readonly host: string;
+  readonly port: number;
+  readonly user: string;
+  readonly password: string;
+  readonly database: string;
+  /** "verified": the server's certificate has to name the host. */
+  readonly tls: (typeof TLS_MODES)[number];
+  /** Certificates that are trusted in the place of the usual ones, as PEM. */
+  readonly ca?: string;
+}
+
+const TLS_MODES = ["verified", "unverified", "off"] as const;
+const OPTIONS = ["tls", "ca", "password-file"];
+const PORT = 3_306;
+const PORT_MAX = 65_535;
+/** The password ends at the last "@", so it may have any character. */
+const FORM =
+  /^(?:mysql|mariadb):\/\/(?<user>[^:]+)(?::(?<password>.*))?@(?<host>\[[\da-f:.]+\]|[\w.-]+)(?::(?<port>\d+))?\/(?<database>[\w$%-]+)(?:\?(?<query>[^@]*))?$/is;
+const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|::1)$/i;
+
+/** Files are looked for from `folder`. Throws an error that completes "--database …". */
+export function readMysqlAddress(text: string, folder: string): MysqlAddress {
+  const parts = FORM.exec(text)?.groups ?? {};
+  const { user = "", password = "", database = "", query = "" } = parts;
+  const host = parts["host"]?.replace(/^\[|\]$/g, "");
+  const port = Number(parts["port"] ?? PORT);
+  if (host === undefined || port < 1 || port > PORT_MAX)
+    throw new Error("has to look like mysql://USER:PASSWORD@HOST:3306/NAME");
+  const options = new URLSearchParams(query);
+  if ([...options.keys()].some((name) => !OPTIONS.includes(name)))
+    throw new Error(`has an option that is none of ${OPTIONS.join(", ")}`);
+  const file = (option: string): string | undefined => fileOf(option, options.get(option), folder);
+  const [ca, secret] = [file("ca"), file("password-file")];
+  const wanted = options.get("tls") ?? (LOOPBACK.test(host) && ca === undefined ? "off" : "verified");
+  const tls = TLS_MODES.find((mode) => mode === wanted);
+  if (tls === undefined) throw new Error(`has a "tls" that is none of ${TLS_MODES.join(", ")}`);
+  if (ca !== undefined && tls !== "verified") throw new Error('has a "ca", which is only for tls=verified');
+  if (ca?.includes("-----BEGIN CERTIFICATE-----") === false)
+    throw new Error('has a "ca" whose file holds no certificate in PEM');
+  if (secret !== undefined && password !== "") throw new Error('has both a password and a "password-file"');
+  return {
+    host,
+    port,
+    user: decoded(user),
+    password: secret?.replace(/\r?\n$/, "") ?? decoded(password),
+    database: decoded(database),
+    tls,
+    ...(ca === undefined ? {} : { ca }),
+  };
+}
+
+/** Without password and options. */
+export function shownAddress({ user, host, port, database }: MysqlAddress): string {
+  return `mysql://${user}@${host.includes(":") ? `[${host}]` : host}:${port}/${database}`;
+}
+
+/** A text that is no valid percent-encoding is meant as it stands. */
+function decoded(text: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text;
+  }
+}
+
+function fileOf(option: string, path: string | null, folder: string): string | undefined {
+  try {
+    return path === null ? undefined : readFileSync(resolve(folder, path), "utf8");
+  } catch {
+    throw new Error(`has a "${option}" that names no file that can be read`);
+  }
+}

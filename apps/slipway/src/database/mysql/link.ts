@@ -1,0 +1,258 @@
+/**
+ * Carries out statements on a server that may go away at any moment, so that each transaction takes effect exactly once.
+ *
+ * This run is the only writer (`ownership.ts`), and each transaction counts itself in the owner's row. So the count on whatever server
+ * answers next says which transactions that server has, and the same statements on the same rows have the same results. A transaction
+ * that was cut off is sent again, one whose commit has got no answer is looked up, and those that a promoted replica never got are sent
+ * once more. Callers notice nothing but the wait.
+ */
+
+import { randomUUID } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { reasonOf } from "@holdfast/protocol";
+
+import { refused, type DatabaseError } from "../database-error.ts";
+import type { MysqlAddress } from "./address.ts";
+import { OWNER_TABLE, takeDatabase, type Owner, type Standing } from "./ownership.ts";
+import { Session, type Answer } from "./session.ts";
+import { isDoneAlready, troubleOf } from "./troubles.ts";
+
+const RETRY_MS = 50;
+const RETRY_MS_MAX = 1_000;
+/** A change of the schema may copy a table. */
+const SCHEMA_MS = 600_000;
+/** Of the latest transactions, so much is kept for a server that lacks them. */
+const KEPT_CHARACTERS_MAX = 4_000_000;
+
+export interface Statement {
+  readonly text: string;
+  readonly values: readonly unknown[];
+  readonly kind: "read" | "write" | "schema";
+}
+
+export interface LinkOptions {
+  readonly address: MysqlAddress;
+  readonly owner: Owner;
+  /** Gets the count of the database when the link first reaches it. Throws if the data directory does not fit it. */
+  readonly onOpen?: (changes: number) => void;
+  /** Gets the count behind each commit, before anybody hears of that. */
+  readonly onCommit?: (changes: number) => void;
+  /** Hears of each attempt that fails, and without a trouble of the one that then succeeds. Without it, the first failure is thrown. */
+  readonly onWait?: (trouble?: DatabaseError) => void;
+  readonly silenceMs?: number;
+}
+
+export class Link {
+  readonly #options: LinkOptions;
+  readonly #run = `slipway-run-${randomUUID()}`;
+  #session: Session | undefined = undefined;
+  /** Undefined until the database has been reached. */
+  #opened: Standing | undefined = undefined;
+  /** Transactions that are known to be committed. */
+  #changes = 0;
+  /** The last of them, oldest first. */
+  readonly #kept: (readonly Statement[])[] = [];
+  #keptCharacters = 0;
+  /** What the transaction under way has written. Undefined between transactions. */
+  #writes: Statement[] | undefined = undefined;
+  #isCommitting = false;
+  #isWaiting = false;
+  #isClosed = false;
+
+  constructor(options: LinkOptions) {
+    this.#options = options;
+  }
+
+  /** Known once the database has been reached. */
+  get version(): string {
+    return this.#session?.version ?? "";
+  }
+
+  /** Reaches the database, or finds out that it has gone. The server ends a session that is never used. */
+  check(): Promise<void> {
+    return this.#persist((session) => session.requireWritable());
+  }
+
+  /** The server hears of it with the first write. Nobody else can change what is read before. */
+  begin(): void {
+    this.#writes = [];
+  }
+
+  async execute(statement: Statement): Promise<Answer> {
+    if (statement.kind === "read") return this.#persist((session) => send(session, statement));
+    const writes = this.#writes;
+    if (writes === undefined) return this.#alone(statement);
+    return this.#persist(async (session) => {
+      if (writes.length === 0) await session.run("begin");
+      try {
+        const answer = await send(session, statement);
+        writes.push(statement);
+        return answer;
+      } catch (error) {
+        if (writes.length === 0 && troubleOf(error) === undefined) await session.run("rollback");
+        throw error;
+      }
+    }, statement.kind === "schema");
+  }
+
+  async commit(): Promise<void> {
+    const writes = this.#writes ?? [];
+    if (writes.length > 0) {
+      this.#isCommitting = true;
+      await this.#persist(async (session) => {
+        // A new session may have found that the commit has happened.
+        if (this.#isCommitting) await this.#count(session, this.#changes + 1).catch(asTrouble);
+      }).finally(() => (this.#isCommitting = false));
+      this.#changes += 1;
+      this.#keep(writes);
+      this.#options.onCommit?.(this.#changes);
+    }
+    this.#writes = undefined;
+  }
+
+  async rollBack(): Promise<void> {
+    const hasWritten = (this.#writes ?? []).length > 0;
+    this.#writes = undefined;
+    // The end of a session rolls back as well.
+    if (hasWritten) await this.#session?.run("rollback").catch(() => this.#drop());
+  }
+
+  /** Whatever waits for the database is left as a crash would leave it: it gets no answer. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#session?.end();
+  }
+
+  async #alone(statement: Statement): Promise<Answer> {
+    this.begin();
+    try {
+      const answer = await this.execute(statement);
+      await this.commit();
+      return answer;
+    } finally {
+      await this.rollBack();
+    }
+  }
+
+  /** Tries until a server has answered. What only a person can mend is thrown at the start, and waited for later. */
+  async #persist<Result>(work: (session: Session) => Promise<Result>, isStart = false): Promise<Result> {
+    const { onWait } = this.#options;
+    for (let waitMs = 0; !this.#isClosed; waitMs = Math.min(Math.max(2 * waitMs, RETRY_MS), RETRY_MS_MAX)) {
+      try {
+        const result = await work(this.#session ?? (await this.#connect().catch(asTrouble)));
+        this.#endWait();
+        return result;
+      } catch (error) {
+        const trouble = troubleOf(error);
+        if (trouble === undefined) {
+          this.#endWait();
+          throw error;
+        }
+        this.#drop();
+        if (this.#isClosed) break;
+        const isFinal = trouble.code === "database_refused" && (isStart || this.#opened === undefined);
+        if (onWait === undefined || isFinal) throw trouble;
+        this.#isWaiting = true;
+        onWait(trouble);
+      }
+      await sleep(waitMs);
+    }
+    return new Promise(() => undefined);
+  }
+
+  #endWait(): void {
+    if (this.#isWaiting) this.#options.onWait?.();
+    this.#isWaiting = false;
+  }
+
+  #drop(): void {
+    this.#session?.drop();
+    this.#session = undefined;
+  }
+
+  /** Resolves with a session that is where the last one was. */
+  async #connect(): Promise<Session> {
+    const { address, owner, silenceMs, onOpen } = this.#options;
+    const session = (this.#session = new Session(address, silenceMs));
+    await session.begin();
+    const mayClaim = owner.mayClaim && this.#opened === undefined;
+    const standing = await takeDatabase(session, { ...owner, mayClaim }, this.#run);
+    if (this.#opened === undefined) {
+      onOpen?.(standing.changes);
+      this.#opened = standing;
+      this.#changes = standing.changes;
+    }
+    const isOurs = standing.writer === this.#run;
+    if (isOurs && this.#isCommitting && standing.changes === this.#changes + 1) {
+      this.#isCommitting = false;
+      return session;
+    }
+    if (standing.changes > this.#changes || !(isOurs || standing.changes <= this.#opened.changes))
+      throw refused("Another Slipway has changed the rows in the database.", "Stop this one.");
+    await this.#catchUp(session, standing.changes);
+    if (this.#writes !== undefined && this.#writes.length > 0) await sendAgain(session, this.#writes);
+    return session;
+  }
+
+  async #catchUp(session: Session, has: number): Promise<void> {
+    const lacks = this.#changes - has;
+    if (lacks > this.#kept.length) {
+      throw refused(
+        `The database lacks the last ${lacks} changes of the rows.`,
+        "Slipway goes on when a server answers that has them.",
+      );
+    }
+    for (const [index, writes] of this.#kept.slice(this.#kept.length - lacks).entries()) {
+      await sendAgain(session, writes);
+      await this.#count(session, has + index + 1);
+    }
+  }
+
+  async #count(session: Session, changes: number): Promise<void> {
+    const { affected } = await session.run(
+      `update ${OWNER_TABLE} set changes = ?, writer = ?, place = ? where changes = ?`,
+      [changes, this.#run, this.#options.owner.place, changes - 1],
+    );
+    // A proxy may have led the session to another server without a word.
+    if (affected !== 1) throw refused("The rows in the database are not those that Slipway has left there.");
+    await session.run("commit");
+  }
+
+  #keep(writes: readonly Statement[]): void {
+    this.#kept.push(writes);
+    this.#keptCharacters += charactersOf(writes);
+    while (this.#keptCharacters > KEPT_CHARACTERS_MAX)
+      this.#keptCharacters -= charactersOf(this.#kept.shift() ?? []);
+  }
+}
+
+/**
+ * The server commits each change of the schema by itself, so a migration that was cut off has left some of them. It begins again, and
+ * those find their own work.
+ */
+async function send(session: Session, { text, values, kind }: Statement): Promise<Answer> {
+  if (kind !== "schema") return session.run(text, values);
+  try {
+    return await session.run(text, values, SCHEMA_MS);
+  } catch (error) {
+    if (isDoneAlready(error)) return { rows: [] };
+    throw error;
+  }
+}
+
+async function sendAgain(session: Session, writes: readonly Statement[]): Promise<void> {
+  await session.run("begin");
+  for (const statement of writes) await send(session, statement);
+}
+
+/** While a session is set up or commits, no failure is the fault of the caller's statement. */
+function asTrouble(error: unknown): never {
+  throw troubleOf(error) ?? refused("The database reports a failure.", reasonOf(error));
+}
+
+function charactersOf(writes: readonly Statement[]): number {
+  return writes
+    .flatMap(({ text, values }) => [text, ...values])
+    .reduce((sum: number, part) => sum + String(part).length, 0);
+}

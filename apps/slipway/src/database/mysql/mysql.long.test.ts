@@ -1,0 +1,252 @@
+import assert from "node:assert/strict";
+import { cpSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { after, before, describe, it } from "node:test";
+
+import { makeCertificate, TemporaryDirectory, until } from "@holdfast/testkit";
+import { sql } from "kysely";
+
+import { lacksMariadb, MariadbServer } from "../../testing/mariadb-server.ts";
+import { World } from "../../testing/world.ts";
+import { testDatabase } from "../database.contract.ts";
+import { Database, sqliteDialect } from "../database.ts";
+import { appendEvent } from "../event-log.ts";
+import { readMysqlAddress } from "./address.ts";
+import { mysqlDialect } from "./dialect.ts";
+import { FaultyLine } from "./testing/faulty-line.ts";
+
+const owner = { id: "one", place: "here", mayClaim: true };
+const add = (database, name) =>
+  database.change(async (change) => {
+    await appendEvent(change, { at: 0, projectId: name, kind: "status", detail: {} });
+    return name;
+  });
+const added = async ({ read }) =>
+  (await read.selectFrom("event").select("projectId").orderBy("seq").execute()).map((row) => row.projectId);
+
+describe("with a real server", { skip: lacksMariadb() }, () => {
+  const folder = new TemporaryDirectory();
+  const authority = makeCertificate({ names: ["authority"] });
+  let server;
+
+  before(async () => {
+    const { cert, key } = makeCertificate({ names: ["127.0.0.1"], issuer: authority });
+    for (const [name, text] of Object.entries({ cert, key, ca: authority.cert }))
+      writeFileSync(folder.file(name), text);
+    const tls = [`--ssl-cert=${folder.file("cert")}`, `--ssl-key=${folder.file("key")}`];
+    server = await MariadbServer.start(folder.path, [...tls, "--sql-mode=ANSI,NO_BACKSLASH_ESCAPES"]);
+  });
+  after(() => server?.kill());
+
+  const newAddress = async () => readMysqlAddress(await server.createDatabase(), folder.path);
+  const open = (address, more = {}) => Database.open(mysqlDialect({ address, owner, ...more }));
+  /** One that waits, with the reasons that it has given. */
+  const openWaiting = async (address, more = {}) => {
+    const reasons = [];
+    const database = await open(address, {
+      onWait: (trouble) => reasons.push(trouble?.reason ?? "back"),
+      ...more,
+    });
+    const says = (pattern) =>
+      until(
+        () => pattern.test(reasons.at(-1) ?? ""),
+        () => `${pattern} in ${reasons.join()}`,
+      );
+    return Object.assign(database, { says });
+  };
+
+  testDatabase("a database of MySQL", async () => mysqlDialect({ address: await newAddress(), owner }));
+
+  it("carries out a change once, wherever the connection breaks", async () => {
+    using line = await FaultyLine.open(server.port);
+    await using database = await openWaiting({ ...(await newAddress()), port: line.port });
+    const expected = [await add(database, "first")];
+    const statements = [
+      "begin",
+      "update `counter`",
+      "select `value`",
+      "insert",
+      "update slipway_owner",
+      "commit",
+    ];
+    for (const fault of ["before", "behind", "unnoticed"]) {
+      for (const statement of statements) {
+        // The second time it is sent again, or it is the commit of the next change.
+        let left = 2;
+        line.faultAt = (text) => (text.startsWith(statement) && left-- > 0 ? fault : undefined);
+        expected.push(await add(database, `${fault} ${statement}`), await add(database, "next"));
+        assert.ok(left <= 0, statement);
+      }
+    }
+    assert.deepEqual(await added(database), expected);
+  });
+
+  it("deploys, with every answer to a commit lost", async () => {
+    using line = await FaultyLine.open(server.port);
+    const address = { ...(await newAddress()), port: line.port };
+    let lost = 0;
+    await using world = await World.open(mysqlDialect({ address, owner, onWait: () => (lost += 1) }));
+    line.faultAt = (text) => (text === "commit" ? "behind" : undefined);
+    const id = await world.deploy();
+    assert.equal((await world.production()).live, id);
+    assert.equal((await world.views.deployments()).length, 1);
+    assert.ok((await world.views.deployment(id)).steps.every(({ attempt }) => attempt === 1));
+    assert.ok(lost > 10);
+  });
+
+  it("finishes migrations that are killed behind every statement, with the foreign keys of SQLite", async () => {
+    using line = await FaultyLine.open(server.port);
+    const [address, whole] = [await newAddress(), await newAddress()];
+    const killed = new Set();
+    let [latest, isDead] = ["", false];
+    line.faultAt = (text) => {
+      if (isDead) return "before";
+      if (/^\s*(select|show|set|begin)/.test(text)) return undefined;
+      const isCount = /^(update slipway_owner|commit)/.test(text);
+      if (!isCount) latest = text.replace(/'\d{4}-\d\d-.*|'slipway-run.*/, "");
+      const place = isCount ? `${text.slice(0, 6)} of ${latest}` : latest;
+      isDead = !killed.has(place);
+      killed.add(place);
+      return isDead ? "behind" : undefined;
+    };
+    for (let database; database === undefined; isDead = false) {
+      database = await open({ ...address, port: line.port }).catch((error) => assert.ok(isDead, error));
+      await database?.close();
+    }
+    assert.ok(killed.size > 60, `${killed.size} kills`);
+
+    await (await open(whole)).close();
+    const schemaOf = async ({ database }) => {
+      const tables = (await server.query(`show tables in ${database}`)).flatMap(Object.values);
+      return Promise.all(tables.map((table) => server.query(`show create table ${database}.${table}`)));
+    };
+    assert.deepEqual(await schemaOf(address), await schemaOf(whole));
+    await using sqlite = await Database.open(sqliteDialect(":memory:"));
+    const wanted = await sql`select t.name || '.' || k."from" || ' ' || k."table" as link
+      from sqlite_master t, pragma_foreign_key_list(t.name) k`.execute(sqlite.read);
+    const found = await server.query(
+      `select concat(table_name, '.', column_name, ' ', referenced_table_name) as link
+       from information_schema.key_column_usage where table_schema = ? and referenced_table_name is not null`,
+      [address.database],
+    );
+    const links = (rows) => rows.map(({ link }) => link).toSorted();
+    assert.deepEqual(links(found), links(wanted.rows));
+  });
+
+  it("waits in a change for a server that is read-only, hangs, or has crashed", async () => {
+    await using database = await openWaiting(await newAddress(), { silenceMs: 3_000 });
+    const days = [
+      [
+        /read-only/,
+        () => server.query("set global read_only = 1"),
+        () => server.query("set global read_only = 0"),
+      ],
+      [/does not answer/, () => server.signal("SIGSTOP"), () => server.signal("SIGCONT")],
+      [/nothing listens/, () => server.kill(), () => server.restart()],
+    ];
+    for (const [reason, begin, end] of days) {
+      const change = database.change(async (change) => {
+        await appendEvent(change, { at: 0, projectId: reason.source, kind: "status", detail: {} });
+        await begin();
+      });
+      await database.says(reason).finally(end);
+      await change;
+      await database.says(/back/);
+    }
+    assert.deepEqual(
+      await added(database),
+      days.map(([reason]) => reason.source),
+    );
+  });
+
+  it("gives a server that was behind what it lacks, or refuses it", async () => {
+    const address = await newAddress();
+    await using database = await openWaiting(address);
+    await add(database, "replicated");
+    const [data, behind, ahead] = ["data", "behind", "ahead"].map((name) => folder.file(name));
+    await server.kill();
+    cpSync(data, behind, { recursive: true });
+    const failOver = async () => {
+      await server.kill();
+      rmSync(ahead, { recursive: true, force: true });
+      renameSync(data, ahead);
+      cpSync(behind, data, { recursive: true });
+      await server.restart();
+    };
+    await server.restart();
+    for (const name of ["a", "b"]) await add(database, name);
+    await failOver();
+    await add(database, "c");
+    assert.deepEqual(await added(database), ["replicated", "a", "b", "c"]);
+
+    // More than is kept.
+    for (let round = 0; round < 5; round++)
+      await database.read
+        .updateTable("event")
+        .set({ detail: "x".repeat(1_000_000) })
+        .where("seq", "=", 1)
+        .execute();
+    await failOver();
+    const rows = added(database);
+    await database.says(/lacks the last 8 changes/);
+    await server.kill();
+    rmSync(data, { recursive: true });
+    renameSync(ahead, data);
+    await server.restart();
+    assert.deepEqual(await rows, ["replicated", "a", "b", "c"]);
+  });
+
+  it("belongs to one data directory and one Slipway", async () => {
+    using line = await FaultyLine.open(server.port);
+    const address = await newAddress();
+    await assert.rejects(open(address, { owner: { ...owner, mayClaim: false } }), /does not have the rows/);
+    await using first = await openWaiting({ ...address, port: line.port });
+    await assert.rejects(open(address), /Another Slipway works/);
+    await assert.rejects(
+      open(address, { owner: { ...owner, id: "two" } }),
+      /another data directory.\nThat was here/,
+    );
+
+    // A copy of its directory gets in during an outage. The change of that one is not taken for its own.
+    line.faultAt = (text) => (/^(commit|set)/.test(text) ? "before" : undefined);
+    void add(first, "first");
+    await first.says(/lost/);
+    {
+      await using second = await open(address);
+      await add(second, "second");
+    }
+    line.faultAt = () => undefined;
+    await first.says(/Another Slipway has changed/);
+
+    const used = await newAddress();
+    await server.query(`create table ${used.database}.orders (id integer)`);
+    await assert.rejects(open(used), /tables of another program/);
+  });
+
+  it("fails a statement that the server would never take, and goes on", async () => {
+    await using database = await openWaiting(await newAddress());
+    await assert.rejects(add(database, "x".repeat(81)), /too long/);
+    await assert.rejects(add(database, "x".repeat(70_000_000)), /max_allowed_packet/);
+    await add(database, "fine");
+    assert.deepEqual(await added(database), ["fine"]);
+  });
+
+  it("verifies the server with TLS, and says what keeps it out", async () => {
+    const password = "p@ss:w/rd?#&% ü";
+    const url = await server.createDatabase(password);
+    const at = (options, host = "127.0.0.1") =>
+      readMysqlAddress(`${url.replace("127.0.0.1", host)}?${options}`, folder.path);
+    const { user } = at("");
+    await server.query(`alter user ${user}@'127.0.0.1' require ssl`);
+    const start = (address) => open(address, { onWait: ({ reason }) => assert.fail(reason) });
+    for (const options of ["ca=ca", "tls=unverified"]) await (await start(at(options))).close();
+    const refusals = [
+      [at("tls=verified"), /not trusted/],
+      [at("ca=ca", "localhost"), /not trusted/],
+      [at("tls=off"), /does not let this user in/],
+      [{ ...at("ca=ca"), password: "wrong" }, /does not let this user in/],
+      [{ ...at("ca=ca"), database: "other" }, /none of this name/],
+    ];
+    for (const [address, message] of refusals)
+      await assert.rejects(start(address), { code: "database_refused", message });
+  });
+});

@@ -1,0 +1,83 @@
+/** The one row that says whose database this is, and the lock that lets one Slipway work on it. */
+
+import { createHash } from "node:crypto";
+
+import { refused } from "../database-error.ts";
+import { IDLE_S, type Session } from "./session.ts";
+
+export const OWNER_TABLE = "slipway_owner";
+/** The id of a database whose rows have been moved out. Anybody may take it. */
+export const NOBODY = "";
+const LOCK_WAIT_S = 2;
+
+/** A data directory, as its database knows it. */
+export interface Owner {
+  readonly id: string;
+  /** Machine and path, for messages. */
+  readonly place: string;
+  /** Whether it takes a database that belongs to nobody. */
+  readonly mayClaim: boolean;
+}
+
+export interface Standing {
+  /** Transactions that have been committed. Each counts itself. */
+  readonly changes: number;
+  /** The run of Slipway that has made the last one. */
+  readonly writer: string;
+}
+
+/**
+ * Makes the session the only one that works on the database. An earlier session of the same run has ended by then, so the server has
+ * decided what became of its last commit.
+ */
+export async function takeDatabase(session: Session, owner: Owner, run: string): Promise<Standing> {
+  const { name, earlier } = await session.row("select database() as name, is_used_lock(?) as earlier", [run]);
+  // The server may not have noticed that its client has given it up. It may also have ended it just now.
+  if (typeof earlier === "number") await session.run(`kill ${earlier}`).catch(() => undefined);
+  // Locks are those of the whole server, and their names have 64 characters at most.
+  const lock = `slipway-${createHash("sha256").update(String(name)).digest("base64url")}`;
+  const { own } = await session.row("select get_lock(?, ?) as own", [run, LOCK_WAIT_S]);
+  const { shared } = await session.row("select get_lock(?, ?) as shared", [
+    lock,
+    own === 1 ? LOCK_WAIT_S : 0,
+  ]);
+  const standing = await readStanding(session, owner);
+  if (own !== 1 || shared !== 1) {
+    throw refused(
+      "Another Slipway works on the database.",
+      `Stop that one first. If its machine has crashed, the database lets go of it within ${IDLE_S} seconds.`,
+    );
+  }
+  return standing ?? claim(session, owner, run);
+}
+
+/** Undefined if the database belongs to nobody, and the owner may take it. Changes nothing. */
+export async function readStanding(session: Session, owner: Owner): Promise<Standing | undefined> {
+  const tables = (await session.run("show tables")).rows.flatMap((row) => Object.values(row));
+  if (tables.length > 0 && !tables.includes(OWNER_TABLE))
+    throw refused("The database has tables of another program.", "Slipway needs an empty one of its own.");
+  const row = tables.length === 0 ? {} : await session.row(`select * from ${OWNER_TABLE}`);
+  const { id = NOBODY, place, changes, writer } = row;
+  if (id === owner.id) return { changes: Number(changes), writer: String(writer) };
+  if (id !== NOBODY) {
+    throw refused(
+      "The database belongs to another data directory.",
+      `That was ${String(place)}. Rows are of no use without its engine and its secrets.key.`,
+      "Name that directory with --data, or give this one a database of its own. If it is lost, restore a backup.",
+    );
+  }
+  if (owner.mayClaim) return undefined;
+  throw refused(
+    "The database does not have the rows of this data directory.",
+    "Name the one that has them. If that is lost, restore a backup into a new data directory.",
+  );
+}
+
+async function claim(session: Session, { id, place }: Owner, run: string): Promise<Standing> {
+  await session.run(
+    `create table if not exists ${OWNER_TABLE} (one integer primary key, id varchar(80) not null, place text not null,
+      changes bigint not null, writer varchar(80) not null) engine = InnoDB character set utf8mb4`,
+  );
+  await session.run(`replace into ${OWNER_TABLE} values (1, ?, ?, 0, ?)`, [id, place, run]);
+  return { changes: 0, writer: run };
+}

@@ -1,0 +1,54 @@
+import { once } from "node:events";
+import { connect, createServer, type AddressInfo, type Socket } from "node:net";
+
+/**
+ * "before": the server never gets the statement. "behind": it carries it out, and the answer is lost. "unnoticed": as "before", and the
+ * server keeps the session.
+ */
+export type Fault = "before" | "behind" | "unnoticed";
+
+const HEADER_BYTES = 4;
+const QUERY = 3;
+
+/** A way to a server of this machine that breaks at chosen statements. */
+export class FaultyLine implements Disposable {
+  faultAt: (statement: string) => Fault | undefined = () => undefined;
+  readonly #server = createServer({ noDelay: true }, (client) => this.#serve(client));
+  readonly #sockets = new Set<Socket>();
+  readonly #target: number;
+
+  private constructor(target: number) {
+    this.#target = target;
+  }
+
+  static async open(target: number): Promise<FaultyLine> {
+    const line = new FaultyLine(target);
+    await once(line.#server.listen(0, "127.0.0.1"), "listening");
+    return line;
+  }
+
+  get port(): number {
+    return (this.#server.address() as AddressInfo).port;
+  }
+
+  [Symbol.dispose](): void {
+    this.#server.close();
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  #serve(client: Socket): void {
+    const server = connect({ host: "127.0.0.1", port: this.#target, noDelay: true });
+    let fault: Fault | undefined;
+    for (const socket of [client, server]) this.#sockets.add(socket.on("error", () => undefined));
+    server.on("close", () => client.destroy());
+    client.on("close", () => fault !== "unnoticed" && server.destroy());
+    server.on("data", (bytes) => (fault === undefined ? client.write(bytes) : client.destroy()));
+    client.on("data", (bytes: Buffer) => {
+      // MySQL 8 has two more bytes in front of the text.
+      const text = bytes.toString("utf8", HEADER_BYTES + (bytes[HEADER_BYTES + 1] === 0 ? 3 : 1));
+      if (bytes[3] === 0 && bytes[HEADER_BYTES] === QUERY) fault = this.faultAt(text);
+      if (fault === undefined || fault === "behind") server.write(bytes);
+      else client.destroy();
+    });
+  }
+}

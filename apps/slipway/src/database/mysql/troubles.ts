@@ -1,0 +1,68 @@
+/** Tells what is wrong with the server from what is wrong with a statement. Reasons name neither host nor user: the API gives them to anybody. */
+
+import { properties } from "../../model/properties.ts";
+import { DatabaseError, refused } from "../database-error.ts";
+
+export const READ_ONLY = "it is read-only";
+
+/** By the server's error number. These pass without anybody changing Slipway's settings. */
+const PASSING: readonly (readonly [string, readonly number[]])[] = [
+  [READ_ONLY, [1036, 1290, 1792, 1836, 1874]],
+  ["its disk is full or fails", [3, 1021, 1026, 1030, 1114, 1598]],
+  ["it has no room for another connection", [1037, 1040, 1041, 1135, 1203, 1226]],
+  ["another program holds a lock on its tables", [1205, 1213]],
+  ["it is shutting down or has ended the connection", [1053, 1152, 1317, 1927, 1969, 3024, 3169, 4031]],
+  // The last four are those of proxies.
+  ["its cluster takes no writes", [1047, 1180, 3098, 3100, 3101, 2003, 2006, 2013, 9001]],
+];
+
+const REFUSALS: readonly (readonly [readonly number[], string, string])[] = [
+  [
+    [1045, 1130, 1698, 1820, 1862, 3118, 4151],
+    "The database does not let this user in.",
+    'Look at user and password, at whether the user may come from this machine, and whether it needs TLS. A "%" in a password is written "%25".',
+  ],
+  [[3159], "The database takes only connections with TLS.", "Add ?tls=verified, or ?ca=FILE"],
+  [[1049], "The server has no database of this name.", "Make it there: CREATE DATABASE name"],
+  [
+    [1044, 1142, 1143],
+    "The user lacks a right in the database, or there is none of this name.",
+    "It needs SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, INDEX and REFERENCES there.",
+  ],
+];
+
+const NETWORK: Readonly<Record<string, string>> = {
+  ECONNREFUSED: "nothing listens at its address",
+  ENOTFOUND: "its host name is not known",
+  EAI_AGAIN: "its host name cannot be looked up",
+  EHOSTUNREACH: "there is no way to its machine",
+  ENETUNREACH: "there is no way to its machine",
+};
+
+export function away(why: string): DatabaseError {
+  return new DatabaseError("database_away", `The database is away: ${why}.`);
+}
+
+/** Undefined if the statement is at fault: it would fail again, and fails as it would with SQLite. */
+export function troubleOf(error: unknown): DatabaseError | undefined {
+  if (error instanceof DatabaseError) return error;
+  const { errno, code, fatal, message } = properties(error);
+  const has = (numbers: readonly number[]): boolean => numbers.includes(Number(errno));
+  const passing = PASSING.find(([, numbers]) => has(numbers));
+  if (passing !== undefined) return away(passing[0]);
+  const [, ...refusal] = REFUSALS.find(([numbers]) => has(numbers)) ?? [];
+  if (refusal.length > 0) return refused(...(refusal as string[]));
+  if (code === "HANDSHAKE_NO_SSL_SUPPORT")
+    return refused("The database offers no TLS.", "Turn it on there. To do without: ?tls=off");
+  if (code === "HANDSHAKE_SSL_ERROR" && /certificate|cert's/i.test(String(message))) {
+    const help = "It has to name the host. If an authority of your own has signed it, add ?ca=FILE";
+    return refused("The certificate of the database is not trusted.", String(message), help);
+  }
+  return fatal === true ? away(NETWORK[String(code)] ?? "the connection was lost") : undefined;
+}
+
+/** Whether a statement that changes the schema has found its own work. */
+export function isDoneAlready(error: unknown): boolean {
+  // The table, column, index or constraint is there; what is to be dropped is not.
+  return [1050, 1060, 1061, 1826, 1051, 1091].includes(Number(properties(error)["errno"]));
+}

@@ -1,0 +1,88 @@
+/**
+ * Moves the rows of a data directory from its file into MySQL, or back.
+ *
+ * Crash argument: the source is only read, and the target is filled anew at each attempt. One rename in the data directory says that the
+ * target counts, after every value has been compared.
+ */
+
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+
+import { sql } from "kysely";
+
+import { copyRows, copyRowsToFile, findDifference } from "../../database/copy-rows.ts";
+import { DatabaseError, refused } from "../../database/database-error.ts";
+import { Database, sqliteDialect } from "../../database/database.ts";
+import { shownAddress, type MysqlAddress } from "../../database/mysql/address.ts";
+import { NOBODY, OWNER_TABLE } from "../../database/mysql/ownership.ts";
+import { refuseHalfRestored } from "../backup/marks.ts";
+import type { RowsConfig } from "../config.ts";
+import { lockData } from "../data-lock.ts";
+import { openMysql, openRows } from "./open-rows.ts";
+import { claimantOf, findRows, noteMysql, noteSqlite, ROWS } from "./whereabouts.ts";
+
+/** Returns the number of rows, or undefined if they are there already. Throws `DatabaseError` or `DataLockedError`. */
+export async function moveRows(config: RowsConfig, to: "mysql" | "sqlite"): Promise<number | undefined> {
+  const { dataDirectory: directory, database: address } = config;
+  refuseHalfRestored(directory);
+  if (findRows(directory).kind === "nowhere") {
+    const help = "A new data directory needs no move: its first start takes the database that is named.";
+    throw refused(`There are no rows in ${directory}.`, help);
+  }
+  const lock = lockData(directory, { pid: process.pid, startedAt: new Date().toISOString() });
+  try {
+    const { kind } = findRows(directory);
+    if (to === "sqlite" && kind === "sqlite") return undefined;
+    if (address === undefined)
+      throw refused('Name the database with --database, SLIPWAY_DATABASE, or "database" in config.json.');
+    if (to === "sqlite") return await moveBack(config);
+    const count = kind === "sqlite" ? await moveOut(directory, address) : undefined;
+    // As a start would: it is the right database, and the directory knows its count.
+    await (await openRows(config)).close();
+    return count;
+  } catch (error) {
+    if (error instanceof DatabaseError || !(error instanceof Error && "code" in error)) throw error;
+    throw refused(`The rows were not moved: ${error.message}`);
+  } finally {
+    lock.release();
+  }
+}
+
+async function moveOut(directory: string, address: MysqlAddress): Promise<number> {
+  await using target = await openMysql({ address, owner: claimantOf(directory) });
+  const path = join(directory, ROWS);
+  await using source = await Database.open(sqliteDialect(path));
+  const count = await copyRows(source.read, target.read);
+  await requireEqual(source, target);
+  await source.close();
+  noteMysql(directory, shownAddress(address));
+  removeCompanions(path);
+  return count;
+}
+
+async function moveBack(config: RowsConfig): Promise<number> {
+  const { dataDirectory: directory } = config;
+  await using source = await openRows(config);
+  const path = join(directory, `${ROWS}.back`);
+  rmSync(path, { force: true });
+  for (const each of [path, join(directory, ROWS)]) removeCompanions(each);
+  const count = await copyRowsToFile(source.read, path);
+  {
+    await using target = await Database.open(sqliteDialect(path));
+    await requireEqual(source, target);
+  }
+  noteSqlite(directory, path);
+  // If this fails, the rows are back all the same, and the database has to be emptied by hand before its next use.
+  await sql`update ${sql.table(OWNER_TABLE)} set id = ${NOBODY}`.execute(source.read).catch(() => undefined);
+  return count;
+}
+
+async function requireEqual(source: Database, target: Database): Promise<void> {
+  const table = await findDifference(source.read, target.read);
+  if (table !== undefined) throw refused(`The rows were not moved: the copy of the table ${table} differs.`);
+}
+
+/** SQLite leaves them if another program has the file open, and would apply them to the next file of the name. */
+function removeCompanions(path: string): void {
+  for (const ending of ["-wal", "-shm"]) rmSync(`${path}${ending}`, { force: true });
+}

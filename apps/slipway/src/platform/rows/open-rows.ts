@@ -1,0 +1,102 @@
+/** Opens the rows of a data directory, wherever they are. Whoever calls this holds the lock on the directory. */
+
+import { join } from "node:path";
+
+import { copyRows } from "../../database/copy-rows.ts";
+import { DatabaseError, refused } from "../../database/database-error.ts";
+import { Database, sqliteDialect } from "../../database/database.ts";
+import { shownAddress, type MysqlAddress } from "../../database/mysql/address.ts";
+import type { LinkOptions } from "../../database/mysql/link.ts";
+import { Presence } from "../../database/presence.ts";
+import { commandFlags, type RowsConfig } from "../config.ts";
+import {
+  claimantOf,
+  findRows,
+  noteChanges,
+  noteMysql,
+  ownerOf,
+  requireSameMoment,
+  ROWS,
+  type Whereabouts,
+} from "./whereabouts.ts";
+
+export interface Waiting {
+  readonly onWarning: (message: string) => void;
+  /** Gets each new reason for which the database is away, and undefined when it is back. */
+  readonly onDatabase?: (reason: string | undefined) => void;
+}
+
+/** With `waiting`, statements wait for a database that is away. Without, they throw `DatabaseError`. */
+export async function openRows(config: RowsConfig, waiting?: Waiting): Promise<Database> {
+  const { dataDirectory: directory, database: address } = config;
+  const found = requireRightKind(config);
+  if (address === undefined) return Database.open(sqliteDialect(join(directory, ROWS)));
+  const presence = new Presence();
+  const onWait = waiting === undefined ? {} : { onWait: teller(address, presence, waiting) };
+  if (found.kind !== "mysql") {
+    // A database that was moved out of still has rows of that time.
+    await using taken = await openMysql({ address, owner: claimantOf(directory), ...onWait });
+    await using none = await Database.open(sqliteDialect(":memory:"));
+    await copyRows(none.read, taken.read);
+  }
+  const shown = shownAddress(address);
+  const onOpen = (changes: number): void => {
+    requireSameMoment(directory, changes);
+    if (found.kind !== "mysql" || found.address !== shown) noteMysql(directory, shown);
+    noteChanges(directory, changes);
+  };
+  const onCommit = (changes: number): void => {
+    try {
+      noteChanges(directory, changes);
+    } catch (error) {
+      // The commit has happened, and its caller must hear so.
+      waiting?.onWarning(`The data directory could not note a change of the rows: ${String(error)}`);
+    }
+  };
+  return openMysql({ address, owner: ownerOf(directory), onOpen, onCommit, ...onWait }, presence);
+}
+
+/** Throws unless the settings name the kind of database that has the rows. */
+export function requireRightKind(config: RowsConfig): Whereabouts {
+  const { dataDirectory, database } = config;
+  const found = findRows(dataDirectory);
+  const flags = `${commandFlags(config)} --database URL`;
+  if (found.kind === "mysql" && database === undefined) {
+    throw refused(
+      `The rows of ${dataDirectory} are in ${found.address}, and no database is named.`,
+      'Name it with --database, SLIPWAY_DATABASE, or "database" in config.json.',
+      `To do without it, bring the rows back first: slipway move-rows sqlite${flags}`,
+    );
+  }
+  if (found.kind === "sqlite" && database !== undefined) {
+    throw refused(
+      `The rows of ${dataDirectory} are in its file ${ROWS}, and not in ${shownAddress(database)}.`,
+      `Name no database, or move them there first: slipway move-rows mysql${flags}`,
+    );
+  }
+  return found;
+}
+
+export async function openMysql(options: LinkOptions, presence?: Presence): Promise<Database> {
+  const { mysqlDialect } = await import("../../database/mysql/dialect.ts");
+  try {
+    return await Database.open(mysqlDialect(options), presence);
+  } catch (error) {
+    if (!(error instanceof DatabaseError)) throw error;
+    throw new DatabaseError(error.code, `${shownAddress(options.address)}: ${error.message}`);
+  }
+}
+
+/** Says each reason once. */
+function teller(address: MysqlAddress, presence: Presence, { onWarning, onDatabase }: Waiting) {
+  const shown = shownAddress(address);
+  return (trouble?: DatabaseError): void => {
+    const isNew = trouble?.reason !== presence.reason;
+    if (trouble === undefined) presence.found();
+    else presence.lost(trouble.reason);
+    if (!isNew) return;
+    onDatabase?.(trouble?.reason);
+    if (trouble === undefined) onWarning(`${shown}: The database is back.`);
+    else onWarning(`${shown}: ${trouble.message.replaceAll("\n", " ")} Slipway waits for it.`);
+  };
+}

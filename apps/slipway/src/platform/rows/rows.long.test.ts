@@ -1,0 +1,143 @@
+import assert from "node:assert/strict";
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import { sqliteDialect } from "../../database/database.ts";
+import { FaultyLine } from "../../database/mysql/testing/faulty-line.ts";
+import { lacksMariadb, MariadbServer } from "../../testing/mariadb-server.ts";
+import { fetchPage, startLive, TestData } from "../../testing/slipway-process.ts";
+
+const PASSWORD = "hush@:/?#";
+
+/** Runs a command to its end, and returns what it has printed. */
+async function run(data, code, ...words) {
+  const command = data.start(...words);
+  assert.equal(await command.exited, code, command.output);
+  assert.doesNotMatch(command.output, /hush|\n {4}at /);
+  return command.output;
+}
+
+describe("Slipway with its rows in a real server", { skip: lacksMariadb() }, () => {
+  const folder = new TemporaryDirectory();
+  const app = folder.file("shop");
+  let server;
+
+  /** With `gate`, its build waits for that file. */
+  const writeApp = (version, gate) => {
+    mkdirSync(app, { recursive: true });
+    const scripts = {
+      start: "node server.js",
+      ...(gate && { build: `echo waiting; until [ -e ${gate} ]; do sleep .1; done` }),
+    };
+    writeFileSync(join(app, "package.json"), JSON.stringify({ name: "shop", scripts }));
+    const answer = `(_, answer) => answer.end("${version}")`;
+    writeFileSync(
+      join(app, "server.js"),
+      `require("http").createServer(${answer}).listen(process.env.PORT, process.env.HOST);`,
+    );
+  };
+  const page = async (port) => (await fetchPage(port, "shop.localhost")).body;
+  const serve = async (data, ...words) => {
+    const slipway = data.start("serve", ...words);
+    const [, port] = await slipway.says(/visitors on port (\d+)/);
+    await slipway.says(/shop\.localhost/);
+    const body = await page(Number(port));
+    assert.equal(await slipway.terminate(), 0);
+    return body;
+  };
+
+  before(async () => void (server = await MariadbServer.start(folder.file("server"))));
+  after(() => server?.kill());
+
+  it("serves visitors without the database, says why nothing else happens, and goes on", async () => {
+    await using data = new TestData();
+    const database = ["--database", await server.createDatabase(PASSWORD)];
+    writeApp("one");
+    const { slipway, port } = await startLive(data, app, "--keep-apps", ...database);
+    assert.doesNotMatch(readFileSync(`/proc/${slipway.pid}/cmdline`, "utf8"), /hush/);
+
+    writeApp("two", folder.file("gate"));
+    const deploy = data.start("deploy", app);
+    await deploy.says(/waiting/);
+    await server.kill();
+    writeFileSync(folder.file("gate"), "");
+    await deploy.says(/The database is away: .* waits for it/);
+    assert.match(await run(data, 1, "status"), /nothing listens at its address.\nNothing was done/);
+    assert.equal(await page(port), "one");
+    await server.restart();
+    assert.equal(await deploy.exited, 0, deploy.output);
+    assert.equal(await page(port), "two");
+
+    // It stops without the database, and the next start waits for it.
+    await server.kill();
+    await run(data, 1, "rollback");
+    assert.equal(await slipway.terminate(), 0, slipway.output);
+    const next = data.start("serve", ...database);
+    await next.says(/The database is away: .* Slipway waits for it/);
+    assert.match(await run(data, 1, "status"), /The database is away.*\nSlipway \(process \d+\) starts when/);
+    assert.match(await run(data, 1, "doctor", ...database), /database .*nothing listens/);
+    assert.equal(await page(port), "two");
+    await server.restart();
+    await next.says(/visitors on port/);
+    assert.doesNotMatch(slipway.output + next.output, /hush/);
+
+    await run(data, 0, "backup", folder.file("running.tar"));
+    assert.equal(await next.terminate(), 0);
+    assert.match(await run(data, 1, "backup", folder.file("none.tar")), /no database is named/);
+    await run(data, 0, "backup", folder.file("stopped.tar"), ...database);
+    assert.match(await run(data, 0, "backup", "--check", folder.file("stopped.tar")), /1 project/);
+    await using restored = new TestData();
+    await run(restored, 0, "restore", folder.file("running.tar"));
+    assert.match(await run(restored, 1, "move-rows", "mysql", ...database), /another data directory/);
+    assert.match(await serve(restored), /^(one|two)$/);
+  });
+
+  it("moves its rows there and back, and never starts without them", async () => {
+    await using data = new TestData();
+    const url = await server.createDatabase(PASSWORD);
+    const database = ["--database", url];
+    writeApp("one");
+    await run(data, 0, app, "--once");
+    assert.match(await run(data, 1, "serve", ...database), /move-rows mysql/);
+
+    using line = await FaultyLine.open(server.port);
+    line.faultAt = (text) => (text.startsWith("insert into `step`") ? "behind" : undefined);
+    const faulty = ["--database", url.replace(`:${server.port}/`, `:${line.port}/`)];
+    assert.match(await run(data, 1, "move-rows", "mysql", ...faulty), /connection was lost/);
+    assert.equal(data.deployments().length, 1);
+    assert.match(await run(data, 0, "move-rows", "mysql", ...database), /Moved \d\d+ rows/);
+    assert.match(await run(data, 0, "move-rows", "mysql", ...database), /already/);
+    assert.throws(() => sqliteDialect(join(data.directory, "slipway.db")), /not a database/);
+
+    await using copy = new TestData();
+    cpSync(data.directory, copy.directory, { recursive: true });
+    writeApp("two");
+    await run(data, 0, app, "--once", ...database);
+    assert.match(await run(copy, 1, "serve", ...database), /data directory is older than the database/);
+    assert.match(
+      await run(data, 1, "serve", "--database", await server.createDatabase()),
+      /does not have the rows/,
+    );
+    assert.match(await run(data, 1, "serve"), /no database is named[^]*move-rows sqlite/);
+    rmSync(join(data.directory, "slipway.db"));
+    assert.match(await run(data, 1, "serve"), /no database is named/);
+    const owner = `${new URL(url).pathname.slice(1)}.slipway_owner`;
+    await server.query(`update ${owner} set changes = changes - 1`);
+    assert.match(await run(data, 1, "serve", ...database), /database is older than the data directory/);
+    await server.query(`update ${owner} set changes = changes + 1`);
+
+    assert.match(await run(data, 0, "move-rows", "sqlite", ...database), /Moved \d\d+ rows/);
+    assert.equal(data.deployments().length, 2);
+    assert.equal(await serve(data), "two");
+
+    // The database is free again, and its old rows do not come back.
+    await using fresh = new TestData();
+    const slipway = fresh.start("serve", ...database);
+    await slipway.says(/visitors on port/);
+    assert.doesNotMatch(await run(fresh, 0, "status"), /shop/);
+    assert.match(await run(fresh, 1, "move-rows", "sqlite", ...database), /already running[^]*Stop it first/);
+  });
+});
