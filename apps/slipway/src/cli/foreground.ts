@@ -19,10 +19,11 @@ import {
   welcome,
   type CallingWords,
 } from "../text/report.ts";
-import { ApiServer } from "../web/api/api-server.ts";
+import { ApiServer, type ApiOptions } from "../web/api/api-server.ts";
 import { dashboardPage } from "../web/dashboard/dashboard-page.ts";
 import { GitServer } from "../web/git/git-server.ts";
 import { PushDeployments } from "../web/git/push-deployments.ts";
+import type { RegistryServer } from "../web/registry/registry-server.ts";
 import { watchKeys } from "./keys.ts";
 import type { Terminal } from "./terminal.ts";
 
@@ -97,12 +98,14 @@ export class Foreground {
       product: platform,
       page: dashboardPage,
       git: (request, actor) => git.answer(request, actor),
+      registry: openRegistry(platform, onWarning),
       onWarning,
       localToken: token,
       ...(config.apiHost === undefined ? {} : { host: config.apiHost }),
     });
     const address = await api.listen(config.controlPort);
     isStarting = false;
+    platform.images.servedAt(new URL(address).host);
     lock.describe({ ...facts, control: address, token });
     const first = config.apiHost === undefined ? undefined : await platform.tokens.createFirst();
     if (first !== undefined) view.print(`Token for dashboard and API, shown only this once: ${first.token}`);
@@ -310,6 +313,19 @@ export class Foreground {
     await platform.close({ keep: command.keepApps });
     lock.release();
   }
+}
+
+/** It is loaded at its first request. */
+function openRegistry(
+  { images, deployments }: Platform,
+  onWarning: (message: string) => void,
+): NonNullable<ApiOptions["registry"]> {
+  let server: RegistryServer | undefined;
+  return async (request, admit) => {
+    const loaded = await import("../web/registry/registry-server.ts");
+    server ??= new loaded.RegistryServer({ images, deployments, onWarning });
+    return server.answer(request, admit);
+  };
 }
 
 function openGit(platform: Platform, onWarning: (message: string) => void): GitServer {

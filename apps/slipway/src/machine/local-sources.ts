@@ -66,6 +66,7 @@ export class LocalSources implements Uploads {
         return this.#checkOut(deployment, source);
       case "upload":
         return this.#take(deployment, source.upload);
+      case "image":
       case "deployment":
         return null;
     }

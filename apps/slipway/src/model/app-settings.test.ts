@@ -36,7 +36,7 @@ describe("slipway.json", () => {
   it("is refused with the setting that is wrong, and what it has to be", () => {
     const refusals: readonly (readonly [string, RegExp])[] = [
       ['{ "region": "fra" }', /no setting "region"\. Did you mean "regions"\?/],
-      ['{ "dockerfile": "x" }', /no setting "dockerfile"\. The settings are name, install,/],
+      ['{ "buildpack": "x" }', /no setting "buildpack"\. The settings are name, install,/],
       ['{ "__proto__": {"start": "x"}, "constructor": 1 }', /no setting "constructor"/],
       ['{ "regions": "fra" }', /"regions" has to be a list of names, such as .*, and is "fra"/],
       ['{ "instances": 0 }', /"instances" has to be a whole number from 1 to 20, and is 0/],

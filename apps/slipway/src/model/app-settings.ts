@@ -42,6 +42,8 @@ export interface BuildSettings {
   /** Folder to serve, relative to the application's. */
   readonly static?: string;
   readonly processes?: readonly ProcessSetting[];
+  /** File to build an image from, relative to the application's folder. False: none, even if there is a Dockerfile. */
+  readonly dockerfile?: string | false;
 }
 
 /** What is undefined is left to the Procfile, and to the default. */
@@ -115,6 +117,10 @@ const BUILD_SETTINGS = {
     expected: 'a folder inside of the application, such as "dist"',
   },
   processes,
+  dockerfile: {
+    read: (value) => (value === false || (typeof value === "string" && isInside(value)) ? value : undefined),
+    expected: 'a file inside of the application, such as "deploy/Dockerfile", or false',
+  },
 } as const satisfies { readonly [Key in keyof BuildSettings]-?: Setting<BuildSettings[Key]> };
 
 const APP_SETTINGS = {
@@ -197,6 +203,12 @@ export function parseSettings(content: string | undefined): SettingsFile {
     keepsFiles,
   };
   return { app, build };
+}
+
+/** The settings of a `slipway.json` as it has them. Throws as `parseSettings` does. */
+export function settingsIn(content: string | undefined): Readonly<Record<string, unknown>> {
+  parseSettings(content);
+  return content === undefined ? {} : { ...parseObject(content.replace(/^\uFEFF/, "")) };
 }
 
 /** A command line, a number of instances, or an object with either or both. */

@@ -12,5 +12,15 @@ export type DeploymentSource =
       readonly isShallow?: true;
       readonly folder?: string;
     }
+  | {
+      readonly kind: "image";
+      /** As `imageText` writes it, with a tag or a digest. */
+      readonly image: string;
+      /** It was pushed to this tag of Slipway's own registry. */
+      readonly tag?: string;
+      /** See `WantedImage`. */
+      readonly settings?: Readonly<Record<string, unknown>>;
+      readonly folder?: never;
+    }
   /** The source of an earlier deployment. */
   | { readonly kind: "deployment"; readonly deployment: string; readonly folder?: string };

@@ -65,6 +65,26 @@ export const FAILURES = {
     hint: "Remove what the application does not need to run.",
     isRetryable: false,
   },
+  image_not_found: {
+    meaning: "The registry does not have the image.",
+    hint: "Look at its name and tag, and whether its push has ended. Some registries hide what Slipway's login may not read.",
+    isRetryable: true,
+  },
+  image_invalid: {
+    meaning: "The image cannot run on this machine.",
+    hint: "Mend what the message names, and deploy again.",
+    isRetryable: false,
+  },
+  registry_denied: {
+    meaning: "A registry has refused Slipway.",
+    hint: "Look at the image's name, at the registry's quota, and at the login: docker login as Slipway's user, or --registry-auth. Then deploy again.",
+    isRetryable: true,
+  },
+  registry_unavailable: {
+    meaning: "A registry cannot be reached, is full, or does not work.",
+    hint: "Deploy again when it works. What is live goes on.",
+    isRetryable: true,
+  },
   disk_full: {
     meaning: "The disk of the data directory is full.",
     hint: "Make room, then deploy again. What runs goes on.",

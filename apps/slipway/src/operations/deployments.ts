@@ -5,16 +5,18 @@ import type { Change } from "../database/database.ts";
 import { appendEvent } from "../database/event-log.ts";
 import { linksFor } from "../database/links.ts";
 import { transition, type DeploymentFailure } from "../database/transition.ts";
+import { variablesOf } from "../database/variables-of.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { isFinal, UNDER_WAY } from "../model/deployment-status.ts";
 import { hostLabel, LABEL_CHARACTERS_MAX } from "../model/host-label.ts";
+import { imageText, storedImageName } from "../model/image-name.ts";
+import type { ImageSources } from "../model/interfaces/images.ts";
 import type { Tree } from "../model/interfaces/tree-store.ts";
 import type { DeployResult } from "../workflows/deployment.ts";
 import { failureOf, giveUp } from "../workflows/give-up.ts";
 import { ensureBranch } from "./branches.ts";
 import { RefusedError, type Core } from "./core.ts";
 import { ensurePlace, type Destination, type Place } from "./places.ts";
-import { variablesOf } from "./variables.ts";
 
 const ID_BYTES = 4;
 
@@ -54,13 +56,14 @@ export class Deployments {
   /** Records a deployment, and begins it. It is carried out from here on, even after a crash. */
   async create(wanted: NewDeployment): Promise<BegunDeployment> {
     const { database, clock, desired } = this.#core;
+    if (wanted.source.kind === "image") requireContainers(this.#core.images);
     const { begun, replaced } = await database.change(async (change) => {
       const at = clock.now();
       const { source } = wanted;
       const place = await (source.kind === "git"
         ? ensureBranch(change, wanted, source.branch, at)
         : ensurePlace(change, wanted, at));
-      const known = await findByKey(change, place, wanted);
+      const known = (await findByKey(change, place, wanted)) ?? (await findSamePush(change, place, source));
       if (known !== undefined) return { begun: known, replaced: [] };
       const made = await this.#insert(change, place, wanted, at);
       return { begun: made, replaced: await supersedeWaiting(change, made, at) };
@@ -124,16 +127,13 @@ export class Deployments {
       .executeTakeFirst();
     if (row === undefined) throw new RefusedError("not_found", `There is no deployment ${id}.`);
     const { environment, project, sourceDigest } = row;
-    if (sourceDigest === null) throw new RefusedError("conflict", `The source of ${id} has never arrived.`);
-    const { folder } = JSON.parse(row.source) as DeploymentSource;
     const [origin = id] = JSON.parse(row.origins) as readonly string[];
     return this.create({
       name: project,
       project,
       environment,
       origin,
-      source: { kind: "deployment", deployment: id, ...(folder === undefined ? {} : { folder }) },
-      tree: { digest: sourceDigest },
+      ...sameSource(id, JSON.parse(row.source) as DeploymentSource, sourceDigest),
       trigger: "redeploy",
       actor,
       ...options,
@@ -203,6 +203,7 @@ export class Deployments {
       .where("id", "=", environmentId)
       .executeTakeFirstOrThrow();
     const number = latestNumber + 1;
+    const status = tree === undefined && source.kind !== "image" ? "awaiting_upload" : "queued";
     await change
       .updateTable("environment")
       .set({ latestNumber: number })
@@ -216,7 +217,7 @@ export class Deployments {
         id,
         environmentId,
         number,
-        status: tree === undefined ? "awaiting_upload" : "queued",
+        status,
         source: JSON.stringify(source),
         sourceDigest: tree?.digest ?? null,
         plan: null,
@@ -240,7 +241,7 @@ export class Deployments {
       environmentId,
       deploymentId: id,
       kind: "status",
-      detail: { from: null, to: tree === undefined ? "awaiting_upload" : "queued", number, trigger, actor },
+      detail: { from: null, to: status, number, trigger, actor },
     });
     const detail = { trigger, number, environment: place.environment };
     await recordDeed(change, { at, actor, action: "deploy", target: id, detail });
@@ -256,6 +257,53 @@ export class Deployments {
     const own = rows.map((row) => [row.name, secrets.open(row.value, row.environmentId)] as const);
     return secrets.seal(JSON.stringify(Object.fromEntries([...links, ...own])), environmentId);
   }
+}
+
+/** @throws RefusedError with the way out, unless images can run. */
+export function requireContainers({ canRun }: Pick<ImageSources, "canRun">): void {
+  if (canRun) return;
+  throw new RefusedError(
+    "conflict",
+    "This Slipway runs no images. Start it with a container engine: --containers docker, or --containers podman",
+  );
+}
+
+/** Of an image, the digest that was deployed: its tag may have moved since. */
+function sameSource(
+  id: string,
+  source: DeploymentSource,
+  digest: string | null,
+): Pick<NewDeployment, "source" | "tree"> {
+  if (source.kind === "image") {
+    const { tag: _, ...same } = source;
+    const image =
+      digest === null ? source.image : imageText({ ...storedImageName(source.image), reference: digest });
+    return { source: { ...same, image } };
+  }
+  if (digest === null) throw new RefusedError("conflict", `The source of ${id} has never arrived.`);
+  const { folder } = source;
+  return {
+    source: { kind: "deployment", deployment: id, ...(folder === undefined ? {} : { folder }) },
+    tree: { digest },
+  };
+}
+
+/** A client that has lost its answer pushes again. After a failure, or after another deployment, the same image is meant anew. */
+async function findSamePush(
+  change: Change,
+  place: Place,
+  source: DeploymentSource,
+): Promise<BegunDeployment | undefined> {
+  if (source.kind !== "image" || source.tag === undefined) return undefined;
+  const newest = await change
+    .selectFrom("deployment")
+    .select(["id", "number", "source", "status"])
+    .where("environmentId", "=", place.environmentId)
+    .orderBy("number", "desc")
+    .limit(1)
+    .executeTakeFirst();
+  if (newest?.source !== JSON.stringify(source) || isFinal(newest.status)) return undefined;
+  return { ...place, id: newest.id, number: newest.number, source, isOld: true };
 }
 
 async function findByKey(

@@ -1,6 +1,7 @@
 import { recordDeed } from "../database/audit.ts";
 import type { Change, Reader } from "../database/database.ts";
 import { appendEvent } from "../database/event-log.ts";
+import { variablesOf } from "../database/variables-of.ts";
 import { EnvFileError, NAME_RULE, OWN_VARIABLES, parseEnvFile } from "../model/env-file.ts";
 import { hostLabel } from "../model/host-label.ts";
 import { ALL_PREVIEWS, PRODUCTION } from "../model/production.ts";
@@ -171,21 +172,6 @@ export class Variables {
     }
     return true;
   }
-}
-
-/** The rows that a deployment of the environment gets, by name. Each is sealed for its own `environmentId`. */
-export async function variablesOf(reader: Reader, environmentId: string) {
-  const own = await rowsOf(reader, { table: "variable", environmentId });
-  const inherited = await reader
-    .selectFrom("environment as preview")
-    .innerJoin("environment as production", "production.projectId", "preview.projectId")
-    .innerJoin("previewVariable", "previewVariable.environmentId", "production.id")
-    .selectAll("previewVariable")
-    .where("preview.id", "=", environmentId)
-    .where("preview.name", "!=", PRODUCTION)
-    .execute();
-  const byName = new Map([...inherited, ...own].map((row) => [row.name, row]));
-  return [...byName.values()].toSorted((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 function rowsOf(reader: Reader, { table, environmentId }: Pick<Shelf, "table" | "environmentId">) {

@@ -104,6 +104,8 @@ export type PlacedInstance = Instance & { readonly region: string };
 export interface DeploymentDetail extends DeploymentView {
   readonly actions: readonly DeploymentAction[];
   readonly steps: readonly StepView[];
+  /** With its digest, if it runs as one. Without a host, it is in Slipway's own registry. */
+  readonly image?: string;
   /** Of its web process. */
   readonly instances: readonly PlacedInstance[];
   /** If it has any. They have instances while it is live. */
@@ -286,6 +288,7 @@ export class Views {
         ...given("note", note === "" ? null : note),
       })),
       regions: plan?.regions ?? [],
+      ...given("image", plan?.image ?? null),
       instances: instances.filter(({ worker }) => worker === undefined),
       ...(workers === undefined ? {} : { workers }),
       ...(againstLive === undefined ? {} : { againstLive }),

@@ -49,6 +49,7 @@ export class Watch {
     this.#nextRetention = now + RETENTION_INTERVAL_MS;
     await deleteOld(this.#core);
     await this.#core.caches.limit();
+    await this.#core.images.collect();
   }
 
   /** Written down right before a crash, and never begun. */

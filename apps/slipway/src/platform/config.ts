@@ -12,6 +12,7 @@ import type { AuthoritySettings } from "../machine/edge/certificate-authority.ts
 import { FRONT_DEFAULTS } from "../machine/edge/front.ts";
 import type { EdgeConfig } from "../machine/edge/open-edge.ts";
 import { trustProxies } from "../machine/edge/origin.ts";
+import { isRegistryPath } from "../model/image-name.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -35,6 +36,10 @@ export interface Config {
   readonly baseDomain: string;
   /** Most instances of all applications that may run at a time. */
   readonly instancesMax: number;
+  /** Host and path below which built images are kept. Undefined: in Slipway's own registry. */
+  readonly registry: string | undefined;
+  /** File with the logins for registries. Undefined: Docker's own. */
+  readonly registryAuth: string | undefined;
   /** npm as a command line. */
   readonly npm: string;
   /** Environment of this process. `childEnvironment` decides what child processes get. */
@@ -97,6 +102,14 @@ export const SETTINGS = {
     "--database URL",
     "MySQL or MariaDB for the rows: mysql://USER:PASSWORD@HOST/NAME; default: a file in the data directory",
   ),
+  registry: text(
+    "--registry NAME",
+    "where images are kept that Slipway builds, such as registry.example/team; default: in its own registry",
+  ),
+  registryAuth: text(
+    "--registry-auth FILE",
+    "logins for registries, as docker login writes them; default: ~/.docker/config.json",
+  ),
   healthTimeout: whole("--health-timeout S", "seconds in which an instance has to become healthy", {
     standard: 60,
     max: HEALTH_TIMEOUT_S_MAX,
@@ -153,6 +166,7 @@ export function readConfig(given: GivenSettings, environment: Environment, cwd: 
     regions: value("regions", SETTINGS.regions),
     baseDomain: "localhost",
     instancesMax: value("instancesMax", SETTINGS.instancesMax),
+    ...registryConfig((name) => value(name, SETTINGS[name]), userFolder(environment, cwd)),
     npm: npmCommand(environment),
     environment,
   };
@@ -302,6 +316,24 @@ function hmacKeyIn(path: string): string {
       "The file of --acme-eab-key-file has to hold the HMAC key alone: one line of Base64.",
     );
   return key;
+}
+
+/** No message has what was given: it may have a password. */
+function registryConfig(
+  given: (name: "registry" | "registryAuth") => string | undefined,
+  from: string,
+): Pick<Config, "registry" | "registryAuth"> {
+  const [registry, file] = [given("registry")?.replace(/\/$/, ""), given("registryAuth")];
+  if (registry !== undefined && !isRegistryPath(registry))
+    throw new UsageError(
+      "--registry has to be a host, with a path or without, such as registry.example/team. Logins go into --registry-auth.",
+    );
+  const registryAuth = file && resolve(from, file);
+  if (registryAuth !== undefined && !existsSync(registryAuth))
+    throw new UsageError(
+      "--registry-auth names no file. It takes the path of a config.json, not the login itself.",
+    );
+  return { registry, registryAuth };
 }
 
 /** The npm that started this process, otherwise the one on the path. */

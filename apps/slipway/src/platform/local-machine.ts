@@ -3,10 +3,11 @@ import { join } from "node:path";
 
 import { DatabaseRecorder } from "../database/database-recorder.ts";
 import { FolderCaches } from "../machine/build/folder-caches.ts";
-import { LocalBuilder } from "../machine/build/local-builder.ts";
+import { LocalBuilder, type LocalBuilderOptions } from "../machine/build/local-builder.ts";
 import type { EdgeServer } from "../machine/edge/edge-server.ts";
 import { openEdge } from "../machine/edge/open-edge.ts";
 import { FileSecrets } from "../machine/file-secrets.ts";
+import { LocalImages } from "../machine/images/local-images.ts";
 import { LocalSources } from "../machine/local-sources.ts";
 import type { AppFolders } from "../machine/region/app-folders.ts";
 import { openRegions } from "../machine/region/open-regions.ts";
@@ -36,6 +37,7 @@ export interface LocalMachine extends Machine {
   readonly regions: readonly ProcessRegion[];
   readonly folders: AppFolders;
   readonly blobs: Blobs;
+  readonly images: LocalImages;
   readonly uploads: LocalSources;
   readonly objects: FolderObjects;
   /** What was pushed with Git. */
@@ -45,9 +47,25 @@ export interface LocalMachine extends Machine {
   readonly dataDirectory: string;
 }
 
+function openBuilder(
+  { dataDirectory: owner, environment, npm }: Config,
+  events: PlatformEvents,
+  parts: Pick<LocalBuilderOptions, "store" | "workDirectory" | "caches"> & { readonly images: LocalImages },
+): LocalBuilder {
+  return new LocalBuilder({
+    ...parts,
+    images: parts.images.canRun ? parts.images : undefined,
+    logPath: (deployment) => join(owner, "deployments", deployment, "build.log"),
+    onOutput: events.onBuildOutput,
+    owner,
+    environment,
+    npm,
+  });
+}
+
 /** Opens all parts of the machine, each with its own place in the data directory. */
 export async function openMachine(config: Config, events: PlatformEvents): Promise<LocalMachine> {
-  const { dataDirectory: owner, environment, healthTimeoutMs, lingerMs, npm } = config;
+  const { dataDirectory: owner, environment, healthTimeoutMs, lingerMs } = config;
   const clock = systemClock;
   const deploymentsDirectory = join(owner, "deployments");
   const workDirectory = join(owner, "work");
@@ -58,6 +76,8 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
   const secrets = FileSecrets.open(join(owner, "secrets.key"));
   const blobs = await FolderBlobs.open(join(owner, "store"));
   const store = await DirectoryStore.open(join(owner, "store"), blobs);
+  const canRun = "containers" in config && config.containers !== undefined;
+  const images = new LocalImages({ ...config, database, blobs, store, workDirectory, canRun });
   const recorder = new DatabaseRecorder({ database, clock });
   const { regions, folders } = openRegions({
     names: config.regions,
@@ -70,16 +90,7 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
     lingerMs,
   });
   const caches = new FolderCaches(join(owner, "cache"));
-  const builder = new LocalBuilder({
-    store,
-    workDirectory,
-    caches,
-    logPath: (deployment) => join(deploymentsDirectory, deployment, "build.log"),
-    onOutput: events.onBuildOutput,
-    owner,
-    environment,
-    npm,
-  });
+  const builder = openBuilder(config, events, { store, workDirectory, caches, images });
   const { onWarning } = events;
   const front = openEdge({ config: config.edge, clock, dataDirectory: owner, lingerMs, regions, onWarning });
   const { baseDomain, instancesMax } = config;
@@ -105,6 +116,7 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
   return {
     ...own,
     folders,
+    images,
     blobs,
     objects,
     repositories,

@@ -2,7 +2,8 @@ import { join } from "node:path";
 
 import { Holdfast } from "@holdfast/server";
 
-import { findSource } from "../machine/build/source.ts";
+import { findSource, requirePlan } from "../machine/build/source.ts";
+import type { LocalImages } from "../machine/images/local-images.ts";
 import { killLeftovers } from "../machine/process/leftovers.ts";
 import type { Repositories } from "../machine/repositories.ts";
 import { beginAgainAfterUpdate } from "../operations/changed-code.ts";
@@ -40,6 +41,7 @@ export interface FolderDeployment {
 export class Platform extends Operations {
   /** What was pushed with Git. */
   readonly repositories: Repositories;
+  readonly images: LocalImages;
   readonly backups: RunningBackups;
   /** Number of processes of an earlier run that had to be ended. */
   readonly leftovers: number;
@@ -70,6 +72,7 @@ export class Platform extends Operations {
     this.leftovers = parts.leftovers;
     this.edgePort = parts.edgePort;
     this.repositories = parts.machine.repositories;
+    this.images = parts.machine.images;
     this.backups = new RunningBackups(parts.machine, parts.engine, onWarning);
     core.certificates?.onChange((hosts) => {
       this.domains
@@ -153,6 +156,7 @@ export class Platform extends Operations {
    */
   async deploy({ directory, ...wanted }: FolderDeployment): Promise<BegunDeployment> {
     const { name, folder } = findSource(directory, this.#machine.dataDirectory);
+    if (!this.images.canRun) requirePlan(directory);
     const source = { kind: "directory", directory, ...(folder === undefined ? {} : { folder }) } as const;
     return this.deployments.create({ ...wanted, name, origin: directory, source });
   }

@@ -339,6 +339,11 @@ export async function fakeMachine(
     desired: new DesiredState({ database, secrets, regions, edge, baseDomain, onWarning }),
     clock: { now, sleep: () => Promise.reject(new Error("nobody sleeps here")) },
     builder: new FakeBuilder(),
+    images: {
+      canRun: false,
+      adopt: ({ image }) => Promise.reject(new Error(`there is no ${image}`)),
+      collect: () => Promise.resolve(),
+    },
     store: new FakeStore(),
     recorder: new FakeRecorder(),
     objects: {

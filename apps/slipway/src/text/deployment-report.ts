@@ -45,6 +45,7 @@ export function describeDeployment(
     ["address", detail.isLive ? url : undefined],
     ["workers", detail.workers === undefined ? undefined : workersText(detail)],
     ["from", sourceText(detail.source)],
+    ["image", detail.image],
     ["begun", `${formatWhen(createdAt, now)} by ${actor} (${trigger})`],
   ];
   return [

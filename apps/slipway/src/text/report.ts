@@ -3,6 +3,7 @@
 import { shownLine } from "@holdfast/protocol";
 
 import { describeFailure } from "../model/failure.ts";
+import { shortImage } from "../model/image-name.ts";
 import { PRODUCTION } from "../model/production.ts";
 import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
 import { formatElapsed } from "./elapsed.ts";
@@ -63,7 +64,7 @@ export function endReport(detail: DeploymentDetail, facts: EndFacts, style: Styl
     ...logLines(withoutAbove(lines, facts.above), style),
     ...(hint === "" ? [] : [`    ${hint}`]),
     ...(facts.logs === undefined ? [] : [`    ${dim("logs")}    ${facts.logs}`]),
-    `    ${dim("more")}    ${command(`logs ${id}${hasStarted(detail) ? "" : " --build"}`)}`,
+    `    ${dim("more")}    ${command(moreOf(detail))}`,
   ].join("\n");
 }
 
@@ -86,9 +87,16 @@ export function earlierLines(
   ];
 }
 
+function moreOf(detail: DeploymentDetail): string {
+  if (hasStarted(detail)) return `logs ${detail.id}`;
+  return detail.steps.some(({ name }) => name === "image")
+    ? `status ${detail.id}`
+    : `logs ${detail.id} --build`;
+}
+
 /** Its log is of interest then, otherwise that of the build. */
 function hasStarted({ steps }: DeploymentDetail): boolean {
-  return steps.some(({ name, status }) => name === "build" && status === "done");
+  return steps.some(({ name, status }) => (name === "build" || name === "image") && status === "done");
 }
 
 /** An early error stays, with the mark that something is left out behind it. */
@@ -160,6 +168,10 @@ export function sourceText(source: DeploymentView["source"]): string {
       return "an upload";
     case "git":
       return `${source.branch} at ${source.commit.slice(0, 8)}`;
+    case "image":
+      return source.tag === undefined
+        ? shortImage(source.image)
+        : `${shortImage(source.image)}, pushed as ${source.tag}`;
     case "deployment":
       return source.deployment;
   }

@@ -3,14 +3,15 @@ import { z } from "zod";
 
 import type { ActivationRequest } from "../database/activate.ts";
 import { linksFor } from "../database/links.ts";
-import { transition } from "../database/transition.ts";
+import { variablesOf } from "../database/variables-of.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
-import type { DeploymentStatus } from "../model/deployment-status.ts";
 import type { Built } from "../model/interfaces/builder.ts";
 import { shownFiles, type Tree } from "../model/interfaces/tree-store.ts";
-import { instancesOf, parsePlan, planOf } from "../model/plan.ts";
+import { parsePlan } from "../model/plan.ts";
 import { PRODUCTION } from "../model/production.ts";
+import { adoptImage } from "./adopt-image.ts";
 import { bringUp } from "./bring-up.ts";
+import { advance, notePlan } from "./deployment-rows.ts";
 import { readVariables } from "./desired-state.ts";
 import { failureOf, giveUp } from "./give-up.ts";
 import { shownStep, type Machine } from "./machine.ts";
@@ -53,8 +54,9 @@ export function defineDeployment(machine: Machine) {
     { input: deployRequest, key: ({ deployment }) => deployment, promises: { uploaded: uploadedTree } },
     async (ctx, { deployment }): Promise<DeployResult> => {
       try {
-        await awaitSource(ctx, machine, deployment);
-        await build(ctx, machine, deployment);
+        const source = await ctx.run("look for the source", () => holdSource(machine, deployment));
+        if (source === false) await awaitSource(ctx, machine, deployment);
+        await (source === "image" ? adoptImage : build)(ctx, machine, deployment);
         const { environment, host, artifact, isBeside } = await ctx.run("look", () =>
           placeOf(machine, deployment),
         );
@@ -80,8 +82,6 @@ export function defineDeployment(machine: Machine) {
 
 /** The upload runs outside of this workflow. It may have ended already, or end within the hour. */
 async function awaitSource(ctx: Ctx, machine: Machine, deployment: string): Promise<void> {
-  const isThere = await ctx.run("look for the source", () => holdSource(machine, deployment));
-  if (isThere) return;
   for (const patience of UPLOAD_LOOKS) {
     const uploaded = await ctx.promise("uploaded").get({ timeout: patience });
     if (uploaded.ok) return ctx.run("source", () => noteSource(machine, deployment, uploaded.value));
@@ -97,13 +97,14 @@ async function awaitSource(ctx: Ctx, machine: Machine, deployment: string): Prom
   });
 }
 
-/** Whether the source is known, as with the source of an earlier deployment. This one keeps it as well then. */
-async function holdSource({ database, store }: Machine, deployment: string): Promise<boolean> {
+/** Whether the source is known, as with the source of an earlier deployment. This one keeps it as well then. An image needs none. */
+async function holdSource({ database, store }: Machine, deployment: string): Promise<boolean | "image"> {
   const row = await database.read
     .selectFrom("deployment")
-    .select("sourceDigest")
+    .select(["source", "sourceDigest"])
     .where("id", "=", deployment)
     .executeTakeFirst();
+  if (row !== undefined && (JSON.parse(row.source) as DeploymentSource).kind === "image") return "image";
   const digest = row?.sourceDigest ?? null;
   if (digest === null) return false;
   if (await store.hold(digest, deployment)) return true;
@@ -122,7 +123,7 @@ async function noteSource({ database, clock }: Machine, deployment: string, { di
 }
 
 async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<void> {
-  const { builder, database, clock, secrets, regions } = machine;
+  const { builder, database, clock, secrets } = machine;
   await shownStep(
     ctx,
     machine,
@@ -131,23 +132,32 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
       const row = await database.read
         .selectFrom("deployment")
         .innerJoin("environment", "environment.id", "deployment.environmentId")
+        .innerJoin("project", "project.id", "environment.projectId")
         .select(["deployment.sourceDigest", "deployment.source", "deployment.variables"])
         .select(["deployment.trigger", "environment.id as environment", "environment.name"])
-        .select("environment.projectId")
+        .select(["environment.projectId", "project.name as projectName"])
         .where("deployment.id", "=", deployment)
         .executeTakeFirstOrThrow();
       const { folder } = JSON.parse(row.source) as DeploymentSource;
       const variables = readVariables(secrets, row.variables, row.environment);
       const links = await linksFor(database.read, row.environment);
+      // A variable that has become plain since the deployment began may have been a secret with its value of then.
+      const plain = (await variablesOf(database.read, row.environment))
+        .filter(({ isSecret }) => isSecret === 0)
+        .map(({ name, value, environmentId }) => [name, secrets.open(value, environmentId)] as const);
+      const unchanged = (all: readonly (readonly [string, string])[]): readonly string[] =>
+        all.filter(([name, value]) => variables[name] === value).map(([name]) => name);
       const built = await builder.build(
         {
           deployment,
           project: row.projectId,
+          projectName: row.projectName,
           source: row.sourceDigest ?? "",
           key,
           isFresh: row.trigger === "redeploy",
           variables,
-          links: links.filter(([name, url]) => variables[name] === url).map(([name]) => name),
+          links: unchanged(links),
+          plain: unchanged([...links, ...plain]),
           priority: row.name === PRODUCTION ? "production" : "preview",
           onBegin: () =>
             database.change((change) => advance(change, deployment, "queued", "building", clock.now())),
@@ -155,44 +165,16 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
         },
         signal,
       );
-      const plan = planOf(
-        built,
-        regions.map(({ name }) => name),
-      );
-      await database.change((change) =>
-        change
-          .updateTable("deployment")
-          .set({ plan: JSON.stringify(plan), instances: instancesOf(plan) })
-          .where("id", "=", deployment)
-          .execute(),
-      );
+      await notePlan(machine, deployment, built);
       return built;
     },
   );
 }
 
-function describeBuild({ artifact, isCached, warning }: Built): string {
+function describeBuild({ artifact, image, isCached, warning }: Built): string {
+  if (image !== undefined) return image;
   const built = `${shownFiles(artifact)}, ${artifact.digest.slice(0, SHOWN_DIGEST)}${isCached ? ", built before" : ""}`;
   return warning === undefined ? built : `${built}. ${warning}`;
-}
-
-async function advance(
-  change: Parameters<typeof transition>[0],
-  deployment: string,
-  from: DeploymentStatus,
-  to: DeploymentStatus,
-  at: number,
-): Promise<void> {
-  const isOnItsWay = await transition(change, { deployment, from: [from], to, at });
-  if (isOnItsWay) return;
-  const { status } = await change
-    .selectFrom("deployment")
-    .select("status")
-    .where("id", "=", deployment)
-    .executeTakeFirstOrThrow();
-  // A step that is executed again finds what came of its first execution.
-  const isOver = status === "cancelled" || status === "superseded" || status === "failed";
-  if (isOver) throw new TerminalError(`${deployment} is ${status}.`, { code: "ended", status: 409 });
 }
 
 /** Where it goes, and whether it can start while the live version runs. */

@@ -6,6 +6,7 @@ import type { Caches } from "../model/interfaces/caches.ts";
 import type { Certificates } from "../model/interfaces/certificates.ts";
 import type { Clock } from "../model/interfaces/clock.ts";
 import type { Edge } from "../model/interfaces/edge.ts";
+import type { ImageSources } from "../model/interfaces/images.ts";
 import type { ObjectStore } from "../model/interfaces/object-store.ts";
 import type { Region } from "../model/interfaces/region.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";
@@ -22,6 +23,7 @@ export interface Machine {
   readonly clock: Clock;
   readonly secrets: Secrets;
   readonly builder: Builder;
+  readonly images: ImageSources;
   readonly store: TreeStore;
   readonly uploads: Uploads;
   readonly objects: ObjectStore;

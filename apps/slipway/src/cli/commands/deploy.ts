@@ -11,6 +11,7 @@ import { answerBegun, watchDeployment } from "../watch-deployment.ts";
 interface DeployOptions {
   readonly project?: string;
   readonly env?: string;
+  readonly image?: string;
   readonly detach?: boolean;
 }
 
@@ -24,6 +25,7 @@ export function addDeploy(program: Command, run: Runner): void {
     )
     .option("--project <name>", "default: what the application calls itself")
     .option("--env <name>", "another environment than production: a preview with an address of its own")
+    .option("--image <name>", "deploy this image, by digest or tag; of the folder, only slipway.json is read")
     .option("--detach", "do not wait for the end")
     .action(
       run(async (context, folder: string, options: DeployOptions) => {
@@ -36,7 +38,7 @@ export function addDeploy(program: Command, run: Runner): void {
 async function begin(
   context: CommandContext,
   directory: string,
-  { project, env: environment }: DeployOptions,
+  { project, env: environment, image }: DeployOptions,
 ): Promise<DeploymentDetail> {
   const { client, isHere } = context.slipway;
   const place = {
@@ -44,6 +46,10 @@ async function begin(
     ...(environment === undefined ? {} : { environment }),
     key: randomUUID(),
   };
+  if (image !== undefined) {
+    const { settingsOfFolder } = await import("../../machine/build/source.ts");
+    return client.deploy({ image, settings: settingsOfFolder(directory), ...place });
+  }
   if (isHere) return client.deploy({ directory, ...place });
   const { sendFolder } = await import("../send-folder.ts");
   return sendFolder(directory, client, (source) => client.deploy({ ...source, ...place }));

@@ -26,8 +26,11 @@ interface Entry {
 export class BuildCache {
   readonly #directory: string;
   readonly #store: TreeStore;
+  readonly #edition: number | string;
 
-  constructor(directory: string, store: TreeStore) {
+  /** `usesDockerfiles`: then the same source may be built to something else. */
+  constructor(directory: string, store: TreeStore, usesDockerfiles = false) {
+    this.#edition = usesDockerfiles ? `${EDITION} with images` : EDITION;
     this.#directory = directory;
     this.#store = store;
   }
@@ -58,7 +61,7 @@ export class BuildCache {
     const sorted = Object.entries(variables)
       .filter(([name]) => !links.includes(name))
       .toSorted(([a], [b]) => (a < b ? -1 : 1));
-    const input = JSON.stringify([EDITION, process.version, source, folder, sorted]);
+    const input = JSON.stringify([this.#edition, process.version, source, folder, sorted]);
     return join(this.#directory, `${createHash("sha256").update(input).digest("hex")}.json`);
   }
 }

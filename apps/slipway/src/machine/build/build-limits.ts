@@ -30,6 +30,8 @@ export interface BuildLimits {
   readonly atMost: number;
   /** How long a build may hold up those of other projects. */
   readonly turnMs: number;
+  /** How long a registry is tried that does not take the built image. */
+  readonly registryMs: number;
 }
 
 export const BUILD_LIMITS: BuildLimits = {
@@ -41,6 +43,7 @@ export const BUILD_LIMITS: BuildLimits = {
   // Two projects whose builds all hang, in production and in previews, leave two places.
   atMost: 10,
   turnMs: 15_000,
+  registryMs: 12 * MINUTE_MS,
 };
 
 /** Aborts its signal, with the reason, when a build exceeds a limit. Disposed of when the build has ended. */

@@ -6,13 +6,17 @@ import { TerminalError } from "@holdfast/sdk";
 import { parseSettings, SETTINGS_FILE } from "../../model/app-settings.ts";
 import type { Builder, BuildRequest, Built, QueuePlace } from "../../model/interfaces/builder.ts";
 import type { TreeStore } from "../../model/interfaces/tree-store.ts";
+import type { LocalImages } from "../images/local-images.ts";
 import { diskFull, isDiskFull, requireFreeSpace } from "../store/free-space.ts";
 import { BuildCache, type EarlierBuild } from "./build-cache.ts";
 import { buildEnvironment } from "./build-environment.ts";
 import { BUILD_LIMITS, type BuildLimits, LimitWatch, sizeOnDisk } from "./build-limits.ts";
 import { BuildLog } from "./build-log.ts";
 import { BuildQueue } from "./build-queue.ts";
+import type { Build } from "./build.ts";
+import { findDockerfile } from "./dockerfile.ts";
 import type { FolderCaches } from "./folder-caches.ts";
+import type { ImageBuilds } from "./image-build.ts";
 import type { Step } from "./language-plan.ts";
 import { mentionsAny } from "./mentions.ts";
 import { explainMissingFiles } from "./missing-files.ts";
@@ -42,19 +46,12 @@ export interface LocalBuilderOptions {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** The npm to use, as a command line. */
   readonly npm: string;
+  /** Where images are kept. Undefined: none can run, and no Dockerfile is used. */
+  readonly images?: LocalImages | undefined;
   readonly limits?: Partial<BuildLimits>;
 }
 
-/** What the steps of one build share. */
-interface Build {
-  readonly request: BuildRequest;
-  readonly root: string;
-  readonly log: BuildLog;
-  readonly watch: LimitWatch;
-  readonly signal: AbortSignal;
-}
-
-/** Builds applications on this machine with the tools of their languages, in a new directory for each execution. */
+/** Builds applications on this machine with the tools of their languages or as images, in a new directory for each execution. */
 export class LocalBuilder implements Builder {
   readonly #options: LocalBuilderOptions;
   readonly #limits: BuildLimits;
@@ -63,13 +60,18 @@ export class LocalBuilder implements Builder {
   readonly #toolbox: Toolbox;
   /** Of the builds that run. */
   readonly #watches = new Set<LimitWatch>();
+  #imageBuilds: ImageBuilds | undefined = undefined;
   #builds = 0;
 
   constructor(options: LocalBuilderOptions) {
     this.#options = options;
     this.#limits = { ...BUILD_LIMITS, ...options.limits };
     this.#queue = new BuildQueue({ ...this.#limits, hasRoom: () => this.#hasRoom() });
-    this.#cache = new BuildCache(join(options.caches.directory, "builds"), options.store);
+    this.#cache = new BuildCache(
+      join(options.caches.directory, "builds"),
+      options.store,
+      options.images !== undefined,
+    );
     this.#toolbox = new Toolbox(join(options.caches.directory, "tools"), options.workDirectory);
   }
 
@@ -121,7 +123,8 @@ export class LocalBuilder implements Builder {
       const built = isGood
         ? reuse(earlier.built, log)
         : await this.#buildIn({ request, root, log, watch, signal });
-      await this.#cache.add(request, built);
+      // A registry may delete an image. buildah has a cache of its own.
+      if (built.image === undefined) await this.#cache.add(request, built);
       return built;
     } catch (error) {
       throw isDiskFull(error) ? diskFull(`The disk with ${workDirectory} is full.`) : error;
@@ -135,9 +138,11 @@ export class LocalBuilder implements Builder {
   async #buildIn(build: Build): Promise<Built> {
     const { request, root, log } = build;
     const { folder = "" } = request;
-    const { store, workDirectory } = this.#options;
+    const { store, workDirectory, images } = this.#options;
     const directory = join(root, folder);
     const settings = parseSettings(readText(join(directory, SETTINGS_FILE)));
+    const dockerfile = images && findDockerfile(directory, settings.build);
+    if (images !== undefined && dockerfile !== undefined) return this.#buildImage(build, dockerfile, images);
     const plan = planBuild({ root, folder, settings: settings.build });
     const warning = unsetVariablesWarning(directory, Object.keys(request.variables ?? {}));
     warn(log, warning);
@@ -169,6 +174,16 @@ export class LocalBuilder implements Builder {
       settings: settings.app,
       isCached: false,
     };
+  }
+
+  async #buildImage(build: Build, dockerfile: string, images: LocalImages): Promise<Built> {
+    const loaded = await import("./image-build.ts");
+    this.#imageBuilds ??= new loaded.ImageBuilds({
+      ...this.#options,
+      images,
+      registryMs: this.#limits.registryMs,
+    });
+    return this.#imageBuilds.build(build, dockerfile);
   }
 
   async #runSteps(build: Build, plan: Plan): Promise<void> {

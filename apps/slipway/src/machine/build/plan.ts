@@ -38,7 +38,10 @@ const HINTS = [
   [".svelte-kit/output", "SvelteKit needs @sveltejs/adapter-node, or adapter-static for a site. "],
   ["Procfile.txt", "Procfile.txt has to be called Procfile. "],
   ["slipway.json.txt", "slipway.json.txt has to be called slipway.json. "],
-  ["Dockerfile", "A Dockerfile is not used. "],
+  [
+    "Dockerfile",
+    'A Dockerfile is used if Slipway runs with --containers, unless slipway.json says "dockerfile": false. ',
+  ],
 ] as const;
 
 /**

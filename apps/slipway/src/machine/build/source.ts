@@ -3,8 +3,9 @@ import { basename, join, posix, relative, resolve } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { parseSettings, SETTINGS_FILE } from "../../model/app-settings.ts";
+import { parseSettings, SETTINGS_FILE, settingsIn } from "../../model/app-settings.ts";
 import type { LeaveOut } from "../../model/interfaces/tree-store.ts";
+import { findDockerfile } from "./dockerfile.ts";
 import { IgnoreRules, OWN_IGNORE_FILE } from "./ignore-rules.ts";
 import { readManifest } from "./manifest.ts";
 import { planBuild } from "./plan.ts";
@@ -36,13 +37,11 @@ export interface Source {
  * @throws TerminalError that says what is wrong, if it certainly cannot be deployed.
  */
 export function findSource(directory: string, ownData: string, isCommit = false): Source {
-  const status = statSync(directory, { throwIfNoEntry: false });
-  if (status === undefined) throw notFound(`There is no directory ${directory}.`);
-  if (!status.isDirectory()) throw notFound(`${directory} is a file. Name the directory that it is in.`);
+  requireDirectory(directory);
   if (readdirSync(directory).length === 0) throw notFound(`The directory ${directory} is empty.`);
 
   const { build } = parseSettings(readText(join(directory, SETTINGS_FILE)));
-  planBuild({ root: directory, folder: "", settings: build }); // Refuses what it does not recognise.
+  if (findDockerfile(directory, build) === undefined) requirePlan(directory);
   const name = build.name ?? readManifest(directory)?.name ?? basename(resolve(directory));
   const { root, folder } = isCommit ? { root: directory, folder: undefined } : placeInSource(directory);
   const rules = isCommit ? new IgnoreRules(root, [], [OWN_IGNORE_FILE]) : new IgnoreRules(root);
@@ -60,6 +59,24 @@ export function findSource(directory: string, ownData: string, isCommit = false)
       ? []
       : noticesOf(directory, (name) => rules.ignores(posix.join(folder ?? "", name), false)),
   };
+}
+
+/** @throws TerminalError unless the application can be built without a Dockerfile. */
+export function requirePlan(directory: string): void {
+  const { build } = parseSettings(readText(join(directory, SETTINGS_FILE)));
+  planBuild({ root: directory, folder: "", settings: build });
+}
+
+/** What the slipway.json of a directory says, if it has one. */
+export function settingsOfFolder(directory: string): Readonly<Record<string, unknown>> {
+  requireDirectory(directory);
+  return settingsIn(readText(join(directory, SETTINGS_FILE)));
+}
+
+function requireDirectory(directory: string): void {
+  const status = statSync(directory, { throwIfNoEntry: false });
+  if (status === undefined) throw notFound(`There is no directory ${directory}.`);
+  if (!status.isDirectory()) throw notFound(`${directory} is a file. Name the directory that it is in.`);
 }
 
 /** Where the application is: the root of its workspace, or its own directory, and its folder in there. */

@@ -6,6 +6,8 @@ export interface BuildRequest {
   readonly deployment: string;
   /** Id of its project. A long build holds up only builds of the same one. */
   readonly project?: string;
+  /** Name of its project, and so of an image that is built. */
+  readonly projectName?: string;
   /** Digest of the source tree. */
   readonly source: string;
   /** Constant over all executions of this build. */
@@ -16,6 +18,8 @@ export interface BuildRequest {
   readonly variables?: Readonly<Record<string, string>>;
   /** Names of those variables that only say where other projects are. A source that mentions none of them does not depend on them. */
   readonly links?: readonly string[];
+  /** Names of those variables that are no secrets. Only they may be written into an image's history. */
+  readonly plain?: readonly string[];
   /** Builds in any case: pages may be made of what has changed elsewhere. Default: an earlier build of the same input is used. */
   readonly isFresh?: boolean;
   /** Production goes before previews when builds wait for their turn. What runs is never ended for it. */

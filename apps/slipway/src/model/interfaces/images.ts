@@ -1,3 +1,5 @@
+import type { Built } from "./builder.ts";
+
 export interface RegistryCredentials {
   readonly username: string;
   readonly password: string;
@@ -17,4 +19,31 @@ export interface Pull {
 export interface Images {
   /** Ask before each pull: credentials may have changed. */
   pullOf(image: string): Promise<Pull>;
+}
+
+/** An image that somebody else has built. */
+export interface WantedImage {
+  /** With a tag or a digest. */
+  readonly image: string;
+  /** What a slipway.json would have. Each setting comes before that of the image's label. */
+  readonly settings?: Readonly<Record<string, unknown>>;
+}
+
+/** Images as the sources of deployments. */
+export interface ImageSources {
+  /** Whether the regions run containers. */
+  readonly canRun: boolean;
+  /**
+   * Finds the digest, and how the image is to run. May be repeated.
+   *
+   * @throws RegistryUnavailableError or another error that is worth another try, and TerminalError for the rest.
+   */
+  adopt(wanted: WantedImage, deployment: string, signal: AbortSignal): Promise<Built>;
+  /** Deletes what no deployment needs from Slipway's own registry. */
+  collect(): Promise<void>;
+}
+
+/** A registry does not answer, or cannot serve at present. The message is for people, and has no secret. */
+export class RegistryUnavailableError extends Error {
+  override readonly name = "RegistryUnavailableError";
 }

@@ -125,7 +125,7 @@ export class Access {
 }
 
 /** As a bearer token, or as the password that Git has asked its user for. No foreign page can send either. */
-function tokenIn(authorization: string): string | undefined {
+export function tokenIn(authorization: string): string | undefined {
   const [scheme = "", value = ""] = authorization.split(" ");
   if (/^bearer$/i.test(scheme)) return value;
   if (!/^basic$/i.test(scheme)) return undefined;

@@ -5,7 +5,8 @@ import { Hono, type Context } from "hono";
 
 import { DatabaseError } from "../../database/database-error.ts";
 import { listenNear } from "../../machine/listen.ts";
-import { Access } from "./access.ts";
+import type { Role } from "../../model/roles.ts";
+import { Access, type Visitor } from "./access.ts";
 import { commandRoutes } from "./command-routes.ts";
 import { deploymentRoutes } from "./deployment-routes.ts";
 import { eventRoutes } from "./event-routes.ts";
@@ -23,6 +24,8 @@ import { tokenRoutes } from "./token-routes.ts";
 import { uploadRoutes } from "./upload-routes.ts";
 
 const STATUS_NO_CONTENT = 204;
+/** A source or a layer has this time to arrive. */
+const REQUEST_MS = 3_600_000;
 const LOOPBACK = "127.0.0.1";
 
 export interface ApiOptions {
@@ -31,6 +34,8 @@ export interface ApiOptions {
   readonly page?: (request: Request) => Promise<Response | undefined>;
   /** Answers requests of `git push`, below /git/. */
   readonly git?: (request: Request, actor: string) => Promise<Response>;
+  /** Answers requests of `docker push` and of pulls, below /v2/. */
+  readonly registry?: (request: Request, admit: (role: Role) => Promise<Visitor>) => Promise<Response>;
   readonly onWarning: (message: string) => void;
   /**
    * Address to listen on. Whoever names one lets others in, perhaps through a proxy on this machine, so that everybody needs a token.
@@ -74,11 +79,17 @@ export class ApiServer {
       );
     }
     app.all("/git/*", ({ req }) => this.#answerGit(req.raw));
+    const { registry } = options;
+    if (registry !== undefined)
+      app.all("/v2/*", ({ req }) =>
+        registry(req.raw, (role) => this.#access.require(req.raw, this.#port, role)),
+      );
     app.notFound(({ req }) => this.#answerPage(req.raw));
     app.onError((error) => this.#refuse(error));
     const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false });
     // It answers every request itself, failures included.
     this.#server = createServer((request, response) => void listener(request, response));
+    this.#server.requestTimeout = REQUEST_MS;
   }
 
   /** Listens on the wanted port or one of the next. Returns its address. */

@@ -2,6 +2,7 @@
 
 import type { Activation } from "../../database/activate.ts";
 import type { DeploymentStatus } from "../../model/deployment-status.ts";
+import type { WantedImage } from "../../model/interfaces/images.ts";
 import { PRODUCTION } from "../../model/production.ts";
 import type { Role } from "../../model/roles.ts";
 import type { DeedView } from "../../operations/audit.ts";
@@ -79,7 +80,7 @@ export interface UploadedSource {
 }
 
 /** `directory`: a folder of the machine that Slipway runs on. */
-export type NewDeploymentRequest = ({ readonly directory: string } | UploadedSource) & {
+export type NewDeploymentRequest = ({ readonly directory: string } | UploadedSource | WantedImage) & {
   readonly project?: string;
   readonly environment?: string;
   /** Asking again with the same key gives the same deployment. */

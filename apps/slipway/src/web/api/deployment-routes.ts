@@ -1,8 +1,10 @@
 import { z } from "zod";
 
+import { parseSettings } from "../../model/app-settings.ts";
+import { imageText, readImageName } from "../../model/image-name.ts";
 import { includesRole } from "../../model/roles.ts";
 import { RefusedError } from "../../operations/core.ts";
-import type { BegunDeployment } from "../../operations/deployments.ts";
+import type { BegunDeployment, NewDeployment } from "../../operations/deployments.ts";
 import type { DeploymentDetail } from "../../operations/views.ts";
 import { count, limit, name, reason, statuses } from "./fields.ts";
 import { ApiError } from "./problem.ts";
@@ -24,6 +26,14 @@ const newDeployment = z.union([
     name: z.string().min(1).describe("What the application calls itself."),
     origin: z.string().min(1).describe("Where it comes from, for people."),
     folder: z.string().min(1).exactOptional().describe("The application's folder in the source."),
+    ...place,
+  }),
+  z.strictObject({
+    image: z.string().min(1).describe("With a digest, or with a tag, which is looked up once."),
+    settings: z
+      .record(z.string(), z.unknown())
+      .exactOptional()
+      .describe("For the image: what a slipway.json would have."),
     ...place,
   }),
 ]);
@@ -48,6 +58,24 @@ async function detailOf({ views }: Product, id: string): Promise<DeploymentDetai
 async function answerBegun(product: Product, deployment: BegunDeployment): Promise<DeploymentDetail> {
   if (!deployment.isOld) product.deployments.resume(deployment.id).catch(() => undefined);
   return detailOf(product, deployment.id);
+}
+
+/** `ownHost`: where the caller reaches Slipway, and so its registry. */
+function imageSource(
+  text: string,
+  settings: Readonly<Record<string, unknown>> = {},
+  ownHost: string,
+): Pick<NewDeployment, "name" | "origin" | "source"> {
+  const named = readImageName(text);
+  const { registry, repository } = named;
+  const plain = (host: string): string => host.replace(/^localhost\b/, "127.0.0.1");
+  const isOwn = plain(registry) === plain(ownHost) && !repository.includes("/");
+  const image = imageText(isOwn ? { ...named, registry: undefined } : named);
+  return {
+    name: parseSettings(JSON.stringify(settings)).build.name ?? repository.replace(/.*\//, ""),
+    origin: isOwn ? `docker push to ${repository}` : `${registry}/${repository}`,
+    source: { kind: "image", image, ...(Object.keys(settings).length === 0 ? {} : { settings }) },
+  };
 }
 
 function keyIn(headers: Headers): { readonly clientKey?: string } {
@@ -79,8 +107,13 @@ function beginRoutes(product: Product): readonly Route[] {
       role: "deploy",
       body: newDeployment,
       status: 202,
-      handle: async ({ body, actor, role, headers }) => {
+      handle: async ({ body, actor, role, headers, origin }) => {
         const by = { ...keyIn(headers), actor, trigger: "api" };
+        if ("image" in body) {
+          const { image, settings, ...wanted } = body;
+          const from = imageSource(image, settings, new URL(origin).host);
+          return answerBegun(product, await deployments.create({ ...wanted, ...by, ...from }));
+        }
         if ("upload" in body) {
           const { upload, folder, ...wanted } = body;
           await uploads.require(upload);

@@ -67,7 +67,9 @@ function LogOf({ deployment, wanted }: LogOfProps): JSX.Element {
   const { id, regions, workers, steps, failure, unwell } = deployment;
   const sources = ["build", ...regions, ...labelsOf(workers).map(workerLog)];
   // Where somebody finds what they came for: in the build's log until it was built, then in that of an instance.
-  const isBuilt = steps.some(({ name, status }) => name === "build" && status === "done");
+  const isBuilt = steps.some(
+    ({ name, status }) => (name === "build" || name === "image") && status === "done",
+  );
   const ofWorker = unwell?.worker === undefined ? undefined : workerLog(unwell.worker);
   const likely =
     isBuilt && failure?.code !== "build_command_failed" ? (ofWorker ?? sources[1] ?? "build") : "build";

@@ -29,7 +29,8 @@ export function Steps({ deployment }: { readonly deployment: DeploymentDetail })
   const { steps, regions } = deployment;
   const names = [...new Set(steps.map(({ name }) => name))];
   const healthy = regions.map((region) => `healthy ${region}`);
-  const all = ["upload", "build", "start", ...healthy, "visit", "switch"];
+  const first = deployment.source.kind === "image" ? ["image"] : ["upload", "build"];
+  const all = [...first, "start", ...healthy, "visit", "switch"];
   const ahead = isUnderWay(deployment) ? all.filter((name) => !names.includes(name)) : [];
   if (names.length + ahead.length === 0) return null;
   return (

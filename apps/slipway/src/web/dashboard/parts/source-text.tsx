@@ -5,6 +5,7 @@ import type { JSX } from "preact";
 import type { DeploymentSource } from "../../../model/deployment-source.ts";
 
 const COMMIT_CHARACTERS = 7;
+const SHOWN_OF_DIGEST = /(@sha256:.{12}).*/;
 
 export function SourceText({ source }: { readonly source: DeploymentSource }): JSX.Element {
   switch (source.kind) {
@@ -19,6 +20,8 @@ export function SourceText({ source }: { readonly source: DeploymentSource }): J
           {source.message !== undefined && <Name>{source.message.split("\n", 1)[0] ?? ""}</Name>}
         </>
       );
+    case "image":
+      return <Name>{source.image.replace(SHOWN_OF_DIGEST, "$1")}</Name>;
     case "deployment":
       return (
         <>

@@ -1,0 +1,21 @@
+import { PRODUCTION } from "../model/production.ts";
+import type { Reader } from "./database.ts";
+
+/** The rows that a deployment of the environment gets, by name. Each is sealed for its own `environmentId`. */
+export async function variablesOf(reader: Reader, environmentId: string) {
+  const own = await reader
+    .selectFrom("variable")
+    .selectAll()
+    .where("environmentId", "=", environmentId)
+    .execute();
+  const inherited = await reader
+    .selectFrom("environment as preview")
+    .innerJoin("environment as production", "production.projectId", "preview.projectId")
+    .innerJoin("previewVariable", "previewVariable.environmentId", "production.id")
+    .selectAll("previewVariable")
+    .where("preview.id", "=", environmentId)
+    .where("preview.name", "!=", PRODUCTION)
+    .execute();
+  const byName = new Map([...inherited, ...own].map((row) => [row.name, row]));
+  return [...byName.values()].toSorted((a, b) => (a.name < b.name ? -1 : 1));
+}

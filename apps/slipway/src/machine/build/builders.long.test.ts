@@ -1,0 +1,176 @@
+import assert from "node:assert/strict";
+import { execFileSync, spawnSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { describe, it } from "node:test";
+import { gunzipSync } from "node:zlib";
+
+import { until } from "@holdfast/testkit";
+
+import { storedImageName } from "../../model/image-name.ts";
+import { registryMissing, startRegistry } from "../../testing/docker-registry.ts";
+import { openImages } from "../../testing/image-rig.ts";
+import { copyShell } from "../../testing/shell-files.ts";
+import { builderContract, wanted } from "./builder.contract.ts";
+import { FolderCaches } from "./folder-caches.ts";
+import { LocalBuilder } from "./local-builder.ts";
+
+const notLinux = process.platform === "linux" ? undefined : "it looks at processes in /proc";
+const noBuildah = spawnSync("buildah", ["--version"]).status === 0 ? undefined : "buildah is not installed";
+const BASE = "FROM scratch\nCOPY shell/ /\n";
+const { signal } = new AbortController();
+
+async function open(limits = {}, given = {}, hasContainers = true) {
+  const { root, store, images } = await openImages({ database: undefined, ...given });
+  const workDirectory = mkdtempSync(join(root, "work-"));
+  const output = [];
+  const builder = new LocalBuilder({
+    store,
+    workDirectory,
+    caches: new FolderCaches(join(root, "cache")),
+    logPath: (deployment) => join(root, `${deployment}.log`),
+    onOutput: (_, line) => output.push(line),
+    owner: root,
+    environment: process.env,
+    npm: "npm",
+    images: hasContainers ? images : undefined,
+    limits,
+  });
+  async function put(files) {
+    const folder = mkdtempSync(join(root, "source-"));
+    copyShell(join(folder, "shell"));
+    for (const [name, content] of Object.entries(files)) {
+      mkdirSync(dirname(join(folder, name)), { recursive: true });
+      writeFileSync(join(folder, name), typeof content === "string" ? content : JSON.stringify(content));
+    }
+    return (await store.put(folder, "test", () => false)).digest;
+  }
+  /** Its configuration, and its layers as tar files. */
+  async function partsOf({ image }) {
+    const { parts } = await images.shelf.manifest(storedImageName(image).reference);
+    const [config, ...layers] = await Promise.all(parts.map(({ digest }) => images.shelf.document(digest)));
+    return [config, ...layers.map((layer) => gunzipSync(layer))];
+  }
+  const mounts = () =>
+    readFileSync("/proc/self/mounts", "utf8")
+      .split("\n")
+      .filter((line) => line.includes(root));
+  return {
+    root,
+    images,
+    builder,
+    output,
+    put,
+    partsOf,
+    leftovers: () => [...readdirSync(workDirectory), ...mounts()],
+    async madeBy(built) {
+      if (built.image !== undefined)
+        return String(execFileSync("tar", ["-xO", "made"], { input: (await partsOf(built)).at(-1) }));
+      const folder = join(mkdtempSync(join(root, "artifact-")), "app");
+      await store.unpack(built.artifact.digest, folder);
+      return readFileSync(join(folder, "made"), "utf8");
+    },
+  };
+}
+
+describe("the builder, for processes", { skip: notLinux }, () => {
+  builderContract(async (limits) => {
+    const own = await open(limits);
+    return {
+      ...own,
+      sourceOf: (build, settings) => own.put({ "slipway.json": { start: "x", build, ...settings } }),
+    };
+  });
+
+  it("leaves a Dockerfile alone without containers, and when slipway.json says no", async () => {
+    for (const [hasContainers, settings] of [
+      [false, {}],
+      [true, { dockerfile: false }],
+    ]) {
+      const own = await open({}, {}, hasContainers);
+      const source = await own.put({ Dockerfile: "broken", "slipway.json": { start: "x", ...settings } });
+      assert.equal((await own.builder.build(wanted(source), signal)).image, undefined);
+    }
+  });
+});
+
+describe("the builder, for images", { skip: notLinux ?? noBuildah }, () => {
+  builderContract(async (limits) => {
+    const own = await open(limits);
+    const sourceOf = (script, settings = {}) =>
+      own.put({ Dockerfile: `${BASE}ARG WORD\nCMD ["/app"]\nRUN ${script}\n`, "slipway.json": settings });
+    return { ...own, sourceOf };
+  });
+
+  it("keeps secrets and ignored files out of the image, and what was made with a secret from those with another", async () => {
+    const own = await open();
+    const source = await own.put({
+      "slipway.json": { dockerfile: "deploy/it's.Dockerfile" },
+      "deploy/it's.Dockerfile": `${BASE}ARG TOKEN\nCOPY . /source\nCMD ["/app"]\nLABEL slipway.json='{"release":"/app migrate"}'
+RUN --mount=type=secret,id=TOKEN t=$(cat /run/secrets/TOKEN); echo "\${#t} [$TOKEN]" > made\n`,
+      Procfile: "web: go run .\nrelease: go run . migrate\n",
+      ".dockerignore": "private.txt\n",
+      "private.txt": "hunter2",
+    });
+    const built = await own.builder.build(wanted(source, { variables: { TOKEN: "hunter2" } }), signal);
+    assert.equal(await own.madeBy(built), "7 []\n");
+    assert.deepEqual([built.start, built.release], ["", "/app migrate"]);
+    for (const part of [...(await own.partsOf(built)), own.output.join()])
+      assert.equal(part.includes("hunter2"), false);
+    assert.match(own.output.join(), /ARG TOKEN gets no value/);
+    const other = await own.builder.build(wanted(source, { variables: { TOKEN: "short" } }), signal);
+    assert.equal(await own.madeBy(other), "5 []\n");
+  });
+
+  for (const auth of ["basic", "bearer"]) {
+    it(
+      `uses a company's registry with ${auth} authentication, also one that was full`,
+      { skip: registryMissing() },
+      async () => {
+        await using registry = await startRegistry(auth);
+        const own = await open({}, { registry: `${registry.host}/team`, registryAuth: registry.authFile });
+        registry.setFull("team/shop", true);
+        const building = own.builder.build(
+          wanted(await own.put({ Dockerfile: `${BASE}CMD ["/app"]` })),
+          signal,
+        );
+        await Promise.race([
+          building,
+          until(() => /answers 500.* sent again/.test(own.output.join()), "a retry"),
+        ]);
+        registry.setFull("team/shop", false);
+        const { image } = await building;
+        assert.match(image, new RegExp(`^${registry.host}/team/shop@sha256:`));
+        assert.equal(
+          (await own.images.adopt({ image: `${registry.host}/team/shop:one` }, "two", signal)).image,
+          image,
+        );
+        assert.equal((await own.images.pullOf(image)).credentials.password, "hunter2");
+
+        const above = await own.put({ Dockerfile: `FROM ${image}\nRUN echo above the base` });
+        await own.builder.build(wanted(above, { deployment: "three" }), signal);
+        assert.ok(own.output.includes("above the base"));
+
+        await assert.rejects(own.images.adopt({ image: `${registry.host}/team/shop:none` }, "four", signal), {
+          code: "image_not_found",
+        });
+        writeFileSync(
+          registry.authFile,
+          JSON.stringify({ auths: { [registry.host]: { auth: btoa("ada:expired") } } }),
+        );
+        await assert.rejects(own.images.adopt({ image }, "five", signal), {
+          code: "registry_denied",
+          message: /with the login in/,
+        });
+      },
+    );
+  }
+
+  it("fails with a code when the registry stays away", { skip: registryMissing() }, async () => {
+    await using registry = await startRegistry();
+    await registry.kill();
+    const own = await open({ registryMs: 0 }, { registry: registry.host });
+    const building = own.builder.build(wanted(await own.put({ Dockerfile: `${BASE}CMD ["/app"]` })), signal);
+    await assert.rejects(building, { code: "registry_unavailable", message: /ECONNREFUSED/ });
+  });
+});

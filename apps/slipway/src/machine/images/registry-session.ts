@@ -1,0 +1,184 @@
+import { reasonOf } from "@holdfast/protocol";
+import { TerminalError } from "@holdfast/sdk";
+import { z } from "zod";
+
+import { DOCKER_HUB, isLoopback } from "../../model/image-name.ts";
+import { RegistryUnavailableError, type RegistryCredentials } from "../../model/interfaces/images.ts";
+import { jsonIn, readDocument } from "./manifests.ts";
+import type { RegistryLogins } from "./registry-logins.ts";
+
+const SILENCE_MS = 60_000;
+const SHOWN_CHARACTERS = 200;
+const NO_TLS = /^ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/;
+/** Another try would meet the same. */
+const LASTING = /CERT|UNABLE_TO_VERIFY|^ERR_SSL_|^ENOTFOUND$/;
+
+const issued = z.object({ token: z.string(), access_token: z.string() }).partial();
+const complaints = z.object({ errors: z.array(z.object({ message: z.string() })) });
+
+export interface SessionOptions {
+  readonly registry: string;
+  readonly repository: string;
+  readonly actions: "pull" | "pull,push";
+  readonly logins: RegistryLogins;
+  readonly signal: AbortSignal;
+  /** A request is given up after this time without progress. */
+  readonly silenceMs?: number;
+  readonly fetch?: typeof fetch;
+}
+
+export interface Asked {
+  readonly method?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array | AsyncIterable<Uint8Array>;
+}
+
+export interface Answer {
+  readonly status: number;
+  readonly headers: Headers;
+  readonly url: URL;
+  /** Empty if it is longer than a document may be. */
+  readonly bytes: Uint8Array;
+}
+
+/** Requests to one repository of a registry. It signs in when it is asked to, also again when its token has expired. */
+export class RegistrySession {
+  readonly #options: SessionOptions;
+  #origin: string;
+  #authorization: string | undefined = undefined;
+  #hasLogin = false;
+
+  constructor(options: SessionOptions) {
+    this.#options = options;
+    this.#origin = `https://${options.registry === DOCKER_HUB ? "registry-1.docker.io" : options.registry}`;
+  }
+
+  /**
+   * `path` is below the repository, or an address that the registry has named. Resolves if the answer is good, or 404.
+   *
+   * @throws TerminalError "registry_denied", and RegistryUnavailableError for what may pass.
+   */
+  async ask(path: string | URL, asked: Asked = {}): Promise<Answer> {
+    let answer = await this.#send(path, asked);
+    if (answer.status === 401 && answer.url.origin === this.#origin) {
+      await this.#signIn(answer.headers.get("www-authenticate") ?? "");
+      if (asked.body !== undefined && !(asked.body instanceof Uint8Array))
+        throw new RegistryUnavailableError(
+          `The token for ${this.#options.registry} has expired in an upload.`,
+        );
+      answer = await this.#send(path, asked);
+    }
+    if (answer.status < 300 || answer.status === 404) return answer;
+    throw this.#refusal(answer);
+  }
+
+  async #send(path: string | URL, asked: Asked): Promise<Answer> {
+    const { registry, repository } = this.#options;
+    const url = new URL(path, `${this.#origin}/v2/${repository}/`);
+    const authorization = url.origin === this.#origin ? this.#authorization : undefined;
+    try {
+      return await this.#exchange(url, asked, authorization);
+    } catch (error) {
+      const isPlain = NO_TLS.test(codeOf(error)) && isLoopback(registry) && this.#origin.startsWith("https:");
+      if (!isPlain) throw this.#unreachable(url, error);
+      this.#origin = `http://${registry}`;
+      return this.#send(path, asked);
+    }
+  }
+
+  async #exchange(
+    url: URL,
+    { method = "GET", headers, body }: Asked,
+    authorization?: string,
+  ): Promise<Answer> {
+    const { silenceMs = SILENCE_MS, fetch = globalThis.fetch } = this.#options;
+    const silence = new AbortController();
+    const timer = setTimeout(() => silence.abort(new Error(`nothing for ${silenceMs / 1_000} s`)), silenceMs);
+    async function* watched(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+      for await (const piece of content) {
+        timer.refresh();
+        yield piece;
+      }
+    }
+    const isStream = body !== undefined && !(body instanceof Uint8Array);
+    try {
+      // `fetch` leaves the authorization out where a redirect leads to another host. To follow one, it would keep all that it has sent.
+      const response = await fetch(url, {
+        method,
+        headers: { ...headers, ...(authorization === undefined ? {} : { authorization }) },
+        signal: AbortSignal.any([this.#options.signal, silence.signal]),
+        ...(isStream ? { body: watched(body), duplex: "half", redirect: "error", window: null } : { body }),
+      } as RequestInit);
+      const bytes = (await readDocument(response.body ?? [])) ?? new Uint8Array();
+      return { status: response.status, headers: response.headers, url: new URL(response.url || url), bytes };
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  async #signIn(challenge: string): Promise<void> {
+    const { registry, repository, actions, logins } = this.#options;
+    const login = await logins.of(registry);
+    this.#hasLogin = login !== undefined;
+    this.#authorization = login && basic(login);
+    if (!/^bearer /i.test(challenge)) return;
+    const field = (name: string): string => new RegExp(`\\b${name}="([^"]*)"`).exec(challenge)?.[1] ?? "";
+    const realm = URL.parse(field("realm"));
+    const isSafe = realm?.protocol === "https:" || (isLoopback(registry) && isLoopback(realm?.host ?? ""));
+    if (realm === null || !isSafe)
+      throw denied(`${registry} wants Slipway to sign in at an address without https.`);
+    if (field("service") !== "") realm.searchParams.set("service", field("service"));
+    realm.searchParams.set("scope", `repository:${repository}:${actions}`);
+    const answer = await this.#exchange(realm, {}, this.#authorization).catch((error: unknown) => {
+      throw this.#unreachable(realm, error);
+    });
+    if (answer.status >= 300) throw this.#refusal(answer);
+    const { data } = issued.safeParse(jsonIn(answer.bytes));
+    const token = data?.token ?? data?.access_token ?? "";
+    if (!/^[!-~]+$/.test(token)) throw new RegistryUnavailableError(`${realm.host} has given no token.`);
+    this.#authorization = `Bearer ${token}`;
+  }
+
+  #refusal({ status, bytes, url }: Answer): Error {
+    const { registry, repository, logins } = this.#options;
+    const message = complaints.safeParse(jsonIn(bytes)).data?.errors[0]?.message;
+    const said =
+      message === undefined ? "" : ` (${message.replaceAll(/\p{Cc}/gu, " ").slice(0, SHOWN_CHARACTERS)})`;
+    const answers = `${url.host} answers ${status}${said}`;
+    if (status >= 500 || status === 408 || status === 429) return new RegistryUnavailableError(`${answers}.`);
+    if (status !== 401 && status !== 403) return denied(`${answers} for ${repository}.`);
+    const why = this.#hasLogin
+      ? `with the login in ${logins.file}`
+      : `and ${logins.file} has no login for ${registry}`;
+    return denied(`${answers} for ${repository}, ${why}.`);
+  }
+
+  #unreachable({ host }: URL, error: unknown): unknown {
+    const { signal } = this.#options;
+    if (signal.aborted) return signal.reason;
+    const code = codeOf(error);
+    const reason = NO_TLS.test(code)
+      ? "it does not speak https"
+      : code || reasonOf((error as Error).cause ?? error);
+    const message = `${host} cannot be reached: ${reason}.`;
+    return LASTING.test(code) ? unavailable(message) : new RegistryUnavailableError(message);
+  }
+}
+
+export function unavailable(message: string): TerminalError {
+  return new TerminalError(message, { code: "registry_unavailable", status: 503 });
+}
+
+function denied(message: string): TerminalError {
+  return new TerminalError(message, { code: "registry_denied", status: 422 });
+}
+
+function basic({ username, password }: RegistryCredentials): string {
+  return `Basic ${Buffer.from(`${username}:${password}`).toString("base64")}`;
+}
+
+/** Of what made `fetch` fail. */
+function codeOf(error: unknown): string {
+  const code = (error as { readonly cause?: { readonly code?: unknown } } | undefined)?.cause?.code;
+  return typeof code === "string" ? code : "";
+}

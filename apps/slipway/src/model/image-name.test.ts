@@ -1,0 +1,59 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { imageText, isRegistryPath, readImageName, storedImageName } from "./image-name.ts";
+
+const DIGEST = `sha256:${"ab".repeat(32)}`;
+
+it("spells names out as Docker does", () => {
+  for (const [given, spelled] of [
+    ["nginx", "docker.io/library/nginx:latest"],
+    ["nginx:1.27", "docker.io/library/nginx:1.27"],
+    ["team/api", "docker.io/team/api:latest"],
+    ["docker.io/nginx", "docker.io/library/nginx:latest"],
+    ["index.docker.io/team/api:2", "docker.io/team/api:2"],
+    ["localhost:5000", "docker.io/library/localhost:5000"],
+    ["localhost/api", "localhost/api:latest"],
+    ["Registry.example:5000/a/b__c/d-e:V1.0", "registry.example:5000/a/b__c/d-e:V1.0"],
+    ["[::1]:5000/api", "[::1]:5000/api:latest"],
+    [`api@${DIGEST}`, `docker.io/library/api@${DIGEST}`],
+    [`registry.example/api:1@${DIGEST}`, `registry.example/api@${DIGEST}`],
+  ]) {
+    assert.equal(imageText(readImageName(given)), spelled);
+    assert.equal(imageText(storedImageName(spelled)), spelled);
+  }
+});
+
+it("keeps names of the own registry apart from short names", () => {
+  assert.deepEqual(storedImageName(`shop@${DIGEST}`), {
+    registry: undefined,
+    repository: "shop",
+    reference: DIGEST,
+  });
+  assert.equal(storedImageName("shop:next").reference, "next");
+});
+
+it("refuses what is no name, without quoting it", () => {
+  for (const given of [
+    "",
+    "Api",
+    "a//b",
+    "a/../b",
+    "api:",
+    "api@sha256:abc",
+    "a b",
+    "https://r.example/a",
+    "ada:hunter2@r.example/a",
+    "r.example:99999/a",
+  ]) {
+    assert.throws(
+      () => readImageName(given),
+      (error) => error.code === "image_invalid" && !error.message.includes("hunter2"),
+      given,
+    );
+  }
+  assert.deepEqual(
+    ["r.example", "localhost:5000/a/b", "team", "r.example/A", "a:b@r.example"].map(isRegistryPath),
+    [true, true, false, false, false],
+  );
+});

@@ -1,0 +1,98 @@
+/** Names of images, as people write them and as Slipway keeps them. */
+
+import { TerminalError } from "@holdfast/sdk";
+
+export const DOCKER_HUB = "docker.io";
+export const LATEST = "latest";
+export const DIGEST = /^sha256:[0-9a-f]{64}$/;
+export const TAG = /^\w[\w.-]{0,127}$/;
+
+const PART = /^[a-z0-9]+(([._]|__|-+)[a-z0-9]+)*$/;
+const HOST = /^([a-z0-9]([a-z0-9.-]*[a-z0-9])?|\[[0-9a-f:]+\])(:\d{1,5})?$/i;
+const HUB_NAMES = new Set([DOCKER_HUB, "index.docker.io", "registry-1.docker.io"]);
+const NAME_CHARACTERS_MAX = 255;
+const SHOWN_DIGEST = "sha256:".length + 12;
+
+export interface ImageName {
+  /** Host and port. Undefined: Slipway's own registry. */
+  readonly registry: string | undefined;
+  readonly repository: string;
+  /** A digest or a tag. */
+  readonly reference: string;
+}
+
+/**
+ * Reads a name as Docker does: "nginx" is "docker.io/library/nginx:latest". Beside a digest, a tag says nothing.
+ *
+ * @throws TerminalError "image_invalid". It does not quote the text, which may be an address with a password.
+ */
+export function readImageName(text: string): ImageName & { readonly registry: string } {
+  if (text.includes("://")) throw invalid('it has no scheme, such as "https://", in front');
+  const [named = "", digest, more] = text.split("@");
+  if (more !== undefined || (digest !== undefined && !DIGEST.test(digest)))
+    throw invalid('behind "@" comes "sha256:" with all 64 digits');
+  const colon = named.lastIndexOf(":");
+  const hasTag = colon > named.lastIndexOf("/");
+  const tag = hasTag ? named.slice(colon + 1) : LATEST;
+  if (!TAG.test(tag)) throw invalid('a tag has up to 128 letters, digits, "_", "." and "-"');
+  const parts = (hasTag ? named.slice(0, colon) : named).split("/");
+  const [first = ""] = parts;
+  const hasHost = parts.length > 1 && (/[.:A-Z]/.test(first) || first === "localhost");
+  if (hasHost && !isHost(first)) throw invalid("what is before the first slash is no host");
+  const registry = hasHost ? registryOf(first) : DOCKER_HUB;
+  const path = hasHost ? parts.slice(1) : parts;
+  if (!path.every((part) => PART.test(part)) || path.join("/").length > NAME_CHARACTERS_MAX)
+    throw invalid('a repository has lower-case letters and digits, with ".", "_", "-" or "/" between them');
+  const isOfficial = registry === DOCKER_HUB && path.length === 1;
+  return {
+    registry,
+    repository: [...(isOfficial ? ["library"] : []), ...path].join("/"),
+    reference: digest ?? tag,
+  };
+}
+
+/** Reads what `imageText` has written. Only names in Slipway's own registry have no slash. */
+export function storedImageName(text: string): ImageName {
+  if (text.includes("/")) return readImageName(text);
+  const end = text.search(/[@:]/);
+  return { registry: undefined, repository: text.slice(0, end), reference: text.slice(end + 1) };
+}
+
+export function imageText({ registry, repository, reference }: ImageName): string {
+  const host = registry === undefined ? "" : `${registry}/`;
+  return `${host}${repository}${DIGEST.test(reference) ? "@" : ":"}${reference}`;
+}
+
+/** With the beginning of its digest. */
+export function shortImage(image: string): string {
+  const at = image.indexOf("@");
+  return at === -1 ? image : image.slice(0, at + 1 + SHOWN_DIGEST);
+}
+
+/** One name for each registry: Docker Hub has three. */
+export function registryOf(host: string): string {
+  const name = host.toLowerCase();
+  return HUB_NAMES.has(name) ? DOCKER_HUB : name;
+}
+
+/** A registry of this machine, which may do without TLS. */
+export function isLoopback(registry: string): boolean {
+  return /^(localhost|127(\.\d{1,3}){3}|\[::1\])(:\d+)?$/.test(registry);
+}
+
+/** Whether repositories can be below it: "registry.example/team". */
+export function isRegistryPath(text: string): boolean {
+  const [host = "", ...path] = text.split("/");
+  return isHost(host) && (/[.:]/.test(host) || host === "localhost") && path.every((part) => PART.test(part));
+}
+
+function isHost(text: string): boolean {
+  return HOST.test(text) && URL.canParse(`https://${text}`);
+}
+
+function invalid(rule: string): TerminalError {
+  return new TerminalError(`This is no name of an image, such as registry.example/team/api:1.2: ${rule}.`, {
+    code: "image_invalid",
+    status: 400,
+  });
+}

@@ -1,0 +1,107 @@
+import { spawnSync } from "node:child_process";
+import { sign, X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+
+import { Child, freePort, TemporaryDirectory, until } from "@holdfast/testkit";
+
+export const REGISTRY_LOGIN = { username: "ada", password: "hunter2" } as const;
+const AUTH = btoa(`${REGISTRY_LOGIN.username}:${REGISTRY_LOGIN.password}`);
+/** Of that password, by bcrypt. */
+const HASH = "$2b$04$1Qct/WWfd6Hw15llFgBhGulpNwIACnmUZszRIg4eJ3txXf3l8sV4q";
+const TOKEN_S = 600;
+
+/** The registry of the Distribution project, on loopback. */
+export interface DockerRegistry extends AsyncDisposable {
+  /** With its port. */
+  readonly host: string;
+  /** For `--registry-auth`: a config.json with `REGISTRY_LOGIN`. */
+  readonly authFile: string;
+  kill(): Promise<void>;
+  /** Again after `kill`, with what it had. */
+  start(): Promise<void>;
+  /** While it is full, it can begin no upload. */
+  setFull(repository: string, isFull: boolean): void;
+}
+
+/** Why it cannot be started here. Undefined if it can. */
+export function registryMissing(): string | undefined {
+  return spawnSync("docker-registry", ["--version"]).status === 0
+    ? undefined
+    : "docker-registry is not installed";
+}
+
+/** "bearer" needs openssl. */
+export async function startRegistry(auth: "none" | "basic" | "bearer" = "none"): Promise<DockerRegistry> {
+  const folder = new TemporaryDirectory().path;
+  const host = `127.0.0.1:${await freePort()}`;
+  const write = (name: string, content: string): string => {
+    writeFileSync(join(folder, name), content);
+    return join(folder, name);
+  };
+  const issuer = auth === "bearer" ? await startIssuer(folder) : undefined;
+  const htpasswd = { realm: "test", path: write("htpasswd", `${REGISTRY_LOGIN.username}:${HASH}\n`) };
+  const settings = {
+    version: 0.1,
+    log: { level: "error", accesslog: { disabled: true } },
+    storage: { filesystem: { rootdirectory: folder } },
+    http: { addr: host },
+    ...(auth === "none" ? {} : { auth: issuer === undefined ? { htpasswd } : { token: issuer.settings } }),
+  };
+  const args = ["serve", write("settings.yml", JSON.stringify(settings))];
+  let child: Child | undefined;
+  const start = async (): Promise<void> => {
+    child = new Child({ command: "docker-registry", args });
+    const answers = (): Promise<boolean> =>
+      fetch(`http://${host}/v2/`, { method: "HEAD" }).then(
+        () => true,
+        () => false,
+      );
+    await until(answers, () => `the registry, which says: ${child?.output}`);
+  };
+  const kill = async (): Promise<void> => {
+    child?.signal("SIGKILL");
+    await child?.exited;
+  };
+  const setFull = (repository: string, isFull: boolean): void => {
+    const path = join(folder, "docker/registry/v2/repositories", repository);
+    mkdirSync(path, { recursive: true });
+    rmSync(join(path, "_uploads"), { recursive: true, force: true });
+    // Its writes fail where a file is in the way, as they do on a full disk.
+    if (isFull) writeFileSync(join(path, "_uploads"), "");
+  };
+  await start();
+  const authFile = write("config.json", JSON.stringify({ auths: { [host]: { auth: AUTH } } }));
+  const dispose = (): Promise<void> => {
+    issuer?.server.close();
+    return kill();
+  };
+  return { host, authFile, kill, start, setFull, [Symbol.asyncDispose]: dispose };
+}
+
+/** Gives tokens to whoever has the login, for the scopes that they ask for. */
+async function startIssuer(folder: string) {
+  const [keyFile, rootcertbundle] = [join(folder, "key.pem"), join(folder, "issuer.pem")];
+  const made = ["-keyout", keyFile, "-out", rootcertbundle];
+  spawnSync("openssl", [..."req -x509 -newkey rsa:2048 -nodes -subj /CN=test".split(" "), ...made]);
+  const x5c = [new X509Certificate(readFileSync(rootcertbundle)).raw.toString("base64")];
+  const server = createServer((request, response) => {
+    const access = new URL(request.url ?? "", "http://issuer").searchParams.getAll("scope").map((scope) => {
+      const [type, name, actions = ""] = scope.split(":");
+      return { type, name, actions: actions.split(",") };
+    });
+    const claims = { iss: "test", aud: "test", exp: Math.floor(Date.now() / 1_000) + TOKEN_S, access };
+    const text = [{ alg: "RS256", x5c }, claims]
+      .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"))
+      .join(".");
+    const token = `${text}.${sign("sha256", Buffer.from(text), readFileSync(keyFile)).toString("base64url")}`;
+    if (request.headers.authorization === `Basic ${AUTH}`) response.end(JSON.stringify({ token }));
+    else response.writeHead(401).end();
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const realm = `http://127.0.0.1:${(server.address() as AddressInfo).port}/token`;
+  return { server, settings: { realm, service: "test", issuer: "test", rootcertbundle } };
+}

@@ -1,0 +1,22 @@
+import { join } from "node:path";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import { LocalImages, type LocalImagesOptions } from "../machine/images/local-images.ts";
+import { DirectoryStore } from "../machine/store/directory-store.ts";
+import { FolderBlobs } from "../machine/store/folder-blobs.ts";
+
+/** Real images on a store of their own, without logins. */
+export async function openImages(given: Pick<LocalImagesOptions, "database"> & Partial<LocalImagesOptions>) {
+  const root = new TemporaryDirectory().path;
+  const blobs = await FolderBlobs.open(join(root, "store"));
+  const store = await DirectoryStore.open(join(root, "store"), blobs);
+  const standard = {
+    canRun: true,
+    registry: undefined,
+    registryAuth: undefined,
+    environment: { HOME: root },
+  };
+  const images = new LocalImages({ ...standard, blobs, store, workDirectory: root, ...given });
+  return { root, blobs, store, images };
+}

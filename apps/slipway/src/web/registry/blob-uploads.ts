@@ -1,0 +1,153 @@
+import { createHash, randomUUID, type Hash } from "node:crypto";
+import { open, rm } from "node:fs/promises";
+import { join } from "node:path";
+
+import type { ImageShelf } from "../../machine/images/image-shelf.ts";
+import { requireFreeSpace } from "../../machine/store/free-space.ts";
+import { RegistryError } from "./registry-error.ts";
+
+const MB = 1024 * 1024;
+/** The disk is looked at after this many bytes. */
+const LOOK_BYTES = 32 * MB;
+const PRIVATE_FILE = 0o600;
+
+export interface UploadLimits {
+  readonly blobBytes: number;
+  readonly atOnce: number;
+  /** An upload to which nothing was sent for this time is given up. */
+  readonly idleMs: number;
+}
+
+export const UPLOAD_LIMITS: UploadLimits = { blobBytes: 5 * 1024 * MB, atOnce: 200, idleMs: 600_000 };
+
+type Content = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+
+interface Upload {
+  readonly file: string;
+  /** Of the `bytes` that the file has. */
+  readonly hash: Hash;
+  readonly idle: NodeJS.Timeout;
+  bytes: number;
+  isBusy: boolean;
+}
+
+/** Blobs on their way into the registry. They are files of the work directory, so a crash forgets them, and the client sends them again. */
+export class BlobUploads {
+  readonly #shelf: ImageShelf;
+  readonly #directory: string;
+  readonly #limits: UploadLimits;
+  readonly #uploads = new Map<string, Upload>();
+
+  constructor(shelf: ImageShelf, directory: string, limits: UploadLimits) {
+    this.#shelf = shelf;
+    this.#directory = directory;
+    this.#limits = limits;
+  }
+
+  begin(): string {
+    const { atOnce, idleMs } = this.#limits;
+    if (this.#uploads.size >= atOnce)
+      throw new RegistryError(429, "TOOMANYREQUESTS", `${atOnce} uploads are under way.`, {
+        "Retry-After": "10",
+      });
+    const id = randomUUID();
+    const idle = setTimeout(() => {
+      if (upload.isBusy) idle.refresh();
+      else this.#drop(id).catch(() => undefined); // The next start empties the directory.
+    }, idleMs).unref();
+    const upload = {
+      file: join(this.#directory, `blob-${id}`),
+      hash: createHash("sha256"),
+      idle,
+      bytes: 0,
+      isBusy: false,
+    };
+    this.#uploads.set(id, upload);
+    return id;
+  }
+
+  /** How much has arrived. */
+  bytesOf(id: string): number {
+    return this.#find(id).bytes;
+  }
+
+  /** What has arrived of a content that breaks off stays: the client can ask how much, and go on from there. */
+  append(id: string, content: Content): Promise<void> {
+    return this.#alone(id, (upload) => this.#write(id, upload, content, false));
+  }
+
+  /** Takes the last bytes, and stores the blob if it has that digest. */
+  finish(id: string, content: Content, digest: string): Promise<void> {
+    return this.#alone(id, async (upload) => {
+      await this.#write(id, upload, content, true);
+      try {
+        const actual = `sha256:${upload.hash.digest("hex")}`;
+        if (actual !== digest)
+          throw new RegistryError(400, "DIGEST_INVALID", `What has arrived is ${actual}, not ${digest}.`);
+        await this.#shelf.moveIn(digest, upload.file);
+      } finally {
+        await this.#drop(id);
+      }
+    });
+  }
+
+  cancel(id: string): Promise<void> {
+    return this.#alone(id, () => this.#drop(id));
+  }
+
+  async #write(id: string, upload: Upload, content: Content, isLast: boolean): Promise<void> {
+    const { blobBytes } = this.#limits;
+    await using file = await open(upload.file, "a", PRIVATE_FILE);
+    let lookAt = 0;
+    for await (const piece of content) {
+      try {
+        if (upload.bytes + piece.length > blobBytes)
+          throw new RegistryError(
+            413,
+            "SIZE_INVALID",
+            `A layer may have up to ${Math.floor(blobBytes / MB)} MB.`,
+          );
+        if (upload.bytes >= lookAt) {
+          await requireFreeSpace(this.#directory, 0);
+          lookAt = upload.bytes + LOOK_BYTES;
+        }
+        await file.appendFile(piece);
+      } catch (error) {
+        await this.#drop(id); // The file may have a part of the piece.
+        throw error;
+      }
+      upload.hash.update(piece);
+      upload.bytes += piece.length;
+    }
+    if (isLast) await file.sync();
+  }
+
+  async #alone(id: string, work: (upload: Upload) => Promise<void>): Promise<void> {
+    const upload = this.#find(id);
+    if (upload.isBusy)
+      throw new RegistryError(409, "BLOB_UPLOAD_INVALID", "Another request writes to this upload.");
+    upload.isBusy = true;
+    try {
+      await work(upload);
+    } finally {
+      upload.isBusy = false;
+      if (this.#uploads.has(id)) upload.idle.refresh();
+    }
+  }
+
+  #find(id: string): Upload {
+    const upload = this.#uploads.get(id);
+    if (upload !== undefined) return upload;
+    const message =
+      "This upload is not known. Slipway may have been started again since it began: push again.";
+    throw new RegistryError(404, "BLOB_UPLOAD_UNKNOWN", message);
+  }
+
+  async #drop(id: string): Promise<void> {
+    const upload = this.#uploads.get(id);
+    if (upload === undefined) return;
+    this.#uploads.delete(id);
+    clearTimeout(upload.idle);
+    await rm(upload.file, { force: true });
+  }
+}

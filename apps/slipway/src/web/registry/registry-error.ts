@@ -1,0 +1,14 @@
+/** A refusal in the words of the OCI distribution specification. Clients show its message to their users. */
+export class RegistryError extends Error {
+  override readonly name = "RegistryError";
+  readonly status: number;
+  readonly code: string;
+  readonly headers: Readonly<Record<string, string>>;
+
+  constructor(status: number, code: string, message: string, headers: RegistryError["headers"] = {}) {
+    super(message);
+    this.status = status;
+    this.code = code;
+    this.headers = headers;
+  }
+}

@@ -1,0 +1,243 @@
+import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
+import { describe, it } from "node:test";
+
+import { PLATFORM } from "../../machine/images/inspect-image.ts";
+import { digestOf } from "../../machine/images/manifests.ts";
+import { StoreUnavailableError } from "../../model/interfaces/blobs.ts";
+import { RegistryUnavailableError } from "../../model/interfaces/images.ts";
+import { openImages } from "../../testing/image-rig.ts";
+import { makeImage, makeIndex, pushImage } from "../../testing/made-images.ts";
+import { ApiRig } from "../api/testing/api-rig.ts";
+import { RegistryServer } from "./registry-server.ts";
+
+const HOUR_MS = 3_600_000;
+const [one, two] = [makeImage({ content: "one" }), makeImage({ content: "two" })];
+
+/** The real registry and the real workflows, with regions that only remember. */
+async function open({ limits = {}, api = {}, canRun = true } = {}) {
+  const time = { now: 0 };
+  const rig = await ApiRig.open({ ...api, registry: (request, admit) => server.answer(request, admit) });
+  const { world } = rig;
+  const parts = await openImages({ database: world.machine.database, now: () => time.now, canRun });
+  const { images } = parts;
+  Object.assign(world.machine.images, { canRun, adopt: (...given) => images.adopt(...given) });
+  const server = new RegistryServer({
+    images,
+    deployments: world.deployments,
+    limits,
+    onWarning: assert.fail,
+  });
+  const shop = `${rig.url}/v2/shop`;
+  return {
+    ...parts,
+    rig,
+    world,
+    time,
+    shop,
+    ask: (method, path, body, headers) => fetch(new URL(path, `${shop}/`), { method, body, headers }),
+    async push(tag, image) {
+      const answer = await pushImage(shop, tag, image);
+      assert.equal(answer.status, 201, await answer.text());
+      await world.advance("10s");
+    },
+    async planOf(id) {
+      const rows = world.machine.database.read.selectFrom("deployment").select("plan");
+      return JSON.parse((await rows.where("id", "=", id).executeTakeFirst()).plan);
+    },
+    live: async () => world.views.deployment((await world.production()).live),
+    [Symbol.asyncDispose]: () => rig[Symbol.asyncDispose](),
+  };
+}
+
+async function refusal(answer) {
+  const [{ code, message }] = (await answer.json()).errors;
+  return `${answer.status} ${code} ${message}`;
+}
+
+describe("a push", () => {
+  it("deploys latest to production and other tags to previews, and the same one once", async () => {
+    await using own = await open();
+    await Promise.all([own.push("latest", one), own.push("latest", one)]);
+    await own.push("latest", one);
+    for (const tag of ["Next.1", "production"]) await own.push(tag, two);
+    const all = await own.world.views.deployments({});
+    assert.deepEqual(all.map(({ environment, isLive }) => `${environment} ${isLive}`).toSorted(), [
+      "next-1 true",
+      "production true",
+      "tag-production true",
+    ]);
+    assert.equal((await own.live()).image, `shop@${one.digest}`);
+
+    assert.deepEqual(Buffer.from(await (await own.ask("GET", "manifests/Next.1")).bytes()), two.manifest);
+    const page = await own.ask("GET", "tags/list?n=2");
+    assert.deepEqual((await page.json()).tags, ["Next.1", "latest"]);
+    const next = await own.ask("GET", /<(.*)>/.exec(page.headers.get("link"))[1]);
+    assert.deepEqual((await next.json()).tags, ["production"]);
+
+    await own.push("latest", two);
+    await own.push("latest", one);
+    assert.equal((await own.live()).number, 3);
+  });
+
+  it("takes the settings from the label of this machine's platform, and deploys the index", async () => {
+    await using own = await open();
+    const label = '{ "release": "/app migrate", "instances": 2 }';
+    const index = makeIndex(makeImage({ platform: "linux/mips", label: "?" }), makeImage({ label }));
+    await own.push("latest", index);
+    const { id, image } = await own.live();
+    assert.equal(image, `shop@${index.digest}`);
+    assert.partialDeepStrictEqual(await own.planOf(id), {
+      release: "/app migrate",
+      settings: { instances: 2 },
+    });
+  });
+
+  it("is refused with the reason if the image cannot run", async () => {
+    await using own = await open();
+    for (const [image, reason] of [
+      [makeImage({ platform: "linux/mips" }), `is for linux/mips.*--platform ${PLATFORM}`],
+      [makeIndex(makeImage({ platform: "linux/mips" })), "is for linux/mips"],
+      [makeImage({ command: [] }), "no CMD"],
+      [makeImage({ label: '{ "helth": "/" }' }), 'label slipway.json: .*Did you mean "health"'],
+      [{ ...one, blobs: [] }, "MANIFEST_BLOB_UNKNOWN"],
+      [{ ...one, blobs: [], manifest: Buffer.from('{"schemaVersion":1}') }, "MANIFEST_INVALID"],
+      [{ ...one, blobs: [], manifest: Buffer.alloc(4 * 1024 * 1024 + 1) }, "413"],
+    ])
+      assert.match(await refusal(await pushImage(own.shop, "latest", image)), new RegExp(reason));
+    assert.match(await refusal(await pushImage(own.shop, two.digest, one)), /DIGEST_INVALID/);
+    assert.match(
+      await refusal(await pushImage(`${own.rig.url}/v2/team/api`, "1", one)),
+      /NAME_INVALID.*"team-api"/,
+    );
+    assert.deepEqual(await own.world.views.deployments({}), []);
+  });
+
+  it("is refused with the way out where there are no containers", async () => {
+    await using own = await open({ canRun: false });
+    assert.match(await refusal(await pushImage(own.shop, "latest", one)), /403 DENIED .*--containers/);
+    await assert.rejects(own.rig.client.deploy({ image: "r.example/api" }), /--containers/);
+  });
+
+  it("needs a token that may deploy, where tokens are asked for", async () => {
+    await using own = await open({ api: { host: "127.0.0.1", localToken: "admin" } });
+    const as = (password) => ({ authorization: `Basic ${btoa(`anybody:${password}`)}` });
+    const ping = await own.ask("GET", "/v2/");
+    assert.deepEqual([ping.status, ping.headers.get("www-authenticate")], [401, 'Basic realm="Slipway"']);
+    const made = await own.ask("POST", "/v1/tokens", '{"name":"reader","role":"read"}', {
+      ...as("admin"),
+      "content-type": "application/json",
+    });
+    const { token } = await made.json();
+    assert.equal((await pushImage(own.shop, "latest", one, as(token))).status, 403);
+    assert.equal((await pushImage(own.shop, "latest", one, as(own.images.pullPass))).status, 401);
+    assert.equal((await pushImage(own.shop, "latest", one, as("admin"))).status, 201);
+    own.images.servedAt("127.0.0.1:1");
+    const { reference, credentials } = await own.images.pullOf(`shop@${one.digest}`);
+    assert.equal(reference, `127.0.0.1:1/shop@${one.digest}`);
+    for (const password of [token, credentials.password])
+      assert.equal((await own.ask("HEAD", "manifests/latest", undefined, as(password))).status, 200);
+  });
+
+  it("is not taken from a foreign web page", async () => {
+    await using own = await open();
+    assert.equal((await pushImage(own.shop, "latest", one, { origin: "http://page.example" })).status, 403);
+  });
+});
+
+describe("a blob", () => {
+  const digest = digestOf(Buffer.from("abcdef"));
+
+  it("arrives in chunks, in their order, and is pulled in ranges", async () => {
+    await using own = await open();
+    const upload = (await own.ask("POST", `blobs/uploads/?mount=${digest}&from=other`)).headers.get(
+      "location",
+    );
+    assert.equal((await own.ask("PATCH", upload, "abc", { "content-range": "0-2" })).status, 202);
+    assert.equal((await own.ask("PATCH", upload, "abc", { "content-range": "0-2" })).status, 416);
+    assert.equal((await own.ask("GET", upload)).headers.get("range"), "0-2");
+    assert.equal((await own.ask("HEAD", `blobs/${digest}`)).status, 404);
+    assert.equal((await own.ask("PUT", `${upload}?digest=${digest}`, "def")).status, 201);
+    assert.equal((await own.ask("HEAD", `blobs/${digest}`)).headers.get("content-length"), "6");
+    assert.equal(
+      await (await own.ask("GET", `blobs/${digest}`, undefined, { range: "bytes=2-" })).text(),
+      "cdef",
+    );
+    assert.equal((await own.ask("GET", `blobs/${digest}`, undefined, { range: "bytes=6-" })).status, 416);
+    assert.equal((await own.ask("POST", `/v2/other/blobs/uploads/?mount=${digest}&from=shop`)).status, 201);
+  });
+
+  it("leaves nothing if it is wrong, too large, one too many, or the store is gone", async () => {
+    await using own = await open({ limits: { blobBytes: 6, atOnce: 1 } });
+    const whole = (body) => own.ask("POST", `blobs/uploads/?digest=${digest}`, body);
+    assert.match(await refusal(await whole("abcdeX")), /400 DIGEST_INVALID/);
+    assert.match(await refusal(await whole("abcdefg")), /413 SIZE_INVALID/);
+    const upload = (await own.ask("POST", "blobs/uploads/")).headers.get("location");
+    await own.ask("PATCH", upload, "abc");
+    assert.match(await refusal(await whole("abcdef")), /429/);
+    assert.equal((await own.ask("DELETE", upload)).status, 204);
+    assert.match(await refusal(await own.ask("PATCH", upload, "def")), /404 BLOB_UPLOAD_UNKNOWN/);
+    own.blobs.moveIn = () => Promise.reject(new StoreUnavailableError("The store is gone."));
+    assert.match(await refusal(await whole("abcdef")), /503 .* The store is gone/);
+    assert.deepEqual([readdirSync(own.root), await own.blobs.list("images/")], [["store"], []]);
+  });
+
+  it("is deleted when no deployment needs it, and nobody has asked for it within the hour", async () => {
+    await using own = await open();
+    const count = async () => (await own.images.collect(), (await own.blobs.list("images/")).length);
+    await own.push("latest", makeIndex(one));
+    await own.push(two.digest, two);
+    assert.equal(await count(), 7);
+    own.time.now += HOUR_MS;
+    await own.ask("HEAD", `blobs/${digestOf(two.blobs[1])}`);
+    assert.equal(await count(), 5);
+    own.time.now += HOUR_MS;
+    assert.equal(await count(), 4);
+    await own.world.deletions.delete("shop", "ada");
+    await own.world.advance("73h");
+    assert.equal(await count(), 0);
+  });
+});
+
+describe("a deployment of a named image", () => {
+  it("keeps the digest that its tag had, also when it is deployed again", async () => {
+    await using own = await open();
+    await own.push("next", makeImage({ label: '{ "instances": 3, "health": "/up" }' }));
+    const first = await own.rig.client.deploy({
+      image: `${new URL(own.rig.url).host}/shop:next`,
+      settings: { instances: 2 },
+    });
+    await own.world.advance("10s");
+    const { image } = await own.live();
+    assert.partialDeepStrictEqual(await own.planOf(first.id), {
+      image,
+      start: "",
+      settings: { instances: 2, health: "/up" },
+    });
+    await own.push("next", two);
+    await own.world.deployments.redeploy(first.id, "ada");
+    await own.world.advance("10s");
+    assert.partialDeepStrictEqual(await own.live(), { number: 2, image });
+  });
+
+  it("waits for a registry that is gone, and fails with a code if it stays away", async () => {
+    await using own = await open();
+    await own.push("latest", one);
+    const { images } = own.world.machine;
+    const { adopt } = images;
+    const gone = () => Promise.reject(new RegistryUnavailableError("r.example answers 503."));
+    const deploy = async () =>
+      (await own.rig.client.deploy({ image: `${new URL(own.rig.url).host}/shop` })).id;
+    images.adopt = gone;
+    const patient = await deploy();
+    await own.world.advance("10m");
+    images.adopt = adopt;
+    await own.world.advance("1m");
+    assert.equal((await own.live()).id, patient);
+    images.adopt = gone;
+    const lost = await deploy();
+    await own.world.advance("1h");
+    assert.equal((await own.world.views.deployment(lost)).failure.code, "registry_unavailable");
+    assert.equal((await own.live()).id, patient);
+  });
+});

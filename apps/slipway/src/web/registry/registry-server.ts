@@ -1,0 +1,279 @@
+import { ReadableStream as NodeStream } from "node:stream/web";
+
+import { reasonOf } from "@holdfast/protocol";
+import { TerminalError } from "@holdfast/sdk";
+
+import { inspectImage } from "../../machine/images/inspect-image.ts";
+import type { LocalImages } from "../../machine/images/local-images.ts";
+import { parseManifest, readDocument, type Manifest } from "../../machine/images/manifests.ts";
+import { isDiskFull } from "../../machine/store/free-space.ts";
+import { hostLabel } from "../../model/host-label.ts";
+import { DIGEST, LATEST, TAG } from "../../model/image-name.ts";
+import { StoreUnavailableError, type BlobRange } from "../../model/interfaces/blobs.ts";
+import { PRODUCTION } from "../../model/production.ts";
+import { RefusedError } from "../../operations/core.ts";
+import { requireContainers, type Deployments } from "../../operations/deployments.ts";
+import { tokenIn, type Visitor } from "../api/access.ts";
+import { ApiError } from "../api/problem.ts";
+import { BlobUploads, UPLOAD_LIMITS, type UploadLimits } from "./blob-uploads.ts";
+import { RegistryError } from "./registry-error.ts";
+
+const PATH = /^\/v2\/(.+)\/(manifests|blobs\/uploads|blobs|tags)\/([^/]*)$/;
+
+export interface RegistryOptions {
+  readonly images: LocalImages;
+  readonly deployments: Deployments;
+  readonly onWarning: (message: string) => void;
+  readonly limits?: Partial<UploadLimits>;
+}
+
+/** Throws `ApiError` unless whoever sends the request has the role. */
+export type Admit = (role: "read" | "deploy") => Promise<Visitor>;
+
+interface Asked {
+  readonly request: Request;
+  readonly query: URLSearchParams;
+  readonly project: string;
+  /** The last part of the path: a digest, a tag or an upload. */
+  readonly item: string;
+  readonly actor: string;
+}
+
+/**
+ * Slipway's own registry, as the OCI distribution specification has it. A repository is a project, and a push to a tag deploys.
+ *
+ * Crash argument: blobs and manifest are stored, then one transaction writes the deployment, which is the tag. A crash before that
+ * leaves blobs that nothing uses. After it, the next start goes on with the deployment, and the same push finds it.
+ */
+export class RegistryServer {
+  readonly #options: RegistryOptions;
+  readonly #uploads: BlobUploads;
+
+  constructor(options: RegistryOptions) {
+    this.#options = options;
+    const { shelf, workDirectory } = options.images;
+    this.#uploads = new BlobUploads(shelf, workDirectory, { ...UPLOAD_LIMITS, ...options.limits });
+  }
+
+  /** Answers requests below /v2/. Never rejects. */
+  async answer(request: Request, admit: Admit): Promise<Response> {
+    try {
+      const isReading = request.method === "GET" || request.method === "HEAD";
+      const isRegion =
+        isReading && tokenIn(request.headers.get("authorization") ?? "") === this.#options.images.pullPass;
+      const actor = isRegion ? "region" : (await admit(isReading ? "read" : "deploy")).actor;
+      return await this.#route(request, actor);
+    } catch (error) {
+      const { status, code, message, headers } = this.#refusal(error, request);
+      return json(status, { errors: [{ code, message }] }, headers);
+    }
+  }
+
+  async #route(request: Request, actor: string): Promise<Response> {
+    const { pathname, searchParams: query } = new URL(request.url);
+    const method = request.method === "HEAD" ? "GET" : request.method;
+    if (method === "GET" && /^\/v2\/?$/.test(pathname)) return json(200, {});
+    const [, project = "", kind, item = ""] = PATH.exec(pathname.replaceAll(/%3a/gi, ":")) ?? [];
+    if (kind === undefined) throw new RegistryError(404, "UNSUPPORTED", `There is no ${pathname}.`);
+    if (hostLabel(project) !== project)
+      throw new RegistryError(
+        400,
+        "NAME_INVALID",
+        `"${project}" is no name of a project: use "${hostLabel(project)}".`,
+      );
+    if (method !== "GET") requireContainers(this.#options.images);
+    const asked = { request, query, project, item, actor };
+    if (kind === "blobs/uploads")
+      return item === "" && method === "POST" ? this.#begin(asked) : this.#goOn(asked);
+    if (kind === "manifests" && method === "PUT") return this.#putManifest(asked);
+    if (method !== "GET")
+      throw new RegistryError(405, "UNSUPPORTED", "Images are deleted with their deployments.");
+    if (kind === "tags") return this.#tags(asked);
+    return kind === "blobs" ? this.#blob(asked) : this.#manifest(asked);
+  }
+
+  async #begin(asked: Asked): Promise<Response> {
+    const { query, project } = asked;
+    const mount = query.get("mount") ?? "";
+    if (DIGEST.test(mount) && (await this.#options.images.shelf.has(mount)))
+      return created(project, "blobs", mount);
+    if (!query.has("digest")) return this.#progress(202, project, this.#uploads.begin());
+    const digest = checkedDigest(query.get("digest"));
+    await this.#uploads.finish(this.#uploads.begin(), asked.request.body ?? [], digest);
+    return created(project, "blobs", digest);
+  }
+
+  async #goOn({ request, query, project, item: id }: Asked): Promise<Response> {
+    const { method, headers, body } = request;
+    if (method === "DELETE") {
+      await this.#uploads.cancel(id);
+      return send(204, null);
+    }
+    if (method !== "PATCH" && method !== "PUT") return this.#progress(204, project, id);
+    const range = headers.get("content-range");
+    const isInOrder =
+      range === null || Number(/^(?:bytes )?(\d+)-/.exec(range)?.[1]) === this.#uploads.bytesOf(id);
+    if (!isInOrder) return this.#progress(416, project, id);
+    if (method === "PATCH") {
+      await this.#uploads.append(id, body ?? []);
+      return this.#progress(202, project, id);
+    }
+    const digest = checkedDigest(query.get("digest"));
+    await this.#uploads.finish(id, body ?? [], digest);
+    return created(project, "blobs", digest);
+  }
+
+  #progress(status: number, project: string, id: string): Response {
+    return send(status, null, {
+      Location: `/v2/${project}/blobs/uploads/${id}`,
+      Range: `0-${Math.max(0, this.#uploads.bytesOf(id) - 1)}`,
+      "Docker-Upload-UUID": id,
+    });
+  }
+
+  async #putManifest(asked: Asked): Promise<Response> {
+    const { request, project, item } = asked;
+    const { shelf } = this.#options.images;
+    const bytes = await readDocument(request.body ?? []);
+    if (bytes === undefined) throw new RegistryError(413, "SIZE_INVALID", "A manifest may have up to 4 MB.");
+    const manifest = parseManifest(bytes);
+    if (manifest === undefined)
+      throw new RegistryError(
+        400,
+        "MANIFEST_INVALID",
+        "This is no manifest or index of OCI, or of Docker since 1.10.",
+      );
+    const isTag = TAG.test(item);
+    if (!isTag && checkedDigest(item) !== manifest.digest)
+      throw new RegistryError(400, "DIGEST_INVALID", `What has arrived is ${manifest.digest}, not ${item}.`);
+    const lacking = await shelf.lacking(manifest);
+    if (lacking !== undefined)
+      throw new RegistryError(
+        400,
+        "MANIFEST_BLOB_UNKNOWN",
+        `${lacking} is missing, or not what the manifest says: push again.`,
+      );
+    await shelf.putManifest(manifest);
+    if (isTag) await this.#deploy(asked, manifest);
+    return created(project, "manifests", manifest.digest);
+  }
+
+  async #deploy({ project, item: tag, actor }: Asked, manifest: Manifest): Promise<void> {
+    const { images, deployments } = this.#options;
+    // Whoever pushes hears nothing later, so what certainly cannot run is refused here.
+    await inspectImage(images.shelf, manifest, { image: `${project}:${tag}` });
+    const preview = hostLabel(tag) === PRODUCTION ? `tag-${PRODUCTION}` : tag;
+    await deployments.create({
+      name: project,
+      project,
+      environment: tag === LATEST ? PRODUCTION : preview,
+      origin: `docker push to ${project}`,
+      source: { kind: "image", image: `${project}@${manifest.digest}`, tag },
+      trigger: "push",
+      actor,
+    });
+  }
+
+  async #manifest({ project, item }: Asked): Promise<Response> {
+    const manifest = await this.#options.images.manifestOf(project, item);
+    if (manifest === undefined)
+      throw new RegistryError(404, "MANIFEST_UNKNOWN", `${project} has no ${item}.`);
+    const { bytes, digest, mediaType } = manifest;
+    return send(200, bytes, { ...contentHeaders(digest, bytes.length), "Content-Type": mediaType });
+  }
+
+  async #blob({ request, item }: Asked): Promise<Response> {
+    const { shelf } = this.#options.images;
+    const unknown = new RegistryError(404, "BLOB_UNKNOWN", `There is no ${item}.`);
+    const size = await shelf.sizeOf(checkedDigest(item));
+    if (size === undefined) throw unknown;
+    if (request.method === "HEAD") return send(200, null, contentHeaders(item, size));
+    const range = rangeOf(request.headers.get("range") ?? "", size);
+    const content = await shelf.get(item, range);
+    if (content === undefined) throw unknown;
+    const body = NodeStream.from(content) as ReadableStream<Uint8Array>;
+    if (range === undefined) return send(200, body, contentHeaders(item, size));
+    const { first, last } = range;
+    return send(206, body, {
+      ...contentHeaders(item, last - first + 1),
+      "Content-Range": `bytes ${first}-${last}/${size}`,
+    });
+  }
+
+  async #tags({ project, query }: Asked): Promise<Response> {
+    const all = [...(await this.#options.images.tagsOf(project)).keys()].toSorted();
+    if (all.length === 0) throw new RegistryError(404, "NAME_UNKNOWN", `No image was pushed to ${project}.`);
+    const rest = all.filter((tag) => tag > (query.get("last") ?? ""));
+    const count = Number(/^\d+$/.exec(query.get("n") ?? "")?.[0] ?? rest.length);
+    const tags = rest.slice(0, count);
+    const next = `</v2/${project}/tags/list?n=${count}&last=${tags.at(-1)}>; rel="next"`;
+    return json(200, { name: project, tags }, count > 0 && count < rest.length ? { Link: next } : {});
+  }
+
+  #refusal(error: unknown, request: Request): RegistryError {
+    if (error instanceof RegistryError) return error;
+    const message = reasonOf(error);
+    if (error instanceof ApiError && error.status === 401) {
+      const way = `${message} A token is the password of docker login, with any name.`;
+      return new RegistryError(401, "UNAUTHORIZED", way, { "WWW-Authenticate": 'Basic realm="Slipway"' });
+    }
+    if (error instanceof ApiError) return new RegistryError(error.status, "DENIED", message, error.headers);
+    if (error instanceof StoreUnavailableError)
+      return new RegistryError(503, "UNAVAILABLE", message, { "Retry-After": "5" });
+    // Clients show the message of this answer. After others they hide it, or try again with another format.
+    if (error instanceof RefusedError || error instanceof TerminalError)
+      return new RegistryError(403, "DENIED", message);
+    if (isDiskFull(error))
+      return new RegistryError(403, "DENIED", "The disk of Slipway's data directory is full.");
+    if (!request.signal.aborted) this.#options.onWarning(`A request to the registry failed: ${message}`);
+    return new RegistryError(500, "UNKNOWN", "Slipway could not do it. Its log says why.");
+  }
+}
+
+function checkedDigest(text: string | null): string {
+  if (text !== null && DIGEST.test(text)) return text;
+  throw new RegistryError(400, "DIGEST_INVALID", 'A digest is "sha256:" with 64 hexadecimal digits.');
+}
+
+/** Clients go on with a pull that broke off. For other kinds of ranges they get the whole. */
+function rangeOf(header: string, size: number): Required<BlobRange> | undefined {
+  const [, from, to = ""] = /^bytes=(\d+)-(\d*)$/.exec(header) ?? [];
+  if (from === undefined) return undefined;
+  const range = { first: Number(from), last: Math.min(size - 1, to === "" ? size : Number(to)) };
+  if (range.first <= range.last) return range;
+  throw new RegistryError(416, "SIZE_INVALID", `It has ${size} bytes.`, {
+    "Content-Range": `bytes */${size}`,
+  });
+}
+
+function contentHeaders(digest: string, bytes: number): Readonly<Record<string, string>> {
+  return {
+    "Content-Type": "application/octet-stream",
+    "Content-Length": String(bytes),
+    "Docker-Content-Digest": digest,
+  };
+}
+
+function created(project: string, kind: "blobs" | "manifests", digest: string): Response {
+  return send(201, null, { Location: `/v2/${project}/${kind}/${digest}`, "Docker-Content-Digest": digest });
+}
+
+function json(status: number, body: object, headers: Readonly<Record<string, string>> = {}): Response {
+  return send(status, Buffer.from(`${JSON.stringify(body)}\n`), {
+    "Content-Type": "application/json",
+    ...headers,
+  });
+}
+
+function send(
+  status: number,
+  body: Uint8Array | ReadableStream<Uint8Array> | null,
+  headers: Readonly<Record<string, string>> = {},
+): Response {
+  const always = {
+    "Docker-Distribution-API-Version": "registry/2.0",
+    "X-Content-Type-Options": "nosniff",
+    "Cache-Control": "no-store",
+  };
+  return new Response(body as BodyInit | null, { status, headers: { ...always, ...headers } });
+}

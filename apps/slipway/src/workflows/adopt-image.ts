@@ -1,0 +1,38 @@
+import { TerminalError, type Context, type RetryOptions } from "@holdfast/sdk";
+
+import type { DeploymentSource } from "../model/deployment-source.ts";
+import { storedImageName } from "../model/image-name.ts";
+import type { Built } from "../model/interfaces/builder.ts";
+import { RegistryUnavailableError } from "../model/interfaces/images.ts";
+import { advance, notePlan } from "./deployment-rows.ts";
+import { shownStep, type Machine } from "./machine.ts";
+
+/** For about a quarter of an hour. */
+const RETRY = { attempts: 36, initial: "1s", max: "30s" } as const satisfies RetryOptions;
+
+/** In the place of upload and build: finds the digest of a deployment's image. From here on nothing looks at its tag again. */
+export function adoptImage(ctx: Context, machine: Machine, deployment: string): Promise<Built> {
+  const { database, images, clock } = machine;
+  return shownStep(
+    ctx,
+    machine,
+    { deployment, name: "image", isOnce: true, retry: RETRY, describe: ({ image = "" }) => image },
+    async ({ signal, attempt }): Promise<Built> => {
+      const row = await database.read
+        .selectFrom("deployment")
+        .select("source")
+        .where("id", "=", deployment)
+        .executeTakeFirstOrThrow();
+      const source = JSON.parse(row.source) as Extract<DeploymentSource, { readonly kind: "image" }>;
+      await database.change((change) => advance(change, deployment, "queued", "building", clock.now()));
+      const built = await images.adopt(source, deployment, signal).catch((error: unknown) => {
+        if (!(error instanceof RegistryUnavailableError) || attempt < RETRY.attempts) throw error;
+        throw new TerminalError(error.message, { code: "registry_unavailable", status: 503 });
+      });
+      await notePlan(machine, deployment, built, {
+        sourceDigest: storedImageName(built.image ?? "").reference,
+      });
+      return built;
+    },
+  );
+}
