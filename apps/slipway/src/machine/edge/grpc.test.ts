@@ -190,6 +190,19 @@ describe("an application that speaks HTTP/2", () => {
     });
   }
 
+  it("a thousand cancels do not break another visitor's call", async () => {
+    await serve("shop-1", echo);
+    const other = call({}, open(`http://127.0.0.1:${rig.port}`));
+    await once(other.stream, "response");
+    for (let round = 0; round < 22; round++) {
+      const session = open(`http://127.0.0.1:${rig.port}`);
+      await Promise.all(Array.from({ length: 55 }, () => once(call({}, session).stream, "response")));
+      session.destroy();
+    }
+    other.stream.end();
+    assert.equal((await other.ended).fields["grpc-status"], "0");
+  });
+
   it("time that a call has waited comes off its deadline; one that is late or cancelled is not sent", async () => {
     const timeouts = [];
     await serve("shop-1", (stream, headers) => timeouts.push(headers["grpc-timeout"]) && echo(stream));

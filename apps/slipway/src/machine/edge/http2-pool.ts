@@ -8,6 +8,8 @@ import { CONNECT_MS_MAX } from "./proxy-request.ts";
 const REQUESTS_MAX = 100;
 /** A connection has a billion numbers for its requests. It is given up long before. */
 const USES_MAX = 1_000_000;
+/** Servers close a connection on which a thousand requests were reset, and with it those of all other visitors. */
+const RESETS_MAX = 500;
 /** How long an instance that has accepted a connection may take to send its settings, ms. */
 const GREETING_MS_MAX = 5_000;
 /** How much an instance may send before the edge has passed it on, bytes: of one answer, and of all on a connection. */
@@ -24,12 +26,15 @@ interface Connection {
   open: number;
   uses: number;
   swept: number;
+  resets: number;
 }
 
 /** A place for one request on a connection. */
 export interface Place {
   readonly session: ClientHttp2Session;
   readonly release: () => void;
+  /** Called when the edge resets the request. */
+  readonly onReset: () => void;
 }
 
 /** The connections to instances that speak HTTP/2. All visitors share them. */
@@ -46,18 +51,24 @@ export class Http2Pool {
       await connection.greeted;
       // Others have waited for it, too, and only now its limit is known.
       if (!hasRoom(connection)) {
-        if (known === undefined && connection.uses === 0) throw new Error("it takes no requests");
-        continue;
+        if (connection.uses > 0) continue;
+        connection.session.close();
+        throw new Error("it takes no requests");
       }
       connection.open += 1;
       connection.uses += 1;
-      return { session: connection.session, release: () => void (connection.open -= 1) };
+      return {
+        session: connection.session,
+        release: () => void (connection.open -= 1),
+        onReset: () => void (connection.resets += 1),
+      };
     }
   }
 
   /** Closes the connections that nobody has used since the last call, so that none keeps an instance from ending. */
   sweep(): void {
     for (const connection of this.#all()) {
+      if (connection.uses === 0) continue; // Somebody waits for its greeting.
       if (connection.open === 0 && connection.uses === connection.swept) connection.session.close();
       connection.swept = connection.uses;
     }
@@ -91,7 +102,7 @@ export class Http2Pool {
       session.on("error", reject); // For ever: its requests hear of later errors themselves.
       session.once("close", () => reject(new Error("it closed the connection")));
     }).finally(() => clearTimeout(patience));
-    const connection = { session, greeted, open: 0, uses: 0, swept: -1 };
+    const connection = { session, greeted, open: 0, uses: 0, swept: 0, resets: 0 };
     const connections = this.#connections.get(key) ?? new Set();
     this.#connections.set(key, connections.add(connection));
     session.once("close", () => {
@@ -102,7 +113,7 @@ export class Http2Pool {
   }
 }
 
-function hasRoom({ session, open, uses }: Connection): boolean {
-  if (session.closed || session.destroyed || uses >= USES_MAX) return false;
+function hasRoom({ session, open, uses, resets }: Connection): boolean {
+  if (session.closed || session.destroyed || uses >= USES_MAX || resets >= RESETS_MAX) return false;
   return open < Math.min(REQUESTS_MAX, session.remoteSettings.maxConcurrentStreams ?? REQUESTS_MAX);
 }

@@ -75,7 +75,7 @@ class Http2Exchange {
   #reason: string | undefined;
   #streamTimer: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(exchange: Exchange, { session }: Place, deadline: number) {
+  constructor(exchange: Exchange, { session, onReset }: Place, deadline: number) {
     const { request, response, origin, passage } = exchange;
     this.#exchange = exchange;
     this.#deadline = deadline;
@@ -86,6 +86,7 @@ class Http2Exchange {
     const options = { endStream: isBodyless, waitForTrailers: !isBodyless, signal: this.#cancel.signal };
     const outgoing = session.request(headers, options);
     this.#outgoing = outgoing;
+    this.#cancel.signal.addEventListener("abort", onReset);
     passage.cut = () => this.#breakOff("its version was stopped");
     response.once("close", this.#onVisitorGone);
     // A gRPC stream may be silent for days before its first message. Its client says how long it waits.
