@@ -15,7 +15,7 @@ export const TURNS: readonly (readonly string[])[] = [
     "packages/cli/src/backup-s3.",
     "interop/src/typescript/",
   ],
-  ["tools/package/", "packages/server/", "interop/src/go/", "interop/src/python/"],
+  ["tools/package/", "packages/server/", "interop/src/go/", "examples/src/go.", "interop/src/python/"],
   [
     "crucible/",
     "packages/log-nats/",

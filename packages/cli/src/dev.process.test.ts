@@ -248,6 +248,11 @@ export const bank = service("bank", {
   assert.match((await dev.ended).stdout, /transfer ended/);
 });
 
+test("a program in Go is refused with the way to run it", async () => {
+  const program = `${import.meta.dirname}/../../../examples/go/main.go`;
+  assert.match((await refused(2, "usage", "dev", program)).hint, /holdfast serve .* --service-url/);
+});
+
 test("a file that is not there is exit code 3", async () => {
   assert.match(
     (await refused(3, "file-not-found", "dev", "nowhere.ts")).message,

@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import { connect } from "@holdfast/client";
 import { startServer, type RunningServer } from "@holdfast/server";
 
-import { CliError } from "../cli-error.ts";
+import { CliError, usageError } from "../cli-error.ts";
 import { defineCommand, type Command } from "../command.ts";
 import { DEV_DIRECTORY, wipe } from "../dev/dev-directory.ts";
 import { DevReporter } from "../dev/dev-reporter.ts";
@@ -17,6 +17,9 @@ import { configOf, serverOptions } from "../server/server-options.ts";
 import { exitCodeOfFailure, startFailure } from "../server/start-failure.ts";
 import { stopSignal } from "../server/stop-signal.ts";
 import { readPort } from "../shared/read-option.ts";
+
+/** Those that Restate has SDKs for. */
+const OTHER_LANGUAGE = /\.(go|py|java|kt|rs)$/;
 
 export const dev: Command = defineCommand({
   description:
@@ -45,6 +48,7 @@ export const dev: Command = defineCommand({
   async run({ args, options, out, environment }) {
     const file = resolve(environment.directory, args[0] ?? "");
     if (!existsSync(file)) throw noFile(args[0] ?? "");
+    if (OTHER_LANGUAGE.test(file)) throw otherLanguage(args[0] ?? "");
     const servicePort = readPort(options["service-port"], "--service-port");
     const config = configOf(options, environment, { data: DEV_DIRECTORY });
     const data = resolve(environment.directory, config.values.data);
@@ -90,5 +94,11 @@ function noFile(file: string): CliError {
   return new CliError("file-not-found", `There is no file ${file}`, {
     exitCode: ExitCode.notFound,
     hint: "Give a file that exports services: holdfast dev services.ts",
+  });
+}
+
+function otherLanguage(file: string): CliError {
+  return usageError(`holdfast dev runs TypeScript and JavaScript, and ${file} is neither`, {
+    hint: "Start the program yourself, and beside it: holdfast serve --data ./data --service-url http://localhost:9080 (docs/go.md)",
   });
 }
