@@ -17,4 +17,5 @@ export {
   isS3Address,
   writeBackupFile,
 } from "./backup/backup-place.ts";
-export { S3Error } from "./backup/s3.ts";
+export { openBucket } from "./backup/s3-address.ts";
+export { type S3Bucket, S3Error } from "./backup/s3.ts";

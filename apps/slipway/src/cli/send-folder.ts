@@ -3,12 +3,17 @@ import { createReadStream, openAsBlob } from "node:fs";
 import { mkdtemp, rm, stat } from "node:fs/promises";
 import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { findSource } from "../machine/build/source.ts";
 import { packInto } from "../machine/store/archive-file.ts";
-import type { SlipwayClient, UploadedSource } from "../web/api/client.ts";
+import type { NewUpload } from "../operations/upload-requests.ts";
+import { isOfBucket, SlipwayError, type SlipwayClient, type UploadedSource } from "../web/api/client.ts";
 
 const TRIES_MAX = 3;
+/** With their pauses, half an hour. */
+const TRIES_WHILE_AWAY_MAX = 65;
+const PAUSE_S_MAX = 30;
 
 /**
  * Sends the source of an application to a Slipway on another machine. `deploy` is called before the source is on its way: so the
@@ -18,6 +23,7 @@ export async function sendFolder<Result>(
   directory: string,
   client: SlipwayClient,
   deploy: (source: UploadedSource) => Promise<Result>,
+  onWait: (message: string) => void = () => undefined,
 ): Promise<Result> {
   const work = await mkdtemp(join(tmpdir(), "slipway-"));
   try {
@@ -31,17 +37,46 @@ export async function sendFolder<Result>(
     const origin = `${hostname()}:${directory}`;
     const source = { upload: upload.upload, name, origin, ...(folder === undefined ? {} : { folder }) };
     const begun = await deploy(source);
-    for (let tries = 1; ; tries++) {
-      try {
-        await client.upload(upload, await openAsBlob(file));
-        return begun;
-      } catch (error) {
-        // What `fetch` throws when the connection broke. Sending it again does no harm.
-        if (!(error instanceof TypeError) || tries === TRIES_MAX) throw error;
-      }
-    }
+    if (isOfBucket(upload.url)) await sendToBucket(client, upload, file, onWait);
+    else await sendToSlipway(client, upload, file);
+    return begun;
   } finally {
     await rm(work, { recursive: true, force: true });
+  }
+}
+
+async function sendToSlipway(client: SlipwayClient, upload: NewUpload, file: string): Promise<void> {
+  for (let tries = 1; ; tries++) {
+    try {
+      return await client.upload(upload, await openAsBlob(file));
+    } catch (error) {
+      // What `fetch` throws when the connection broke. Sending it again does no harm.
+      if (!(error instanceof TypeError) || tries === TRIES_MAX) throw error;
+    }
+  }
+}
+
+/** Waits for a store that is away. One that refuses may take a new address, which is signed with Slipway's newest credentials. */
+async function sendToBucket(
+  client: SlipwayClient,
+  first: NewUpload,
+  file: string,
+  onWait: (message: string) => void,
+): Promise<void> {
+  for (let upload = first, tries = 1, refusals = 0; ; tries++) {
+    try {
+      await client.upload(upload, await openAsBlob(file));
+      // If this gets lost, the store's event says it, or Slipway looks for itself.
+      return await client.completeUpload(upload.upload).catch(() => undefined);
+    } catch (error) {
+      if (!(error instanceof SlipwayError)) throw error;
+      if (error.status < 500 && error.status !== 429) refusals += 1;
+      if (refusals === TRIES_MAX || tries === TRIES_WHILE_AWAY_MAX) throw error;
+      const seconds = Math.min(2 ** (tries - 1), PAUSE_S_MAX);
+      onWait(`${error.message} Trying again in ${seconds} s.`);
+      await sleep(seconds * 1_000);
+      upload = await client.renewUpload(first.upload).catch(() => first);
+    }
   }
 }
 

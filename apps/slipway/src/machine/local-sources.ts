@@ -7,7 +7,7 @@ import { TerminalError } from "@holdfast/sdk";
 
 import type { Database } from "../database/database.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
-import type { ObjectStore } from "../model/interfaces/object-store.ts";
+import type { ObjectFacts, ObjectStore } from "../model/interfaces/object-store.ts";
 import type { StepRecorder } from "../model/interfaces/step-recorder.ts";
 import { shownFiles, type Tree, type TreeStore } from "../model/interfaces/tree-store.ts";
 import type { Uploads } from "../model/interfaces/uploads.ts";
@@ -80,19 +80,21 @@ export class LocalSources implements Uploads {
       .selectAll()
       .where("id", "=", upload)
       .executeTakeFirst();
-    const arrived = await objects.find(upload);
-    if (announced === undefined || arrived === undefined) return null;
-    if (arrived.bytes !== announced.bytes || arrived.sha256 !== announced.sha256) {
-      const facts = `${arrived.bytes} bytes have arrived, with another digest than that of the ${announced.bytes} bytes that were sent`;
-      throw new TerminalError(`The source is damaged: ${facts}.`, { code: "upload_corrupt", status: 422 });
-    }
+    if (announced === undefined) return null;
+    const step = { deployment, name: "upload", key: `upload:${deployment}` };
+    // A store that cannot be asked is shown as an attempt that has failed.
+    const isThere = await objects.has(upload).catch(async (error: unknown) => {
+      await recorder.record(step, () => Promise.reject(error as Error));
+      return true; // An earlier attempt has taken the source.
+    });
+    if (!isThere) return null;
     const folder = join(workDirectory, `${deployment}-${randomBytes(SUFFIX_BYTES).toString("hex")}`);
     const file = `${folder}.archive`;
     try {
       return await recorder.record(
-        { deployment, name: "upload", key: `upload:${deployment}` },
+        step,
         async () => {
-          await objects.fetch(upload, file);
+          requireSame(await objects.fetch(upload, file), announced);
           await mkdir(folder, { recursive: true });
           await unpackSource(file, folder);
           return store.put(folder, deployment, () => false);
@@ -142,6 +144,12 @@ export class LocalSources implements Uploads {
     const { root, leaveOut } = findSource(directory, dataDirectory);
     return store.digestOf(root, leaveOut);
   }
+}
+
+function requireSame(arrived: ObjectFacts, announced: ObjectFacts): void {
+  if (arrived.bytes === announced.bytes && arrived.sha256 === announced.sha256) return;
+  const facts = `${arrived.bytes} bytes have arrived, with another digest than that of the ${announced.bytes} bytes that were sent`;
+  throw new TerminalError(`The source is damaged: ${facts}.`, { code: "upload_corrupt", status: 422 });
 }
 
 function sizeOf(tree: Tree): string {

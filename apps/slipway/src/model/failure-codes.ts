@@ -35,6 +35,16 @@ export const FAILURES = {
     hint: "The message names it.",
     isRetryable: false,
   },
+  store_unavailable: {
+    meaning: "The store of --store does not answer, or refuses Slipway.",
+    hint: "The message has its answer. See to the store, its bucket or the credentials, and try again.",
+    isRetryable: true,
+  },
+  not_stored: {
+    meaning: "The files of the deployment are not in the store.",
+    hint: "If it was deployed with --store, start Slipway with the same --store again. Otherwise deploy its source anew.",
+    isRetryable: false,
+  },
   settings_invalid: {
     meaning: "slipway.json has a setting that is not understood.",
     hint: "The message names it.",

@@ -10,6 +10,7 @@ import type { DeploymentSource } from "../model/deployment-source.ts";
 import { isFinal, UNDER_WAY } from "../model/deployment-status.ts";
 import { hostLabel, LABEL_CHARACTERS_MAX } from "../model/host-label.ts";
 import { imageText, storedImageName } from "../model/image-name.ts";
+import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { ImageSources } from "../model/interfaces/images.ts";
 import type { Tree } from "../model/interfaces/tree-store.ts";
 import type { DeployResult } from "../workflows/deployment.ts";
@@ -159,6 +160,7 @@ export class Deployments {
       const tree = await this.#core.uploads.find(id);
       if (tree !== null) await this.sourceArrived(id, tree);
     } catch (error) {
+      if (error instanceof StoreUnavailableError) return; // Its workflow looks again, and waits for the store.
       const { code, ...failure } = failureOf(error);
       // What is not known here is a file that cannot be read.
       await this.sourceFailed(id, { ...failure, code: code === "internal" ? "source_invalid" : code });

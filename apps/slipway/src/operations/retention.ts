@@ -1,4 +1,5 @@
 import { RUNNING, UNDER_WAY } from "../model/deployment-status.ts";
+import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { Core } from "./core.ts";
 
 const DAY_MS = 86_400_000;
@@ -41,7 +42,9 @@ export async function deleteOld(core: Core): Promise<readonly string[]> {
       .where("at", "<", now - EVENTS_KEPT_MS)
       .execute(),
   );
-  await deleteUploads(core);
+  await deleteUploads(core).catch((error: unknown) => {
+    if (!(error instanceof StoreUnavailableError)) throw error; // Otherwise their rows stay for the next time.
+  });
   return old.map(({ id }) => id);
 }
 

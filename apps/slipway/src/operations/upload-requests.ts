@@ -29,11 +29,20 @@ export class UploadRequests {
     const createdAt = clock.now();
     const expiresAt = createdAt + UPLOAD_MS;
     const row = { id: upload, bytes, sha256, createdAt, expiresAt };
+    const url = await objects.addressFor(upload, { bytes, expiresAt, api });
     await database.change((change) => change.insertInto("upload").values(row).execute());
-    return { upload, url: objects.addressFor(upload, { expiresAt, api }), expiresAt };
+    return { upload, url, expiresAt };
   }
 
-  /** Somebody says that an upload is complete. That may be late, or the second time, or about one that nobody has announced. */
+  /** Another address for the same upload, with the same end. One of a bucket is over when the credentials are that it was signed with. */
+  async renew(upload: string, api: string): Promise<NewUpload> {
+    const { bytes, expiresAt } = await this.require(upload);
+    if (expiresAt <= this.#core.clock.now())
+      throw new RefusedError("conflict", "The time for this upload is over.");
+    return { upload, url: await this.#core.objects.addressFor(upload, { bytes, expiresAt, api }), expiresAt };
+  }
+
+  /** Somebody says that an upload is complete. That is only a reason to look: it may be early, or late, or the second time, or wrong. */
   async arrived(upload: string): Promise<void> {
     const rows = await this.#core.database.read
       .selectFrom("deployment")
@@ -47,13 +56,14 @@ export class UploadRequests {
     }
   }
 
-  async require(upload: string): Promise<void> {
+  async require(upload: string): Promise<{ readonly bytes: number; readonly expiresAt: number }> {
     const { database } = this.#core;
     const row = await database.read
       .selectFrom("upload")
-      .select("id")
+      .select(["bytes", "expiresAt"])
       .where("id", "=", upload)
       .executeTakeFirst();
     if (row === undefined) throw new RefusedError("not_found", `There is no upload ${upload}.`);
+    return row;
   }
 }

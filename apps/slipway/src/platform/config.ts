@@ -40,10 +40,20 @@ export interface Config {
   readonly registry: string | undefined;
   /** File with the logins for registries. Undefined: Docker's own. */
   readonly registryAuth: string | undefined;
+  /** Undefined: sources, artifacts and images are in the data directory. */
+  readonly store: BucketConfig | undefined;
   /** npm as a command line. */
   readonly npm: string;
   /** Environment of this process. `childEnvironment` decides what child processes get. */
   readonly environment: Environment;
+}
+
+export interface BucketConfig {
+  /** "s3://bucket/prefix". */
+  readonly address: string;
+  readonly endpoint?: string;
+  readonly region?: string;
+  readonly credentialsFile?: string;
 }
 
 export class UsageError extends Error {
@@ -138,6 +148,19 @@ export const SETTINGS = {
     standard: 200,
     max: INSTANCES_MAX_MAX,
   }),
+  store: text(
+    "--store URL",
+    "s3://bucket/prefix for sources, artifacts and images; default: the data directory",
+  ),
+  storeEndpoint: text(
+    "--store-endpoint URL",
+    "address of a store other than AWS's; default: AWS_ENDPOINT_URL",
+  ),
+  storeRegion: text("--store-region NAME", "its region; default: AWS_REGION, or us-east-1"),
+  storeCredentialsFile: text(
+    "--store-credentials-file FILE",
+    "like ~/.aws/credentials, read for every request; default: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
+  ),
 } as const satisfies Readonly<Record<string, Setting<unknown>>>;
 
 /** What the command line says, by the names of its flags. */
@@ -167,6 +190,7 @@ export function readConfig(given: GivenSettings, environment: Environment, cwd: 
     baseDomain: "localhost",
     instancesMax: value("instancesMax", SETTINGS.instancesMax),
     ...registryConfig((name) => value(name, SETTINGS[name]), userFolder(environment, cwd)),
+    store: bucketConfig((name) => value(name, SETTINGS[name]), userFolder(environment, cwd)),
     npm: npmCommand(environment),
     environment,
   };
@@ -248,6 +272,33 @@ export function readRowsConfig(given: GivenSettings, environment: Environment, c
   } catch (error) {
     throw new UsageError(`--database ${reasonOf(error)}.`);
   }
+}
+
+/** No message has what was given: it may be a key in the wrong place. */
+function bucketConfig(
+  given: (name: `store${"" | "Endpoint" | "Region" | "CredentialsFile"}`) => string | undefined,
+  from: string,
+): BucketConfig | undefined {
+  const [address, endpoint, region] = [given("store"), given("storeEndpoint"), given("storeRegion")];
+  const file = given("storeCredentialsFile");
+  if (address === undefined) {
+    if ((endpoint ?? region ?? file) === undefined) return undefined;
+    throw new UsageError("The settings of a store need its bucket: --store s3://bucket/prefix");
+  }
+  if (!/^s3:\/\/[\w.-]+(?:\/+\w[\w.-]*)*\/*$/.test(address)) {
+    throw new UsageError(
+      "--store has to be like s3://bucket/prefix, of letters, digits, dots and hyphens, without credentials.\n" +
+        "The address of a store other than AWS's goes into --store-endpoint.",
+    );
+  }
+  if (file !== undefined && !existsSync(resolve(from, file)))
+    throw new UsageError("--store-credentials-file names no file. It takes a path, not the key itself.");
+  return {
+    address,
+    ...(endpoint === undefined ? {} : { endpoint }),
+    ...(region === undefined ? {} : { region }),
+    ...(file === undefined ? {} : { credentialsFile: resolve(from, file) }),
+  };
 }
 
 type EdgeSetting =

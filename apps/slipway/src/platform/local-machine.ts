@@ -13,15 +13,12 @@ import type { AppFolders } from "../machine/region/app-folders.ts";
 import { openRegions } from "../machine/region/open-regions.ts";
 import type { ProcessRegion } from "../machine/region/process-region.ts";
 import { Repositories } from "../machine/repositories.ts";
-import { DirectoryStore } from "../machine/store/directory-store.ts";
-import { FolderBlobs } from "../machine/store/folder-blobs.ts";
-import { FolderObjects } from "../machine/store/folder-objects.ts";
 import { systemClock } from "../machine/system-clock.ts";
-import type { Blobs } from "../model/interfaces/blobs.ts";
 import type { BegunDeployment } from "../operations/deployments.ts";
 import { DesiredState } from "../workflows/desired-state.ts";
 import type { Machine } from "../workflows/machine.ts";
 import type { Config } from "./config.ts";
+import { openStores, type Stores } from "./open-store.ts";
 import { openRows, type Waiting } from "./rows/open-rows.ts";
 
 /** Events of the platform, for display. */
@@ -32,14 +29,12 @@ export interface PlatformEvents extends Waiting {
 }
 
 /** The real machine, with what the workflows do not need to know. */
-export interface LocalMachine extends Machine {
+export interface LocalMachine extends Machine, Pick<Stores, "blobs" | "ownUploads" | "closeStore"> {
   readonly edge: EdgeServer;
   readonly regions: readonly ProcessRegion[];
   readonly folders: AppFolders;
-  readonly blobs: Blobs;
   readonly images: LocalImages;
   readonly uploads: LocalSources;
-  readonly objects: FolderObjects;
   /** What was pushed with Git. */
   readonly repositories: Repositories;
   /** One folder in it for each deployment, with its logs. */
@@ -74,8 +69,8 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
 
   const database = await openRows(config, events);
   const secrets = FileSecrets.open(join(owner, "secrets.key"));
-  const blobs = await FolderBlobs.open(join(owner, "store"));
-  const store = await DirectoryStore.open(join(owner, "store"), blobs);
+  const stores = await openStores(config, secrets, events.onWarning);
+  const { blobs, store, objects } = stores;
   const canRun = "containers" in config && config.containers !== undefined;
   const images = new LocalImages({ ...config, database, blobs, store, workDirectory, canRun });
   const recorder = new DatabaseRecorder({ database, clock });
@@ -102,7 +97,6 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
     removeFiles: (environment: string): Promise<void> => folders.deleteFiles(environment),
   };
   const repositories = new Repositories(join(owner, "git"));
-  const objects = new FolderObjects(join(owner, "uploads"), secrets, () => clock.now());
   const uploads = new LocalSources({
     objects,
     database,
@@ -115,10 +109,9 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
   const own = { database, secrets, store, recorder, regions, builder, ...front, desired, workspace, uploads };
   return {
     ...own,
+    ...stores,
     folders,
     images,
-    blobs,
-    objects,
     repositories,
     clock,
     baseDomain,

@@ -163,7 +163,7 @@ export class Platform extends Operations {
 
   /** Takes a source that is sent from another machine. */
   async acceptUpload(upload: string, pass: string, content: AsyncIterable<Uint8Array>): Promise<void> {
-    await this.#machine.objects.accept(upload, pass, content);
+    await this.#machine.ownUploads.accept(upload, pass, content);
   }
 
   /** Resolves when the live deployment of an environment is healthy, and answers its visitors. */
@@ -175,6 +175,7 @@ export class Platform extends Operations {
   async close(options: { readonly keep?: boolean } = {}): Promise<void> {
     this.#closing.abort();
     if (options.keep !== true) disown(this.#machine.dataDirectory);
+    this.#machine.closeStore();
     await this.presence.ifThere(Promise.all([this.#watch.close(), this.#news.close()]));
     await this.#machine.edge.close(options);
     // Close the engine first: its steps may wait for regions, which answer nothing once they are closed.

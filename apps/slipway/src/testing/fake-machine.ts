@@ -347,8 +347,8 @@ export async function fakeMachine(
     store: new FakeStore(),
     recorder: new FakeRecorder(),
     objects: {
-      addressFor: (key, { api }) => `${api}/v1/uploads/${key}?pass=x`,
-      find: () => Promise.resolve(undefined),
+      addressFor: (key, { api }) => Promise.resolve(`${api}/v1/uploads/${key}?pass=x`),
+      has: () => Promise.resolve(false),
       fetch: (key) => Promise.reject(new Error(`there is no ${key}`)),
       delete: () => Promise.resolve(),
     },

@@ -3,11 +3,13 @@ import { TerminalError, type Context, type RetryOptions } from "@holdfast/sdk";
 import type { Reader } from "../database/database.ts";
 import { transition } from "../database/transition.ts";
 import { RUNNING } from "../model/deployment-status.ts";
+import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { Address } from "../model/interfaces/region.ts";
 import { ownCommand, parsePlan, type Plan } from "../model/plan.ts";
 import { readVariables } from "./desired-state.ts";
 import { shownStep, type Machine } from "./machine.ts";
 import { regionNamed } from "./regions.ts";
+import { storeFailure } from "./store-patience.ts";
 
 const VISIT_RETRY: RetryOptions = { attempts: 5, initial: "100ms", max: "1s" };
 const VISIT_TIMEOUT = "1m";
@@ -71,6 +73,7 @@ function release(ctx: Context, machine: Machine, deployment: string, facts: Fact
         .select("variables")
         .where("id", "=", deployment)
         .executeTakeFirstOrThrow();
+      await unpack(machine, deployment);
       const region = regionNamed(machine.regions, plan.regions[0] ?? "");
       const own = readVariables(machine.secrets, row.variables, environment);
       // It may compile something, such as the migration itself.
@@ -98,7 +101,12 @@ export async function unpack({ database, regions }: Machine, deployment: string)
   const plan = parsePlan(row?.plan ?? null);
   if (row === undefined || plan === undefined) throw gone(deployment);
   const version = { deployment, artifact: plan.artifact, files: row.environmentId, ...imageOf(plan) };
-  await Promise.all(plan.regions.map((name) => regionNamed(regions, name).prepare(version)));
+  try {
+    await Promise.all(plan.regions.map((name) => regionNamed(regions, name).prepare(version)));
+  } catch (error) {
+    // It does not wait for the store: its environment could make no other switch meanwhile.
+    throw error instanceof StoreUnavailableError ? storeFailure(error) : error;
+  }
 }
 
 /** From here on its instances are wanted, if there is room for them. */

@@ -1,10 +1,11 @@
-import { TerminalError, workflow, type RetryOptions, type WorkflowContext } from "@holdfast/sdk";
+import { TerminalError, workflow, type WorkflowContext } from "@holdfast/sdk";
 import { z } from "zod";
 
 import type { ActivationRequest } from "../database/activate.ts";
 import { linksFor } from "../database/links.ts";
 import { variablesOf } from "../database/variables-of.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
+import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { Built } from "../model/interfaces/builder.ts";
 import { shownFiles, type Tree } from "../model/interfaces/tree-store.ts";
 import { parsePlan } from "../model/plan.ts";
@@ -17,6 +18,7 @@ import { failureOf, giveUp } from "./give-up.ts";
 import { shownStep, type Machine } from "./machine.ts";
 import { environmentActivate } from "./references.ts";
 import { hasToEndFirst } from "./regions.ts";
+import { STORE_RETRY, waitingForStore } from "./store-patience.ts";
 
 export interface DeployRequest {
   readonly deployment: string;
@@ -36,7 +38,7 @@ export interface DeployResult {
 /** After these, the upload is looked for: the message that it is complete may have been lost. */
 const UPLOAD_LOOKS = ["30s", "90s", "8m", "20m", "30m"] as const;
 /** For Slipway's own failures. A build that fails by itself is not repeated. */
-const BUILD_RETRY: RetryOptions = { attempts: 3, initial: "1s" };
+const BUILD_ATTEMPTS = 3;
 const SHOWN_DIGEST = "sha256:".length + 12;
 
 type Ctx = WorkflowContext<{ readonly uploaded: typeof uploadedTree }>;
@@ -88,7 +90,8 @@ async function awaitSource(ctx: Ctx, machine: Machine, deployment: string): Prom
     if (uploaded.reason === "rejected") {
       throw new TerminalError(uploaded.error.message, { code: "source_not_found", status: 422 });
     }
-    const found = await ctx.run("look for the upload", () => machine.uploads.find(deployment));
+    const look = waitingForStore(STORE_RETRY.attempts, () => machine.uploads.find(deployment));
+    const found = await ctx.run("look for the upload", look, { retry: STORE_RETRY });
     if (found !== null) return ctx.run("source", () => noteSource(machine, deployment, found));
   }
   throw new TerminalError("The source did not arrive within an hour.", {
@@ -107,8 +110,16 @@ async function holdSource({ database, store }: Machine, deployment: string): Pro
   if (row !== undefined && (JSON.parse(row.source) as DeploymentSource).kind === "image") return "image";
   const digest = row?.sourceDigest ?? null;
   if (digest === null) return false;
-  if (await store.hold(digest, deployment)) return true;
-  throw new TerminalError("The source is no longer stored.", { code: "source_not_found", status: 410 });
+  try {
+    if (await store.hold(digest, deployment)) return true;
+  } catch (error) {
+    if (error instanceof StoreUnavailableError) return true; // The build waits for the store, where people see it.
+    throw error;
+  }
+  throw new TerminalError("The source is no longer stored, or is in the bucket of an earlier --store.", {
+    code: "source_not_found",
+    status: 410,
+  });
 }
 
 async function noteSource({ database, clock }: Machine, deployment: string, { digest }: Tree): Promise<void> {
@@ -127,8 +138,8 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
   await shownStep(
     ctx,
     machine,
-    { deployment, name: "build", isOnce: true, retry: BUILD_RETRY, describe: describeBuild },
-    async ({ signal, idempotencyKey: key }): Promise<Built> => {
+    { deployment, name: "build", isOnce: true, retry: STORE_RETRY, describe: describeBuild },
+    waitingForStore(BUILD_ATTEMPTS, async ({ signal, idempotencyKey: key }): Promise<Built> => {
       const row = await database.read
         .selectFrom("deployment")
         .innerJoin("environment", "environment.id", "deployment.environmentId")
@@ -167,7 +178,7 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
       );
       await notePlan(machine, deployment, built);
       return built;
-    },
+    }),
   );
 }
 

@@ -4,12 +4,13 @@ import { createReadStream, existsSync, readdirSync } from "node:fs";
 import { open, readdir, rename, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
-import { HoldfastError, shownAddress } from "@holdfast/protocol";
+import { shownAddress } from "@holdfast/protocol";
 import { requireSpace, SYNCED_BYTES, type PackedBackup } from "@holdfast/storage/backup";
 import { NodeDisk } from "@holdfast/storage/internals";
 import type { SharedFiles } from "@holdfast/storage/shared";
 
-import { S3Bucket } from "./s3.ts";
+import { invalid, openBucket, type S3Options } from "./s3-address.ts";
+import type { S3Bucket } from "./s3.ts";
 
 const NAME = /^holdfast-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.tar$/;
 const PARTIAL = ".partial";
@@ -139,16 +140,6 @@ class BackupBucket implements BackupPlace {
   }
 }
 
-export type S3Options = {
-  /** Empty: from the environment, or AWS. */
-  readonly endpoint?: string;
-  readonly region?: string;
-  /** Has the credentials, by the names that the tools of AWS read. */
-  readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Gives up what is under way. */
-  readonly signal?: AbortSignal;
-};
-
 export function isS3Address(text: string): boolean {
   return text.startsWith("s3://");
 }
@@ -186,42 +177,4 @@ export function backupFiles(address: string, options: S3Options): SharedFiles {
     },
     remove: (name) => bucket.remove(prefix + name),
   };
-}
-
-/** `prefix`: empty, or with a slash at its end. */
-function openBucket(
-  address: string,
-  { environment, signal, ...given }: S3Options,
-): { readonly bucket: S3Bucket; readonly prefix: string } {
-  const [bucket = "", ...prefix] = address
-    .slice("s3://".length)
-    .split("/")
-    .filter((part) => part !== "");
-  const value = (...names: readonly string[]): string | undefined =>
-    names.map((name) => environment[name]?.trim()).find((text) => text !== undefined && text !== "");
-  const accessKeyId = value("AWS_ACCESS_KEY_ID");
-  const secretAccessKey = value("AWS_SECRET_ACCESS_KEY");
-  const hint = "Set the environment variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.";
-  // They would be sent as the name of the bucket, and be in every message.
-  if (/[:@]/.test(bucket) && address.includes("@"))
-    throw invalid("The address of a bucket takes no credentials", hint);
-  if (bucket === "") throw invalid(`"${address}" names no bucket`, "Write it like s3://bucket/prefix.");
-  if (accessKeyId === undefined || secretAccessKey === undefined)
-    throw invalid(`There are no credentials for ${address}`, hint);
-  const region = given.region || value("AWS_REGION", "AWS_DEFAULT_REGION") || "us-east-1";
-  const endpoint =
-    given.endpoint ||
-    value("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL") ||
-    `https://s3.${region}.amazonaws.com`;
-  if (endpoint.includes("@"))
-    throw invalid("The address of an S3-compatible store takes no credentials", hint);
-  if (!/^https?:$/.test(URL.parse(endpoint)?.protocol ?? ""))
-    throw invalid(`"${endpoint}" is no address of an S3-compatible store`, "Write it with https://.");
-  const sessionToken = value("AWS_SESSION_TOKEN");
-  const settings = { endpoint, region, accessKeyId, secretAccessKey, sessionToken, signal };
-  return { bucket: new S3Bucket(settings, bucket), prefix: prefix.map((part) => `${part}/`).join("") };
-}
-
-function invalid(message: string, hint: string): HoldfastError {
-  return new HoldfastError("config-invalid", {}, { message, hint });
 }

@@ -1,4 +1,4 @@
-/** What backups need of an S3-compatible store. Addresses have the bucket in their path, which every such store understands. */
+/** What backups and Slipway need of an S3-compatible store. Addresses have the bucket in their path, which every such store understands. */
 
 import { createHash } from "node:crypto";
 import { setImmediate, setTimeout } from "node:timers/promises";
@@ -35,18 +35,29 @@ const HASHED_BYTES = 256 * 1024;
 const REQUEST_MS_MAX = 5 * 60_000;
 const ERROR_BYTES_SHOWN = 300;
 
-export type S3Settings = {
-  /** E.g. "https://minio.example.com:9000". */
-  readonly endpoint: string;
-  readonly region: string;
+export type S3Credentials = {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
   readonly sessionToken?: string | undefined;
+};
+
+/** `credentials` is asked for every request, and throws `S3Error` if it has none. */
+export type S3Settings = (S3Credentials | { readonly credentials: () => S3Credentials }) & {
+  /** E.g. "https://minio.example.com:9000". */
+  readonly endpoint: string;
+  readonly region: string;
   /** Gives up all requests. */
   readonly signal?: AbortSignal | undefined;
   /** Pause before the second attempt of a request, ms. */
   readonly firstRetryMs?: number;
+  /** Of every request, for callers who try again by themselves. */
+  readonly attemptsMax?: number;
+  /** Time for the begin of the answer to a request without a body, ms. */
+  readonly answerMsMax?: number;
 };
+
+/** Both bytes are included. */
+export type S3Range = { readonly first: number; readonly last?: number };
 
 type S3Request = {
   readonly method: "GET" | "HEAD" | "PUT" | "POST" | "DELETE";
@@ -83,7 +94,9 @@ export class S3Bucket {
   async put(key: string, contents: AsyncIterable<Uint8Array>, bytes: number): Promise<void> {
     const partBytes = Math.max(PART_BYTES_MIN, Math.ceil(bytes / PARTS_MAX));
     if (bytes <= partBytes) {
-      for await (const body of partsOf(contents, partBytes)) await this.#send({ method: "PUT", key, body });
+      let body = new Uint8Array(0);
+      for await (const part of partsOf(contents, partBytes)) body = part;
+      await this.#send({ method: "PUT", key, body });
       return;
     }
     const { text: begun } = await this.#send({ method: "POST", key, query: { uploads: "" } });
@@ -113,15 +126,44 @@ export class S3Bucket {
     return found?.response.headers.get("content-length") === String(bytes);
   }
 
-  async get(key: string): Promise<AsyncIterable<Uint8Array>> {
-    const { response } = await this.#send({ method: "GET", key, isStream: true });
-    return this.#contents(key, response);
+  /** In bytes. Undefined if the bucket is there, and has no such object. */
+  async sizeOf(key: string): Promise<number | undefined> {
+    try {
+      const { response } = await this.#send({ method: "HEAD", key }).catch((error: unknown) => {
+        // A refusal of HEAD has no body, which would say whether key, bucket or credentials are at fault.
+        if (!(error instanceof S3Error) || error.code?.startsWith("status 4") !== true) throw error;
+        return this.#send({ method: "GET", key, isStream: true });
+      });
+      await response.body?.cancel();
+      return Number(response.headers.get("content-length"));
+    } catch (error) {
+      if (error instanceof S3Error && error.code === "NoSuchKey") return undefined;
+      throw error;
+    }
+  }
+
+  async get(key: string, range?: S3Range): Promise<AsyncIterable<Uint8Array>> {
+    const headers = range === undefined ? {} : { range: `bytes=${range.first}-${range.last ?? ""}` };
+    const { response } = await this.#send({ method: "GET", key, headers, isStream: true });
+    return this.#contents(key, response, range);
+  }
+
+  /** An address at which anybody can PUT exactly `bytes` bytes, for `seconds` or until the credentials expire. */
+  async addressForPut(key: string, bytes: number, seconds: number): Promise<string> {
+    const request = { method: "PUT", key, query: { "X-Amz-Expires": String(seconds) } } as const;
+    const headers = { "content-length": String(bytes) };
+    const signer = new AwsV4Signer({ ...this.#toSign(request), headers, signQuery: true, allHeaders: true });
+    return (await signer.sign()).url.href;
   }
 
   /** Goes on where it was when a connection breaks, as long as each one brings something. */
-  async *#contents(key: string, first: Response): AsyncGenerator<Uint8Array, void, undefined> {
+  async *#contents(
+    key: string,
+    first: Response,
+    range?: S3Range,
+  ): AsyncGenerator<Uint8Array, void, undefined> {
     const etag = first.headers.get("etag");
-    for (let response = first, at = 0, fruitless = 1; ; fruitless++) {
+    for (let response = first, at = range?.first ?? 0, fruitless = 1; ; fruitless++) {
       try {
         for await (const piece of (response.body ?? []) as AsyncIterable<Uint8Array>) {
           at += piece.length;
@@ -132,7 +174,7 @@ export class S3Bucket {
       } catch (error) {
         if (this.#settings.signal?.aborted === true) throw error;
         if (etag === null || fruitless === ATTEMPTS) throw this.#unreachable(error);
-        const headers = { range: `bytes=${at}-`, "if-match": etag };
+        const headers = { range: `bytes=${at}-${range?.last ?? ""}`, "if-match": etag };
         ({ response } = await this.#send({ method: "GET", key, headers, isStream: true, isUnderWay: true }));
         if (at > 0 && response.headers.get("content-range")?.startsWith(`bytes ${at}-`) !== true) {
           await response.body?.cancel();
@@ -160,7 +202,7 @@ export class S3Bucket {
 
   /** Repeats what may succeed the next time: a failed connection, a store that is busy. */
   async #send(request: S3Request): Promise<S3Answer> {
-    const { signal, firstRetryMs = FIRST_RETRY_MS } = this.#settings;
+    const { signal, firstRetryMs = FIRST_RETRY_MS, attemptsMax } = this.#settings;
     for (let attempt = 1; ; attempt++) {
       let failure: S3Error;
       try {
@@ -176,7 +218,8 @@ export class S3Bucket {
         if (error instanceof S3Error || signal?.aborted === true) throw error;
         failure = this.#unreachable(error);
       }
-      if (attempt === (request.isUnderWay === true ? ATTEMPTS_UNDER_WAY : ATTEMPTS)) throw failure;
+      if (attempt === (attemptsMax ?? (request.isUnderWay === true ? ATTEMPTS_UNDER_WAY : ATTEMPTS)))
+        throw failure;
       await setTimeout(firstRetryMs * 2 ** Math.min(attempt - 1, DOUBLINGS_MAX), undefined, { signal });
     }
   }
@@ -185,23 +228,33 @@ export class S3Bucket {
     return new S3Error(`${this.#settings.endpoint} cannot be reached: ${reasonOf(cause)}`, { cause });
   }
 
-  async #attempt({ method, key, query = {}, body, headers, isStream }: S3Request): Promise<Response> {
-    const { endpoint, signal, sessionToken, region, accessKeyId, secretAccessKey } = this.#settings;
-    const signals = [signal ?? [], isStream === true ? [] : AbortSignal.timeout(REQUEST_MS_MAX)].flat();
+  #toSign({ method, key, query = {} }: S3Request) {
+    const settings = this.#settings;
+    const { accessKeyId, secretAccessKey, sessionToken } =
+      "credentials" in settings ? settings.credentials() : settings;
     const path = [this.#bucket, ...(key === "" ? [] : key.split("/"))]
       .map((part) => encodeURIComponent(part))
       .join("/");
-    const url = new URL(`${endpoint.replace(/\/+$/, "")}/${path}`);
+    const url = new URL(`${settings.endpoint.replace(/\/+$/, "")}/${path}`);
     // Not every store takes "+" for a space.
     url.search = new URLSearchParams(query).toString().replaceAll("+", "%20");
-    const signed = await new AwsV4Signer({
-      region,
+    return {
+      region: settings.region,
       accessKeyId,
       secretAccessKey,
       ...(sessionToken === undefined ? {} : { sessionToken }),
       service: "s3",
       method,
       url: url.href,
+    };
+  }
+
+  async #attempt(request: S3Request): Promise<Response> {
+    const { method, body, headers, isStream } = request;
+    const { signal, answerMsMax } = this.#settings;
+    const signals = [signal ?? [], isStream === true ? [] : AbortSignal.timeout(REQUEST_MS_MAX)].flat();
+    const signed = await new AwsV4Signer({
+      ...this.#toSign(request),
       // The store compares these with what it receives. A bucket with Object Lock takes nothing without the second.
       headers: {
         ...headers,
@@ -209,20 +262,29 @@ export class S3Bucket {
         ...(body === undefined ? {} : { "content-md5": await md5(body) }),
       },
     }).sign();
-    return fetch(signed.url, {
+    const silence = new AbortController();
+    using _timer =
+      answerMsMax === undefined || body !== undefined
+        ? undefined
+        : globalThis.setTimeout(
+            () => silence.abort(new Error(`no answer in ${answerMsMax} ms`)),
+            answerMsMax,
+          );
+    return await fetch(signed.url, {
       method,
       headers: signed.headers,
       // A request that is sent elsewhere needs another signature.
       redirect: "manual",
       ...(body === undefined ? {} : { body }),
-      signal: AbortSignal.any(signals),
+      signal: AbortSignal.any([...signals, silence.signal]),
     });
   }
 
   #refusal(answer: string, status: number): S3Error {
     const code = element(answer, "Code") ?? `status ${status}`;
     const message = element(answer, "Message") ?? answer.slice(0, ERROR_BYTES_SHOWN);
-    const text = `${this.#settings.endpoint} refuses it for the bucket ${this.#bucket}: ${code} (${message})`;
+    const why = message === "" ? code : `${code} (${message})`;
+    const text = `${this.#settings.endpoint} refuses it for the bucket ${this.#bucket}: ${why}`;
     return Object.assign(new S3Error(text), { code });
   }
 }

@@ -9,7 +9,7 @@ import type { Command } from "commander";
 import { DatabaseError } from "../../database/database-error.ts";
 import { BackupError } from "../../machine/backup/backup-error.ts";
 import { MANIFEST, readBackup, type Manifest } from "../../machine/backup/backup-file.ts";
-import { dataDirectoryOf, readRowsConfig, UsageError, type GivenSettings } from "../../platform/config.ts";
+import { dataDirectoryOf, readConfig, UsageError, type GivenSettings } from "../../platform/config.ts";
 import { SlipwayError } from "../../web/api/client.ts";
 import type { CommandContext } from "../command-context.ts";
 import { isNotRunning, namedAddress } from "../connection.ts";
@@ -112,7 +112,7 @@ async function openBackup(context: CommandContext): Promise<PackedBackup> {
   } catch (error) {
     if (!isNotRunning(error) || namedAddress(options, caller.environment) !== undefined) throw error;
     const { backUpDirectory } = await import("../../platform/backup/stopped-backup.ts");
-    return backUpDirectory(readRowsConfig(options as GivenSettings, caller.environment, caller.folder));
+    return backUpDirectory(readConfig(options as GivenSettings, caller.environment, caller.folder));
   }
 }
 

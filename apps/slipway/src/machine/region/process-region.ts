@@ -16,6 +16,7 @@ import type {
 import { ownCommand } from "../../model/plan.ts";
 import { workerLabel, workerLog } from "../../model/workers.ts";
 import { KeptProcess } from "../process/kept-process.ts";
+import { isOfStore } from "../store/directory-store.ts";
 import { diskFull, isDiskFull } from "../store/free-space.ts";
 import type { Departure, Departures } from "./departures.ts";
 import { lastWords } from "./last-words.ts";
@@ -171,6 +172,7 @@ export class ProcessRegion implements Region {
     try {
       await this.#options.folders.prepare(version);
     } catch (error) {
+      if (isOfStore(error)) throw error;
       if (isDiskFull(error)) throw diskFull(`The disk was full when ${version.deployment} was unpacked.`);
       throw this.#unhealthy(
         version.deployment,

@@ -7,8 +7,6 @@ import {
   readlinkSync,
   statSync,
   symlinkSync,
-  truncateSync,
-  utimesSync,
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
@@ -21,6 +19,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 import { DirectoryStore } from "./directory-store.ts";
 import { BLOCK_BYTES } from "./tar-header.ts";
 import { unpackTree } from "./tar-reader.ts";
+import { ALL, testTrees, writeTree } from "./trees.contract.ts";
 
 /** A tree as the first released format has it: a file, a program, a link, an empty folder, and a name that needs two headers. */
 const FIRST_FORMAT = {
@@ -31,7 +30,10 @@ Ak5dyFsCaJo0eR99j0FUl2UP9dfwo7PgrPMketY/OspY0eShXBXfBME3i5ehDzNifkMK2Z/5H9C3/jdK
 n7//3Dj/reL8T0K5raojZz/DMMzkuADBhCdAABwAAA==`,
 };
 
-const ALL = (): boolean => false;
+testTrees("trees in a folder", async (directory) => ({
+  store: await DirectoryStore.open(directory),
+  count: async () => readdirSync(join(directory, "trees")).length,
+}));
 
 describe("the store of trees", () => {
   let root = "";
@@ -41,80 +43,8 @@ describe("the store of trees", () => {
     store = await DirectoryStore.open(join(root, "store"));
   });
 
-  function tree(name: string, files: Readonly<Record<string, string>>): string {
-    const directory = join(root, name);
-    mkdirSync(directory, { recursive: true });
-    for (const [path, content] of Object.entries(files)) {
-      mkdirSync(join(directory, path, ".."), { recursive: true });
-      writeFileSync(join(directory, path), content);
-    }
-    return directory;
-  }
-
+  const tree = (name, files) => writeTree(join(root, name), files);
   const trees = (): string[] => readdirSync(join(root, "store", "trees"));
-
-  it("gives back what it was given: contents, links, permissions, empty folders and long names", async () => {
-    const long = `${"deep/".repeat(40)}${"ä".repeat(80)}.txt`;
-    const source = tree("source", { "a.txt": "a", "b/c.txt": "c".repeat(1_000), [long]: "long", empty: "" });
-    mkdirSync(join(source, "nothing"));
-    writeFileSync(join(source, "run.sh"), "#!/bin/sh\n");
-    chmodSync(join(source, "run.sh"), 0o755);
-    symlinkSync("a.txt", join(source, "link"));
-
-    const { digest, files } = await store.put(source, "shop-1", ALL);
-    assert.equal(files, 5);
-    await store.unpack(digest, join(root, "out"));
-    assert.equal(readFileSync(join(root, "out", "b/c.txt"), "utf8").length, 1_000);
-    assert.equal(readFileSync(join(root, "out", long), "utf8"), "long");
-    assert.equal(readFileSync(join(root, "out", "empty"), "utf8"), "");
-    assert.equal(readlinkSync(join(root, "out", "link")), "a.txt");
-    assert.ok((statSync(join(root, "out", "run.sh")).mode & 0o111) !== 0);
-    assert.ok(statSync(join(root, "out", "nothing")).isDirectory());
-    assert.equal((await store.put(join(root, "out"), "shop-2", ALL)).digest, digest);
-  });
-
-  it("names the same files the same, whenever they were written", async () => {
-    const first = tree("first", { "a.txt": "a" });
-    const second = tree("second", { "a.txt": "a" });
-    utimesSync(join(second, "a.txt"), 1, 1);
-    const { digest } = await store.put(first, "shop-1", ALL);
-    assert.equal((await store.put(second, "shop-2", ALL)).digest, digest);
-    assert.equal(await store.digestOf(first, ALL), digest);
-    assert.notEqual((await store.put(tree("third", { "a.txt": "b" }), "shop-3", ALL)).digest, digest);
-  });
-
-  it("leaves out the files that the caller excludes", async () => {
-    const source = tree("source", {
-      "a.txt": "a",
-      "node_modules/x/index.js": "x",
-      "b/node_modules/y.js": "y",
-    });
-    const { digest, files } = await store.put(source, "shop-1", (path) => path.endsWith("node_modules"));
-    assert.equal(files, 1);
-    await store.unpack(digest, join(root, "out"));
-    assert.deepEqual(readdirSync(join(root, "out", "b")), []);
-  });
-
-  it("keeps a tree until its last holder releases it", async () => {
-    const source = tree("source", { "a.txt": "a" });
-    await store.put(source, "shop-1", ALL);
-    await store.put(source, "shop-2", ALL);
-    await store.release("shop-1");
-    assert.equal(trees().length, 1);
-    await store.release("shop-2");
-    assert.equal(trees().length, 0);
-    await store.release("shop-2");
-  });
-
-  it("holds a stored tree for another holder, and says when it is gone", async () => {
-    const { digest } = await store.put(tree("source", { "a.txt": "a" }), "shop-1", ALL);
-    assert.equal(await store.hold(digest, "shop-2"), true);
-    await store.release("shop-1");
-    assert.equal(trees().length, 1);
-    await store.release("shop-2");
-    assert.equal(await store.hold(digest, "shop-3"), false);
-    assert.equal(trees().length, 0);
-  });
 
   it("keeps the permissions of files and folders, and lets nobody else read what it stores", async () => {
     const source = tree("source", { ".env": "KEY=1", "keys/a": "a", "shared.txt": "" });
@@ -159,19 +89,6 @@ describe("the store of trees", () => {
       return error instanceof TerminalError;
     });
     await store.put(source, "shop-1", ALL, { linksOut: "keep" });
-  });
-
-  it("keeps large files whole, and refuses by its name one that is too large", async () => {
-    const source = tree("source", {});
-    const large = Buffer.alloc(5 * 1024 * 1024 + 7, "0123456789");
-    writeFileSync(join(source, "large.bin"), large);
-    const { digest } = await store.put(source, "shop-1", ALL);
-    await store.unpack(digest, join(root, "out"));
-    assert.ok(readFileSync(join(root, "out", "large.bin")).equals(large));
-
-    writeFileSync(join(source, "disk.img"), "");
-    truncateSync(join(source, "disk.img"), 3 * 1024 ** 3); // Sparse: it takes no room.
-    await assert.rejects(store.put(source, "shop-1", ALL), /disk\.img alone has 3,072 MB/);
   });
 
   it("reads the trees of the first released format", async () => {

@@ -1,7 +1,9 @@
 import { createHash, randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { mkdir, readdir, rename, rm, writeFile } from "node:fs/promises";
-import { basename, dirname, join } from "node:path";
+import { dirname, join } from "node:path";
+
+import { TerminalError } from "@holdfast/sdk";
 
 import { StoreUnavailableError, type Blobs } from "../../model/interfaces/blobs.ts";
 import type { LeaveOut, PutOptions, Tree, TreeStore } from "../../model/interfaces/tree-store.ts";
@@ -9,6 +11,8 @@ import { ALGORITHM, digestOfPacked, packInto, unpackFrom } from "./archive-file.
 import { FolderBlobs } from "./folder-blobs.ts";
 import { diskFull, isDiskFull } from "./free-space.ts";
 import { packTree } from "./tar-writer.ts";
+
+const SHOWN_DIGITS = 12;
 
 /**
  * Trees as blobs, with a directory that says who holds them:
@@ -33,19 +37,24 @@ export class DirectoryStore implements TreeStore {
     const folder = blobs === undefined ? await FolderBlobs.open(directory) : new FolderBlobs(directory);
     const store = new DirectoryStore(directory, blobs ?? folder);
     for (const name of ["incoming", "trees", "holders"]) await mkdir(store.#path(name), { recursive: true });
-    for (const key of await folder.list("trees/")) await store.#deleteUnheld(basename(key, ".tar"));
+    await store.deleteUnheld(folder);
     return store;
+  }
+
+  /** Deletes the trees that nobody holds, such as those that were released while Slipway ran without their bucket. */
+  async deleteUnheld(blobs = this.#blobs): Promise<void> {
+    for (const key of await blobs.list("trees/")) {
+      const hex = /^trees\/([0-9a-f]{64})\.tar$/.exec(key)?.[1];
+      if (hex !== undefined) await this.#inTurn(() => this.#deleteIfUnheld(hex, blobs));
+    }
   }
 
   async put(directory: string, holder: string, leaveOut: LeaveOut, options: PutOptions = {}): Promise<Tree> {
     const incoming = this.#path("incoming", randomBytes(8).toString("hex"));
     try {
       const { hex, files, bytes } = await packInto(incoming, directory, { ...options, leaveOut });
-      await this.#inTurn(async () => {
-        // Record the holder first, so that every complete tree has one.
-        await mkdir(this.#path("holders", hex), { recursive: true });
-        await writeFile(this.#path("holders", hex, holder), "");
-      });
+      // Record the holder first, so that every complete tree has one.
+      await this.#addHolder(hex, holder);
       await this.#blobs.moveIn(keyOf(hex), incoming);
       return { digest: `${ALGORITHM}:${hex}`, files, bytes };
     } catch (error) {
@@ -63,11 +72,14 @@ export class DirectoryStore implements TreeStore {
 
   async hold(digest: string, holder: string): Promise<boolean> {
     const hex = hexOf(digest);
+    await this.#addHolder(hex, holder);
+    return (await this.#blobs.sizeOf(keyOf(hex))) !== undefined;
+  }
+
+  #addHolder(hex: string, holder: string): Promise<void> {
     return this.#inTurn(async () => {
-      if ((await this.#blobs.sizeOf(keyOf(hex))) === undefined) return false;
       await mkdir(this.#path("holders", hex), { recursive: true });
       await writeFile(this.#path("holders", hex, holder), "");
-      return true;
     });
   }
 
@@ -83,15 +95,18 @@ export class DirectoryStore implements TreeStore {
       await rename(aside, directory);
     } catch (error) {
       await rm(aside, { recursive: true, force: true });
-      const isDamaged = !(error instanceof StoreUnavailableError) && (await this.#isDamaged(hex));
+      const isDamaged = !isOfStore(error) && (await this.#isDamaged(hex));
       throw isDamaged ? new Error(`The stored tree ${digest} is damaged.`, { cause: error }) : error;
     }
   }
 
   async #read(hex: string): Promise<AsyncIterable<Uint8Array>> {
     const packed = await this.#blobs.get(keyOf(hex));
-    if (packed === undefined) throw new Error(`The tree ${ALGORITHM}:${hex} is not stored.`);
-    return packed;
+    if (packed !== undefined) return packed;
+    throw new TerminalError(`The files ${ALGORITHM}:${hex.slice(0, SHOWN_DIGITS)} are not in the store.`, {
+      code: "not_stored",
+      status: 410,
+    });
   }
 
   async #isDamaged(hex: string): Promise<boolean> {
@@ -105,17 +120,21 @@ export class DirectoryStore implements TreeStore {
 
   async release(holder: string): Promise<void> {
     await this.#inTurn(async () => {
-      for (const hex of await readdir(this.#path("holders"))) {
-        await rm(this.#path("holders", hex, holder), { force: true });
-        await this.#deleteUnheld(hex);
+      const all = await readdir(this.#path("holders"));
+      for (const hex of all) await rm(this.#path("holders", hex, holder), { force: true });
+      try {
+        for (const hex of all) await this.#deleteIfUnheld(hex, this.#blobs);
+      } catch (error) {
+        // The empty folder of its holders stays, so the next release deletes the tree.
+        if (!(error instanceof StoreUnavailableError)) throw error;
       }
     });
   }
 
-  async #deleteUnheld(hex: string): Promise<void> {
+  async #deleteIfUnheld(hex: string, blobs: Blobs): Promise<void> {
     const holders = this.#path("holders", hex);
     if (existsSync(holders) && (await readdir(holders)).length > 0) return;
-    await this.#blobs.delete(keyOf(hex));
+    await blobs.delete(keyOf(hex));
     await rm(holders, { recursive: true, force: true });
   }
 
@@ -128,6 +147,13 @@ export class DirectoryStore implements TreeStore {
   #path(...parts: readonly string[]): string {
     return join(this.#directory, ...parts);
   }
+}
+
+/** Whether `unpack` has failed for a reason that has its own way out. */
+export function isOfStore(error: unknown): boolean {
+  return (
+    error instanceof StoreUnavailableError || (error instanceof TerminalError && error.code === "not_stored")
+  );
 }
 
 function keyOf(hex: string): string {

@@ -1,11 +1,11 @@
 import { createHash, randomBytes } from "node:crypto";
 import { constants } from "node:fs";
 import { copyFile, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import type { ObjectFacts, ObjectStore } from "../../model/interfaces/object-store.ts";
+import type { AddressOptions, ObjectFacts, ObjectStore } from "../../model/interfaces/object-store.ts";
 import type { Secrets } from "../../model/interfaces/secrets.ts";
 import { requireFreeSpace } from "./free-space.ts";
 import { TREE_BYTES_MAX } from "./tar-writer.ts";
@@ -32,20 +32,20 @@ export class FolderObjects implements ObjectStore {
     this.#now = now;
   }
 
-  addressFor(key: string, { expiresAt, api }: { readonly expiresAt: number; readonly api: string }): string {
+  addressFor(key: string, { expiresAt, api }: AddressOptions): Promise<string> {
     const pass = this.#secrets.seal(JSON.stringify({ key, expiresAt }), SEALED_FOR);
-    return `${api}/v1/uploads/${key}?pass=${encodeURIComponent(pass)}`;
+    return Promise.resolve(`${api}/v1/uploads/${key}?pass=${encodeURIComponent(pass)}`);
   }
 
   /** Takes what a client sends to the address that it was given. */
   async accept(key: string, pass: string, content: AsyncIterable<Uint8Array>): Promise<ObjectFacts> {
     this.#check(key, pass);
-    const known = await this.find(key);
+    const known = await this.#factsOf(key);
     if (known !== undefined) return known;
     await mkdir(this.#directory, { recursive: true, mode: PRIVATE });
     const part = join(this.#directory, `${key}.${randomBytes(SUFFIX_BYTES).toString("hex")}${PART}`);
     try {
-      const facts = await writePart(part, this.#directory, content);
+      const facts = await writeUpload(part, content);
       await rename(part, join(this.#directory, key + SEPARATOR + facts.sha256));
       return facts;
     } finally {
@@ -53,17 +53,23 @@ export class FolderObjects implements ObjectStore {
     }
   }
 
-  async find(key: string): Promise<ObjectFacts | undefined> {
+  async has(key: string): Promise<boolean> {
+    return (await this.#nameOf(key)) !== undefined;
+  }
+
+  async #factsOf(key: string): Promise<ObjectFacts | undefined> {
     const name = await this.#nameOf(key);
     if (name === undefined) return undefined;
     const { size: bytes } = await stat(join(this.#directory, name));
     return { bytes, sha256: name.slice(key.length + SEPARATOR.length) };
   }
 
-  async fetch(key: string, file: string): Promise<void> {
-    const name = await this.#nameOf(key);
-    if (name === undefined) throw new Error(`There is no object ${key}.`);
-    await copyFile(join(this.#directory, name), file, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
+  async fetch(key: string, file: string): Promise<ObjectFacts> {
+    const facts = await this.#factsOf(key);
+    if (facts === undefined) throw new Error(`There is no object ${key}.`);
+    const path = join(this.#directory, key + SEPARATOR + facts.sha256);
+    await copyFile(path, file, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
+    return facts;
   }
 
   async delete(key: string): Promise<void> {
@@ -100,11 +106,8 @@ export class FolderObjects implements ObjectStore {
   }
 }
 
-async function writePart(
-  part: string,
-  directory: string,
-  content: AsyncIterable<Uint8Array>,
-): Promise<ObjectFacts> {
+/** Writes a new file, within the limits of a source and of the disk. */
+export async function writeUpload(part: string, content: AsyncIterable<Uint8Array>): Promise<ObjectFacts> {
   const hash = createHash("sha256");
   let bytes = 0;
   await using file = await open(part, "wx", 0o600);
@@ -116,7 +119,7 @@ async function writePart(
         status: 413,
       });
     }
-    await requireFreeSpace(directory, piece.length);
+    await requireFreeSpace(dirname(part), piece.length);
     hash.update(piece);
     await file.writeFile(piece);
   }

@@ -28,6 +28,8 @@ export interface PutOptions {
  *
  * A tree is either complete or missing: `put` writes it under another name, syncs it and renames it. It is deleted when its last
  * holder has released it. So two deployments of the same source share a tree, and neither can delete it for the other.
+ *
+ * `put`, `hold` and `unpack` may throw `StoreUnavailableError`.
  */
 export interface TreeStore {
   /**
@@ -39,9 +41,13 @@ export interface TreeStore {
   put(directory: string, holder: string, leaveOut: LeaveOut, options?: PutOptions): Promise<Tree>;
   /** The digest that `put` would give it, without storing it. */
   digestOf(directory: string, leaveOut: LeaveOut): Promise<string>;
-  /** Holds a stored tree for one more holder. False when it is no longer stored. */
+  /** Holds a tree for one more holder, also if the store cannot be asked about it. False when it is no longer stored. */
   hold(digest: string, holder: string): Promise<boolean>;
-  /** Writes the tree into `directory`, which must not exist. Fails when what is stored does not match its digest. */
+  /**
+   * Writes the tree into `directory`, which must not exist. Fails when what is stored does not match its digest.
+   *
+   * @throws TerminalError "not_stored"
+   */
   unpack(digest: string, directory: string): Promise<void>;
   /** Releases all trees of `holder`. Repeating it changes nothing. */
   release(holder: string): Promise<void>;

@@ -17,7 +17,9 @@ import { bytesOf, Snapshot } from "../../machine/backup/snapshot.ts";
 import type { AppFolders } from "../../machine/region/app-folders.ts";
 import { entriesOf } from "../../machine/region/created-files.ts";
 import { isFinal } from "../../model/deployment-status.ts";
+import type { Blobs } from "../../model/interfaces/blobs.ts";
 import { ROWS } from "../rows/whereabouts.ts";
+import { farBlobs, type FarBlobs } from "./stored-blobs.ts";
 
 /** A backup of Holdfast. */
 export const ENGINE = "engine.tar";
@@ -29,6 +31,7 @@ const GIT_LOCKS = /\.lock$|\/gc\.pid$/;
 /** A Slipway that runs, or one that is stopped. */
 export interface BackupSource {
   readonly dataDirectory: string;
+  readonly blobs: Blobs;
   /** Writes the file `ROWS` into `scratch`, and returns the engine's backup, as of the same moment. */
   readonly cut: (scratch: string) => Promise<PackedBackup>;
   readonly whileInPlace: AppFolders["whileInPlace"];
@@ -52,7 +55,7 @@ export async function makeBackup(source: BackupSource): Promise<Backup> {
   const engine = stack.use(await source.cut(scratch));
   const rows = await readRows(join(scratch, ROWS));
 
-  const parts = [await snapshotOwn(dataDirectory, scratch, rows)];
+  const parts = await snapshotOwn(source, scratch, rows);
   for (const { id, liveId } of rows.environments) parts.push(await filesOf(source, scratch, id, liveId));
   for (const { name } of rows.projects) parts.push(await snapshotRepository(dataDirectory, scratch, name));
 
@@ -114,23 +117,29 @@ async function readRows(path: string) {
   }
 }
 
-async function snapshotOwn(dataDirectory: string, scratch: string, { deployments }: Rows): Promise<Snapshot> {
+async function snapshotOwn(
+  { dataDirectory, blobs }: BackupSource,
+  scratch: string,
+  { deployments }: Rows,
+): Promise<(Snapshot | FarBlobs)[]> {
   const snapshot = await Snapshot.begin(scratch);
   const add = (path: string): Promise<void> => snapshot.add(bytesOf(join(dataDirectory, path)), path, stat);
   await snapshot.add(bytesOf(join(scratch, ROWS)), ROWS);
   for (const path of ["secrets.key", "certificates", "uploads"]) await add(path);
   const byId = new Map(deployments.map((deployment) => [deployment.id, deployment]));
   const holders = join(dataDirectory, "store", "holders");
+  const keys: string[] = [];
   for (const hex of await namesIn(holders)) {
     // A deployment that has failed never runs again, but its source can be deployed once more.
     const users = (await namesIn(join(holders, hex))).filter((holder) => {
       const row = byId.get(holder);
       return row !== undefined && (!isFinal(row.status) || row.sourceDigest === `sha256:${hex}`);
     });
-    if (users.length > 0) await add(`store/trees/${hex}.tar`);
+    if (users.length > 0) keys.push(`trees/${hex}.tar`);
     for (const user of users) await add(`store/holders/${hex}/${user}`);
   }
-  return snapshot;
+  for (const key of keys) await add(`store/${key}`);
+  return [snapshot, await farBlobs(dataDirectory, blobs, keys)];
 }
 
 /** A version that is to start does not wait for the snapshot, because visitors may be waiting for that version. */

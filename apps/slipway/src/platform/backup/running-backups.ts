@@ -58,10 +58,11 @@ export class RunningBackups {
 
   /** Begins again if the files of an environment may have been deleted between the rows and their turn. */
   async #setAside(signal: AbortSignal): Promise<Backup> {
-    const { dataDirectory, database, folders } = this.#machine;
+    const { dataDirectory, database, folders, blobs } = this.#machine;
     for (let tries = 0; tries < TRIES_MAX; tries++) {
       const backup = await makeBackup({
         dataDirectory,
+        blobs,
         signal,
         cut: (scratch) => this.#cut(scratch),
         whileInPlace: (files, work) => folders.whileInPlace(files, work),

@@ -7,15 +7,16 @@ import packageJson from "../../../package.json" with { type: "json" };
 import { copyRowsToFile } from "../../database/copy-rows.ts";
 import { BackupError } from "../../machine/backup/backup-error.ts";
 import { beginReading } from "../../machine/backup/sqlite-copy.ts";
-import type { RowsConfig } from "../config.ts";
+import type { Config } from "../config.ts";
 import { lockData } from "../data-lock.ts";
+import { openBlobs } from "../open-store.ts";
 import { openRows } from "../rows/open-rows.ts";
 import { findRows, ROWS } from "../rows/whereabouts.ts";
 import { makeBackup } from "./make-backup.ts";
 import { refuseHalfRestored } from "./marks.ts";
 
 /** A backup of a data directory that no Slipway runs on. None starts there until it is disposed of. */
-export async function backUpDirectory(config: RowsConfig): Promise<PackedBackup> {
+export async function backUpDirectory(config: Config): Promise<PackedBackup> {
   const { dataDirectory } = config;
   refuseHalfRestored(dataDirectory);
   if (findRows(dataDirectory).kind === "nowhere")
@@ -23,6 +24,7 @@ export async function backUpDirectory(config: RowsConfig): Promise<PackedBackup>
   await using stack = new AsyncDisposableStack();
   const lock = lockData(dataDirectory, { pid: process.pid, startedAt: new Date().toISOString() });
   stack.defer(() => lock.release());
+  const { blobs } = await openBlobs(config);
   const cut = async (scratch: string): Promise<PackedBackup> => {
     if (findRows(dataDirectory).kind === "mysql") {
       await using database = await openRows(config);
@@ -34,7 +36,7 @@ export async function backUpDirectory(config: RowsConfig): Promise<PackedBackup>
     return await backUpStopped(join(dataDirectory, "engine"), packageJson.version);
   };
   const { bytes, contents } = stack.use(
-    await makeBackup({ dataDirectory, cut, whileInPlace: (_, work) => work(() => false) }),
+    await makeBackup({ dataDirectory, blobs, cut, whileInPlace: (_, work) => work(() => false) }),
   );
   const kept = stack.move();
   return { bytes, contents, [Symbol.asyncDispose]: () => kept.disposeAsync() };

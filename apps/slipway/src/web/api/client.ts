@@ -154,10 +154,20 @@ export class SlipwayClient {
     return this.#ask("POST", "/v1/uploads", { body });
   }
 
+  /** If the address is that of a bucket, whatever goes wrong there has the code "store_unavailable". */
   async upload({ url }: Pick<NewUpload, "url">, content: Blob): Promise<void> {
     const { fetch = globalThis.fetch } = this.#options;
+    if (isOfBucket(url)) return putIntoBucket(fetch, url, content);
     const response = await fetch(url, { method: "PUT", body: content });
     if (!response.ok) throw await errorOf(response);
+  }
+
+  renewUpload(upload: string): Promise<NewUpload> {
+    return this.#ask("POST", path`/v1/uploads/${upload}/address`);
+  }
+
+  completeUpload(upload: string): Promise<void> {
+    return this.#ask("POST", path`/v1/uploads/${upload}/complete`);
   }
 
   cancel(deployment: string): Promise<void> {
@@ -385,6 +395,28 @@ function pathOf({ project, environment = PRODUCTION }: PlaceName): string {
 /** A path whose values stay one segment each, whatever characters they have. */
 function path(texts: TemplateStringsArray, ...values: readonly string[]): string {
   return String.raw({ raw: texts }, ...values.map(encodeURIComponent));
+}
+
+export function isOfBucket(url: string): boolean {
+  return /[?&]X-Amz-Signature=/.test(url);
+}
+
+/** No message has more of the address than its origin: the rest is a permission. */
+async function putIntoBucket(send: typeof fetch, url: string, body: Blob): Promise<void> {
+  const refused = (status: number, what: string): SlipwayError =>
+    new SlipwayError({
+      detail: `The store ${new URL(url).origin} ${what}.`,
+      status,
+      code: "store_unavailable",
+      hint: "This machine has to reach it. See to the store, its bucket or Slipway's credentials, and deploy again.",
+    });
+  const response = await send(url, { method: "PUT", body }).catch((error: unknown) => {
+    const cause = error instanceof Error && error.cause instanceof Error ? `: ${error.cause.message}` : "";
+    throw refused(503, `cannot be reached${cause}`);
+  });
+  const code = /<Code>(\w+)<\/Code>/.exec(await response.text().catch(() => ""))?.[1];
+  if (!response.ok)
+    throw refused(response.status, `refuses the source: ${code ?? `status ${response.status}`}`);
 }
 
 async function errorOf(response: Response): Promise<SlipwayError> {

@@ -5,6 +5,7 @@ import { InvocationFailedError } from "@holdfast/server";
 import { DatabaseError } from "../../database/database-error.ts";
 import { FAILURES, isFailureCode } from "../../model/failure-codes.ts";
 import { describeFailure } from "../../model/failure.ts";
+import { StoreUnavailableError } from "../../model/interfaces/blobs.ts";
 import { RefusedError } from "../../operations/core.ts";
 
 /** An error as the API reports it (RFC 9457). */
@@ -84,6 +85,8 @@ export function problemOf(error: unknown): Problem {
 function factsOf(error: unknown): Pick<Problem, "status" | "code"> & { readonly hint?: string | undefined } {
   if (error instanceof ApiError || error instanceof HoldfastError) return error;
   if (error instanceof DatabaseError) return { status: 503, code: error.code, hint: WITHOUT_DATABASE };
+  if (error instanceof StoreUnavailableError)
+    return { status: 503, code: "store_unavailable", hint: FAILURES.store_unavailable.hint };
   if (error instanceof RefusedError) return { status: REFUSALS[error.code], code: error.code };
   if (!(error instanceof TerminalError || error instanceof InvocationFailedError))
     return { status: 500, code: "internal", hint: FAILURES.internal.hint };

@@ -12,9 +12,21 @@ const newUpload = z.strictObject({
     .describe("Its SHA-256, in hexadecimal digits."),
 });
 
+/** Stores send more fields, and begin with a test that has none of these. */
+const storeEvent = z.object({
+  Records: z
+    .array(z.object({ eventName: z.string(), s3: z.object({ object: z.object({ key: z.string() }) }) }))
+    .exactOptional()
+    .describe("As S3 sends them. Only `eventName` and `s3.object.key` are read."),
+});
+/** Some stores encode the key as in a URL. The names of uploads have nothing that would be. */
+const UPLOAD_KEY = /(?:\/|%2f)uploads(?:\/|%2f)([\w-]+)$/i;
+
 /** Routes for sources that come from other machines. */
 export function uploadRoutes(product: Product): readonly Route[] {
   const { uploads } = product;
+  // The answer does not wait until the source is fetched. If that fails, the workflow looks for itself.
+  const look = (upload: string): void => void uploads.arrived(upload).catch(() => undefined);
   return [
     route({
       method: "POST",
@@ -36,6 +48,38 @@ export function uploadRoutes(product: Product): readonly Route[] {
         if (bytes === null) throw new ApiError(400, "invalid", "The body is empty.");
         await product.acceptUpload(params.upload, query.pass, bytes);
         await uploads.arrived(params.upload);
+      },
+    }),
+    route({
+      method: "POST",
+      path: "/v1/uploads/{upload}/address",
+      summary: "Gives another address for an upload, if a bucket no longer takes the first.",
+      role: "deploy",
+      handle: ({ params, origin }) => uploads.renew(params.upload, origin),
+    }),
+    route({
+      method: "POST",
+      path: "/v1/uploads/{upload}/complete",
+      summary: "Says that a source has been sent to a bucket, so that Slipway looks for it at once.",
+      role: "deploy",
+      handle: async ({ params }) => {
+        await uploads.require(params.upload);
+        look(params.upload);
+      },
+    }),
+    route({
+      method: "POST",
+      path: "/v1/store/events",
+      summary:
+        "Takes the events of a bucket. Slipway looks for the uploads that they name, and believes nothing else.",
+      role: "read",
+      body: storeEvent,
+      handle: ({ body }) => {
+        for (const { eventName, s3 } of body.Records ?? []) {
+          const upload = UPLOAD_KEY.exec(s3.object.key)?.[1];
+          if (upload !== undefined && eventName.includes("ObjectCreated")) look(upload);
+        }
+        return Promise.resolve();
       },
     }),
   ];

@@ -1,0 +1,64 @@
+import assert from "node:assert/strict";
+import { afterEach, describe, it } from "node:test";
+
+import { until } from "@holdfast/testkit";
+
+import { BucketBlobs } from "../machine/store/bucket-blobs.ts";
+import { BucketObjects } from "../machine/store/bucket-objects.ts";
+import { FolderBlobs } from "../machine/store/folder-blobs.ts";
+import { FolderObjects } from "../machine/store/folder-objects.ts";
+import { BucketRig } from "../testing/bucket-rig.ts";
+import { S3_MISSING, s3Program } from "../testing/s3-server.ts";
+import { openWorld, testUploads } from "./uploads.contract.ts";
+
+describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING }, () => {
+  const bucket = new BucketRig();
+  const open = (directory, { secrets, clock }) => {
+    const [place, now] = [bucket.place(), () => clock.now()];
+    return {
+      objects: new BucketObjects(place, new FolderObjects(directory.file("uploads"), secrets, now), now),
+      blobs: new BucketBlobs(place, new FolderBlobs(directory.file("store"))),
+      put: async (url, body) => assert.ok((await fetch(url, { method: "PUT", body })).ok),
+    };
+  };
+  afterEach(() => (bucket.isBusy = false));
+
+  testUploads("a source that is sent to a bucket", open);
+
+  /** A deployment whose source has arrived in a store that has answered 503 since. */
+  async function deployedInVain(rig) {
+    const { upload, send } = await rig.announce();
+    await send();
+    bucket.isBusy = true;
+    return rig.deploy(upload);
+  }
+
+  it("a deployment waits for a store that answers 503 for ten minutes, and says why", async () => {
+    await using rig = await openWorld(open);
+    const { world } = rig;
+    const id = await deployedInVain(rig);
+    const failed = await until(async () => {
+      await world.advance("30s");
+      const { steps } = await world.views.deployment(id);
+      return steps.length > 1 && steps.at(-1).begunAt - steps[0].begunAt >= 600_000 && steps;
+    });
+    assert.match(
+      failed[0].note,
+      /^The store http:\S+ refuses it for the bucket slipway: .*(503|Unavailable)/,
+    );
+    assert.equal(await world.statusOf(id), "awaiting_upload");
+    bucket.isBusy = false;
+    await rig.untilStatus(id, "ready");
+    assert.equal(world.machine.builder.builds.length, 1);
+  });
+
+  it("a deployment fails with a way out if the store stays away", async () => {
+    await using rig = await openWorld(open);
+    const id = await deployedInVain(rig);
+    await until(async () => {
+      await rig.world.advance("2m");
+      return (await rig.world.statusOf(id)) === "failed";
+    });
+    assert.equal((await rig.world.views.deployment(id)).failure.code, "store_unavailable");
+  });
+});

@@ -1,0 +1,169 @@
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
+import { describe, it } from "node:test";
+
+import { TemporaryDirectory, until } from "@holdfast/testkit";
+
+import { DatabaseRecorder } from "../database/database-recorder.ts";
+import { LocalSources } from "../machine/local-sources.ts";
+import { Repositories } from "../machine/repositories.ts";
+import { packInto } from "../machine/store/archive-file.ts";
+import { DirectoryStore } from "../machine/store/directory-store.ts";
+import type { Blobs } from "../model/interfaces/blobs.ts";
+import type { ObjectStore } from "../model/interfaces/object-store.ts";
+import { World } from "../testing/world.ts";
+import { UploadRequests } from "./upload-requests.ts";
+
+/** `put` does what a client does with its address. */
+export type OpenUploads = (
+  directory: TemporaryDirectory,
+  machine: World["machine"],
+) => {
+  readonly objects: ObjectStore;
+  readonly blobs?: Blobs;
+  readonly put: (url: string, content: Blob) => Promise<unknown>;
+};
+
+/** A Slipway that takes uploads, and a packed source. */
+export async function openWorld(open: OpenUploads) {
+  const world = await World.open();
+  const directory = new TemporaryDirectory();
+  const { machine } = world;
+  const { objects, blobs, put } = open(directory, machine);
+  const store = await DirectoryStore.open(directory.file("store"), blobs);
+  const { database, clock } = machine;
+  const recorder = new DatabaseRecorder({ database, clock });
+  const sources = new LocalSources({
+    database,
+    recorder,
+    objects,
+    store,
+    repositories: new Repositories(directory.file("git")),
+    workDirectory: directory.path,
+    dataDirectory: directory.path,
+  });
+  // The services have this machine already.
+  Object.assign(machine, { objects, uploads: sources, store });
+
+  const application = new TemporaryDirectory();
+  writeFileSync(application.file("server.js"), "listen()");
+  const file = directory.file("packed");
+  await packInto(file, application.path, { leaveOut: () => false });
+  const content = readFileSync(file);
+  const sha256 = createHash("sha256").update(content).digest("hex");
+  const uploads = new UploadRequests(world.core);
+
+  const announce = async (digest = sha256) => {
+    const { upload, url } = await uploads.create({ bytes: content.length, sha256: digest }, "http://slipway");
+    return { upload, send: () => put(url, new Blob([content])) };
+  };
+  const deploy = async (upload: string) => {
+    const source = { kind: "upload", upload } as const;
+    const wanted = { name: "shop", origin: "laptop:/shop", source, trigger: "api", actor: "ada" };
+    const { id } = await world.deployments.create(wanted);
+    await world.deployments.bringSource(id);
+    return id;
+  };
+  /** Files and stores take real time, however quickly the clock goes. */
+  const untilStatus = (id: string, status: string) =>
+    until(async () => {
+      await world.advance("5s");
+      return (await world.statusOf(id)) === status;
+    });
+  return {
+    untilStatus,
+    world,
+    uploads,
+    objects,
+    announce,
+    deploy,
+    [Symbol.asyncDispose]: () => world[Symbol.asyncDispose](),
+  };
+}
+
+/** The orders in which a source, the news of it and its deployment can come. */
+export function testUploads(name: string, open: OpenUploads): void {
+  describe(name, () => {
+    testArriving(open);
+    testFailing(open);
+  });
+}
+
+function testArriving(open: OpenUploads): void {
+  it("may arrive before its deployment is made", async () => {
+    await using rig = await openWorld(open);
+    const { upload, send } = await rig.announce();
+    await send();
+    await rig.uploads.arrived(upload);
+    const id = await rig.deploy(upload);
+    await rig.world.advance("5s");
+    assert.equal(await rig.world.statusOf(id), "ready");
+  });
+
+  it("may arrive while its deployment waits, and be reported twice", async () => {
+    await using rig = await openWorld(open);
+    const { upload, send } = await rig.announce();
+    const id = await rig.deploy(upload);
+    await rig.world.advance("5s");
+    assert.equal(await rig.world.statusOf(id), "awaiting_upload");
+    await send();
+    await Promise.all([rig.uploads.arrived(upload), rig.uploads.arrived(upload)]);
+    await rig.world.advance("5s");
+    assert.equal(await rig.world.statusOf(id), "ready");
+    await rig.uploads.arrived(upload);
+    assert.equal(rig.world.machine.builder.builds.length, 1);
+  });
+
+  it("is found when nobody reports it", async () => {
+    await using rig = await openWorld(open);
+    const { upload, send } = await rig.announce();
+    const id = await rig.deploy(upload);
+    await send();
+    await rig.untilStatus(id, "ready");
+  });
+
+  it("may be reported before it is there, and be sent twice", async () => {
+    await using rig = await openWorld(open);
+    const { upload, send } = await rig.announce();
+    const id = await rig.deploy(upload);
+    await rig.uploads.arrived(upload);
+    assert.equal(await rig.world.statusOf(id), "awaiting_upload");
+    for (const _ of [1, 2]) {
+      await send();
+      await rig.uploads.arrived(upload);
+    }
+    await rig.untilStatus(id, "ready");
+    assert.equal(rig.world.machine.builder.builds.length, 1);
+  });
+}
+
+function testFailing(open: OpenUploads): void {
+  it("is given up after an hour, and deleted", async () => {
+    await using rig = await openWorld(open);
+    const { upload, send } = await rig.announce();
+    const id = await rig.deploy(upload);
+    await until(async () => {
+      await rig.world.advance("10m");
+      return (await rig.world.statusOf(id)) === "failed";
+    });
+    assert.equal((await rig.world.views.deployment(id))?.failure?.code, "upload_expired");
+    await assert.rejects(rig.uploads.renew(upload, "http://slipway"), /time for this upload is over/);
+    await send().catch(() => undefined); // A bucket has a clock of its own.
+    await rig.world.advance("1m");
+    await rig.world.look();
+    assert.equal(await rig.objects.has(upload), false);
+    const left = await rig.world.machine.database.read.selectFrom("upload").selectAll().execute();
+    assert.deepEqual(left, []);
+  });
+
+  it("that is not what was announced fails its deployment", async () => {
+    await using rig = await openWorld(open);
+    const { upload, send } = await rig.announce("0".repeat(64));
+    const id = await rig.deploy(upload);
+    await send();
+    await rig.uploads.arrived(upload);
+    await rig.world.advance("5s");
+    assert.equal((await rig.world.views.deployment(id))?.failure?.code, "upload_corrupt");
+  });
+}

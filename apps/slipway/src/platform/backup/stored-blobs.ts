@@ -1,0 +1,50 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+
+import type { Entry } from "../../machine/backup/backup-file.ts";
+import { NAMES_FOLDER } from "../../machine/store/bucket-names.ts";
+import { FolderBlobs } from "../../machine/store/folder-blobs.ts";
+import { BLOCK_BYTES, padded } from "../../machine/store/tar-header.ts";
+import type { Blobs } from "../../model/interfaces/blobs.ts";
+
+/** A part of a backup. */
+export interface FarBlobs {
+  readonly bytes: number;
+  readonly lacks: readonly string[];
+  entries(): AsyncGenerator<Entry>;
+}
+
+/**
+ * Those of `keys` that the data directory does not have. They go from the bucket into the backup without touching the disk, to the
+ * places that they would have in the directory. So what is restored needs no bucket.
+ */
+export async function farBlobs(
+  dataDirectory: string,
+  blobs: Blobs,
+  keys: readonly string[],
+): Promise<FarBlobs> {
+  const directory = join(dataDirectory, "store");
+  const folder = new FolderBlobs(directory);
+  const hasLeftBucket = blobs instanceof FolderBlobs && existsSync(join(directory, NAMES_FOLDER));
+  const sizes = new Map<string, number>();
+  const lacks: string[] = [];
+  for (const key of keys) {
+    if ((await folder.sizeOf(key)) !== undefined) continue;
+    const size = await blobs.sizeOf(key);
+    if (size !== undefined) sizes.set(key, size);
+    else if (hasLeftBucket) lacks.push(`${key} in the bucket of an earlier --store`);
+  }
+  async function* entries(): AsyncGenerator<Entry> {
+    const facts = { target: "", time: Math.floor(Date.now() / 1_000) };
+    for (const [key, size] of sizes) {
+      const path = `store/${key}`;
+      for (let end = path.indexOf("/"); end !== -1; end = path.indexOf("/", end + 1))
+        yield { ...facts, type: "5", mode: 0o700, path: path.slice(0, end), size: 0, content: [] };
+      const content = await blobs.get(key);
+      if (content === undefined) throw new Error(`${key} was deleted meanwhile. Try again.`);
+      yield { ...facts, type: "0", mode: 0o600, path, size, content };
+    }
+  }
+  const bytes = [...sizes.values()].reduce((sum, size) => sum + BLOCK_BYTES + padded(size), 0);
+  return { bytes, lacks, entries };
+}

@@ -1,0 +1,139 @@
+/** One data directory through all its days with a bucket: before it, with it, while it is away, and after it. */
+
+import assert from "node:assert/strict";
+import { readdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+
+import { TemporaryDirectory, until } from "@holdfast/testkit";
+
+import { S3_MISSING, s3Program, S3Server } from "../testing/s3-server.ts";
+import { controlOf, TestData } from "../testing/slipway-process.ts";
+import { attempt, command, serve, writeShop } from "./backup/testing/backup-rig.ts";
+
+describe("Slipway with --store", { skip: s3Program() === undefined && S3_MISSING }, () => {
+  const [data, restored, root] = [new TestData(), new TestData(), new TemporaryDirectory()];
+  const [shop, config] = [root.file("shop"), join(data.directory, "config.json")];
+  const said = [];
+  let store, running;
+  before(async () => {
+    store = await S3Server.prepare(root.file("s3"));
+    store.addBucket("slipway");
+  });
+  after(() => Promise.all([data, restored, store].map((each) => each[Symbol.asyncDispose]())));
+
+  const stop = async () => {
+    await running.slipway.terminate();
+    said.push(running.slipway.output);
+  };
+  const restart = async () => {
+    await stop();
+    running = await serve(data);
+  };
+  const tryTo = (...words) => attempt(...words, "--data", data.directory);
+  const sendFromAfar = (version) => {
+    writeShop(shop, version, { release: "node --version" });
+    return attempt("deploy", shop, "--project", "shop", "--url", controlOf(data));
+  };
+  const localTrees = () => readdirSync(join(data.directory, "store", "trees"));
+  const idOf = (version) => data.deployments()[version - 1];
+  const renewKeys = () => writeFileSync(root.file("credentials"), store.credentialsText);
+
+  it("starts on a directory that has trees while the store is away, and serves what was live", async () => {
+    running = await serve(data);
+    writeShop(shop, 1);
+    await command(data, "deploy", shop);
+    renewKeys();
+    const settings = { storeEndpoint: store.endpoint, storeCredentialsFile: root.file("credentials") };
+    writeFileSync(config, JSON.stringify({ store: "s3://slipway/team", ...settings }));
+    await restart();
+    await running.untilVersion(1);
+    await running.slipway.says(/The store http:\S+ cannot be reached: .* What is live stays live/);
+  });
+
+  it("takes a source at a presigned address once the store is there, and keeps nothing new on its disk", async () => {
+    const before = localTrees();
+    const sent = sendFromAfar(2);
+    await until(() => idOf(2));
+    store.eventsUrl = `${controlOf(data)}/v1/store/events`;
+    await store.start();
+    const { code, output } = await sent;
+    said.push(output);
+    assert.equal(code, 0, output);
+    await running.untilVersion(2);
+    assert.deepEqual(localTrees(), before);
+    const kinds = store.objectsIn("slipway").map((key) => /^team\/\w{16}\/(\w+)\//.exec(key)[1]);
+    assert.deepEqual([...new Set(kinds)], ["trees", "uploads"]);
+  });
+
+  it("tells the client that the credentials are over, and takes its source when they are renewed", async () => {
+    said.push(...Object.values(store.keys).map((key) => ({ key })));
+    await store.changeKeys();
+    const { code, output } = await sendFromAfar(3);
+    said.push(output);
+    assert.equal(code, 1, output);
+    assert.match(output, /The store http:\S+ refuses the source: \w+\.\n.*credentials/);
+    renewKeys();
+    assert.equal((await sendFromAfar(4)).code, 0);
+    await running.untilVersion(4);
+  });
+
+  it("says why a roll back and a backup do not work while the store is away, and keeps what is live", async () => {
+    await store.kill();
+    await restart();
+    store.eventsUrl = undefined;
+    await running.untilVersion(4);
+    for (const words of [["rollback"], ["backup", root.file("none.tar")]]) {
+      const { code, output } = await tryTo(...words);
+      assert.equal(code, 1, output);
+      assert.match(output, /The store http:\S+ cannot be reached/);
+    }
+    assert.equal((await running.visit()).version, 4);
+    await store.start();
+    await command(data, "rollback");
+    await running.untilVersion(2);
+  });
+
+  it("makes backups that need no bucket, while it runs and while it is stopped", async () => {
+    await command(data, "backup", root.file("running.tar"));
+    await stop();
+    await command(data, "backup", root.file("stopped.tar"));
+    await store.kill();
+    await command(restored, "restore", root.file("running.tar"));
+    const other = new TestData();
+    await command(other, "restore", root.file("stopped.tar"));
+    const [first, second] = [restored, other].map(({ directory }) =>
+      readdirSync(join(directory, "store"), { recursive: true }).toSorted(),
+    );
+    assert.deepEqual(first, second);
+    const { untilVersion, slipway } = await serve(restored);
+    await untilVersion(2);
+    await command(restored, "promote", idOf(4));
+    await untilVersion(4);
+    await slipway.terminate();
+  });
+
+  it("without --store serves what was live, and says which versions are in the bucket", async () => {
+    rmSync(config);
+    running = await serve(data);
+    await running.untilVersion(2);
+    const refused = await tryTo("promote", idOf(4));
+    assert.equal(refused.code, 1);
+    assert.match(refused.output, /are not in the store[^]*the same --store again/);
+    assert.equal((await running.visit()).version, 2);
+    const backup = await tryTo("backup", root.file("lacking.tar"));
+    assert.equal(backup.code, 1);
+    assert.match(backup.output, /It lacks trees\/\w+\.tar in the bucket of an earlier --store/);
+    await command(data, "promote", idOf(1));
+    await running.untilVersion(1);
+    await command(data, "deploy", shop);
+    await running.untilVersion(4);
+    await stop();
+  });
+
+  it("has said no key", () => {
+    const keys = [...Object.values(store.keys), ...said.flatMap(({ key }) => key ?? [])];
+    const texts = said.filter((each) => typeof each === "string").join("\n");
+    for (const key of keys) assert.ok(!texts.includes(key));
+  });
+});

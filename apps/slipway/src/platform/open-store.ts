@@ -1,0 +1,78 @@
+import { join } from "node:path";
+
+import { HoldfastError, reasonOf } from "@holdfast/protocol";
+import { openBucket } from "@holdfast/server/backup";
+
+import { BucketBlobs } from "../machine/store/bucket-blobs.ts";
+import { bucketNames } from "../machine/store/bucket-names.ts";
+import { BucketObjects } from "../machine/store/bucket-objects.ts";
+import type { BucketPlace } from "../machine/store/bucket-place.ts";
+import { DirectoryStore } from "../machine/store/directory-store.ts";
+import { FolderBlobs } from "../machine/store/folder-blobs.ts";
+import { FolderObjects } from "../machine/store/folder-objects.ts";
+import type { Blobs } from "../model/interfaces/blobs.ts";
+import type { ObjectStore } from "../model/interfaces/object-store.ts";
+import type { Secrets } from "../model/interfaces/secrets.ts";
+import { UsageError, type Config } from "./config.ts";
+
+/** About four seconds. Longer waits are those of workflows, where people see them. */
+const PATIENCE = { attemptsMax: 5, firstRetryMs: 250, answerMsMax: 15_000 };
+
+type StoreConfig = Pick<Config, "dataDirectory" | "store" | "environment">;
+
+/** Where sources, artifacts and images are. */
+export interface Stores {
+  readonly blobs: Blobs;
+  readonly store: DirectoryStore;
+  readonly objects: ObjectStore;
+  /** Takes the uploads that are sent to Slipway itself. */
+  readonly ownUploads: FolderObjects;
+  /** Gives up all requests to a bucket. */
+  readonly closeStore: () => void;
+}
+
+/** Waits for no bucket: what is live does not need one. */
+export async function openStores(
+  config: StoreConfig,
+  secrets: Secrets,
+  onWarning: (message: string) => void,
+): Promise<Stores> {
+  const directory = join(config.dataDirectory, "store");
+  const closing = new AbortController();
+  const closeStore = (): void => closing.abort();
+  const { blobs, place } = await openBlobs(config, { signal: closing.signal, onWarning });
+  const store = await DirectoryStore.open(directory, blobs);
+  const ownUploads = new FolderObjects(join(config.dataDirectory, "uploads"), secrets, Date.now);
+  if (place === undefined) return { blobs, store, objects: ownUploads, ownUploads, closeStore };
+  store.deleteUnheld().catch((error: unknown) => {
+    if (!closing.signal.aborted) onWarning(`${reasonOf(error)} What is live stays live; deployments wait.`);
+  });
+  return { blobs, store, objects: new BucketObjects(place, ownUploads, Date.now), ownUploads, closeStore };
+}
+
+/** The caller holds the lock on the data directory. Throws `UsageError` if the settings of a bucket are not complete. */
+export async function openBlobs(
+  { dataDirectory, store, environment }: StoreConfig,
+  { signal, onWarning }: { readonly signal?: AbortSignal; readonly onWarning?: (text: string) => void } = {},
+): Promise<{ readonly blobs: Blobs; readonly place?: BucketPlace }> {
+  const directory = join(dataDirectory, "store");
+  const folder = await FolderBlobs.open(directory);
+  if (store === undefined) return { blobs: folder };
+  const { address, ...given } = store;
+  let opened: ReturnType<typeof openBucket>;
+  try {
+    opened = openBucket(address, { ...given, ...PATIENCE, environment, ...(signal && { signal }) });
+  } catch (error) {
+    if (!(error instanceof HoldfastError)) throw error;
+    throw new UsageError(`--store: ${error.message.replace(/\.$/, "")}.\n${error.hint}`);
+  }
+  const { own, inherited, isNew } = await bucketNames(directory);
+  if (isNew && inherited.length > 0) {
+    onWarning?.(
+      `This data directory is a copy. It writes under the new name ${own} in ${address}, and only reads what is under ${inherited.join(", ")}.`,
+    );
+  }
+  const prefixOf = (name: string): string => `${opened.prefix}${name}/`;
+  const place = { bucket: opened.bucket, own: prefixOf(own), inherited: inherited.map(prefixOf) };
+  return { blobs: new BucketBlobs(place, folder), place };
+}

@@ -1,0 +1,59 @@
+/** A bucket of a real server, behind a front that a test can make fail. */
+
+import { createServer, request as forward, type IncomingMessage } from "node:http";
+import type { AddressInfo } from "node:net";
+import { after, before } from "node:test";
+
+import { openBucket } from "@holdfast/server/backup";
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import type { BucketPlace } from "../machine/store/bucket-place.ts";
+import { S3Server } from "./s3-server.ts";
+
+export class BucketRig {
+  server!: S3Server;
+  /** That of the front. */
+  endpoint = "";
+  /** The front answers 503. */
+  isBusy = false;
+  /** A request goes on when this has ended. */
+  onRequest: (request: IncomingMessage) => unknown = () => undefined;
+  #places = 0;
+
+  /** For the tests of the present suite. */
+  constructor() {
+    const front = createServer(async (request, response) => {
+      await this.onRequest(request);
+      if (this.isBusy) {
+        const refusal = "<Error><Code>ServiceUnavailable</Code><Message>later</Message></Error>";
+        request.resume().on("end", () => response.writeHead(503).end(refusal));
+        return;
+      }
+      const { method, headers, url } = request;
+      const sent = forward(this.server.endpoint + url, { method, headers, agent: false }, (answer) => {
+        answer.on("error", () => response.destroy());
+        answer.pipe(response.writeHead(answer.statusCode ?? 0, answer.headers));
+      });
+      request.pipe(sent).on("error", () => response.headersSent || response.destroy());
+    });
+    before(async () => {
+      this.server = await S3Server.prepare(new TemporaryDirectory().path);
+      this.server.addBucket("slipway");
+      await this.server.start();
+      await new Promise<void>((resolve) => front.listen(0, "127.0.0.1", resolve));
+      this.endpoint = `http://127.0.0.1:${(front.address() as AddressInfo).port}`;
+    });
+    after(async () => {
+      front.close().closeAllConnections();
+      await this.server.kill();
+    });
+  }
+
+  /** An empty one, whose client hardly pauses between its attempts. */
+  place(options: Partial<Parameters<typeof openBucket>[1]> = {}, name = "slipway"): BucketPlace {
+    const { endpoint, server } = this;
+    const all = { endpoint, environment: server.keys, firstRetryMs: 1, attemptsMax: 2, ...options };
+    const { bucket, prefix } = openBucket(`s3://${name}/test/${this.#places++}`, all);
+    return { bucket, own: prefix, inherited: [] };
+  }
+}

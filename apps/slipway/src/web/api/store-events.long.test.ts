@@ -1,0 +1,73 @@
+/** The clock stands still here, so no timer of the workflow finds a source: only the event can. */
+
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { openBucket } from "@holdfast/server/backup";
+import { TemporaryDirectory, until } from "@holdfast/testkit";
+
+import { Tokens } from "../../operations/tokens.ts";
+import { S3_MISSING, s3Program, S3Server } from "../../testing/s3-server.ts";
+import { ApiRig } from "./testing/api-rig.ts";
+
+/** A deployment whose source is there, which nobody has said. */
+async function waiting({ world }, upload) {
+  const source = { kind: "upload", upload };
+  const { id } = await world.deployments.create({
+    name: upload,
+    origin: upload,
+    source,
+    trigger: "api",
+    actor: "ada",
+  });
+  world.machine.found.set(id, { digest: "sha256:source", files: 1, bytes: 1 });
+  return async () => {
+    await world.advance("0s");
+    return (await world.statusOf(id)) !== "awaiting_upload";
+  };
+}
+
+async function tokenOf({ world }) {
+  return (await new Tokens(world.core).create("store", "read", "ada")).token;
+}
+
+it(
+  "the event of a real store settles an upload",
+  { skip: s3Program() === undefined && S3_MISSING },
+  async () => {
+    await using rig = await ApiRig.open({ host: "127.0.0.1" });
+    await using store = await S3Server.prepare(new TemporaryDirectory().path);
+    store.addBucket("slipway");
+    store.eventsUrl = `${rig.url.replace("//", `//store:${await tokenOf(rig)}@`)}/v1/store/events`;
+    await store.start();
+    const hasSource = await waiting(rig, "upload_1");
+    assert.equal(await hasSource(), false);
+    const { bucket } = openBucket("s3://slipway", { endpoint: store.endpoint, environment: store.keys });
+    await fetch(await bucket.addressForPut("team/name/uploads/upload_1", 1, 60), {
+      method: "PUT",
+      body: "x",
+    });
+    await until(hasSource);
+  },
+);
+
+it("an event needs a token, may have an encoded key, and may be about anything", async () => {
+  await using rig = await ApiRig.open({ host: "127.0.0.1" });
+  const authorization = `Bearer ${await tokenOf(rig)}`;
+  const send = async (event, headers = { authorization }) =>
+    (await fetch(`${rig.url}/v1/store/events`, { method: "POST", headers, body: JSON.stringify(event) }))
+      .status;
+  const eventOf = (key) => ({
+    Key: key,
+    Records: [{ eventName: "s3:ObjectCreated:Put", s3: { object: { key } } }],
+  });
+  const hasSource = await waiting(rig, "upload_1");
+  const event = eventOf("team%2Fname%2Fuploads%2Fupload_1");
+  assert.equal(await send(event, {}), 401);
+  assert.equal(await send({ Records: "none" }), 400);
+  for (const other of [{ Event: "s3:TestEvent" }, eventOf("a/uploads/unknown"), eventOf("%")])
+    assert.equal(await send(other), 204);
+  assert.equal(await hasSource(), false);
+  assert.deepEqual([await send(event), await send(event)], [204, 204]);
+  await until(hasSource);
+});

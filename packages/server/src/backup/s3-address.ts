@@ -1,0 +1,89 @@
+/** Finds the bucket of an address, with its store and its credentials, by the names that the tools of AWS read. */
+
+import { readFileSync } from "node:fs";
+
+import { HoldfastError } from "@holdfast/protocol";
+
+import { S3Bucket, S3Error, type S3Credentials, type S3Settings } from "./s3.ts";
+
+const HINT = "Set the environment variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.";
+
+export type S3Options = Pick<S3Settings, "firstRetryMs" | "attemptsMax" | "answerMsMax"> & {
+  /** Empty: from the environment, or AWS. */
+  readonly endpoint?: string;
+  readonly region?: string;
+  /** Has the credentials, by the names that the tools of AWS read. */
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  /** Has them instead, in the form of `~/.aws/credentials`. It is read for every request, so another program can renew them. */
+  readonly credentialsFile?: string;
+  /** Gives up what is under way. */
+  readonly signal?: AbortSignal;
+};
+
+/** `address`: "s3://bucket/prefix". `prefix`: empty, or with a slash at its end. Throws `config-invalid` if something is missing. */
+export function openBucket(
+  address: string,
+  { environment, credentialsFile, ...given }: S3Options,
+): { readonly bucket: S3Bucket; readonly prefix: string } {
+  const [bucket = "", ...prefix] = address
+    .slice("s3://".length)
+    .split("/")
+    .filter((part) => part !== "");
+  const value = (...names: readonly string[]): string | undefined =>
+    names.map((name) => environment[name]?.trim()).find((text) => text !== undefined && text !== "");
+  // They would be sent as the name of the bucket, and be in every message.
+  if (/[:@]/.test(bucket) && address.includes("@"))
+    throw invalid("The address of a bucket takes no credentials", HINT);
+  if (bucket === "") throw invalid(`"${address}" names no bucket`, "Write it like s3://bucket/prefix.");
+  const credentials =
+    credentialsFile === undefined
+      ? credentialsOf(value)
+      : { credentials: () => credentialsIn(credentialsFile, value("AWS_PROFILE") ?? "default") };
+  if (credentials === undefined) throw invalid(`There are no credentials for ${address}`, HINT);
+  const region = given.region || value("AWS_REGION", "AWS_DEFAULT_REGION") || "us-east-1";
+  const endpoint =
+    given.endpoint ||
+    value("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL") ||
+    `https://s3.${region}.amazonaws.com`;
+  if (endpoint.includes("@"))
+    throw invalid("The address of an S3-compatible store takes no credentials", HINT);
+  if (!/^https?:$/.test(URL.parse(endpoint)?.protocol ?? ""))
+    throw invalid(`"${endpoint}" is no address of an S3-compatible store`, "Write it with https://.");
+  const settings = { ...given, endpoint, region, ...credentials };
+  return { bucket: new S3Bucket(settings, bucket), prefix: prefix.map((part) => `${part}/`).join("") };
+}
+
+function credentialsOf(value: (name: string) => string | undefined): S3Credentials | undefined {
+  const [accessKeyId, secretAccessKey] = [value("AWS_ACCESS_KEY_ID"), value("AWS_SECRET_ACCESS_KEY")];
+  if (accessKeyId === undefined || secretAccessKey === undefined) return undefined;
+  return { accessKeyId, secretAccessKey, sessionToken: value("AWS_SESSION_TOKEN") };
+}
+
+/** No message has the path: somebody may have given a key in its place. */
+function credentialsIn(file: string, profile: string): S3Credentials {
+  let text: string;
+  try {
+    text = readFileSync(file, "utf8");
+  } catch (error) {
+    throw new S3Error(
+      `The file with the credentials cannot be read: ${(error as NodeJS.ErrnoException).code}`,
+    );
+  }
+  const values = new Map<string, string>();
+  let section = "default";
+  for (const line of text.split("\n").map((each) => each.trim())) {
+    section = /^\[(.*)\]$/.exec(line)?.[1]?.trim() ?? section;
+    const [, name, value] = /^(\w+)\s*=\s*([!-~]+)$/.exec(line) ?? [];
+    if (section === profile && name !== undefined && value !== undefined)
+      values.set(name.toUpperCase(), value);
+  }
+  const credentials = credentialsOf((name) => values.get(name));
+  if (credentials !== undefined) return credentials;
+  throw new S3Error(
+    `The file with the credentials lacks aws_access_key_id or aws_secret_access_key in [${profile}]`,
+  );
+}
+
+export function invalid(message: string, hint: string): HoldfastError {
+  return new HoldfastError("config-invalid", {}, { message, hint });
+}
