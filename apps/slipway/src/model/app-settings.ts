@@ -29,6 +29,13 @@ export interface AppSettings {
   readonly drainMs: number;
   /** Whether the version before has to end before this one starts. Undefined: if that has written files. */
   readonly keepsFiles: boolean | undefined;
+  /** Between SIGTERM and the kill, ms. Default: half a minute. */
+  readonly graceMs?: number;
+  /** Limits of each container. Default: none. */
+  readonly memoryBytes?: number;
+  readonly cpus?: number;
+  /** Where the image listens in its container. Default: the port that it exposes. */
+  readonly port?: number;
 }
 
 /** Settings that decide how an application is built and started. What is undefined is found out from its files. */
@@ -63,6 +70,12 @@ const HOUR_MS = 3_600_000;
 const DRAIN_MS = 240_000;
 const DRAIN_MS_MAX = 24 * HOUR_MS;
 const INSTANCES_MAX = 20;
+const PORT_MAX = 65_535;
+const MEGABYTE = 1024 * 1024;
+/** With less, no container starts. */
+const MEMORY_BYTES_MIN = 16 * MEGABYTE;
+const CPUS_MIN = 0.01;
+const CPUS_MAX = 1_024;
 
 export const DEFAULT_SETTINGS: AppSettings = {
   regions: undefined,
@@ -157,6 +170,26 @@ const APP_SETTINGS = {
     read: (value) => (typeof value === "boolean" ? value : undefined),
     expected: "true or false",
   },
+  grace: {
+    read: (value, fault) => {
+      const ms = duration.read(value, fault);
+      return ms !== undefined && ms <= HOUR_MS ? Math.ceil(ms) : undefined;
+    },
+    expected: 'a duration of at most an hour with its unit, such as "2m"',
+  },
+  memory: { read: readMemory, expected: 'a size of at least 16 MB with its unit, such as "512MB" or "2GB"' },
+  cpus: {
+    read: (value) =>
+      typeof value === "number" && value >= CPUS_MIN && value <= CPUS_MAX ? value : undefined,
+    expected: `a number of processors from ${CPUS_MIN} to ${CPUS_MAX}, such as 0.5`,
+  },
+  port: {
+    read: (value) =>
+      typeof value === "number" && Number.isInteger(value) && value > 0 && value <= PORT_MAX
+        ? value
+        : undefined,
+    expected: `a whole number from 1 to ${PORT_MAX}`,
+  },
 } as const satisfies Readonly<Record<string, Setting<unknown>>>;
 
 const ALL_SETTINGS: Readonly<Record<string, Setting<unknown>>> = { ...BUILD_SETTINGS, ...APP_SETTINGS };
@@ -187,10 +220,24 @@ export function parseSettings(content: string | undefined): SettingsFile {
       throw invalid(`"${key}" has to be ${setting?.expected}, and ${found}. ${placeOf(json, key)}`);
     }
   }
-  const { regions, instances, ready, health, protocol, keepWarm, idleStop, drain, keepsFiles, ...build } =
-    read as {
-      readonly [Key in keyof typeof APP_SETTINGS]?: ReturnType<(typeof APP_SETTINGS)[Key]["read"]>;
-    } & BuildSettings;
+  const {
+    regions,
+    instances,
+    ready,
+    health,
+    protocol,
+    keepWarm,
+    idleStop,
+    drain,
+    keepsFiles,
+    grace,
+    memory,
+    cpus,
+    port,
+    ...build
+  } = read as {
+    readonly [Key in keyof typeof APP_SETTINGS]?: ReturnType<(typeof APP_SETTINGS)[Key]["read"]>;
+  } & BuildSettings;
   const app = {
     regions: regions ?? DEFAULT_SETTINGS.regions,
     instances: instances ?? DEFAULT_SETTINGS.instances,
@@ -201,6 +248,10 @@ export function parseSettings(content: string | undefined): SettingsFile {
     idleStopMs: idleStop ?? DEFAULT_SETTINGS.idleStopMs,
     drainMs: drain ?? DEFAULT_SETTINGS.drainMs,
     keepsFiles,
+    ...(grace === undefined ? {} : { graceMs: grace }),
+    ...(memory === undefined ? {} : { memoryBytes: memory }),
+    ...(cpus === undefined ? {} : { cpus }),
+    ...(port === undefined ? {} : { port }),
   };
   return { app, build };
 }
@@ -227,6 +278,14 @@ function readProcess(name: string, value: unknown, fault: Fault): ProcessSetting
   if (count !== undefined && !isCount(count))
     throw refuse(`has to have a whole number of instances from 0 to ${INSTANCES_MAX}`);
   return { name, start: start?.trim(), count };
+}
+
+/** In bytes. As for Docker, a megabyte has 1024 × 1024 of them, however it is spelled. */
+function readMemory(value: unknown): number | undefined {
+  const [, number, unit] =
+    (typeof value === "string" && /^(\d{1,7}(?:\.\d+)?) ?([mg])i?b?$/i.exec(value)) || [];
+  const bytes = Math.round(Number(number) * MEGABYTE * (unit?.toLowerCase() === "g" ? 1024 : 1));
+  return bytes >= MEMORY_BYTES_MIN ? bytes : undefined;
 }
 
 function parseObject(content: string): object {

@@ -49,11 +49,14 @@ function settingsOf(plan: Plan): Readonly<Record<string, string>> {
     idleStop: `${idleStopMs / 1_000}s`,
     drain: `${drainMs / 1_000}s`,
   };
+  const { graceMs, memoryBytes, cpus, port } = settings;
+  const grace = graceMs === undefined ? undefined : `${graceMs / 1_000}s`;
+  const terms = { grace, memory: memoryBytes && `${Math.round(memoryBytes / 2 ** 20)}MB`, cpus, port };
   const processes = Object.fromEntries(
     workers.map((each) => [`processes.${each.name}`, `${each.count} × ${ownCommand(each.start)}`]),
   );
   return Object.fromEntries(
-    Object.entries({ ...all, protocol, ...times, ...processes }).flatMap(([name, value]) =>
+    Object.entries({ ...all, protocol, ...times, ...terms, ...processes }).flatMap(([name, value]) =>
       value === undefined ? [] : [[name, String(value)]],
     ),
   );

@@ -100,6 +100,16 @@ export const FAILURES = {
     hint: "Make room, then deploy again. What runs goes on.",
     isRetryable: true,
   },
+  image_pull_failed: {
+    meaning: "The container engine did not get the image.",
+    hint: "The message has the reason. Look at the engine, the registry and its credentials, then deploy again.",
+    isRetryable: true,
+  },
+  containers_unavailable: {
+    meaning: "The image needs a container engine, and none answers.",
+    hint: "Start Docker or podman, name it with --containers, and deploy again.",
+    isRetryable: true,
+  },
   release_failed: {
     meaning: "The release command failed, for example a migration. The version before goes on.",
     hint: "The log says why. What the command had changed by then stays changed, and has to work with the version before.",

@@ -2,6 +2,7 @@ import { TerminalError } from "@holdfast/sdk";
 
 import { DEFAULT_SETTINGS, type AppSettings } from "./app-settings.ts";
 import type { Built } from "./interfaces/builder.ts";
+import type { InstanceSpec } from "./interfaces/region.ts";
 import { labelsOf, type Worker } from "./workers.ts";
 
 /** What the build has made of a source: all that is needed to run it, now or in a year. */
@@ -42,6 +43,14 @@ export function planOf(built: Built, regions: readonly string[]): Plan {
     ...(release === undefined ? {} : { release }),
     ...(workers === undefined ? {} : { workers }),
   };
+}
+
+/** What every program of it is given and held to. */
+export function termsOf({ settings }: Plan): Pick<InstanceSpec, "graceMs" | "memoryBytes" | "cpus" | "port"> {
+  const { graceMs, memoryBytes, cpus, port } = settings;
+  return Object.fromEntries(
+    Object.entries({ graceMs, memoryBytes, cpus, port }).filter(([, value]) => value !== undefined),
+  );
 }
 
 /** Number of its instances while it is live. */

@@ -8,6 +8,8 @@ import { reasonOf } from "@holdfast/protocol";
 
 import { readMysqlAddress, type MysqlAddress } from "../database/mysql/address.ts";
 import { readText } from "../machine/build/text-files.ts";
+import type { ContainerSettings } from "../machine/containers/containers.ts";
+import { containerSocket } from "../machine/containers/engine-address.ts";
 import type { AuthoritySettings } from "../machine/edge/certificate-authority.ts";
 import { FRONT_DEFAULTS } from "../machine/edge/front.ts";
 import type { EdgeConfig } from "../machine/edge/open-edge.ts";
@@ -42,6 +44,8 @@ export interface Config {
   readonly registryAuth: string | undefined;
   /** Undefined: sources, artifacts and images are in the data directory. */
   readonly store: BucketConfig | undefined;
+  /** Undefined: no deployment with an image can run. */
+  readonly containers: ContainerSettings | undefined;
   /** npm as a command line. */
   readonly npm: string;
   /** Environment of this process. `childEnvironment` decides what child processes get. */
@@ -161,6 +165,14 @@ export const SETTINGS = {
     "--store-credentials-file FILE",
     "like ~/.aws/credentials, read for every request; default: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
   ),
+  containers: text(
+    "--containers ADDRESS",
+    "the container engine that runs images: docker, podman, or unix:///path/of/its.sock; default: none",
+  ),
+  containerNetwork: text(
+    "--container-network NAME",
+    "the engine's network that containers are in, or host for that of this machine; default: bridge",
+  ),
 } as const satisfies Readonly<Record<string, Setting<unknown>>>;
 
 /** What the command line says, by the names of its flags. */
@@ -191,6 +203,7 @@ export function readConfig(given: GivenSettings, environment: Environment, cwd: 
     instancesMax: value("instancesMax", SETTINGS.instancesMax),
     ...registryConfig((name) => value(name, SETTINGS[name]), userFolder(environment, cwd)),
     store: bucketConfig((name) => value(name, SETTINGS[name]), userFolder(environment, cwd)),
+    containers: containersOf((name) => value(name, SETTINGS[name]), environment),
     npm: npmCommand(environment),
     environment,
   };
@@ -299,6 +312,22 @@ function bucketConfig(
     ...(region === undefined ? {} : { region }),
     ...(file === undefined ? {} : { credentialsFile: resolve(from, file) }),
   };
+}
+
+function containersOf(
+  given: (name: "containers" | "containerNetwork") => string | undefined,
+  environment: Environment,
+): ContainerSettings | undefined {
+  const [address, network] = [given("containers"), given("containerNetwork")];
+  if (address === undefined && network === undefined) return undefined;
+  if (address === undefined) throw new UsageError("--container-network needs an engine: --containers docker");
+  const socket = containerSocket(address, environment);
+  // The message leaves the address out: a URL may have a password.
+  if (socket === undefined)
+    throw new UsageError(
+      "--containers has to be docker, podman, or a socket of this machine: unix:///path/of/its.sock",
+    );
+  return { socket, network: network ?? "bridge" };
 }
 
 type EdgeSetting =

@@ -3,12 +3,14 @@
 import { globSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 
+import { ENGINE_FILE, removeStrays } from "../machine/containers/strays.ts";
 import { edgeLineIn } from "../machine/edge/edge-process.ts";
 import { sendMessage } from "../machine/edge/messages.ts";
 import { KeptProcess, LINE_FILE } from "../machine/process/kept-process.ts";
 import { killLeftovers } from "../machine/process/leftovers.ts";
 import { holdAgain, isRunningAt } from "../machine/process/lifeline.ts";
 import { GRACE_MS } from "../machine/region/open-regions.ts";
+import { readIfThere } from "../machine/region/version-folder.ts";
 
 /** Whether the edge of the data directory runs. */
 export function isServing(dataDirectory: string): Promise<boolean> {
@@ -31,10 +33,20 @@ export async function endLeftRunning(
       edge.destroyed ? resolve(undefined) : edge.resume().once("close", resolve),
     );
   }
-  for (const instance of instances) instance.stop(GRACE_MS);
+  for (const instance of instances) instance.stop(instance.graceMs ?? GRACE_MS);
   await Promise.all(instances.map(({ exited }) => exited));
   killLeftovers(dataDirectory);
+  await removeContainers(dataDirectory);
   return { edge: edge !== undefined, instances: instances.length };
+}
+
+/** Those whose keepers were killed. */
+async function removeContainers(dataDirectory: string): Promise<void> {
+  const socket = readIfThere(join(dataDirectory, ENGINE_FILE));
+  if (socket === undefined) return;
+  const { ContainerEngine } = await import("../machine/containers/container-engine.ts");
+  // If the engine is gone, the next Slipway removes them.
+  await removeStrays(new ContainerEngine(socket), dataDirectory, () => true).catch(() => undefined);
 }
 
 /** Whoever holds them calls this before ending them. If that one is killed half-way, they then end by themselves. */

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { DatabaseRecorder } from "../database/database-recorder.ts";
 import { FolderCaches } from "../machine/build/folder-caches.ts";
 import { LocalBuilder, type LocalBuilderOptions } from "../machine/build/local-builder.ts";
+import type { Containers } from "../machine/containers/containers.ts";
 import type { EdgeServer } from "../machine/edge/edge-server.ts";
 import { openEdge } from "../machine/edge/open-edge.ts";
 import { FileSecrets } from "../machine/file-secrets.ts";
@@ -14,6 +15,7 @@ import { openRegions } from "../machine/region/open-regions.ts";
 import type { ProcessRegion } from "../machine/region/process-region.ts";
 import { Repositories } from "../machine/repositories.ts";
 import { systemClock } from "../machine/system-clock.ts";
+import type { Images } from "../model/interfaces/images.ts";
 import type { BegunDeployment } from "../operations/deployments.ts";
 import { DesiredState } from "../workflows/desired-state.ts";
 import type { Machine } from "../workflows/machine.ts";
@@ -71,7 +73,7 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
   const secrets = FileSecrets.open(join(owner, "secrets.key"));
   const stores = await openStores(config, secrets, events.onWarning);
   const { blobs, store, objects } = stores;
-  const canRun = "containers" in config && config.containers !== undefined;
+  const canRun = config.containers !== undefined;
   const images = new LocalImages({ ...config, database, blobs, store, workDirectory, canRun });
   const recorder = new DatabaseRecorder({ database, clock });
   const { regions, folders } = openRegions({
@@ -83,6 +85,7 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
     environment,
     healthTimeoutMs,
     lingerMs,
+    containers: await openContainers(config, images),
   });
   const caches = new FolderCaches(join(owner, "cache"));
   const builder = openBuilder(config, events, { store, workDirectory, caches, images });
@@ -120,4 +123,10 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
     deploymentsDirectory,
     dataDirectory: owner,
   };
+}
+
+async function openContainers(config: Config, images: Images): Promise<Containers | undefined> {
+  if (config.containers === undefined) return undefined;
+  const { Containers } = await import("../machine/containers/containers.ts");
+  return new Containers({ ...config.containers, images, dataDirectory: config.dataDirectory });
 }

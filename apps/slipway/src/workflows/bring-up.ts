@@ -1,3 +1,4 @@
+import { reasonOf } from "@holdfast/protocol";
 import { TerminalError, type Context, type RetryOptions } from "@holdfast/sdk";
 
 import type { Reader } from "../database/database.ts";
@@ -5,13 +6,17 @@ import { transition } from "../database/transition.ts";
 import { RUNNING } from "../model/deployment-status.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { Address } from "../model/interfaces/region.ts";
-import { ownCommand, parsePlan, type Plan } from "../model/plan.ts";
+import { ownCommand, parsePlan, termsOf, type Plan } from "../model/plan.ts";
 import { readVariables } from "./desired-state.ts";
 import { shownStep, type Machine } from "./machine.ts";
 import { regionNamed } from "./regions.ts";
 import { storeFailure } from "./store-patience.ts";
 
 const VISIT_RETRY: RetryOptions = { attempts: 5, initial: "100ms", max: "1s" };
+/** While a registry or the container engine does not answer. */
+export const UNPACK_RETRY: RetryOptions = { max: "10s" };
+/** With those pauses, ten minutes. */
+const PULL_ATTEMPTS_MAX = 66;
 const VISIT_TIMEOUT = "1m";
 const STATUS_SERVER_ERROR = 500;
 
@@ -31,8 +36,9 @@ export async function bringUp(ctx: Context, machine: Machine, deployment: string
   const facts = await ctx.run(`look at ${deployment}`, () => factsOf(machine, deployment));
   const { plan } = facts;
   if (facts.isFirstTime && plan.release !== undefined) await release(ctx, machine, deployment, facts);
-  await shownStep(ctx, machine, { deployment, name: "start", describe: () => plan.regions.join(", ") }, () =>
-    start(machine, deployment),
+  const describe = (): string => plan.regions.join(", ");
+  await shownStep(ctx, machine, { deployment, name: "start", retry: UNPACK_RETRY, describe }, ({ attempt }) =>
+    start(machine, deployment, attempt),
   );
   await untilHealthy(ctx, machine, deployment, plan);
   await visit(ctx, machine, deployment, facts.host);
@@ -73,7 +79,7 @@ function release(ctx: Context, machine: Machine, deployment: string, facts: Fact
         .select("variables")
         .where("id", "=", deployment)
         .executeTakeFirstOrThrow();
-      await unpack(machine, deployment);
+      await unpack(machine, deployment, PULL_ATTEMPTS_MAX);
       const region = regionNamed(machine.regions, plan.regions[0] ?? "");
       const own = readVariables(machine.secrets, row.variables, environment);
       // It may compile something, such as the migration itself.
@@ -81,7 +87,7 @@ function release(ctx: Context, machine: Machine, deployment: string, facts: Fact
         const variables = plan.image === undefined ? { ...caches, ...own } : own;
         const spec = { deployment, host, artifact, start: startCommand, variables, files: environment };
         const place = { ...(folder === undefined ? {} : { folder }), ...imageOf(plan) };
-        return region.runOnce({ ...spec, ...place }, command, signal);
+        return region.runOnce({ ...spec, ...place, ...termsOf(plan) }, command, signal);
       });
     },
   );
@@ -91,8 +97,12 @@ function imageOf({ image }: Plan): { readonly image?: string } {
   return image === undefined ? {} : { image };
 }
 
-/** Makes the folder that it runs in. For an application with many dependencies, that takes longer than its start. */
-export async function unpack({ database, regions }: Machine, deployment: string): Promise<void> {
+/** Makes the folder that it runs in, or gets its image. For a large application, that takes longer than its start. */
+export async function unpack(
+  { database, regions }: Machine,
+  deployment: string,
+  attempt: number,
+): Promise<void> {
   const row = await database.read
     .selectFrom("deployment")
     .select(["plan", "environmentId"])
@@ -102,7 +112,14 @@ export async function unpack({ database, regions }: Machine, deployment: string)
   if (row === undefined || plan === undefined) throw gone(deployment);
   const version = { deployment, artifact: plan.artifact, files: row.environmentId, ...imageOf(plan) };
   try {
-    await Promise.all(plan.regions.map((name) => regionNamed(regions, name).prepare(version)));
+    try {
+      await Promise.all(plan.regions.map((name) => regionNamed(regions, name).prepare(version)));
+    } catch (error) {
+      if (plan.image === undefined || error instanceof TerminalError || attempt < PULL_ATTEMPTS_MAX)
+        throw error;
+      const message = `The image of ${deployment} was not pulled in ${attempt} attempts: ${reasonOf(error)}`;
+      throw new TerminalError(message, { code: "image_pull_failed", status: 503 });
+    }
   } catch (error) {
     // It does not wait for the store: its environment could make no other switch meanwhile.
     throw error instanceof StoreUnavailableError ? storeFailure(error) : error;
@@ -110,9 +127,9 @@ export async function unpack({ database, regions }: Machine, deployment: string)
 }
 
 /** From here on its instances are wanted, if there is room for them. */
-async function start(machine: Machine, deployment: string): Promise<void> {
+async function start(machine: Machine, deployment: string, attempt: number): Promise<void> {
   const { database, clock, desired, instancesMax } = machine;
-  await unpack(machine, deployment); // Before, because the time to become healthy is limited.
+  await unpack(machine, deployment, attempt); // Before, because the time to become healthy is limited.
   await database.change(async (change) => {
     await assertRoom(change, deployment, instancesMax);
     const { status } = await change

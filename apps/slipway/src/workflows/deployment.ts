@@ -11,7 +11,7 @@ import { shownFiles, type Tree } from "../model/interfaces/tree-store.ts";
 import { parsePlan } from "../model/plan.ts";
 import { PRODUCTION } from "../model/production.ts";
 import { adoptImage } from "./adopt-image.ts";
-import { bringUp } from "./bring-up.ts";
+import { bringUp, unpack, UNPACK_RETRY } from "./bring-up.ts";
 import { advance, notePlan } from "./deployment-rows.ts";
 import { readVariables } from "./desired-state.ts";
 import { failureOf, giveUp } from "./give-up.ts";
@@ -59,9 +59,15 @@ export function defineDeployment(machine: Machine) {
         const source = await ctx.run("look for the source", () => holdSource(machine, deployment));
         if (source === false) await awaitSource(ctx, machine, deployment);
         await (source === "image" ? adoptImage : build)(ctx, machine, deployment);
-        const { environment, host, artifact, isBeside } = await ctx.run("look", () =>
+        const { environment, host, artifact, isBeside, hasImage } = await ctx.run("look", () =>
           placeOf(machine, deployment),
         );
+        // Before the environment is asked: while a registry is gone, that stays free for a roll back.
+        if (hasImage) {
+          await shownStep(ctx, machine, { deployment, name: "pull", retry: UNPACK_RETRY }, ({ attempt }) =>
+            unpack(machine, deployment, attempt),
+          );
+        }
         // Beside the live version, so that a slow start keeps nobody from switching. Versions that keep files start one after another.
         if (isBeside) await bringUp(ctx, machine, deployment);
         const request: ActivationRequest = {
@@ -202,6 +208,7 @@ async function placeOf({ database, regions, baseDomain }: Machine, deployment: s
     environment: row.id,
     host: `${row.label}.${baseDomain}`,
     artifact: plan?.artifact ?? "",
+    hasImage: plan?.image !== undefined,
     isBeside: liveId === null || !(await hasToEndFirst(regions, liveId, plan)),
   };
 }

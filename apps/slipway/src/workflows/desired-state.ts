@@ -5,7 +5,7 @@ import { RUNNING } from "../model/deployment-status.ts";
 import type { Edge, EdgeRoute } from "../model/interfaces/edge.ts";
 import type { InstanceSpec, Region } from "../model/interfaces/region.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";
-import { parsePlan } from "../model/plan.ts";
+import { parsePlan, termsOf } from "../model/plan.ts";
 
 /** All of the same moment have the same version. */
 type Route = Omit<EdgeRoute, "version">;
@@ -97,6 +97,7 @@ export class DesiredState {
           count: settings.instances,
           variables,
           files: row.environmentId,
+          ...termsOf(plan),
           ...(image === undefined ? {} : { image }),
           ...(folder === undefined ? {} : { folder }),
           ...(settings.health === undefined ? {} : { health: settings.health }),

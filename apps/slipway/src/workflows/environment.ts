@@ -5,7 +5,7 @@ import { nameOfEnvironment, recordDeed } from "../database/audit.ts";
 import { transition } from "../database/transition.ts";
 import type { Decision } from "../model/activation.ts";
 import { RUNNING, type DeploymentStatus } from "../model/deployment-status.ts";
-import { bringUp, unpack } from "./bring-up.ts";
+import { bringUp, unpack, UNPACK_RETRY } from "./bring-up.ts";
 import { failureOf, giveUp } from "./give-up.ts";
 import { storedPlan, windDown } from "./long-requests.ts";
 import { shownStep, type Machine } from "./machine.ts";
@@ -151,7 +151,9 @@ async function replace(
   try {
     if (ending !== undefined) {
       // While the live one still has its visitors.
-      await shownStep(ctx, machine, { deployment, name: "unpack" }, () => unpack(machine, deployment));
+      await shownStep(ctx, machine, { deployment, name: "unpack", retry: UNPACK_RETRY }, ({ attempt }) =>
+        unpack(machine, deployment, attempt),
+      );
       if (lingering !== undefined) {
         await shownStep(ctx, machine, { deployment, name: "long requests", describe: String }, (step) =>
           windDown(machine, { environment: ctx.key, next: deployment, live: ending, lingering }, step),

@@ -1,8 +1,11 @@
 /** What Slipway and a keeper tell each other. The keeper may be that of an earlier Slipway. */
 
+import type { ContainerRun } from "../containers/container-run.ts";
 import type { ProgramEnd, ProgramOptions } from "./program.ts";
 
 export interface ProgramRun extends Omit<ProgramOptions, "onOutput"> {
+  /** It runs in place of the command line. */
+  readonly container?: ContainerRun;
   readonly log: string;
   /** Where its end is written. */
   readonly exitFile: string;
@@ -35,7 +38,10 @@ export type FromKeeper =
   | { readonly kind: "idle" }
   | {
       readonly kind: "running";
-      readonly pid: number;
+      /** A container has none. */
+      readonly pid: number | undefined;
+      /** That of its `ProgramRun`. The keeper of an earlier Slipway does not tell it. */
+      readonly graceMs?: number;
       readonly startedAt: number;
       readonly note: unknown;
       readonly revivals?: Revivals | undefined;

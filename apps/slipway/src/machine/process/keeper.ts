@@ -1,7 +1,7 @@
 // The process between Slipway and an instance of an application. It outlives Slipway (`lifeline.ts`), and with it the instance, whose
 // log it writes, whose end it notes, and which it starts again while no Slipway is there to do that.
 //
-//   node keeper.ts SOCKET LINGER_MS FILE
+//   node keeper.ts SOCKET LINGER_MS FILE [container]
 //
 // What to run comes over the socket, because it holds secrets, and every user of the machine may read command lines. Nothing runs
 // before, so a keeper that its Slipway never reached does no harm.
@@ -32,13 +32,17 @@ const PRIVATE_MODE = 0o600;
 const holders = new Set<Socket>();
 let lifeline: Lifeline | undefined = undefined;
 let state: FromKeeper = { kind: "idle" };
-let program: Program | undefined = undefined;
+let program: Pick<Program, "pid" | "exited" | "end"> | undefined = undefined;
 /** Ends the pause between two lives of the program. */
 let pause: AbortController | undefined = undefined;
 let graceMs = 0;
 let isEnding = false;
 
+/** Keepers of processes do without its memory. */
+let containers: typeof import("../containers/container-program.ts") | undefined = undefined;
+
 if (process.argv[1] === KEEPER) {
+  if (process.argv.at(-1) === "container") containers = await import("../containers/container-program.ts");
   lifeline = await Lifeline.open({
     words: process.argv.slice(2),
     onHolder: hold,
@@ -94,8 +98,14 @@ async function live(run: ProgramRun, revivals: Revivals | undefined): Promise<Pr
     log.note(`${new Date().toISOString()} it is started again, while Slipway does not run`);
     quietly(() => rmSync(exitFile, { force: true }));
   }
-  program = Program.start({ ...run, onOutput: (data) => log.write(data) });
-  tell({ kind: "running", pid: program.pid ?? 0, startedAt: Date.now(), note, revivals });
+  program =
+    run.container === undefined || containers === undefined
+      ? Program.start({ ...run, onOutput: (data) => log.write(data) })
+      : new containers.ContainerProgram(run.container, {
+          onOutput: ({ data }) => log.write(data),
+          onNote: (text) => log.note(`${new Date().toISOString()} ${text}`),
+        });
+  tell({ kind: "running", pid: program.pid, graceMs, startedAt: Date.now(), note, revivals });
   const end = await program.exited;
   program = undefined;
   const exit: ProgramExit = { ...end, at: Date.now(), wasAsked: isEnding, note };

@@ -68,7 +68,7 @@ export class KeptProcess {
     try {
       const holder = await startHeld({
         module: KEEPER,
-        args: [],
+        args: program.container === undefined ? [] : ["container"],
         file: lineIn(folder),
         directory: folder,
         environment: { ...keeperEnvironment, [OWNER_VARIABLE]: folder },
@@ -110,6 +110,11 @@ export class KeptProcess {
 
   get revivals(): Revivals | undefined {
     return this.#running?.revivals;
+  }
+
+  /** The time to end that it was started with, ms, if that is known. */
+  get graceMs(): number | undefined {
+    return this.#running?.graceMs;
   }
 
   /** Leader of its process group. */

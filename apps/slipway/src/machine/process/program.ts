@@ -88,7 +88,7 @@ export function signalGroup(leader: number | undefined, signal: NodeJS.Signals):
   }
 }
 
-function endOf(exitCode: number | null, signal: NodeJS.Signals | null): ProgramEnd {
+export function endOf(exitCode: number | null, signal: NodeJS.Signals | null): ProgramEnd {
   const code = exitCode ?? SIGNALLED + (signal === null ? 0 : constants.signals[signal]);
   const name = Object.entries(constants.signals).find(([, number]) => SIGNALLED + number === code)?.[0];
   if (name === undefined) return { code, reason: `its process ended with exit code ${code}` };
@@ -96,7 +96,7 @@ function endOf(exitCode: number | null, signal: NodeJS.Signals | null): ProgramE
   return { code, reason: `its process was ended by ${name}${cause}` };
 }
 
-async function within(ms: number, wait: Promise<void>): Promise<void> {
+export async function within(ms: number, wait: Promise<void>): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
   await Promise.race([wait, new Promise<void>((resolve) => (timer = setTimeout(resolve, ms)))]);
   clearTimeout(timer);

@@ -185,12 +185,12 @@ export class AppFolders {
     });
   }
 
-  async #unpack({ deployment, artifact, files }: VersionSpec): Promise<void> {
+  async #unpack({ deployment, artifact, image, files }: VersionSpec): Promise<void> {
     const version = this.#versionOf(deployment);
     if (version.read() !== undefined) return;
     await rm(version.app, DELETE); // What an interrupted attempt left. Nothing has run in it.
     await mkdir(version.path, PRIVATE);
-    await this.#store.unpack(artifact, version.app);
+    await (image === undefined ? this.#store.unpack(artifact, version.app) : mkdir(version.app, PRIVATE));
     await version.write({ files, contents: await listContents(version.app) });
   }
 

@@ -2,6 +2,7 @@
  * The files of an environment, which survive its deployments:
  *
  *   data/     known to instances as DATA_DIR. It stays where it is.
+ *   volumes/  a folder for each VOLUME of an image, named by its path. They stay, too.
  *   app/      what versions have created in the folder that they run in, while none of them runs
  *   owner     the deployment whose files `app` has, or had last
  *   aside/    files of versions that ran beside the one whose files went on. Nothing deletes them but a person.
@@ -33,9 +34,9 @@ export class EnvironmentFiles {
     this.#app = join(this.path, "app");
   }
 
-  /** Whether there are files in DATA_DIR, or some that wait for a version that starts alone. */
+  /** Whether there are files in DATA_DIR or a volume, or some that wait for a version that starts alone. */
   async hasAny(): Promise<boolean> {
-    return (await hasFile(this.data)) || hasFile(this.#app);
+    return (await hasFile(this.data)) || (await hasFile(join(this.path, "volumes"))) || hasFile(this.#app);
   }
 
   /** Moves the files into the folder of a version that is about to start. No instance uses files of this environment. */

@@ -1,7 +1,7 @@
 import type { Clock } from "../../model/interfaces/clock.ts";
 import type { Address, InstanceSpec } from "../../model/interfaces/region.ts";
 import { probe } from "./health-probe.ts";
-import { portsOfGroup } from "./listening-ports.ts";
+import { portsOfContainer, portsOfGroup } from "./listening-ports.ts";
 
 const PROBE_INTERVAL_MS = 50;
 const PROBE_INTERVAL_MS_MAX = 500;
@@ -9,6 +9,7 @@ const PROBE_INTERVAL_MS_MAX = 500;
 const SILENT_CHECKS_MAX = 3;
 /** A worker that has run for so long has got over its start, ms. */
 const WORKER_START_MS = 1_000;
+const DROPPED = /ECONNRESET|EPIPE/;
 
 export interface WatchTimes {
   /** Between the health checks of an instance that has been healthy, ms. */
@@ -20,8 +21,12 @@ export interface WatchTimes {
 export interface WatchedProgram {
   readonly spec: InstanceSpec;
   readonly port: number;
-  /** Leader of its process group. */
+  /** What its variable PORT says. */
+  readonly ownPort: number;
+  /** Leader of its process group, unless it is a container. */
   readonly pid: number | undefined;
+  /** Its folder, which its processes name in their environment. */
+  readonly home: string;
 }
 
 export interface HealthListener {
@@ -76,11 +81,14 @@ async function untilHealthy(
       onHealthy(result.address);
       return;
     }
-    if (result.kind === "absent") {
-      const others = wait < PROBE_INTERVAL_MS_MAX ? [] : portsOfGroup(program.pid ?? 0);
+    // The engine's proxy before a container takes every connection, and drops it if nothing listens behind.
+    const isDropped =
+      program.spec.image !== undefined && result.kind === "silent" && DROPPED.test(result.reason);
+    if (result.kind === "absent" || isDropped) {
+      const others = wait < PROBE_INTERVAL_MS_MAX ? [] : portsOf(program);
       elsewhereSince = others.length === 0 ? undefined : (elsewhereSince ?? clock.now());
       const isHopeless = elsewhereSince !== undefined && clock.now() - elsewhereSince >= times.otherPortMs;
-      onReason(absenceOf(program.port, others), isHopeless);
+      onReason(absenceOf(program.ownPort, others), isHopeless);
     } else onReason(result.reason, false);
     await sleep(wait);
   }
@@ -90,7 +98,13 @@ function check({ spec, port }: WatchedProgram): ReturnType<typeof probe> {
   return probe({ port, host: spec.host, path: spec.health, protocol: spec.protocol });
 }
 
+function portsOf({ pid, home }: WatchedProgram): readonly number[] {
+  return pid === undefined ? portsOfContainer(home) : portsOfGroup(pid);
+}
+
 function absenceOf(port: number, others: readonly number[]): string {
+  if (others.includes(port))
+    return `it listens on port ${port}, but not at the address that its environment variable HOST names`;
   if (others.length === 0)
     return `nothing listens on port ${port}, which its environment variable PORT names`;
   const list = others.join(" and ");

@@ -2,14 +2,31 @@
 
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 
+import { findAllWithin } from "../process/leftovers.ts";
+
 const LISTENING = "0A";
 const HEX = 16;
 
 /** Ports that any process of the group listens on, in ascending order. None on other systems. */
 export function portsOfGroup(leader: number): readonly number[] {
   if (process.platform !== "linux") return [];
-  const sockets = new Set(processesOf(leader).flatMap(socketsOf));
-  const ports = ["/proc/net/tcp", "/proc/net/tcp6"].flatMap((table) =>
+  return portsOf(processesOf(leader));
+}
+
+/** The same for the container of an instance, as it sees them. */
+export function portsOfContainer(home: string): readonly number[] {
+  return portsOf(findAllWithin(home).map(String).filter(isInContainer));
+}
+
+/** Its keeper names the same folder, and is not. */
+function isInContainer(pid: string): boolean {
+  return linkOf(`/proc/${pid}/ns/pid`) !== linkOf("/proc/self/ns/pid");
+}
+
+function portsOf(pids: readonly string[]): readonly number[] {
+  const sockets = new Set(pids.flatMap(socketsOf));
+  const network = `/proc/${pids[0] ?? "self"}/net`;
+  const ports = [`${network}/tcp`, `${network}/tcp6`].flatMap((table) =>
     linesOf(table)
       .map((line) => line.trim().split(/\s+/))
       .filter((fields) => fields[3] === LISTENING && sockets.has(`socket:[${fields[9]}]`))

@@ -1,13 +1,15 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
+import type { Socket } from "node:net";
 import { constants } from "node:os";
 import { Readable } from "node:stream";
 
 import type { InstanceSpec, RunningCommand } from "../../model/interfaces/region.ts";
+import { sendJson } from "../process/json-lines.ts";
 import { killLeftovers } from "../process/leftovers.ts";
 import { signalGroup } from "../process/program.ts";
 import { returnPort, takeFreePort } from "./free-port.ts";
-import { enterFolder, type StartOptions } from "./start-program.ts";
+import { containersIn, enterFolder, type StartOptions } from "./start-program.ts";
 
 /** Shells report a program that a signal has ended with this number and that of the signal. */
 const SIGNALLED = 128;
@@ -29,15 +31,21 @@ export async function startCommand(
 ): Promise<RunningCommand> {
   const port = await takeFreePort();
   try {
-    const { directory, environment } = await enterFolder(spec, name, port, options);
-    const child = spawn("/bin/sh", ["-c", guard(options.graceMs) + commandLine, "sh"], {
-      cwd: directory,
-      env: environment,
+    const place = await enterFolder(spec, { name, commandLine, port, hasInput: true }, options);
+    const graceMs = spec.graceMs ?? options.graceMs;
+    const [program, words] =
+      place.container === undefined
+        ? ["/bin/sh", ["-c", guard(graceMs) + commandLine, "sh"]]
+        : [process.execPath, [containersIn(options).commandHolder, String(graceMs)]];
+    const child = spawn(program, words, {
+      cwd: place.directory,
+      env: place.environment,
       stdio: ["pipe", "pipe", "pipe", "pipe"],
       detached: true,
     });
     await once(child, "spawn");
     for (const stream of child.stdio) stream?.on("error", () => undefined); // It has ended, which `exited` tells.
+    if (place.container !== undefined) sendJson(child.stdio[3] as Socket, place.container);
     const exited = new Promise<number>((resolve) => {
       child.once("exit", (code, signal) => {
         signalGroup(child.pid, "SIGKILL"); // What it has left running, and the guard.

@@ -1,5 +1,6 @@
 import type { Clock } from "../../model/interfaces/clock.ts";
 import type { TreeStore } from "../../model/interfaces/tree-store.ts";
+import type { Containers } from "../containers/containers.ts";
 import { LINGER_MS } from "../process/lifeline.ts";
 import { AppFolders } from "./app-folders.ts";
 import { Departures } from "./departures.ts";
@@ -21,6 +22,8 @@ export interface RegionsOptions {
   /** Slipway's own. `childEnvironment` decides what instances get. */
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly healthTimeoutMs: number;
+  /** Runs the deployments that have an image. */
+  readonly containers?: Containers | undefined;
   /** How long instances go on without a Slipway, ms. Default: no limit. */
   readonly lingerMs?: number;
   /** Time to end for an instance that is asked to, ms. Default: half a minute. */
@@ -47,6 +50,7 @@ export function openRegions(options: RegionsOptions): {
   const shared = {
     clock,
     folders,
+    containers: options.containers,
     departures: new Departures(),
     logPath,
     turns: new RestartTurns(clock),

@@ -15,6 +15,7 @@ import type {
 } from "../../model/interfaces/region.ts";
 import { ownCommand } from "../../model/plan.ts";
 import { workerLabel, workerLog } from "../../model/workers.ts";
+import { ENGINE_GONE } from "../containers/container-run.ts";
 import { KeptProcess } from "../process/kept-process.ts";
 import { isOfStore } from "../store/directory-store.ts";
 import { diskFull, isDiskFull } from "../store/free-space.ts";
@@ -23,6 +24,7 @@ import { lastWords } from "./last-words.ts";
 import { startCommand } from "./one-off-command.ts";
 import { whenAborted } from "./restart-turns.ts";
 import { runOnce } from "./run-once.ts";
+import { containersIn } from "./start-program.ts";
 import { nameOf, SupervisedInstance, type SupervisionOptions, versionOf } from "./supervised-instance.ts";
 
 /** Number of ends in a row after which a deployment counts as broken. Restarts continue, because the cause may be elsewhere. */
@@ -39,7 +41,7 @@ interface Command extends Departure {
   readonly ended: Promise<unknown>;
 }
 
-/** A region on this machine. Each instance is a process with its own port. */
+/** A region on this machine. Each instance is a process with its own port, or a container if its deployment has an image. */
 export class ProcessRegion implements Region {
   readonly name: string;
   readonly #options: ProcessRegionOptions;
@@ -99,7 +101,8 @@ export class ProcessRegion implements Region {
         throw this.#unhealthy(deployment, "it is no longer wanted");
       for (const { failures, isHopeless, reason } of instances) {
         if (isHopeless) throw this.#unhealthy(deployment, reason);
-        if (failures >= FAILURES_MAX)
+        // The engine may be back in time, and its absence says nothing about the program.
+        if (failures >= FAILURES_MAX && !ENGINE_GONE.test(reason))
           throw this.#unhealthy(deployment, `it was started ${failures} times, and ${reason}`);
       }
       const left = deadline - clock.now();
@@ -146,6 +149,10 @@ export class ProcessRegion implements Region {
           data: { region: this.name, lastLines: lastWords(log) },
         },
       );
+    } catch (error) {
+      if (error instanceof TerminalError || !ENGINE_GONE.test(reasonOf(error))) throw error;
+      const message = `The release command of ${deployment} was not run: ${reasonOf(error)}.`;
+      throw new TerminalError(message, { code: "containers_unavailable", status: 503 });
     } finally {
       this.#releasing.delete(deployment);
     }
@@ -169,6 +176,7 @@ export class ProcessRegion implements Region {
   }
 
   async prepare(version: VersionSpec): Promise<void> {
+    if (version.image !== undefined) await containersIn(this.#options).pull(version.image);
     try {
       await this.#options.folders.prepare(version);
     } catch (error) {
@@ -247,7 +255,7 @@ export class ProcessRegion implements Region {
     const { folders, graceMs } = this.#options;
     const stop = async (home: string): Promise<void> => {
       const program = await KeptProcess.takeOver(home);
-      program?.stop(graceMs);
+      program?.stop(program.graceMs ?? graceMs);
       await program?.exited;
     };
     try {
@@ -261,14 +269,18 @@ export class ProcessRegion implements Region {
       }
     } finally {
       folders.sorted(this.name);
+      void this.#options.containers?.sweep();
       this.#sorted.resolve();
     }
   }
 
   /** Gives the folder of an instance free when it has ended. */
   #leave(deployment: string, name: string, ended: Promise<unknown>): void {
-    const { folders, departures } = this.#options;
-    const left = ended.then(() => folders.leave(deployment, name)).then(() => folders.clear(deployment));
+    const { folders, departures, containers } = this.#options;
+    const left = ended
+      .then(() => containers?.release(folders.homeOf(deployment, name)))
+      .then(() => folders.leave(deployment, name))
+      .then(() => folders.clear(deployment));
     departures.add({ deployment, name }, left);
   }
 
@@ -297,7 +309,7 @@ export class ProcessRegion implements Region {
 
   #unhealthy(deployment: string, reason: string): TerminalError {
     return new TerminalError(`${deployment} did not become healthy in ${this.name}: ${reason}.`, {
-      code: "region_unhealthy",
+      code: ENGINE_GONE.test(reason) ? "containers_unavailable" : "region_unhealthy",
       status: 422,
       data: { region: this.name, lastLines: lastWords(this.#options.logPath(this.name, deployment)) },
     });

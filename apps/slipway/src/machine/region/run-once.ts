@@ -22,7 +22,8 @@ export async function runOnce(
   options: OnceOptions,
   signal: AbortSignal,
 ): Promise<ProgramExit> {
-  const { folders, name, log, graceMs } = options;
+  const { folders, name, log } = options;
+  const graceMs = spec.graceMs ?? options.graceMs;
   const home = folders.homeOf(spec.deployment, name);
   const earlier = existsSync(home) ? await KeptProcess.takeOver(home) : undefined;
   earlier?.stop(graceMs);
@@ -30,7 +31,7 @@ export async function runOnce(
   const port = await takeFreePort();
   try {
     signal.throwIfAborted();
-    const program = { name, commandLine: command, port, log, note: undefined };
+    const program = { name, commandLine: command, port, log, note: {} };
     const running = await startProgram(spec, program, { ...options, lingerMs: 0 });
     const stop = (): void => running.stop(graceMs);
     signal.addEventListener("abort", stop, { once: true });
@@ -43,6 +44,7 @@ export async function runOnce(
     return exit;
   } finally {
     returnPort(port);
+    await options.containers?.release(home);
     await folders.leave(spec.deployment, name);
   }
 }

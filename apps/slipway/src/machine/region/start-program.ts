@@ -1,6 +1,9 @@
 import { join } from "node:path";
 
+import { TerminalError } from "@holdfast/sdk";
+
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
+import type { Containers } from "../containers/containers.ts";
 import { childEnvironment } from "../process/child-environment.ts";
 import { KeptProcess } from "../process/kept-process.ts";
 import type { AppFolders } from "./app-folders.ts";
@@ -11,8 +14,10 @@ export interface StartOptions {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** How long an instance goes on without a Slipway, ms. */
   readonly lingerMs: number;
-  /** Time to end for an instance that is asked to, ms. */
+  /** Time to end for an instance that is asked to, ms, unless its spec says it. */
   readonly graceMs: number;
+  /** Undefined: deployments with an image cannot run. */
+  readonly containers: Containers | undefined;
 }
 
 export interface StartedProgram {
@@ -21,7 +26,8 @@ export interface StartedProgram {
   readonly commandLine: string;
   readonly port: number;
   readonly log: string;
-  readonly note: unknown;
+  /** The port that it has to listen on is added as `ownPort`. In a container, that may be another one. */
+  readonly note: object;
 }
 
 /** Starts a command of a deployment in its folder, with the variables that every instance gets. */
@@ -30,36 +36,66 @@ export async function startProgram(
   { name, commandLine, port, log, note }: StartedProgram,
   options: StartOptions,
 ): Promise<KeptProcess> {
-  const { folders, lingerMs, graceMs } = options;
-  const place = await enterFolder(spec, name, port, options);
+  const { folders, lingerMs } = options;
+  const { ownPort, ...place } = await enterFolder(
+    spec,
+    { name, commandLine, port, hasInput: false },
+    options,
+  );
   const home = folders.homeOf(spec.deployment, name);
-  return KeptProcess.start(home, { ...place, commandLine, log, lingerMs, graceMs, note });
+  const graceMs = spec.graceMs ?? options.graceMs;
+  return KeptProcess.start(home, {
+    ...place,
+    commandLine,
+    log,
+    lingerMs,
+    graceMs,
+    note: { ...note, ownPort },
+  });
 }
 
 /** Where a program of a deployment runs, and with which variables. It uses the folder under its name from here on. */
 export async function enterFolder(
   spec: InstanceSpec,
-  name: string,
-  port: number,
-  { region, folders, environment }: StartOptions,
+  program: Pick<StartedProgram, "name" | "commandLine" | "port"> & { readonly hasInput: boolean },
+  options: StartOptions,
 ) {
+  const { region, folders, environment } = options;
   const { deployment, variables } = spec;
-  const { root, data } = await folders.enter(spec, name);
+  const { root, data } = await folders.enter(spec, program.name);
   const directory = join(root, spec.folder ?? "");
-  const place = { owner: folders.homeOf(deployment, name), directory, root };
+  const home = folders.homeOf(deployment, program.name);
+  const place = { owner: home, directory, root };
+  const keeperEnvironment = childEnvironment(environment, place, {});
+  const own = { ...variables, REGION: region, DEPLOYMENT: deployment };
+  if (spec.image !== undefined) {
+    const wish = { ...program, spec, home, data, variables: { PYTHONUNBUFFERED: "1", ...own } };
+    const { run, port } = await containersIn(options).define(wish);
+    return {
+      directory: root,
+      environment: keeperEnvironment,
+      keeperEnvironment,
+      container: run,
+      ownPort: port,
+    };
+  }
   const additions = {
     HOST: "127.0.0.1",
     NODE_ENV: "production",
     PYTHONUNBUFFERED: "1", // Otherwise its output comes hours later.
     ...(data === undefined ? {} : { DATA_DIR: data }),
-    ...variables,
-    PORT: String(port),
-    REGION: region,
-    DEPLOYMENT: deployment,
+    ...own,
+    PORT: String(program.port),
   };
-  return {
-    directory,
-    environment: childEnvironment(environment, place, additions),
-    keeperEnvironment: childEnvironment(environment, place, {}),
-  };
+  const programEnvironment = childEnvironment(environment, place, additions);
+  return { directory, environment: programEnvironment, keeperEnvironment, ownPort: program.port };
+}
+
+/** @throws TerminalError "containers_unavailable" if there are none. */
+export function containersIn({ containers }: Pick<StartOptions, "containers">): Containers {
+  if (containers !== undefined) return containers;
+  throw new TerminalError("An image needs containers: start Slipway with --containers docker, or podman.", {
+    code: "containers_unavailable",
+    status: 422,
+  });
 }

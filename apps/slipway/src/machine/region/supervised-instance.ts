@@ -58,6 +58,8 @@ interface Note {
   /** See `versionOf`. */
   readonly version: string;
   readonly port: number;
+  /** See `StartedProgram`. */
+  readonly ownPort?: number;
   readonly restarts: number;
   readonly lastExit: InstanceExit | undefined;
 }
@@ -153,7 +155,7 @@ export class SupervisedInstance {
     // What an earlier Slipway has left running has to be ended even if nobody wants the instance any more.
     do {
       const healthyMs = await this.#live(endTurn).catch((error: unknown) => {
-        this.#noteExit(clock.now(), `it could not be started: ${reasonOf(error)}`);
+        this.#noteExit(clock.now(), `it could not be started: ${reasonOf(error).replace(/\.$/, "")}`);
         return 0;
       });
       endTurn();
@@ -170,11 +172,12 @@ export class SupervisedInstance {
 
   /** One life of the program. Resolves with how long it was healthy. */
   async #live(endTurn: () => void): Promise<number> {
-    const { clock, times, graceMs, healthTimeoutMs } = this.#options;
+    const { clock, times, folders, healthTimeoutMs } = this.#options;
+    const graceMs = this.spec.graceMs ?? this.#options.graceMs;
     const { signal } = this.#stopping;
     const program = (await this.#takeOver()) ?? (await this.#start());
     if (program === undefined) return 0;
-    const { port } = program.note as Note;
+    const { port, ownPort = port } = program.note as Note;
     const ended = new AbortController();
     const leave = (): void => (this.#isKept ? program.letGo() : program.stop(graceMs));
     signal.addEventListener("abort", leave, { once: true });
@@ -203,7 +206,13 @@ export class SupervisedInstance {
       this.#options.onChange();
     };
     const watching = watchHealth(
-      { spec: this.spec, port, pid: program.pid },
+      {
+        spec: this.spec,
+        port,
+        ownPort,
+        pid: program.pid,
+        home: folders.homeOf(this.spec.deployment, this.name),
+      },
       { onHealthy, onReason },
       { clock, times, ended: over },
     ).then((hanging) => {
@@ -242,7 +251,7 @@ export class SupervisedInstance {
       takePort(note.port);
       return program;
     }
-    program.stop(graceMs);
+    program.stop(program.graceMs ?? graceMs);
     await program.exited;
     return undefined;
   }
@@ -301,8 +310,8 @@ export function nameOf(region: string, { worker }: InstanceSpec, index: number):
 }
 
 /** Differs where the program would notice a difference. */
-export function versionOf({ artifact, start, folder, variables, files }: InstanceSpec): string {
+export function versionOf({ artifact, image, start, folder, variables, files }: InstanceSpec): string {
   const sorted = Object.entries(variables ?? {}).toSorted(([one], [other]) => (one < other ? -1 : 1));
-  const parts = [artifact, start, folder ?? "", files ?? "", sorted];
+  const parts = [artifact, start, folder ?? "", files ?? "", sorted, ...(image === undefined ? [] : [image])];
   return createHash("sha256").update(JSON.stringify(parts)).digest("hex");
 }

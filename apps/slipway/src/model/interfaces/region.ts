@@ -27,6 +27,13 @@ export interface InstanceSpec {
   readonly protocol?: "h2c";
   /** Names the files that survive deployments: the environment's id. Without it there are none. */
   readonly files?: string;
+  /** Between the request to end and the kill, ms. Default: half a minute. */
+  readonly graceMs?: number;
+  /** Limits of each container. Default: none. */
+  readonly memoryBytes?: number;
+  readonly cpus?: number;
+  /** Where the image listens in its container. Default: the port that it exposes, or any. */
+  readonly port?: number;
 }
 
 /** What the folder of a deployment is made of. */
@@ -138,7 +145,10 @@ export interface Region {
   /**
    * Makes the folder that a deployment runs in, if it is not there. What the deployment is to replace can run meanwhile.
    *
-   * @throws TerminalError "disk_full" or "region_unhealthy", when it cannot be made.
+   * It also gets the deployment's image.
+   *
+   * @throws TerminalError "disk_full", "region_unhealthy", "image_pull_failed" or "containers_unavailable", when it cannot be made.
+   *   Another error while a registry or the container engine does not answer.
    */
   prepare(version: VersionSpec): Promise<void>;
   /** Whether the deployment has written files that have to be there after the next deployment. */

@@ -1,0 +1,125 @@
+/** Docker's API at a socket of this machine. podman speaks it too. */
+
+import { request, type ClientRequest, type IncomingMessage } from "node:http";
+import type { Duplex } from "node:stream";
+import { text } from "node:stream/consumers";
+
+const SILENCE_MS = 120_000;
+const STATUS_ERROR = 400;
+const STATUS_NOT_FOUND = 404;
+
+/** The engine does not answer. Nothing is known about its containers then. */
+export class EngineGone extends Error {
+  override readonly name = "EngineGone";
+}
+
+/** The engine has answered that it cannot do something. */
+export class EngineRefusal extends Error {
+  override readonly name = "EngineRefusal";
+  readonly status: number;
+
+  constructor(status: number, message: string) {
+    super(message);
+    this.status = status;
+  }
+}
+
+export function isMissing(error: unknown): boolean {
+  return error instanceof EngineRefusal && error.status === STATUS_NOT_FOUND;
+}
+
+export interface EngineRequest {
+  /** Sent as JSON. */
+  readonly body?: unknown;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** How long the engine may say nothing, ms. 0: for ever. Default: two minutes. */
+  readonly silenceMs?: number;
+  readonly signal?: AbortSignal;
+}
+
+/** Paths have no version: recent engines refuse old ones, and old engines recent ones. What is used here is the same in all. */
+export class ContainerEngine {
+  readonly socket: string;
+
+  constructor(socket: string) {
+    this.socket = socket;
+  }
+
+  /** The JSON of the answer, if it has any. @throws EngineGone, EngineRefusal */
+  async call<Answer>(method: string, path: string, options: EngineRequest = {}): Promise<Answer> {
+    const answer = await this.read(method, path, options);
+    return (answer === "" ? undefined : JSON.parse(answer)) as Answer;
+  }
+
+  /** The whole answer. @throws EngineGone, EngineRefusal */
+  read(method: string, path: string, options: EngineRequest = {}): Promise<string> {
+    return new Promise((resolve, reject) => {
+      this.#send(method, path, options, reject).once("response", (response) => {
+        this.#bodyOf(response).then(resolve, reject);
+      });
+    });
+  }
+
+  /** A connection to the input and the outputs of a container. It ends with the container, or with the engine. */
+  attach(container: string, hasInput: boolean): Promise<Duplex> {
+    const path = `/containers/${container}/attach?stream=1&stdout=1&stderr=1&stdin=${Number(hasInput)}`;
+    return new Promise((resolve, reject) => {
+      this.#send("POST", path, { headers: { connection: "Upgrade", upgrade: "tcp" } }, reject)
+        .once("response", (response) => {
+          this.#bodyOf(response).then((body) => reject(new EngineRefusal(0, body)), reject);
+        })
+        .once("upgrade", (_, socket, head) => {
+          socket.setTimeout(0).on("error", () => undefined); // "close" follows.
+          socket.unshift(head);
+          resolve(socket);
+        });
+    });
+  }
+
+  /** Kills a container and deletes it, if there is one. */
+  async remove(container: string): Promise<void> {
+    const path = `/containers/${container}`;
+    // podman's "force" gives a running container time.
+    await this.call("POST", `${path}/kill`).catch((error: unknown) => {
+      if (error instanceof EngineGone) throw error;
+    });
+    await this.read("DELETE", `${path}?force=1&v=1`).catch((error: unknown) => {
+      if (!isMissing(error)) throw error;
+    });
+  }
+
+  #send(method: string, path: string, options: EngineRequest, fail: (error: Error) => void): ClientRequest {
+    const { body, headers, silenceMs = SILENCE_MS, signal } = options;
+    const sent = request({
+      socketPath: this.socket,
+      method,
+      path,
+      agent: false,
+      headers: { ...(body === undefined ? {} : { "content-type": "application/json" }), ...headers },
+      ...(signal && { signal }),
+    });
+    sent.setTimeout(silenceMs, () => sent.destroy(new Error(`nothing within ${silenceMs / 1_000} s`)));
+    sent.on("error", (error) => fail(this.#gone(error)));
+    return sent.end(body === undefined ? undefined : JSON.stringify(body));
+  }
+
+  async #bodyOf(response: IncomingMessage): Promise<string> {
+    const body = await text(response).catch((error: Error) => Promise.reject(this.#gone(error)));
+    const status = response.statusCode ?? 0;
+    if (status < STATUS_ERROR) return body;
+    throw new EngineRefusal(status, messageIn(body) ?? `the container engine answers ${status}`);
+  }
+
+  #gone({ code, message }: NodeJS.ErrnoException): EngineGone {
+    const what = code === "EACCES" ? "does not let this user in" : "does not answer";
+    return new EngineGone(`the container engine at ${this.socket} ${what} (${code ?? message})`);
+  }
+}
+
+function messageIn(body: string): string | undefined {
+  try {
+    return (JSON.parse(body) as { readonly message?: string }).message?.trim().replaceAll("\n", " ");
+  } catch {
+    return undefined;
+  }
+}

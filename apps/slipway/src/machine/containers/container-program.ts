@@ -1,0 +1,186 @@
+import type { Duplex, Readable } from "node:stream";
+import { setTimeout as delay } from "node:timers/promises";
+
+import type { CommandOutput } from "../../model/interfaces/region.ts";
+import { findAllWithin, killLeftovers } from "../process/leftovers.ts";
+import { endOf, within, type ProgramEnd } from "../process/program.ts";
+import { ContainerEngine, EngineGone, EngineRefusal, isMissing } from "./container-engine.ts";
+import type { ContainerRun } from "./container-run.ts";
+import { LinkRelays } from "./link-relays.ts";
+import { outputsIn } from "./output-frames.ts";
+
+/** Between attempts to reach the engine, ms. */
+const PAUSE_MS = 500;
+/** How long to wait for the last output of an instance that has ended, ms. */
+const LAST_WORDS_MS = 2_000;
+const MEGABYTE = 1024 * 1024;
+const KILLED = 137;
+/** podman without catatonit. */
+const NO_INIT = /container-init binary not found|lookup init binary/;
+
+export interface ContainerListener {
+  /** The container waits while a returned promise does. */
+  readonly onOutput: (output: CommandOutput) => void | Promise<void>;
+  /** Something that is not the program's own words. */
+  readonly onNote: (text: string) => void;
+  readonly input?: Readable;
+}
+
+interface Inspected {
+  readonly State: { readonly Running: boolean; readonly ExitCode: number; readonly OOMKilled: boolean };
+  readonly NetworkSettings: { readonly Networks?: Record<string, { readonly IPAddress: string }> | null };
+}
+
+/**
+ * One life of a container, as `Program` is one of a process. It counts as running until its end is certain, because the next version
+ * gets its files then. While the engine does not answer, its processes are looked for on this machine, by their environment.
+ */
+export class ContainerProgram {
+  /** It has no process group on this machine. */
+  readonly pid = undefined;
+  /** Resolves when it has ended and its output has arrived. */
+  readonly exited: Promise<ProgramEnd>;
+  readonly #run: ContainerRun;
+  readonly #listener: ContainerListener;
+  readonly #engine: ContainerEngine;
+  readonly #relays: LinkRelays | undefined;
+  /** Each kills it. */
+  readonly #overdue: NodeJS.Timeout[] = [];
+  /** What it has been asked last. */
+  #signal: "SIGTERM" | "SIGKILL" | undefined = undefined;
+  #id: string | undefined = undefined;
+  #isRunning = false;
+  /** Whether its processes have been seen. They cannot be where the engine runs in a virtual machine. */
+  #isVisible = false;
+  #connection: Duplex | undefined = undefined;
+  #reading: Promise<void> = Promise.resolve();
+
+  constructor(run: ContainerRun, listener: ContainerListener) {
+    this.#run = run;
+    this.#listener = listener;
+    this.#engine = new ContainerEngine(run.socket);
+    this.#relays = run.gateway === undefined ? undefined : new LinkRelays(run.gateway);
+    this.exited = this.#live();
+  }
+
+  /** Asks it to end, and kills it when it has not within `graceMs`. Doing it again can only shorten that time. */
+  end(graceMs: number): void {
+    if (this.#overdue.length === 0) void this.#send("SIGTERM");
+    this.#overdue.push(setTimeout(() => void this.#send("SIGKILL"), graceMs));
+  }
+
+  async #live(): Promise<ProgramEnd> {
+    try {
+      await this.#start();
+      const end = await this.#untilEnded();
+      // A command's reader may be slow, and has to get everything.
+      await (this.#listener.input === undefined ? within(LAST_WORDS_MS, this.#reading) : this.#reading);
+      return end;
+    } catch (error) {
+      return { code: undefined, reason: `it could not be started: ${(error as Error).message}` };
+    } finally {
+      this.#isRunning = false;
+      this.#relays?.close();
+      this.#connection?.destroy();
+      // Otherwise its next life removes it, or Slipway does when its folder is gone.
+      if (this.#id !== undefined) await this.#engine.remove(this.#id).catch(() => undefined);
+      for (const timer of this.#overdue) clearTimeout(timer);
+    }
+  }
+
+  async #start(): Promise<void> {
+    await this.#engine.remove(this.#run.name);
+    const { definition } = this.#run;
+    const variables = (await this.#relays?.open(definition.Env)) ?? definition.Env;
+    const create = async (hasInit: boolean): Promise<void> => {
+      const body = { ...definition, Env: variables, HostConfig: { ...definition.HostConfig, Init: hasInit } };
+      const path = `/containers/create?name=${this.#run.name}`;
+      this.#id = (await this.#engine.call<{ readonly Id: string }>("POST", path, { body })).Id;
+    };
+    // Process 1 ignores every signal that it does not handle. With an init before it, a program ends as it does elsewhere.
+    await create(true).catch((error: Error) =>
+      NO_INIT.test(error.message) ? create(false) : Promise.reject(error),
+    );
+    await this.#attach();
+    if (this.#signal !== undefined) throw new Error("it was asked to end");
+    // Without an answer it may run all the same.
+    await this.#engine.call("POST", `/containers/${this.#id}/start`).catch((error: unknown) => {
+      if (!(error instanceof EngineGone)) throw error;
+    });
+    this.#isRunning = true;
+    if (this.#connection !== undefined) this.#listener.input?.pipe(this.#connection);
+    if (this.#signal !== undefined) void this.#send(this.#signal);
+  }
+
+  async #attach(): Promise<void> {
+    const connection = await this.#engine.attach(this.#id ?? "", this.#listener.input !== undefined);
+    this.#connection = connection;
+    this.#reading = (async () => {
+      for await (const output of outputsIn(connection)) await this.#listener.onOutput(output);
+    })();
+  }
+
+  async #untilEnded(): Promise<ProgramEnd> {
+    const path = `/containers/${this.#id}`;
+    for (let isCutOff = false; ;) {
+      try {
+        this.#isVisible ||= this.#processes().length > 0;
+        const { State: state, NetworkSettings } = await this.#engine.call<Inspected>("GET", `${path}/json`);
+        if (!state.Running) return this.#endOf(state);
+        this.#relays?.admit(Object.values(NetworkSettings.Networks ?? {}).map(({ IPAddress }) => IPAddress));
+        if (isCutOff) {
+          this.#connection?.destroy();
+          await this.#attach();
+          this.#listener.onNote("the container engine is back. What was written meanwhile is missing here");
+          if (this.#signal !== undefined && !this.#isVisible) void this.#send(this.#signal);
+          isCutOff = false;
+        }
+        this.#isVisible ||= this.#processes().length > 0;
+        await this.#engine.call("POST", `${path}/wait`, { silenceMs: 0 });
+      } catch (error) {
+        if (isMissing(error)) return { code: undefined, reason: "its container was removed" };
+        if (!isCutOff) this.#listener.onNote((error as Error).message);
+        isCutOff = true;
+        if (this.#isVisible && this.#processes().length === 0)
+          return { code: undefined, reason: `its container ended while ${(error as Error).message}` };
+        await delay(PAUSE_MS);
+      }
+    }
+  }
+
+  #endOf({ ExitCode: code, OOMKilled: hadNoMemory }: Inspected["State"]): ProgramEnd {
+    const limit = this.#run.definition.HostConfig.Memory;
+    if (limit === undefined || code === 0) return endOf(code, null);
+    const advice = `its limit is ${Math.round(limit / MEGABYTE)} MB, which "memory" in slipway.json sets`;
+    if (hadNoMemory) return { code, reason: `it was killed for memory: ${advice}` };
+    // Not every engine hears of it in time.
+    const isLikely = code === KILLED && this.#signal === undefined;
+    return isLikely
+      ? { code, reason: `it was killed, most likely for memory: ${advice}` }
+      : endOf(code, null);
+  }
+
+  async #send(signal: "SIGTERM" | "SIGKILL"): Promise<void> {
+    this.#signal = signal;
+    if (!this.#isRunning) return;
+    const path = `/containers/${this.#id}/kill?signal=${signal}`;
+    // An engine that hangs keeps nothing alive.
+    if (signal === "SIGKILL") killLeftovers(this.#run.home);
+    try {
+      await this.#engine.call("POST", path);
+    } catch (error) {
+      if (error instanceof EngineRefusal) return; // It has ended.
+      for (const pid of this.#processes()) {
+        try {
+          process.kill(pid, signal);
+        } catch {
+          // ESRCH: it has ended meanwhile.
+        }
+      }
+    }
+  }
+
+  #processes(): readonly number[] {
+    return findAllWithin(this.#run.home);
+  }
+}

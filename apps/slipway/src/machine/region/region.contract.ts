@@ -1,0 +1,255 @@
+/** What every `Region` does. The application is `testing/step-app`, whose arguments and queries are steps. */
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { it, type TestContext } from "node:test";
+
+import { until } from "@holdfast/testkit";
+
+import type { InstanceSpec, Region, RunningCommand } from "../../model/interfaces/region.ts";
+import { get } from "./testing/region-rig.ts";
+
+export interface RegionSubject {
+  readonly region: Region;
+  /** The same region, as the next Slipway sees it. */
+  openRegion(): Region;
+  /** The command line that starts the application, before its steps. */
+  readonly program: string;
+  /** A deployment of the application that takes these steps. */
+  appOf(deployment: string, steps: string): Promise<InstanceSpec>;
+  logOf(deployment: string): string;
+  /** Resolves when nothing is left of any instance. */
+  untilNothingRuns(): Promise<void>;
+}
+
+type Open = (t: TestContext, options?: { graceMs?: number; lingerMs?: number }) => Promise<RegionSubject>;
+
+const { signal } = new AbortController();
+/** How the application answers: with a number that differs for each start. */
+const LIFE = /^\d+$/;
+
+export function regionContract(open: Open): void {
+  for (const part of [running, ending, withoutSlipway, files, commands]) part(open);
+}
+
+function running(open: Open): void {
+  it("runs what is wanted, keeps what it prints, and stops what no longer is", async (t) => {
+    const { region, untilNothingRuns, appOf, logOf } = await open(t);
+    const spec = { ...(await appOf("shop-1", "say=ahoy serve")), variables: { SHOP: "Bakery" } };
+    region.apply({ generation: 1, instances: [spec] });
+    const address = await region.whenHealthy("shop-1", signal);
+    const life = await get(address, "/");
+    assert.match(life, LIFE);
+    assert.equal(await get(address, "/?tell=$SHOP,$REGION,$DEPLOYMENT"), "Bakery,fra,shop-1");
+    await get(address, "/?complain=alas");
+    await until(() => readFileSync(logOf("shop-1"), "utf8") === "ahoy\nalas\n", "both outputs");
+
+    region.apply({ generation: 1, instances: [] });
+    region.apply({ generation: 0, instances: [] });
+    assert.equal(region.list()[0]?.status, "healthy");
+    assert.equal(await get(address, "/"), life, "news that is not newer changes nothing");
+
+    region.apply({ generation: 2, instances: [] });
+    await region.whenStopped("shop-1");
+    await untilNothingRuns();
+    assert.match(await get(address, "/"), /ECONNREFUSED/);
+  });
+
+  it("gives up on a deployment that exits again and again, with its last words", async (t) => {
+    const { region, appOf } = await open(t);
+    region.apply({ generation: 1, instances: [await appOf("shop-1", "'say=no anchor' exit=3")] });
+    await assert.rejects(region.whenHealthy("shop-1", signal), {
+      message: /it was started 3 times, and its process ended with exit code 3/,
+      data: { region: "fra", lastLines: ["no anchor"] },
+    });
+    const reason = "its process ended with exit code 3";
+    assert.deepEqual(region.list()[0]?.trouble, { kind: "start", reason });
+    region.apply({ generation: 2, instances: [await appOf("shop-2", "say=bye")] });
+    await assert.rejects(region.whenHealthy("shop-2", signal), /exit code 0\. It has to go on running\.$/);
+  });
+
+  it("tells an accident from an instance that ends again and again", async (t) => {
+    const { region, appOf } = await open(t);
+    region.apply({ generation: 1, instances: [await appOf("shop-1", "serve")] });
+    for (let end = 1; end <= 3; end++) {
+      assert.equal(region.list()[0]?.trouble, undefined);
+      await get(await region.whenHealthy("shop-1", signal), "/?exit=7");
+      await until(() => region.list()[0]?.restarts === end, `restart ${end}`);
+    }
+    await until(() => region.list()[0]?.status === "healthy", "the last start");
+    const reason = "its process ended with exit code 7";
+    assert.deepEqual(region.list()[0]?.trouble, { kind: "end", reason });
+  });
+
+  it("lets an instance reach another project by its link", async (t) => {
+    const { region, appOf } = await open(t);
+    const link = createServer((_, response) => response.end("flour")).listen(0, "127.0.0.1");
+    t.after(() => link.close());
+    await once(link, "listening");
+    const variables = { MILL_URL: `http://127.0.0.1:${(link.address() as AddressInfo).port}` };
+    region.apply({ generation: 1, instances: [{ ...(await appOf("shop-1", "serve")), variables }] });
+    assert.equal(await get(await region.whenHealthy("shop-1", signal), "/?fetch=$MILL_URL"), "flour");
+  });
+}
+
+function ending(open: Open): void {
+  it("rejects a wait for health when the instance is no longer wanted", async (t) => {
+    const { region, appOf } = await open(t);
+    region.apply({ generation: 1, instances: [await appOf("shop-1", "idle")] });
+    const outcome = assert.rejects(region.whenHealthy("shop-1", signal), /it is no longer wanted/);
+    region.apply({ generation: 2, instances: [] });
+    await outcome;
+  });
+
+  it("does not wait for what it has never been told to run, once it has been told anything", async (t) => {
+    const { region } = await open(t);
+    const asked = assert.rejects(region.whenHealthy("shop-1", signal), /it is no longer wanted/);
+    region.apply({ generation: 1, instances: [] });
+    await asked;
+  });
+
+  it("rejects a wait for health when the region is closed, and keeps no program from ending", async (t) => {
+    const { region, appOf } = await open(t);
+    region.apply({ generation: 1, instances: [await appOf("shop-1", "idle")] });
+    const outcome = assert.rejects(region.whenHealthy("shop-1", signal), /fra has been closed/);
+    await region.close();
+    await outcome;
+  });
+
+  it("kills a program that does not listen to requests to end, when the time that it asked for is over", async (t) => {
+    const { region, untilNothingRuns, appOf } = await open(t, { graceMs: 3_600_000 });
+    region.apply({ generation: 1, instances: [{ ...(await appOf("shop-1", "deaf serve")), graceMs: 100 }] });
+    await region.whenHealthy("shop-1", signal);
+    region.apply({ generation: 2, instances: [] });
+    await region.whenStopped("shop-1");
+    await untilNothingRuns();
+  });
+}
+
+function withoutSlipway(open: Open): void {
+  it("leaves its instances to the next Slipway, which ends those that are no longer wanted", async (t) => {
+    const { region, openRegion, untilNothingRuns, logOf, appOf } = await open(t);
+    const specs = await Promise.all(["shop-1", "blog-1", "wiki-1"].map((name) => appOf(name, "serve")));
+    const [shop, blog] = specs;
+    region.apply({ generation: 1, instances: specs });
+    const [before, old, unwanted] = await Promise.all(
+      specs.map(({ deployment }) => region.whenHealthy(deployment, signal)),
+    );
+    const life = await get(before, "/");
+    await region.close({ keep: true });
+    assert.equal(await get(before, "/"), life, "visitors notice nothing");
+    assert.equal(await get(old, "/?tell=$COLOUR"), "");
+
+    const next = openRegion();
+    next.apply({ generation: 1, instances: [shop, { ...blog, variables: { COLOUR: "blue" } }] });
+    const after = await next.whenHealthy("shop-1", signal);
+    assert.deepEqual([after, await get(after, "/")], [before, life]);
+    await get(after, "/?say=ahoy");
+    await until(() => readFileSync(logOf("shop-1"), "utf8").includes("ahoy"), "the log to go on");
+    assert.equal(await get(await next.whenHealthy("blog-1", signal), "/?tell=$COLOUR"), "blue");
+    await next.whenStopped("wiki-1");
+    assert.match(await get(unwanted, "/"), /ECONNREFUSED/);
+    next.apply({ generation: 2, instances: [] });
+    await Promise.all(specs.map(({ deployment }) => next.whenStopped(deployment)));
+    await untilNothingRuns();
+  });
+
+  it("has an instance started again that ends while no Slipway is there, and tells the next one", async (t) => {
+    const { region, openRegion, logOf, appOf } = await open(t);
+    const instances = [await appOf("shop-1", "serve")];
+    region.apply({ generation: 1, instances });
+    const address = await region.whenHealthy("shop-1", signal);
+    const first = await get(address, "/");
+    await region.close({ keep: true });
+    await get(address, "/?exit=7");
+    let life = first;
+    await until(async () => LIFE.test((life = await get(address, "/"))));
+    assert.notEqual(life, first);
+    assert.match(readFileSync(logOf("shop-1"), "utf8"), /exit code 7\n.*started again/);
+
+    const next = openRegion();
+    next.apply({ generation: 1, instances });
+    assert.equal(await get(await next.whenHealthy("shop-1", signal), "/"), life);
+    const [{ restarts, lastExit }] = next.list();
+    assert.deepEqual([restarts, lastExit.reason], [1, "its process ended with exit code 7"]);
+  });
+
+  it("ends an instance by itself when no Slipway comes back in the time that was set", async (t) => {
+    const { region, untilNothingRuns, appOf } = await open(t, { lingerMs: 100 });
+    region.apply({ generation: 1, instances: [await appOf("shop-1", "serve")] });
+    await region.whenHealthy("shop-1", signal);
+    await region.close({ keep: true });
+    await untilNothingRuns();
+  });
+}
+
+function files(open: Open): void {
+  it("gives files to the next version when the one before has had the time that it asked for", async (t) => {
+    const { region, openRegion, appOf } = await open(t, { graceMs: 0 });
+    const careful = await appOf("shop-1", "'careful=$DATA_DIR/note' serve");
+    region.apply({ generation: 1, instances: [{ ...careful, files: "shop", graceMs: 60_000 }] });
+    await region.whenHealthy("shop-1", signal);
+    assert.equal(await region.keepsFiles("shop-1"), false);
+    await region.close({ keep: true });
+
+    const next = openRegion();
+    next.apply({ generation: 1, instances: [{ ...(await appOf("shop-2", "serve")), files: "shop" }] });
+    assert.equal(await get(await next.whenHealthy("shop-2", signal), "/?read=$DATA_DIR/note"), "x");
+    assert.equal(await next.keepsFiles("shop-2"), true);
+  });
+
+  it("runs as many instances as are asked for, and workers, which all see the same files", async (t) => {
+    const { region, appOf, program } = await open(t);
+    const web = { ...(await appOf("shop-1", "'append=$DATA_DIR/starts' serve")), count: 2, files: "shop" };
+    const worker = { ...web, worker: "mail", count: 1, start: `${program} 'append=$DATA_DIR/starts' idle` };
+    region.apply({ generation: 1, instances: [web, worker] });
+    const address = await region.whenHealthy("shop-1", signal);
+    await until(async () => (await get(address, "/?read=$DATA_DIR/starts")) === "xxx", "all three");
+    await until(() => region.list().every(({ status }) => status === "healthy"), "the worker");
+    const ports = region.list().map((instance) => instance.address?.port);
+    assert.deepEqual([new Set(ports).size, ports[2]], [3, undefined]);
+  });
+}
+
+function commands(open: Open): void {
+  it("runs a release command once, with the variables of its version, and says how it failed", async (t) => {
+    const { region, appOf, logOf, program, untilNothingRuns } = await open(t);
+    const spec = { ...(await appOf("shop-1", "serve")), variables: { SHOP: "Bakery" } };
+    region.apply({ generation: 1, instances: [] });
+    await region.runOnce(spec, `${program} 'say=migrated $SHOP'`, signal);
+    assert.match(readFileSync(logOf("shop-1"), "utf8"), /^migrated Bakery$/m);
+    await assert.rejects(region.runOnce(spec, `${program} "say=no table" exit=4`, signal), {
+      code: "release_failed",
+      message: /failed: its process ended with exit code 4/,
+      data: { region: "fra", lastLines: ["no table"] },
+    });
+    await untilNothingRuns();
+  });
+
+  it("passes on input, outputs and exit code of a command, and ends one with its deployment", async (t) => {
+    const { region, appOf, program, untilNothingRuns } = await open(t);
+    region.apply({ generation: 1, instances: [await appOf("shop-1", "serve")] });
+    await region.whenHealthy("shop-1", signal);
+    const command = await region.startCommand("shop-1", `${program} echo complain=alas exit=5`);
+    command.input.end("rye");
+    assert.deepEqual(await outputsOf(command), { stdout: "rye", stderr: "alas\n" });
+    assert.equal(await command.exited, 5);
+
+    const idle = await region.startCommand("shop-1", `${program} say=here idle`);
+    await idle.output[Symbol.asyncIterator]().next();
+    region.apply({ generation: 2, instances: [] });
+    assert.equal(await idle.exited, 143);
+    await region.whenStopped("shop-1");
+    await untilNothingRuns();
+    assert.equal(await region.startCommand("shop-1", `${program} idle`), undefined);
+  });
+}
+
+async function outputsOf({ output }: RunningCommand) {
+  const texts = { stdout: "", stderr: "" };
+  for await (const { kind, data } of output) texts[kind] += Buffer.from(data).toString();
+  return texts;
+}

@@ -1,0 +1,16 @@
+/** A word that a shell would take as it stands, but for its quotes. */
+const WORD = /(?:[\w@%+=:,./-]|'[^']*'|"[^"$`\\]*"|\\[^\n])+/gu;
+const QUOTED = /'([^']*)'|"([^"]*)"|\\(.)/gu;
+
+/** The program and arguments for a command line in an image. Only a line that needs a shell gets one, since many images have none. */
+export function commandWords(commandLine: string): readonly string[] {
+  const words = commandLine.match(WORD) ?? [];
+  const isPlain = /^[ \t]*$/.test(commandLine.replaceAll(WORD, "")) && !/^\w+=/.test(words[0] ?? "");
+  if (!isPlain) return ["/bin/sh", "-c", commandLine];
+  return words.map((word) =>
+    word.replaceAll(
+      QUOTED,
+      (_, single?: string, double?: string, letter?: string) => single ?? double ?? letter ?? "",
+    ),
+  );
+}

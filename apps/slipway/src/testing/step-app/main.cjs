@@ -1,0 +1,40 @@
+// The steps of main.go that the contract of regions uses, for machines without Go.
+
+const { appendFileSync, readFileSync } = require("node:fs");
+
+const life = String(process.hrtime.bigint());
+const STEPS = {
+  serve: (address) =>
+    void require("node:http")
+      .createServer(async ({ url }, response) =>
+        response.end(url.includes("?") ? await take(url.slice(2)) : life),
+      )
+      .listen(address.split(":")[1] ?? process.env.PORT, process.env.HOST),
+  say: (text) => console.log(text),
+  complain: (text) => console.error(text),
+  tell: (text) => text,
+  echo: () => readFileSync(0, "utf8"),
+  exit: (code) => process.exit(Number(code)),
+  idle: () => void setInterval(() => {}, 1_000),
+  deaf: () => void process.on("SIGTERM", () => {}),
+  careful: (path) =>
+    void process.on("SIGTERM", () => setTimeout(() => process.exit(appendFileSync(path, "x")), 500)),
+  append: (path) => appendFileSync(path, "x"),
+  read: (path) => readFileSync(path, "utf8"),
+  fetch: async (url) => (await fetch(url)).text(),
+};
+
+async function take(step) {
+  const [name, value = ""] = step.split(/=(.*)/);
+  try {
+    return (
+      (await STEPS[name](value.replaceAll(/\$(\w+)/g, (_, variable) => process.env[variable] ?? ""))) ?? ""
+    );
+  } catch (error) {
+    return error.message;
+  }
+}
+
+(async () => {
+  for (const step of process.argv.slice(2)) process.stdout.write(await take(step));
+})();

@@ -1,0 +1,116 @@
+// An application for tests of regions. It runs as a process and in an image that has nothing else.
+//
+// Its arguments are steps, which it takes in turn. Without any it serves.
+package main
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/signal"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+var life = strconv.FormatInt(time.Now().UnixNano(), 10)
+var eaten [][]byte
+
+func main() {
+	steps := os.Args[1:]
+	if len(steps) == 0 {
+		steps = []string{"serve"}
+	}
+	for _, step := range steps {
+		fmt.Print(take(step))
+	}
+}
+
+// Variables in a step's value are expanded, since there may be no shell.
+func take(step string) string {
+	name, value, _ := strings.Cut(step, "=")
+	value = os.ExpandEnv(value)
+	switch name {
+	case "serve":
+		serve(value)
+	case "say":
+		fmt.Println(value)
+	case "complain":
+		fmt.Fprintln(os.Stderr, value)
+	case "tell":
+		return value
+	case "echo":
+		io.Copy(os.Stdout, os.Stdin)
+	case "exit":
+		code, _ := strconv.Atoi(value)
+		os.Exit(code)
+	case "idle":
+		time.Sleep(time.Hour)
+	case "deaf":
+		signal.Ignore(syscall.SIGTERM)
+	case "careful":
+		asked := make(chan os.Signal, 1)
+		signal.Notify(asked, syscall.SIGTERM)
+		go func() {
+			<-asked
+			time.Sleep(500 * time.Millisecond)
+			take("append=" + value)
+			os.Exit(0)
+		}()
+	case "append":
+		file, err := os.OpenFile(value, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
+		if err != nil {
+			return err.Error()
+		}
+		defer file.Close()
+		file.WriteString("x")
+	case "read":
+		content, err := os.ReadFile(value)
+		if err != nil {
+			return err.Error()
+		}
+		return string(content)
+	case "fetch":
+		answer, err := http.Get(value)
+		if err != nil {
+			return err.Error()
+		}
+		defer answer.Body.Close()
+		content, _ := io.ReadAll(answer.Body)
+		return string(content)
+	case "eat":
+		megabytes, _ := strconv.Atoi(value)
+		for i := 0; i < megabytes; i++ {
+			eaten = append(eaten, []byte(strings.Repeat("x", 1<<20)))
+		}
+	case "spin":
+		// The share of one processor that it gets in a second, in percent.
+		var before, after syscall.Rusage
+		syscall.Getrusage(syscall.RUSAGE_SELF, &before)
+		begin := time.Now()
+		for time.Since(begin) < time.Second {
+		}
+		syscall.Getrusage(syscall.RUSAGE_SELF, &after)
+		return fmt.Sprint(100 * (after.Utime.Nano() - before.Utime.Nano()) / int64(time.Since(begin)))
+	}
+	return ""
+}
+
+// Answers "/?STEP" with what the step yields, and everything else with a number that differs for each start.
+func serve(address string) {
+	if address == "" {
+		address = net.JoinHostPort(os.Getenv("HOST"), os.Getenv("PORT"))
+	}
+	err := http.ListenAndServe(address, http.HandlerFunc(func(answer http.ResponseWriter, request *http.Request) {
+		if request.URL.RawQuery == "" {
+			fmt.Fprint(answer, life)
+		} else {
+			fmt.Fprint(answer, take(request.URL.RawQuery))
+		}
+	}))
+	fmt.Println(err)
+	os.Exit(1)
+}
