@@ -58,3 +58,10 @@ describe("slipway.json", () => {
     }
   });
 });
+
+it("reads limits and the time to end, and refuses them without a unit or out of range", () => {
+  const { app } = parseSettings('{ "memory": "1.5GB", "cpus": 0.5, "grace": "2m", "port": 80 }');
+  assert.deepEqual([app.memoryBytes, app.cpus, app.graceMs, app.port], [1.5 * 2 ** 30, 0.5, 120_000, 80]);
+  const wrong = ['"memory": 512', '"memory": "1MB"', '"cpus": 0', '"grace": "2h"', '"grace": 5', '"port": 0'];
+  for (const setting of wrong) assert.throws(() => parseSettings(`{ ${setting} }`), /has to be/);
+});

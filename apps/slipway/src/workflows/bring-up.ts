@@ -117,7 +117,7 @@ export async function unpack(
     } catch (error) {
       if (plan.image === undefined || error instanceof TerminalError || attempt < PULL_ATTEMPTS_MAX)
         throw error;
-      const message = `The image of ${deployment} was not pulled in ${attempt} attempts: ${reasonOf(error)}`;
+      const message = `The image of ${deployment} was not pulled: ${reasonOf(error)}`;
       throw new TerminalError(message, { code: "image_pull_failed", status: 503 });
     }
   } catch (error) {

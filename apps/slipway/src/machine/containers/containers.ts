@@ -5,6 +5,8 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { dirname, join, posix } from "node:path";
 import { promisify } from "node:util";
 
+import { TerminalError } from "@holdfast/sdk";
+
 import { commandWords } from "../../model/command-words.ts";
 import type { Images } from "../../model/interfaces/images.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
@@ -97,6 +99,8 @@ export class Containers {
       [OWNER_VARIABLE]: home,
     };
     const [program, ...words] = commandWords(commandLine);
+    if (program === "/bin/sh" && !(await this.#images.hasShell(image, labelsOf(dataDirectory, home))))
+      throw noShell();
     const published = { [`${port}/tcp`]: [{ HostIp: "127.0.0.1", HostPort: String(wish.port) }] };
     const definition = {
       Image: image.Id,
@@ -178,6 +182,14 @@ export class Containers {
       ...(cpus === undefined ? {} : { CpuPeriod: PERIOD_US, CpuQuota: Math.round(cpus * PERIOD_US) }),
     };
   }
+}
+
+function noShell(): TerminalError {
+  const advice = "A command for it is a program and its arguments, without variables, && or |";
+  return new TerminalError(`The command needs /bin/sh, but the image has no shell. ${advice}.`, {
+    code: "settings_invalid",
+    status: 422,
+  });
 }
 
 /** An image that ignores PORT listens where it says, so PORT names that. */

@@ -93,15 +93,23 @@ export class PulledImages {
     }
   }
 
-  /** Files of an image can be read only through a container. This one never starts. */
+  async hasShell({ Id: id }: PulledImage, labels: object): Promise<boolean> {
+    return (await this.#ask("HEAD", id, "/bin/sh", labels)) !== undefined;
+  }
+
   async #passwdOf(image: string, labels: object): Promise<string> {
+    const archive = (await this.#ask("GET", image, "/etc/passwd", labels)) ?? "";
+    return archive.slice(TAR_HEADER_BYTES).replaceAll("\0", "\n");
+  }
+
+  /** Undefined if the image has no such file. Its files can be read only through a container. This one never starts. */
+  async #ask(method: string, image: string, path: string, labels: object): Promise<string | undefined> {
     const body = { Image: image, Entrypoint: ["/none"], Labels: labels, HostConfig: { NetworkMode: "none" } };
     const { Id: id } = await this.#engine.call<{ Id: string }>("POST", "/containers/create", { body });
     try {
-      const archive = await this.#engine.read("GET", `/containers/${id}/archive?path=/etc/passwd`);
-      return archive.slice(TAR_HEADER_BYTES).replaceAll("\0", "\n");
+      return await this.#engine.read(method, `/containers/${id}/archive?path=${path}`);
     } catch (error) {
-      if (isMissing(error)) return "";
+      if (isMissing(error)) return undefined;
       throw error;
     } finally {
       await this.#engine.remove(id);
