@@ -72,9 +72,9 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
   const database = await openRows(config, events);
   const secrets = FileSecrets.open(join(owner, "secrets.key"));
   const stores = await openStores(config, secrets, events.onWarning);
-  const { blobs, store, objects } = stores;
+  const { store, objects } = stores;
   const canRun = config.containers !== undefined;
-  const images = new LocalImages({ ...config, database, blobs, store, workDirectory, canRun });
+  const images = new LocalImages({ ...config, ...stores, database, workDirectory, canRun });
   const recorder = new DatabaseRecorder({ database, clock });
   const { regions, folders } = openRegions({
     names: config.regions,

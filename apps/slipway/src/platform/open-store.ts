@@ -4,7 +4,7 @@ import { HoldfastError, reasonOf } from "@holdfast/protocol";
 import { openBucket } from "@holdfast/server/backup";
 
 import { BucketBlobs } from "../machine/store/bucket-blobs.ts";
-import { bucketNames } from "../machine/store/bucket-names.ts";
+import { bucketNames, hasLeftBucket } from "../machine/store/bucket-names.ts";
 import { BucketObjects } from "../machine/store/bucket-objects.ts";
 import type { BucketPlace } from "../machine/store/bucket-place.ts";
 import { DirectoryStore } from "../machine/store/directory-store.ts";
@@ -27,6 +27,8 @@ export interface Stores {
   readonly objects: ObjectStore;
   /** Takes the uploads that are sent to Slipway itself. */
   readonly ownUploads: FolderObjects;
+  /** Some blobs may be in the bucket of an earlier start. */
+  readonly isPartial: boolean;
   /** Gives up all requests to a bucket. */
   readonly closeStore: () => void;
 }
@@ -43,11 +45,12 @@ export async function openStores(
   const { blobs, place } = await openBlobs(config, { signal: closing.signal, onWarning });
   const store = await DirectoryStore.open(directory, blobs);
   const ownUploads = new FolderObjects(join(config.dataDirectory, "uploads"), secrets, Date.now);
-  if (place === undefined) return { blobs, store, objects: ownUploads, ownUploads, closeStore };
+  const stores = { blobs, store, ownUploads, closeStore, isPartial: hasLeftBucket(directory, blobs) };
+  if (place === undefined) return { ...stores, objects: ownUploads };
   store.deleteUnheld().catch((error: unknown) => {
     if (!closing.signal.aborted) onWarning(`${reasonOf(error)} What is live stays live; deployments wait.`);
   });
-  return { blobs, store, objects: new BucketObjects(place, ownUploads, Date.now), ownUploads, closeStore };
+  return { ...stores, objects: new BucketObjects(place, ownUploads, Date.now) };
 }
 
 /** The caller holds the lock on the data directory. Throws `UsageError` if the settings of a bucket are not complete. */

@@ -6,6 +6,7 @@ import { findSource, requirePlan } from "../machine/build/source.ts";
 import type { LocalImages } from "../machine/images/local-images.ts";
 import { killLeftovers } from "../machine/process/leftovers.ts";
 import type { Repositories } from "../machine/repositories.ts";
+import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import { beginAgainAfterUpdate } from "../operations/changed-code.ts";
 import type { Core } from "../operations/core.ts";
 import type { BegunDeployment } from "../operations/deployments.ts";
@@ -105,7 +106,8 @@ export class Platform extends Operations {
       // Steps may be repeated, and the long ones are builds, which a stop does not wait for.
       drainTimeout: 0,
       log: ({ service, key, message, invocationId }) => {
-        events.onWarning(`${service}/${key}: ${message}`);
+        // A wait for the store is shown as an attempt of its step.
+        if (!message.includes(StoreUnavailableError.name)) events.onWarning(`${service}/${key}: ${message}`);
         opened.promise
           .then((core) => beginAgainAfterUpdate(core, invocationId))
           .catch((error: unknown) => events.onWarning(String(error)));

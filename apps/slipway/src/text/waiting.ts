@@ -7,6 +7,8 @@ export function waitingReason(detail: DeploymentDetail, now: number): string | u
   if (trouble !== undefined) {
     const next =
       trouble.nextTryAt === undefined ? "" : ` It tries again ${formatWhen(trouble.nextTryAt, now)}.`;
+    const ofStore = /StoreUnavailableError: (.*?)\.?$/.exec(trouble.message)?.[1];
+    if (ofStore !== undefined && !trouble.isPaused) return `${ofStore}.${next}`;
     return `Slipway itself failed: ${trouble.message}.${trouble.isPaused ? " It waits for an operator." : next}`;
   }
   const wait = detail.steps.findLast(({ name }) => name === "long requests");

@@ -28,6 +28,8 @@ export interface LocalImagesOptions {
   /** See `RegistryLogins`. */
   readonly registryAuth: string | undefined;
   readonly environment: Readonly<Record<string, string | undefined>>;
+  /** Some blobs may be in a bucket that is not in use at present. */
+  readonly isPartial?: boolean;
   readonly now?: () => number;
 }
 
@@ -85,8 +87,12 @@ export class LocalImages implements Images, ImageSources {
     return { ...how, image, artifact: await this.artifactOf(image, deployment), isCached: false };
   }
 
-  collect(): Promise<void> {
-    return this.shelf.collect(() => imagesInUse(this.#options.database.read));
+  async collect(): Promise<void> {
+    const used = (): Promise<ReadonlySet<string>> => imagesInUse(this.#options.database.read);
+    // A manifest that is out of reach may need layers that are here.
+    if (this.#options.isPartial === true)
+      for (const digest of await used()) if (!(await this.shelf.has(digest))) return;
+    await this.shelf.collect(used);
   }
 
   /** Where the image that is built for a deployment is kept. */

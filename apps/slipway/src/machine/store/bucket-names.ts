@@ -1,11 +1,13 @@
 import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
 import { mkdir, open, readdir, readFile, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
-import { syncDirectory } from "./folder-blobs.ts";
+import type { Blobs } from "../../model/interfaces/blobs.ts";
+import { FolderBlobs, syncDirectory } from "./folder-blobs.ts";
 
 /** In the directory of the store. It is there once a bucket has been used. */
-export const NAMES_FOLDER = "names";
+const NAMES_FOLDER = "names";
 const NAME = /^[0-9a-f]{16}$/;
 
 export interface BucketNames {
@@ -35,6 +37,11 @@ export async function bucketNames(directory: string): Promise<BucketNames> {
   await file.sync();
   for (const each of [folder, dirname(folder)]) await syncDirectory(each);
   return { own, inherited: names, isNew: true };
+}
+
+/** Whether some blobs may be in a bucket that Slipway was not started with this time. */
+export function hasLeftBucket(directory: string, blobs: Blobs): boolean {
+  return blobs instanceof FolderBlobs && existsSync(join(directory, NAMES_FOLDER));
 }
 
 async function stampOf(path: string): Promise<string> {

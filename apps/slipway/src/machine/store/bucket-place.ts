@@ -17,6 +17,6 @@ export function asUnavailable(error: unknown): never {
   if (!(error instanceof S3Error) && !isGivenUp) throw error;
   const message = isGivenUp
     ? "Slipway stops."
-    : `The store ${error.message.replace(/^The /, "fails: the ")}.`;
+    : `The store ${error.message.replace(/^The /, "fails: the ").replace(/\.\)$/, ")")}.`;
   throw new StoreUnavailableError(message);
 }

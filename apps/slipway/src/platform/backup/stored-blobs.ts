@@ -1,8 +1,7 @@
-import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 import type { Entry } from "../../machine/backup/backup-file.ts";
-import { NAMES_FOLDER } from "../../machine/store/bucket-names.ts";
+import { hasLeftBucket } from "../../machine/store/bucket-names.ts";
 import { FolderBlobs } from "../../machine/store/folder-blobs.ts";
 import { BLOCK_BYTES, padded } from "../../machine/store/tar-header.ts";
 import type { Blobs } from "../../model/interfaces/blobs.ts";
@@ -25,14 +24,13 @@ export async function farBlobs(
 ): Promise<FarBlobs> {
   const directory = join(dataDirectory, "store");
   const folder = new FolderBlobs(directory);
-  const hasLeftBucket = blobs instanceof FolderBlobs && existsSync(join(directory, NAMES_FOLDER));
   const sizes = new Map<string, number>();
   const lacks: string[] = [];
   for (const key of keys) {
     if ((await folder.sizeOf(key)) !== undefined) continue;
     const size = await blobs.sizeOf(key);
     if (size !== undefined) sizes.set(key, size);
-    else if (hasLeftBucket) lacks.push(`${key} in the bucket of an earlier --store`);
+    else if (hasLeftBucket(directory, blobs)) lacks.push(`${key} in the bucket of an earlier --store`);
   }
   async function* entries(): AsyncGenerator<Entry> {
     const facts = { target: "", time: Math.floor(Date.now() / 1_000) };

@@ -197,6 +197,17 @@ describe("a blob", () => {
     await own.world.advance("73h");
     assert.equal(await count(), 0);
   });
+
+  it("is kept while a manifest that may need it is in a bucket that is not in use", async () => {
+    await using own = await open();
+    await own.push("latest", one);
+    await own.blobs.delete(`images/${one.digest.slice("sha256:".length)}`);
+    const options = { database: own.world.machine.database, blobs: own.blobs, now: () => own.time.now };
+    const { images } = await openImages({ ...options, isPartial: true });
+    own.time.now += 2 * HOUR_MS;
+    await images.collect();
+    assert.equal((await own.blobs.list("images/")).length, one.blobs.length);
+  });
 });
 
 describe("a deployment of a named image", () => {

@@ -1,0 +1,39 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import { digestOf } from "../../machine/images/manifests.ts";
+import { BucketBlobs } from "../../machine/store/bucket-blobs.ts";
+import { FolderBlobs } from "../../machine/store/folder-blobs.ts";
+import { BucketRig } from "../../testing/bucket-rig.ts";
+import { openImages } from "../../testing/image-rig.ts";
+import { makeImage, pushImage } from "../../testing/made-images.ts";
+import { S3_MISSING, s3Program } from "../../testing/s3-server.ts";
+import { ApiRig } from "../api/testing/api-rig.ts";
+import { RegistryServer } from "./registry-server.ts";
+
+describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING }, () => {
+  const bucket = new BucketRig();
+
+  it("the registry keeps its images in the bucket, and says when that is away", async () => {
+    await using rig = await ApiRig.open({ registry: (request, admit) => server.answer(request, admit) });
+    const { machine, deployments } = rig.world;
+    const blobs = new BucketBlobs(bucket.place(), await FolderBlobs.open(new TemporaryDirectory().path));
+    const { images } = await openImages({ database: machine.database, blobs });
+    Object.assign(machine.images, { canRun: true, adopt: (...given) => images.adopt(...given) });
+    const server = new RegistryServer({ images, deployments, limits: {}, onWarning: () => undefined });
+    const image = makeImage({ content: "one" });
+    assert.equal((await pushImage(`${rig.url}/v2/shop`, "latest", image)).status, 201);
+    assert.equal(bucket.server.objectsIn("slipway").length, image.blobs.length + 1);
+
+    const [layer] = image.blobs;
+    const pull = () =>
+      fetch(`${rig.url}/v2/shop/blobs/${digestOf(layer)}`, { headers: { range: "bytes=2-9" } });
+    assert.deepEqual(Buffer.from(await (await pull()).arrayBuffer()), Buffer.from(layer).subarray(2, 10));
+    bucket.isBusy = true;
+    const refused = await pull();
+    assert.equal(refused.status, 503);
+    assert.match(await refused.text(), /The store http/);
+  });
+});
