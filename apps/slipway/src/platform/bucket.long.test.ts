@@ -103,7 +103,7 @@ describe("Slipway with --store", { skip: s3Program() === undefined && S3_MISSING
     const other = new TestData();
     await command(other, "restore", root.file("stopped.tar"));
     const [first, second] = [restored, other].map(({ directory }) =>
-      readdirSync(join(directory, "store"), { recursive: true }).toSorted(),
+      readdirSync(join(directory, "store"), { recursive: true, encoding: "utf8" }).toSorted(),
     );
     assert.deepEqual(first, second);
     const { untilVersion, slipway } = await serve(restored);

@@ -1,6 +1,6 @@
 /** A bucket of a real server, behind a front that a test can make fail. */
 
-import { createServer, request as forward, type IncomingMessage } from "node:http";
+import { createServer, request as forward, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { after, before } from "node:test";
 
@@ -22,7 +22,7 @@ export class BucketRig {
 
   /** For the tests of the present suite. */
   constructor() {
-    const front = createServer(async (request, response) => {
+    const pass = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
       await this.onRequest(request);
       if (this.isBusy) {
         const refusal = "<Error><Code>ServiceUnavailable</Code><Message>later</Message></Error>";
@@ -35,7 +35,8 @@ export class BucketRig {
         answer.pipe(response.writeHead(answer.statusCode ?? 0, answer.headers));
       });
       request.pipe(sent).on("error", () => response.headersSent || response.destroy());
-    });
+    };
+    const front = createServer((request, response) => void pass(request, response));
     before(async () => {
       this.server = await S3Server.prepare(new TemporaryDirectory().path);
       this.server.addBucket("slipway");

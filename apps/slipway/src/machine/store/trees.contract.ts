@@ -71,7 +71,7 @@ function testContents(open: Open): void {
   });
 
   it("names the same files the same, whenever they were written", async () => {
-    const { store, root, tree } = await rigOf(open);
+    const { store, tree } = await rigOf(open);
     const first = tree("first", { "a.txt": "a" });
     const second = tree("second", { "a.txt": "a" });
     utimesSync(join(second, "a.txt"), 1, 1);
