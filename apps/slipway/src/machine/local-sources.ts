@@ -125,12 +125,13 @@ export class LocalSources implements Uploads {
     const notes = [...(commit?.notes ?? [])];
     return recorder.record(
       { deployment, name: "upload", key: `upload:${deployment}` },
-      () => {
-        const { root, leaveOut, notices } = findSource(directory, dataDirectory, commit !== undefined);
-        notes.push(...notices);
-        return store.put(root, deployment, leaveOut);
+      async () => {
+        const source = findSource(directory, dataDirectory, commit !== undefined);
+        const tree = await store.put(source.root, deployment, source.leaveOut);
+        notes.push(...source.notices);
+        return tree;
       },
-      (tree) => [sizeOf(tree), ...notes].join(". "),
+      (tree) => (notes.length === 0 ? sizeOf(tree) : `${sizeOf(tree)}. ${notes.join(" ")}`),
     );
   }
 

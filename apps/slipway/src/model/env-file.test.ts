@@ -68,6 +68,11 @@ describe("a .env file", () => {
     assert.deepEqual(decodeText(bytes), { text: "A=ä\nB=ö", guessedLine: 2 });
   });
 
+  it("is read whole where PowerShell has added lines", () => {
+    const parts = [Buffer.from("A=ä"), wide("B=上 €\r\nC=3\r\n"), Buffer.from("D=4\n"), wide("\uFEFFE=5\n")];
+    assert.deepEqual(decodeText(Buffer.concat(parts)), { text: "A=ä\nB=上 €\r\nC=3\r\nD=4\nE=5\n" });
+  });
+
   it("is refused with the line and the cause, and nothing of its text", () => {
     for (const [written, cause] of [
       ['A="hush', /never closed/],

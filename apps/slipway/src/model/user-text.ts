@@ -11,6 +11,8 @@ const LINE_FEED = 0x0a;
 const UTF_8 = new TextDecoder("utf-8", { fatal: true });
 /** Bytes 0x80 to 0x9F, in which Windows-1252 differs from Latin-1. Not every Node's `TextDecoder` knows that. */
 const WINDOWS_1252 = "€\x81‚ƒ„…†‡ˆ‰Š‹Œ\x8DŽ\x8F\x90‘’“”•–—˜™š›œ\x9DžŸ";
+/** A line in UTF-16 among others, with one character for each byte. PowerShell's `>>` adds such lines, whatever the file is in. */
+const ADDED_LINE = /(?:\xFF\xFE)?(?=[^\0]\0[^\0]\0)(?:..)*?\n\0/gs;
 
 /** Takes UTF-8 and UTF-16, with a byte-order mark or without. Each line that is neither is taken for Windows-1252. */
 export function decodeText(bytes: Uint8Array): UserText {
@@ -22,6 +24,10 @@ export function decodeText(bytes: Uint8Array): UserText {
     if (guessedLine === undefined) return { text: text + added };
     return { text: text + added, guessedLine: lineAt(text, text.length) - 1 + guessedLine };
   }
+  return decodeNarrow(bytes.includes(0) ? withAddedLinesInUtf8(bytes) : bytes);
+}
+
+function decodeNarrow(bytes: Uint8Array): UserText {
   const whole = asUtf8(bytes);
   if (whole !== undefined) return { text: whole };
   // Line by line, because another editor may have added to the file.
@@ -70,6 +76,17 @@ function utf16Of([first, second, third, fourth]: Uint8Array): string | undefined
 function endOfUtf16(bytes: Uint8Array): number {
   const end = bytes.lastIndexOf(0) + 1;
   return end % 2 === 0 && bytes[end - 2] === LINE_FEED && bytes.at(-1) === LINE_FEED ? end : bytes.length;
+}
+
+function withAddedLinesInUtf8(bytes: Uint8Array): Uint8Array {
+  const all = Buffer.from(bytes).toString("latin1");
+  const recoded = all.replaceAll(ADDED_LINE, (line, at: number) => {
+    const text = new TextDecoder("utf-16le").decode(Buffer.from(line, "latin1"));
+    // Whoever adds a line means one of its own, also where the last one had no end.
+    const isBehindEnd = /\n\0?$/.test(all.slice(Math.max(0, at - 2), at));
+    return Buffer.from(isBehindEnd ? text : `\n${text}`).toString("latin1");
+  });
+  return Buffer.from(recoded, "latin1");
 }
 
 function asUtf8(bytes: Uint8Array): string | undefined {

@@ -171,9 +171,9 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
   );
 }
 
-function describeBuild({ artifact, isCached, warning }: Built): string {
+function describeBuild({ artifact, isCached, warnings }: Built): string {
   const built = `${shownFiles(artifact)}, ${artifact.digest.slice(0, SHOWN_DIGEST)}${isCached ? ", built before" : ""}`;
-  return warning === undefined ? built : `${built}. ${warning}`;
+  return warnings === undefined ? built : `${built}. ${warnings.join(" ")}`;
 }
 
 async function advance(

@@ -3,7 +3,7 @@ import { basename, dirname, join, posix } from "node:path";
 
 import ignore, { type Ignore } from "ignore";
 
-import { readText } from "./text-files.ts";
+import { readLines } from "./text-files.ts";
 
 export const OWN_IGNORE_FILE = ".slipwayignore";
 /** Read in this order: what the second says counts more. */
@@ -16,6 +16,8 @@ const hasLetterCase = process.platform !== "win32" && process.platform !== "darw
  * above it up to the repository's root. As with Git, the closest file decides.
  */
 export class IgnoreRules {
+  /** About lines that could not be read, in the files that were needed so far. */
+  readonly warnings: string[] = [];
   readonly #root: string;
   readonly #files: readonly string[];
   /** Folders above the root, from the inside out, with the path from there to the root. */
@@ -49,19 +51,17 @@ export class IgnoreRules {
   }
 
   #judge(folder: string, path: string): boolean | undefined {
-    if (!this.#rules.has(folder)) this.#rules.set(folder, readRules(folder, this.#files));
+    if (!this.#rules.has(folder)) this.#rules.set(folder, this.#read(folder));
     const verdict = this.#rules.get(folder)?.test(path);
     if (verdict?.ignored === true) return true;
     return verdict?.unignored === true ? false : undefined;
   }
-}
 
-function readRules(folder: string, files: readonly string[]): Ignore | undefined {
-  const contents = files
-    .map((name) => readText(join(folder, name)))
-    .filter((content) => content !== undefined);
-  if (contents.length === 0) return undefined;
-  return ignore({ ignorecase: !hasLetterCase }).add(contents.join("\n"));
+  #read(folder: string): Ignore | undefined {
+    const warn = (warning: string): void => void this.warnings.push(warning);
+    const lines = this.#files.flatMap((name) => readLines(join(folder, name), warn));
+    return lines.length === 0 ? undefined : ignore({ ignorecase: !hasLetterCase }).add(lines.join("\n"));
+  }
 }
 
 /** None if the root is not inside of a repository. */

@@ -31,6 +31,8 @@ export interface LanguagePlan {
   readonly environment?: Readonly<Record<string, string>>;
   /** Files that Slipway adds to the application's folder: contents by path. */
   readonly files?: Readonly<Record<string, string>>;
+  /** What is done otherwise than the application's files say, in whole sentences. */
+  readonly warnings?: readonly string[];
   /** Whether it has a server for certain, and other languages in the folder only help. */
   readonly isServer: boolean;
   /** Looks for what can be started, when all steps have run. */

@@ -139,8 +139,9 @@ export class LocalBuilder implements Builder {
     const directory = join(root, folder);
     const settings = parseSettings(readText(join(directory, SETTINGS_FILE)));
     const plan = planBuild({ root, folder, settings: settings.build });
-    const warning = unsetVariablesWarning(directory, Object.keys(request.variables ?? {}));
-    warn(log, warning);
+    const unset = unsetVariablesWarning(directory, Object.keys(request.variables ?? {}));
+    const warnings = unset === undefined ? plan.warnings : [...plan.warnings, unset];
+    warn(log, warnings);
     const recoded = [root, directory].flatMap(recodeForTools);
     if (recoded.length > 0) log.write([`Converted to plain UTF-8 for this build: ${recoded.join(", ")}`]);
     await this.#runSteps(build, plan);
@@ -165,7 +166,7 @@ export class LocalBuilder implements Builder {
       ...(folder === "" ? {} : { folder }),
       ...(release === undefined ? {} : { release: before + release }),
       ...(workers.length === 0 ? {} : { workers }),
-      ...(warning === undefined ? {} : { warning }),
+      ...(warnings.length === 0 ? {} : { warnings }),
       settings: settings.app,
       isCached: false,
     };
@@ -223,12 +224,12 @@ export class LocalBuilder implements Builder {
 
 function reuse(built: Built, log: BuildLog): Built {
   log.write(["The same source was built before with the same variables: that build is used."]);
-  warn(log, built.warning);
+  warn(log, built.warnings);
   return built;
 }
 
-function warn(log: BuildLog, warning: string | undefined): void {
-  if (warning !== undefined) log.write([`Warning: ${warning}. To set one: env set NAME`]);
+function warn(log: BuildLog, warnings: readonly string[] = []): void {
+  for (const warning of warnings) log.write([`Warning: ${warning}`]);
 }
 
 function tooLarge({ message }: TerminalError): TerminalError {

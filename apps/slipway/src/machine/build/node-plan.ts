@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { installerOf } from "./installer.ts";
 import type { LanguagePlan, Place, Start, Step } from "./language-plan.ts";
 import { type Manifest, readManifest } from "./manifest.ts";
+import { otherNodeWarnings } from "./node-version.ts";
 import { findSite, quote } from "./site.ts";
 import { skimText } from "./text-files.ts";
 import { neededPackages } from "./workspace.ts";
@@ -34,11 +35,12 @@ export function planNode(place: Place): LanguagePlan | undefined {
   const directory = join(root, folder);
   const manifest = readManifest(directory);
   const findStart = (): Start | undefined => startOf(directory, manifest);
+  const warnings = otherNodeWarnings([directory, root], manifest?.engines["node"]);
   if (manifest === undefined) {
     if (entryOf(directory, undefined) === undefined) return undefined;
     // Without one, the package.json of a folder above would decide whether a `.js` is CommonJS.
     const files = { "package.json": '{ "private": true }\n' };
-    return { install: [], build: [], files, isServer: true, findStart };
+    return { install: [], build: [], files, warnings, isServer: true, findStart };
   }
   const rootManifest = folder === "" ? manifest : readManifest(root);
   const installer = installerOf(root, rootManifest);
@@ -55,6 +57,7 @@ export function planNode(place: Place): LanguagePlan | undefined {
     tools: installer.tool === undefined ? [] : [installer.tool],
     install: hasDependencies ? [{ command: installer.install, folder: "", isInstall: true }] : [],
     build: builds,
+    warnings,
     environment: start === undefined ? {} : scriptVariables(manifest, start),
     isServer: start !== undefined || entryOf(directory, manifest) !== undefined,
     findStart,

@@ -38,6 +38,7 @@ const HINTS = [
   [".svelte-kit/output", "SvelteKit needs @sveltejs/adapter-node, or adapter-static for a site. "],
   ["Procfile.txt", "Procfile.txt has to be called Procfile. "],
   ["slipway.json.txt", "slipway.json.txt has to be called slipway.json. "],
+  ["Procfile", 'The Procfile has no line such as "web: node server.js". '],
   ["Dockerfile", "A Dockerfile is not used. "],
 ] as const;
 
@@ -50,7 +51,8 @@ const HINTS = [
 export function planBuild(place: Place): Plan {
   const { settings, folder } = place;
   const languages = languagesOf(place);
-  const procfile = readProcfile(join(place.root, folder));
+  const warnings = languages.flatMap((language) => language.warnings ?? []);
+  const procfile = readProcfile(join(place.root, folder), (warning) => warnings.push(warning));
   const workers = findWorkers(procfile, settings.processes);
   const isKnown =
     languages.some(({ isServer, build }) => isServer || build.length > 0) ||
@@ -79,6 +81,7 @@ export function planBuild(place: Place): Plan {
       ...(own(settings.build, false) ?? languages.flatMap(({ build }) => build)),
     ],
     workers,
+    warnings,
     findStart: () => {
       const found = namedStart(place, procfile) ?? guessStart(place, languages, workers);
       const release = settings.release ?? procfile.get("release") ?? found.release;

@@ -1,13 +1,13 @@
 import { join } from "node:path";
 
 import { detectFailed } from "./manifest.ts";
-import { readText } from "./text-files.ts";
+import { readLines } from "./text-files.ts";
 
 /** Command lines by the kind of process, in lower case: "web", "release". */
 export type Procfile = ReadonlyMap<string, string>;
 
 const PROCESS = /^([\w-]+)\s*:\s*(\S.*)$/s;
-/** Other lines that are not understood are passed over. Without one of these, something else would run than the file means. */
+/** Other lines that are not understood are passed over with a warning. Without one of these, something else would run than the file means. */
 const MEANT_TO_RUN = /^["']?((web|release|clock|scheduler)(?![\w-])|[\w-]*worker|--?\w)/i;
 
 /**
@@ -15,19 +15,23 @@ const MEANT_TO_RUN = /^["']?((web|release|clock|scheduler)(?![\w-])|[\w-]*worker
  *
  * @throws TerminalError "build_detect_failed" with the line, which it does not quote.
  */
-export function readProcfile(directory: string): Procfile {
-  const lines = (readText(join(directory, "Procfile")) ?? "").split("\n").map((line) => line.trim());
+export function readProcfile(directory: string, warn: (warning: string) => void): Procfile {
+  const lines = readLines(join(directory, "Procfile"), warn).map((line) => line.trim());
   const processes = new Map<string, string>();
   for (let index = 0; index < lines.length; index++) {
     const place = `Procfile: line ${index + 1}`;
     let line = lines[index] ?? "";
-    if (line.startsWith("#")) continue;
+    if (line === "" || line.startsWith("#")) continue;
     while (line.endsWith("\\")) line = line.slice(0, -1) + (lines[++index] ?? "");
     const [, kind, command] = PROCESS.exec(line) ?? [];
     if (kind !== undefined && command !== undefined) {
-      if (!processes.has(kind.toLowerCase())) processes.set(kind.toLowerCase(), command);
+      if (processes.has(kind.toLowerCase()))
+        warn(`${place} is passed over: an earlier one has the same name.`);
+      else processes.set(kind.toLowerCase(), command);
     } else if (MEANT_TO_RUN.test(line) && !/^(?!web\b)[\w-]+\s*:$/i.test(line)) {
       throw detectFailed(`${place} has to be a name, a colon and a command, such as: web: node server.js`);
+    } else {
+      warn(`${place} is passed over: it is not a name, a colon and a command.`);
     }
   }
   return processes;

@@ -9,12 +9,14 @@ import { IgnoreRules, OWN_IGNORE_FILE } from "./ignore-rules.ts";
 import { readManifest } from "./manifest.ts";
 import { planBuild } from "./plan.ts";
 import { readText } from "./text-files.ts";
+import { EXAMPLES } from "./unset-variables.ts";
 import { workspaceRoot } from "./workspace.ts";
 
 /** Files and directories that are not part of an application's source, at any depth. */
 const NOT_SOURCE = new Set(".git .hg .svn .DS_Store .slipway .holdfast node_modules __pycache__".split(" "));
 /** Every virtual environment of Python has it, whatever its folder is called. */
 const PYTHON_ENVIRONMENT = "pyvenv.cfg";
+const ENV_IS_LEFT_OUT = `.env is not uploaded, because .gitignore lists it. To upload it, add "!.env" to .slipwayignore.`;
 
 /** What has to be uploaded to deploy the application of a directory. */
 export interface Source {
@@ -25,7 +27,7 @@ export interface Source {
   /** The application's folder in it. Undefined: the root. */
   readonly folder: string | undefined;
   readonly leaveOut: LeaveOut;
-  /** What the user may not expect, in whole sentences. */
+  /** What the user may not expect, in whole sentences. Complete when the files have been packed. */
   readonly notices: readonly string[];
 }
 
@@ -45,7 +47,10 @@ export function findSource(directory: string, ownData: string, isCommit = false)
   planBuild({ root: directory, folder: "", settings: build }); // Refuses what it does not recognise.
   const name = build.name ?? readManifest(directory)?.name ?? basename(resolve(directory));
   const { root, folder } = isCommit ? { root: directory, folder: undefined } : placeInSource(directory);
-  const rules = isCommit ? new IgnoreRules(root, [], [OWN_IGNORE_FILE]) : new IgnoreRules(root);
+  const ownRules = new IgnoreRules(root, [], [OWN_IGNORE_FILE]);
+  const rules = isCommit ? ownRules : new IgnoreRules(root);
+  // The build warns of what they name and nobody has set. Many a `.gitignore` has `.env*`, which is not meant for them.
+  const examples = EXAMPLES.map((example) => posix.join(folder ?? "", example));
   const own = relative(root, ownData).replaceAll("\\", "/");
   return {
     name: name.replace(/^@[^/]*\//, ""),
@@ -55,10 +60,13 @@ export function findSource(directory: string, ownData: string, isCommit = false)
       path === own ||
       NOT_SOURCE.has(posix.basename(path)) ||
       (isFolder && existsSync(join(root, path, PYTHON_ENVIRONMENT))) ||
-      rules.ignores(path, isFolder),
-    notices: isCommit
-      ? []
-      : noticesOf(directory, (name) => rules.ignores(posix.join(folder ?? "", name), false)),
+      (examples.includes(path) ? ownRules : rules).ignores(path, isFolder),
+    get notices() {
+      const env = posix.join(folder ?? "", ".env");
+      const isLeftOut =
+        existsSync(join(root, env)) && rules.ignores(env, false) && !ownRules.ignores(env, false);
+      return [...(isLeftOut ? [ENV_IS_LEFT_OUT] : []), ...rules.warnings];
+    },
   };
 }
 
@@ -67,11 +75,6 @@ export function placeInSource(directory: string): Pick<Source, "root" | "folder"
   const root = workspaceRoot(resolve(directory));
   const folder = relative(root, resolve(directory)).replaceAll("\\", "/");
   return { root, folder: folder === "" ? undefined : folder };
-}
-
-function noticesOf(directory: string, isIgnored: (name: string) => boolean): readonly string[] {
-  if (!existsSync(join(directory, ".env")) || !isIgnored(".env")) return [];
-  return [`.env is not uploaded, because .gitignore lists it. To upload it, add "!.env" to .slipwayignore.`];
 }
 
 function notFound(message: string): TerminalError {

@@ -6,6 +6,7 @@ import { describe, it, type TestContext } from "node:test";
 import { temporaryDirectory } from "@holdfast/testkit";
 
 import { IgnoreRules } from "./ignore-rules.ts";
+import { planBuild } from "./plan.ts";
 import { readProcfile } from "./procfile.ts";
 import { findSource } from "./source.ts";
 import { recodeForTools } from "./text-files.ts";
@@ -22,7 +23,7 @@ describe("the text files of an application", () => {
   it("say what runs, however the Procfile is saved and typed", (t) => {
     const text = "# Café \\\n  Web : serve \\\n  --name é\nrelease:migrate\nweb: other\n";
     for (const Procfile of [wide(text).swap16(), Buffer.from(text, "latin1"), text.replaceAll("\n", "\r")]) {
-      const processes = Object.fromEntries(readProcfile(folder(t, { Procfile })));
+      const processes = Object.fromEntries(readProcfile(folder(t, { Procfile }), () => {}));
       assert.deepEqual(processes, { web: "serve --name é", release: "migrate" });
     }
   });
@@ -36,10 +37,38 @@ describe("the text files of an application", () => {
       "*.log\n\uFEFF.env\n",
       Buffer.concat([wide("上海\r\n"), Buffer.from(".env\n")]),
       wide(".env\r\n上海"),
+      Buffer.concat([Buffer.from("*.log\n"), wide(".env\r\n")]),
+      Buffer.concat([Buffer.from(".env"), wide("*.log\r\n").subarray(2)]),
     ]) {
       const rules = new IgnoreRules(folder(t, { ".gitignore": content }), []);
       assert.deepEqual([rules.ignores(".env", false), rules.ignores("Icon", true)], [true, false]);
     }
+  });
+
+  it("deploy with a warning where a line is passed over", (t) => {
+    const Procfile = "web: serve\n\nsay hush\nweb: hush\nhu\0sh: a\n";
+    const root = folder(t, { Procfile, ".gitignore": "a\0b\n*.log\n", ".npmrc": "a\0b" });
+    const { warnings, findStart } = planBuild({ root, folder: "", settings: {} });
+    assert.equal(findStart().command, "serve");
+    assert.deepEqual(
+      warnings.map((text) => /^Procfile: line (\d) .*passed over/.exec(text)?.[1]),
+      ["5", "3", "4"],
+    );
+    assert.doesNotMatch(warnings.join(), /hush/);
+    const source = findSource(root, "/data");
+    assert.equal(source.leaveOut("a.log", false), true);
+    assert.match(source.notices.join(), /^\.gitignore: line 1 .*passed over/);
+    assert.deepEqual(recodeForTools(root), []);
+  });
+
+  it("include the example of variables, unless .slipwayignore lists it", (t) => {
+    const files = { "server.js": "", ".gitignore": ".env*", ".slipwayignore": ".env.dist" };
+    const { leaveOut } = findSource(folder(t, files), "/data");
+    const names = [".env", ".env.local", ".env.dist", ".env.example"];
+    assert.deepEqual(
+      names.filter((name) => !leaveOut(name, false)),
+      [".env.example"],
+    );
   });
 
   it("are refused with the line and the cause, and without a secret", (t) => {
@@ -47,7 +76,7 @@ describe("the text files of an application", () => {
       ["Procfile", "\nweb serve --key hush", /line 2 .* a colon/],
       ["Procfile", "web: serve\nmail-worker send hush", /line 2 .* a colon/],
       ["Procfile", "web: serve\n  --key hush", /line 2 .* a colon/],
-      [".gitignore", "*.log\nh\0u\0s\0h\0\r\0\n\0", /line 2 .*PowerShell/],
+      ["package.json", "{}\nh\0u\0s\0h\0\r\n\0", /line 2 .*PowerShell/],
       ["package.json", '{\n"token": hush }', /line 2/],
       ["package.json", '{ "token": "hush",\n}', /line 2.*comma/],
       ["package.json", "{\n// hush\n}", /line 2.*comments/],

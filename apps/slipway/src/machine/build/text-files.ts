@@ -26,6 +26,14 @@ export function readText(path: string): string | undefined {
   throw new TerminalError(`${basename(path)}: line ${fault}`, { code: "build_detect_failed", status: 422 });
 }
 
+/** For a file whose lines count one by one. Those that would be misread are made empty, and `onPassedOver` gets a sentence about the first. */
+export function readLines(path: string, onPassedOver: (warning: string) => void): readonly string[] {
+  const text = decodeFile(path);
+  const fault = zeroBytesFault(text ?? "");
+  if (fault !== undefined) onPassedOver(`${basename(path)}: line ${fault} Such lines are passed over.`);
+  return text?.split("\n").map((line) => (line.includes("\0") ? "" : line)) ?? [];
+}
+
 /** For a file in which only some words of ASCII are looked for, and which is never refused. Empty if there is none. */
 export function skimText(path: string): string {
   return decodeFile(path)?.replaceAll("\0", "") ?? "";
@@ -40,8 +48,9 @@ export function recodeForTools(directory: string): readonly string[] {
   const recoded: string[] = [];
   for (const name of globSync(READ_BY_TOOLS, { cwd: directory })) {
     const path = join(directory, name);
-    const text = readText(path);
-    if (text === undefined) continue;
+    const text = decodeFile(path);
+    // Its tool may get along with what cannot be read here.
+    if (text === undefined || text.includes("\0")) continue;
     // Every tool takes the line ends of Windows.
     if (text === readFileSync(path, "utf8").replaceAll(/(?<!\r)\r\n/g, "\n")) continue;
     const { mode } = statSync(path);

@@ -4,7 +4,7 @@ import { OWN_VARIABLES, parseEnvFile } from "../../model/env-file.ts";
 import { skimText } from "./text-files.ts";
 
 /** Files in which an application says which variables it needs. The first that exists counts. */
-const EXAMPLES = [".env.example", ".env.sample", ".env.template", ".env.dist"];
+export const EXAMPLES = [".env.example", ".env.sample", ".env.template", ".env.dist"];
 const GIVEN_BY_SLIPWAY = [...OWN_VARIABLES, "NODE_ENV", "DATA_DIR"];
 
 /** Names the variables of the application's example file that it gets neither from Slipway nor from a `.env` of its own. */
@@ -13,7 +13,8 @@ export function unsetVariablesWarning(directory: string, set: readonly string[])
   if (example === undefined) return undefined;
   const given = new Set([...GIVEN_BY_SLIPWAY, ...set, ...namesIn(join(directory, ".env"))]);
   const unset = [...new Set(namesIn(join(directory, example)))].filter((name) => !given.has(name));
-  return unset.length === 0 ? undefined : `${example} names variables that are not set: ${unset.join(", ")}`;
+  if (unset.length === 0) return undefined;
+  return `${example} names variables that are not set: ${unset.join(", ")}. To set one: env set NAME`;
 }
 
 /** Nobody runs an example, so it may have prose and unclosed quotes. Then the lines count that look like variables. */

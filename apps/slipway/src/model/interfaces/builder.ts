@@ -35,8 +35,8 @@ export interface Built {
   readonly workers?: readonly Worker[];
   /** From slipway.json, with all defaults filled in. */
   readonly settings: AppSettings;
-  /** What may keep it from working, without a full stop. The log had it before the build. */
-  readonly warning?: string;
+  /** What may keep it from working, in whole sentences. The log had them before the build. */
+  readonly warnings?: readonly string[];
   /** Whether an earlier build of the same source was used. */
   readonly isCached: boolean;
 }

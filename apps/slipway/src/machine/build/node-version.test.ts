@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { it } from "node:test";
+
+import { temporaryDirectory } from "@holdfast/testkit";
+
+import { otherNodeWarnings } from "./node-version.ts";
+import { planBuild } from "./plan.ts";
+
+it("warns of a range only if it leaves out the major version that runs", () => {
+  const warns = (range) => otherNodeWarnings([], range, "24.3.0").length > 0;
+  const allowing = ["*", "24.x", "^24.9", ">= 18", ">24.1", "<24.5", "^20 || ^24", "18 - 24", "lts/*", ""];
+  assert.deepEqual(allowing.filter(warns), []);
+  const others = ["18.x", "v20.1.0", "~22.1", ">=18 <24.0.0", ">24", ">=26", "^18 || ^20", "18 - 22"];
+  assert.deepEqual(others.filter(warns), others);
+});
+
+it("names the file that asks for another Node, and the one that runs", (t) => {
+  const root = temporaryDirectory(t);
+  writeFileSync(join(root, "server.js"), "");
+  writeFileSync(join(root, ".nvmrc"), "v16.20.2 # old\r\n");
+  assert.deepEqual(planBuild({ root, folder: "", settings: {} }).warnings, [
+    `.nvmrc asks for Node v16.20.2, but Slipway builds and runs with its own, ${process.versions.node}.`,
+  ]);
+});
