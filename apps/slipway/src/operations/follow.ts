@@ -1,5 +1,5 @@
 import { UNDER_WAY } from "../model/deployment-status.ts";
-import type { DeploymentDetail } from "./views.ts";
+import type { DeploymentDetail, StepView } from "./views.ts";
 
 const INTERVAL_MS = 250;
 /** The last step may be recorded a moment after the status. */
@@ -28,12 +28,20 @@ export async function follow({
     onChange(detail);
     if (hasEnded(detail)) {
       endedAt ??= Date.now();
-      const isWriting = detail.steps.some(({ status }) => status === "begun");
+      const isWriting = openSteps(detail.steps).length > 0;
       if (!isWriting || Date.now() - endedAt > LAST_STEP_MS) return detail;
     }
     await pause(INTERVAL_MS, signal);
   }
   return undefined;
+}
+
+/** Without the attempts that a crash has cut off: these stay "begun" for ever. */
+export function openSteps(steps: readonly StepView[]): readonly StepView[] {
+  return steps.filter(
+    ({ name, attempt, status }) =>
+      status === "begun" && !steps.some((other) => other.name === name && other.attempt > attempt),
+  );
 }
 
 /** It is live, or held, or never will be. */

@@ -5,6 +5,7 @@
 
 import { shownLine } from "@holdfast/protocol";
 
+import { openSteps } from "../operations/follow.ts";
 import type { DeploymentDetail, StepView } from "../operations/views.ts";
 import { formatElapsed } from "./elapsed.ts";
 import type { Style } from "./style.ts";
@@ -206,11 +207,7 @@ export class ProgressView {
  * build has begun already while it waits for its turn.
  */
 export function activeSteps({ steps, queuePlace }: DeploymentDetail): readonly StepView[] {
-  if (queuePlace !== undefined) return [];
-  return steps.filter(
-    ({ name, attempt, status }) =>
-      status === "begun" && !steps.some((other) => other.name === name && other.attempt > attempt),
-  );
+  return queuePlace === undefined ? openSteps(steps) : [];
 }
 
 function newlyShown(): Shown {

@@ -1,5 +1,7 @@
 /** Reads server-sent events with plain `fetch`, which can send a token, unlike the browser's `EventSource`. */
 
+import { pause } from "../../operations/follow.ts";
+
 const WAIT_MS = 500;
 const WAIT_MS_MAX = 5_000;
 /** The server says something every 15 s. After this time without a word it has gone, even if nobody has closed the connection. */
@@ -60,7 +62,7 @@ export async function* followStream(
       clearTimeout(timer);
     }
     onConnection(false);
-    await new Promise((resolve) => setTimeout(resolve, waitMs));
+    if (!signal.aborted) await pause(waitMs, signal);
   }
 }
 

@@ -1,0 +1,18 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { follow } from "./follow.ts";
+
+test("a deployment that has ended is followed until its last step is recorded, and not for one that a crash has cut off", async () => {
+  const steps = [
+    { name: "build", attempt: 1, status: "begun" },
+    { name: "build", attempt: 2, status: "done" },
+  ];
+  const seen = ["begun", "done"].map((status) => ({
+    status: "ready",
+    steps: [...steps, { name: "switch", attempt: 1, status }],
+  }));
+  const last = seen.at(-1);
+  const read = () => Promise.resolve(seen.shift());
+  assert.equal(await follow({ read, onChange: () => undefined, signal: new AbortController().signal }), last);
+});

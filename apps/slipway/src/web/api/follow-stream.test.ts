@@ -1,0 +1,14 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as settle } from "node:timers/promises";
+
+import { followStream } from "./follow-stream.ts";
+
+test("a stream that waits to connect again ends at once when it is no longer wanted", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const stop = new AbortController();
+  const next = followStream(() => Promise.reject(new TypeError("no connection")), stop).next();
+  await settle();
+  stop.abort();
+  assert.deepEqual(await Promise.race([next, settle("it still waits")]), { done: true, value: undefined });
+});
