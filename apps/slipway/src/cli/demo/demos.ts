@@ -39,10 +39,17 @@ export const DEMOS: readonly Demo[] = [
   restart,
 ];
 
-/** Shows a demonstration on a Slipway of its own, which is gone afterwards. Fails at the first thing that is not as it should be. */
-export async function play(demo: Demo, tell: (line: string) => void): Promise<void> {
+/**
+ * Shows a demonstration on a Slipway of its own, which is gone afterwards. Fails at the first thing that is not as it should be. Ends
+ * early when `interrupted` resolves.
+ */
+export async function play(
+  demo: Demo,
+  tell: (line: string) => void,
+  interrupted?: Promise<unknown>,
+): Promise<void> {
   tell(`${demo.name}: ${demo.promise}`);
   await using stage = new Stage(tell);
-  await stage.start(...(demo.settings ?? []));
-  await demo.play(stage);
+  const played = stage.start(...(demo.settings ?? [])).then(() => demo.play(stage));
+  await Promise.race(interrupted === undefined ? [played] : [played, interrupted]);
 }

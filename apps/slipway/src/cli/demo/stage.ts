@@ -22,6 +22,12 @@ const LOOK_MS = 50;
 
 type Look<Value> = () => Promise<Value | false | undefined> | Value | false | undefined;
 
+/** How a command has ended, and all that it has printed. */
+export interface Said {
+  readonly code: number | null;
+  readonly text: string;
+}
+
 /**
  * A Slipway for one demonstration: a process of its own, on a data directory and ports of its own. What the demonstration does and sees
  * is told in sentences. The first thing that is not as it should be ends it.
@@ -30,12 +36,23 @@ export class Stage implements AsyncDisposable {
   readonly folder = mkdtempSync(join(tmpdir(), "slipway-demo-"));
   readonly data = join(this.folder, "data");
   readonly #tell: (line: string) => void;
+  /** Ends the commands that still run, and a demonstration that goes on after an interrupt. */
+  readonly #over = new AbortController();
+  readonly #others: Stage[] = [];
   #slipway: ChildProcess | undefined = undefined;
   #output = "";
   #visitors: Visitors | undefined = undefined;
 
   constructor(tell: (line: string) => void) {
     this.#tell = tell;
+  }
+
+  /** A second Slipway. It is gone with this one at the latest. */
+  beside(): Stage {
+    this.#over.signal.throwIfAborted();
+    const stage = new Stage(this.#tell);
+    this.#others.push(stage);
+    return stage;
   }
 
   /** Says what is done next. */
@@ -51,23 +68,26 @@ export class Stage implements AsyncDisposable {
 
   /** Waits until it is so, and says it. */
   async awaitThat<Value>(sentence: string, look: Look<Value>): Promise<Value> {
-    const found = await this.#until(sentence, look);
+    const found = await this.until(sentence, look);
     this.#tell(`  ✓ ${sentence}`);
     return found;
   }
 
   /** Starts Slipway, or starts it again. Returns when it takes commands. */
   async start(...settings: readonly string[]): Promise<void> {
+    this.#over.signal.throwIfAborted();
     const words = ["serve", "--data", this.data, "--edge-port", "0", "--control-port", "0", ...settings];
     this.#output = "";
     // A demonstration that is interrupted while its Slipway is down can end nothing.
     const slipway = spawn(process.execPath, [MAIN, ...words, "--linger", "60"], {
       stdio: ["ignore", "pipe", "pipe"],
+      // Killed processes leave their sockets behind. Compiled code stays where Node keeps it by itself, for the next start.
+      env: { NODE_COMPILE_CACHE: join(tmpdir(), "node-compile-cache"), ...process.env, TMPDIR: this.folder },
     });
     this.#slipway = slipway;
     for (const stream of [slipway.stdout, slipway.stderr])
       stream.setEncoding("utf8").on("data", (text: string) => (this.#output += text));
-    await this.#until("Slipway has started.", () => {
+    await this.until("Slipway has started.", () => {
       if (slipway.exitCode !== null) throw new Error(`Slipway did not start:\n${this.#output}`);
       return /visitors on port \d+/.test(this.#output);
     });
@@ -92,9 +112,43 @@ export class Stage implements AsyncDisposable {
   }
 
   get client(): SlipwayClient {
-    const { control, pid } = readRunFacts(this.data) ?? {};
+    const { pid } = readRunFacts(this.data) ?? {};
+    return new SlipwayClient({ url: this.control, ...(pid === undefined ? {} : { pid }) });
+  }
+
+  /** The address of its API. It is another one after each start. */
+  get control(): string {
+    const { control } = readRunFacts(this.data) ?? {};
     if (control === undefined) throw new Error("Slipway does not run.");
-    return new SlipwayClient({ url: control, ...(pid === undefined ? {} : { pid }) });
+    return control;
+  }
+
+  /** Runs a command line for this Slipway. */
+  slipway(...words: readonly string[]): Promise<Said> {
+    return this.#run(process.execPath, [MAIN, "--data", this.data, ...words], this.folder);
+  }
+
+  git(folder: string, ...words: readonly string[]): Promise<Said> {
+    return this.#run("git", ["-c", "user.name=demo", "-c", "user.email=demo@localhost", ...words], folder);
+  }
+
+  /** The user's own settings, such as tokens, proxies and Git's hooks, stay outside. */
+  #run(program: string, words: readonly string[], cwd: string): Promise<Said> {
+    const env = { PATH: process.env["PATH"], HOME: this.folder, GIT_CONFIG_NOSYSTEM: "1", LC_ALL: "C" };
+    const child = spawn(program, words, {
+      cwd,
+      env,
+      stdio: ["ignore", "pipe", "pipe"],
+      timeout: PATIENCE_MS,
+      signal: this.#over.signal,
+    });
+    let text = "";
+    for (const stream of [child.stdout, child.stderr])
+      stream.setEncoding("utf8").on("data", (piece: string) => (text += piece));
+    return new Promise((resolve) => {
+      child.on("error", (error) => resolve({ code: null, text: error.message }));
+      child.once("close", (code) => resolve({ code, text }));
+    });
   }
 
   get edgePort(): number {
@@ -114,7 +168,7 @@ export class Stage implements AsyncDisposable {
       ...(environment === undefined ? {} : { environment }),
     });
     // The source is packed before the folder may change again.
-    await this.#until(
+    await this.until(
       `The source of ${id} has arrived.`,
       async () => (await this.client.deployment(id)).status !== "awaiting_upload",
     );
@@ -127,15 +181,17 @@ export class Stage implements AsyncDisposable {
   }
 
   async ended(id: string): Promise<DeploymentDetail> {
-    return this.#until(`${id} has ended.`, async () => {
+    return this.until(`${id} has ended.`, async () => {
       const detail = await this.client.deployment(id);
       return UNDER_WAY.includes(detail.status) ? undefined : detail;
     });
   }
 
-  async #until<Value>(sentence: string, look: Look<Value>): Promise<Value> {
+  /** Waits until it is so, without a word. */
+  async until<Value>(sentence: string, look: Look<Value>): Promise<Value> {
     const deadline = Date.now() + PATIENCE_MS;
     for (;;) {
+      this.#over.signal.throwIfAborted();
       const found = await look();
       if (found !== false && found !== undefined) return found;
       if (Date.now() > deadline) throw new Error(`It did not come to this: ${sentence}\n${this.#output}`);
@@ -183,6 +239,8 @@ export class Stage implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#over.abort();
+    for (const other of this.#others) await other[Symbol.asyncDispose]();
     await this.#visitors?.leave();
     await this.kill();
     for (let left = findAllWithin(this.data); left.length > 0; left = findAllWithin(this.data)) {

@@ -1,0 +1,90 @@
+// The month's checks have to find what they look for. Its long test only shows that they find nothing.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { test } from "node:test";
+
+import { Company } from "./company.ts";
+import { Crowd } from "./crowd.ts";
+import { overlaps } from "./diary.ts";
+import { Site } from "./site.ts";
+import { judgeWaits, waitsOf } from "./waits.ts";
+
+const ONE = { version: 1, deployment: "api-one" };
+const TWO = { version: 2, deployment: "api-two" };
+
+async function served(t, name, answer) {
+  const server = createServer(answer).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  t.after(() => server.close());
+  const site = new Site(name);
+  site.url = `http://${name}.localhost:${server.address().port}`;
+  return site;
+}
+
+test("an answer contradicts the commands if it comes from a version too early, too late, or never said to be live", () => {
+  const found = (from, to, answeredBy) => {
+    const site = new Site("api");
+    site.saidLive(ONE, 0, 10);
+    site.saidLive(TWO, 100, 200);
+    site.calls.push({ what: "GET /", askedMs: 0, from, to, answeredBy });
+    return site.contradictions().length;
+  };
+  assert.deepEqual([found(50, 150, TWO), found(150, 250, ONE), found(150, 160, TWO)], [0, 0, 0]);
+  assert.equal(found(50, 90, TWO), 1);
+  assert.equal(found(201, 210, ONE), 1);
+  assert.equal(found(150, 160, { version: 3, deployment: "api-three" }), 1);
+  assert.equal(found(150, 160, { ...ONE, deployment: TWO.deployment }), 1);
+});
+
+test("only an application with files is excused for its own time, and for that only once", () => {
+  const judge = (name, to) => {
+    const site = new Site(name);
+    site.calls.push({ what: "GET /", askedMs: 0, from: 1_000, to });
+    const diary = [
+      { from: 0, to: 2_000 },
+      { from: 1_500, to: 2_500 },
+    ];
+    return judgeWaits(waitsOf(site, { diary, absences: [{ from: 2_000, to: 3_000 }], dayOf: () => 4 }));
+  };
+  assert.match(judge("api", 3_000), /^Nobody/);
+  assert.throws(() => judge("api", 3_001), /2001 ms \(api, day 4\)$/);
+  assert.match(judge("ledger", 5_000), /^Nobody/);
+  assert.throws(() => judge("ledger", 5_001), /4001 ms .* 1500 of them .* 500 while no Slipway ran/);
+});
+
+test("two versions overlap when one begins before the other has stopped", () => {
+  const diary = (stoppedAt) => [
+    { pid: 7, version: 1, from: 0, to: 10 },
+    { pid: 8, version: 2, from: 100, to: 110 },
+    { pid: 7, version: 1, from: 90, to: stoppedAt },
+  ];
+  assert.deepEqual(overlaps(diary(99)), []);
+  assert.deepEqual(overlaps(diary(101)), ["1 and 2"]);
+});
+
+test("visitors note errors, answers that break off and downloads that are not whole", async (t) => {
+  const site = await served(t, "api", ({ url }, response) => {
+    if (url === "/error") response.writeHead(503, { "x-slipway-error": "starting" }).end("version 1\n");
+    else if (url === "/cut") response.write("version 1\n", () => response.destroy());
+    else response.end(`version 1\n${"0".repeat(100)}`);
+  });
+  const crowd = new Crowd(site);
+  for (const path of ["/", "/error", "/cut", "/download"]) await crowd.read(path);
+  await crowd.leave();
+  assert.deepEqual(
+    site.calls.map(({ failure }) => failure !== undefined),
+    [false, true, true, true],
+  );
+  assert.match(site.failures().join("\n"), /503 starting\n.*\n.*not whole/);
+});
+
+test("an item that was acknowledged and is gone fails the month", async (t) => {
+  const site = await served(t, "ledger", (_, response) => response.end("version 1\n"));
+  const company = new Company({ folder: "" }, 1);
+  const crowd = new Crowd(site);
+  company.crowds.set(site, crowd);
+  await crowd.leaveItem();
+  await assert.rejects(company.close(site), /has lost 1 of 1 items/);
+});

@@ -1,0 +1,210 @@
+import { createHash, randomBytes } from "node:crypto";
+import { Agent, type ClientRequest, type IncomingMessage, request } from "node:http";
+import type { Duplex } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { reasonOf } from "@holdfast/protocol";
+
+import type { Call, Site } from "./site.ts";
+
+/** Between two visitors of a site, however slow the answers are. */
+const PAUSE_MS = 100;
+/** Where items are kept, one of so many visitors leaves one. */
+const WRITER_EVERY = 3;
+const DOWNLOAD_MS = 3_000;
+const SLOW_MS = 1_500;
+/** Longer than the edge lets anybody wait. */
+const SILENCE_MS = 90_000;
+/** Characters of a digest, and of what is looked at for the version. */
+const DIGEST_LENGTH = 64;
+/** A WebSocket frame with the text "?", and a mask that changes nothing. */
+const QUESTION = Uint8Array.of(0x81, 0x81, 0, 0, 0, 0, 0x3f);
+
+type Stream = "events" | "socket";
+
+interface Asking {
+  readonly askedMs?: number;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** Writes the body. */
+  readonly send?: (outgoing: ClientRequest) => Promise<unknown>;
+}
+
+/** The visitors of one site. They note every request there, and never repeat one. */
+export class Crowd {
+  /** The version that each stream has last heard of. */
+  readonly heard = new Map<Stream, number>();
+  /** How often a stream was closed, and how often on a day on which nothing was done to the site. */
+  readonly closed = { all: 0, withoutReason: 0 };
+  readonly #site: Site;
+  readonly #agent = new Agent({ keepAlive: true, timeout: SILENCE_MS });
+  readonly #leaving = new AbortController();
+  readonly #open = new Set<Promise<unknown>>();
+  #timer: NodeJS.Timeout | undefined = undefined;
+
+  constructor(site: Site) {
+    this.#site = site;
+  }
+
+  get streams(): readonly Stream[] {
+    return this.#site.application.open.filter((kind) => kind !== "long");
+  }
+
+  /** They come until `leave`. */
+  come(): void {
+    const { keepsFiles, application } = this.#site;
+    let count = 0;
+    this.#timer = setInterval(() => {
+      count += 1;
+      const page = application.pages[count % application.pages.length] ?? "/";
+      this.#begin(keepsFiles && count % WRITER_EVERY === 0 ? this.leaveItem() : this.#fetch(`GET ${page}`));
+    }, PAUSE_MS);
+    for (const kind of application.open)
+      this.#begin(kind === "long" ? this.#keepLongRequestOpen() : this.#keepStreamOpen(kind));
+  }
+
+  /** Resolves when the last answer has come. */
+  async leave(): Promise<void> {
+    clearInterval(this.#timer);
+    this.#leaving.abort();
+    await Promise.all(this.#open);
+    this.#agent.destroy();
+  }
+
+  /** The lines of a page, without that of the version. */
+  async read(path: string): Promise<readonly string[]> {
+    const [, ...lines] = ((await this.#fetch(`GET ${path}`)) ?? "").toString().split("\n");
+    return lines.filter((line) => line !== "");
+  }
+
+  /** Sends a row, an upload or an order, in two halves with that much time between them. */
+  async leaveItem(askedMs = 0): Promise<void> {
+    const item = randomBytes(this.#site.application.itemBytes ?? 0);
+    const send = async (outgoing: ClientRequest): Promise<void> => {
+      outgoing.write(item.subarray(0, item.length / 2));
+      await sleep(askedMs);
+      outgoing.write(item.subarray(item.length / 2));
+    };
+    if ((await this.#fetch("POST /items", { askedMs, send })) !== undefined)
+      this.#site.items.push(digestOf(item));
+  }
+
+  #begin(visit: Promise<unknown>): void {
+    const ended = visit.finally(() => this.#open.delete(ended));
+    this.#open.add(ended);
+  }
+
+  /** One at a time. Where long requests always overlap, a version with files finds no moment to end before its `drain` is over. */
+  async #keepLongRequestOpen(): Promise<void> {
+    while (!this.#leaving.signal.aborted) {
+      if ((await this.#fetch(`GET /download?ms=${DOWNLOAD_MS}`)) === undefined) await sleep(PAUSE_MS);
+      await this.#fetch(`POST /slow?ms=${SLOW_MS}`, { askedMs: SLOW_MS });
+      if (this.#site.keepsFiles) await this.leaveItem(SLOW_MS);
+    }
+  }
+
+  /** Connects again whenever it is closed, as browsers do. */
+  async #keepStreamOpen(kind: Stream): Promise<void> {
+    const { signal } = this.#leaving;
+    for (; !signal.aborted; await sleep(PAUSE_MS)) {
+      const headers = {
+        connection: "Upgrade",
+        upgrade: "websocket",
+        "sec-websocket-version": "13",
+        "sec-websocket-key": randomBytes(16).toString("base64"),
+      };
+      const opened = await this.#ask(`GET /${kind}`, kind === "socket" ? { headers } : {});
+      if (opened === undefined) continue;
+      const { call, answer, socket } = opened;
+      const stream = socket ?? answer;
+      const questions = setInterval(() => socket?.write(QUESTION), PAUSE_MS);
+      const close = (): void => void stream.destroy();
+      signal.addEventListener("abort", close);
+      if (signal.aborted) close();
+      let isNoted = false;
+      stream.on("error", close).on("end", close);
+      stream.on("data", (piece: Buffer) => {
+        const version = versionIn(piece);
+        if (version === undefined) return;
+        this.heard.set(kind, version);
+        if (!isNoted) this.#note(call, answer, version);
+        isNoted = true;
+      });
+      if (!stream.closed) await new Promise((resolve) => stream.once("close", resolve));
+      clearInterval(questions);
+      signal.removeEventListener("abort", close);
+      if (signal.aborted) return;
+      this.closed.all += 1;
+      if (!this.#site.isDisturbed) this.closed.withoutReason += 1;
+    }
+  }
+
+  /** Resolves with the body of the answer, if that is whole. */
+  async #fetch(what: string, asking: Asking = {}): Promise<Buffer | undefined> {
+    const opened = await this.#ask(what, asking);
+    if (opened === undefined) return undefined;
+    const { call, answer } = opened;
+    try {
+      const body = await buffer(answer);
+      const version = versionIn(body);
+      if (version === undefined) throw new Error("its answer names no version");
+      const [content, end] = [body.subarray(0, -DIGEST_LENGTH), body.subarray(-DIGEST_LENGTH)];
+      if (what.startsWith("GET /download") && digestOf(content) !== end.toString())
+        throw new Error("the download is not whole");
+      this.#note(call, answer, version);
+      return body;
+    } catch (error) {
+      this.#site.calls.push({ ...call, failure: reasonOf(error) });
+      return undefined;
+    }
+  }
+
+  /** Resolves when a good answer begins. Anything else is noted as a failure. */
+  async #ask(what: string, { askedMs = 0, headers, send }: Asking) {
+    const [method, path] = what.split(" ");
+    const { host, port } = new URL(this.#site.url);
+    const from = Date.now();
+    // Node's resolver does not know names below "localhost" everywhere, so the name is only in the header.
+    const outgoing = request({
+      host: "127.0.0.1",
+      port,
+      method,
+      path,
+      headers: { host, ...headers },
+      agent: this.#agent,
+    });
+    const head = new Promise<[IncomingMessage, Duplex?]>((resolve, reject) => {
+      outgoing.once("response", (answer) => resolve([answer]));
+      outgoing.once("upgrade", (answer, socket) => resolve([answer, socket]));
+      outgoing.once("timeout", () => outgoing.destroy(new Error("nothing came")));
+      outgoing.on("error", reject);
+    });
+    try {
+      const sent = Promise.resolve(send?.(outgoing)).then(() => outgoing.end());
+      const [[answer, socket]] = await Promise.all([head, sent]);
+      if (answer.statusCode === (headers === undefined ? 200 : 101))
+        return { call: { what, askedMs, from, to: Date.now() }, answer, socket };
+      answer.resume();
+      throw new Error(`${answer.statusCode} ${String(answer.headers["x-slipway-error"] ?? "")}`);
+    } catch (error) {
+      this.#site.calls.push({ what, askedMs, from, to: Date.now(), failure: reasonOf(error) });
+      return undefined;
+    }
+  }
+
+  #note(call: Call, { headers }: IncomingMessage, version: number): void {
+    this.#site.calls.push({
+      ...call,
+      answeredBy: { version, deployment: String(headers["x-slipway-deployment"]) },
+    });
+  }
+}
+
+function versionIn(body: Buffer): number | undefined {
+  const found = /version (\d+)\n/.exec(body.toString("latin1", 0, DIGEST_LENGTH))?.[1];
+  return found === undefined ? undefined : Number(found);
+}
+
+export function digestOf(bytes: Uint8Array): string {
+  return createHash("sha256").update(bytes).digest("hex");
+}

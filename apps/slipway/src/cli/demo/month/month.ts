@@ -1,0 +1,63 @@
+import type { Demo } from "../demo.ts";
+import { Company, refuse, SETTINGS } from "./company.ts";
+import { type Day, DAYS, moveIn } from "./days.ts";
+import { overlaps } from "./diary.ts";
+import { judgeWaits, tellWaits, waitsOf } from "./waits.ts";
+
+export interface MonthOptions {
+  /** Decides the order of the days, which application each one meets, and the steps at which Slipway is killed. */
+  readonly seed: number;
+  /** Whether a long wait fails it. A test shares its machine, and must not fail for slowness alone. */
+  readonly judgesWaits: boolean;
+}
+
+/** A company's first month, in some minutes. */
+export function month({ seed, judgesWaits }: MonthOptions): Demo {
+  return {
+    number: 21,
+    name: "month",
+    promise:
+      "Eight applications stay for a month. No request fails, none waits long, and every message is true.",
+    settings: SETTINGS,
+    play: async (stage) => {
+      await using company = new Company(stage, seed);
+      const days: Day[] = [];
+      for (const day of DAYS) days.splice(company.draw(days.length + 1), 0, day);
+      const beginnings: number[] = [];
+      for (const day of [moveIn, ...days]) {
+        const number = beginnings.push(Date.now());
+        await day(company, (sentence) => stage.tell(`Day ${number}: ${sentence}`));
+        await company.endDay();
+        await stage.until("The worker of what is live runs.", () =>
+          company.processOf(company.production.orders, "worker"),
+        );
+      }
+      await Promise.all([...company.open].map((site) => company.close(site)));
+      tellOutcome(company);
+      const dayOf = (at: number): number => beginnings.findLastIndex((from) => from <= at) + 1;
+      const waits = [...company.crowds.keys()].flatMap((site) =>
+        waitsOf(site, { diary: company.diaryOf(site), absences: company.absences, dayOf }),
+      );
+      for (const sentence of tellWaits(waits)) stage.tell(sentence);
+      if (judgesWaits) stage.tell(`✓ ${judgeWaits(waits)}`);
+    },
+  };
+}
+
+function tellOutcome(company: Company): void {
+  const { stage, crowds } = company;
+  const sites = [...crowds.keys()];
+  const withFiles = sites.filter(({ keepsFiles }) => keepsFiles);
+  for (const site of sites) company.checkCalls(site);
+  for (const site of withFiles)
+    refuse(`Versions of ${site.title} ran at the same time`, overlaps(company.diaryOf(site)));
+  const calls = sites.flatMap((site) => site.calls);
+  const downloads = calls.filter(({ what }) => what.startsWith("GET /download")).length;
+  const closed = [...crowds.values()].reduce((sum, crowd) => sum + crowd.closed.all, 0);
+  const items = withFiles.flatMap((site) => site.items).length;
+  stage.tell(`✓ None of ${calls.length} requests failed, and ${downloads} downloads arrived whole.`);
+  stage.tell("✓ Each was answered by the version that push, deploy, rollback, promote and status had named.");
+  stage.tell(`✓ Streams and WebSockets were closed ${closed} times, and reached the live version again.`);
+  stage.tell(`✓ All ${items} acknowledged rows, uploads and orders are there, each once.`);
+  stage.tell("✓ Where files are kept, no two versions ran at the same time.");
+}

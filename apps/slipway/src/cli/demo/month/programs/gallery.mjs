@@ -1,0 +1,12 @@
+// A server that keeps uploads in the folder that it runs in.
+
+import { randomUUID } from "node:crypto";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+
+import { serve } from "./serve.mjs";
+
+mkdirSync("uploads", { recursive: true });
+serve({
+  keep: (body) => writeFileSync(`uploads/${randomUUID()}`, body),
+  kept: () => readdirSync("uploads").map((name) => readFileSync(`uploads/${name}`)),
+});

@@ -1,0 +1,25 @@
+// The ledger's release command.
+
+import { DatabaseSync } from "node:sqlite";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { flaw, note, number } from "./version.mjs";
+
+/** More than visitors may wait for Slipway itself. */
+const SLOW_MS = 2_500;
+
+process.on("exit", () => note("release"));
+const database = new DatabaseSync(`${process.env.DATA_DIR}/ledger.db`, { timeout: 30_000 });
+database.exec("PRAGMA journal_mode = WAL; BEGIN; CREATE TABLE IF NOT EXISTS entry (body BLOB)");
+// After a crash of Slipway it may run again.
+const column = database
+  .prepare("SELECT 1 FROM pragma_table_info('entry') WHERE name = ?")
+  .get(`by_${number}`);
+if (column === undefined) database.exec(`ALTER TABLE entry ADD COLUMN by_${number} INTEGER`);
+if (flaw === "slow migration") await sleep(SLOW_MS);
+if (flaw === "hanging migration") {
+  process.once("SIGTERM", () => process.exit(1));
+  await new Promise(() => setInterval(() => undefined, SLOW_MS));
+}
+if (flaw === "migration") throw new Error("This migration fails.");
+database.exec("COMMIT");

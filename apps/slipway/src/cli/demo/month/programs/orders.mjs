@@ -1,0 +1,17 @@
+// A server that takes orders, and lists those that its worker has done.
+
+import { randomUUID } from "node:crypto";
+import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+
+import { serve } from "./serve.mjs";
+
+const data = process.env.DATA_DIR;
+for (const folder of ["open", "done"]) mkdirSync(`${data}/${folder}`, { recursive: true });
+serve({
+  keep: (body) => {
+    writeFileSync(`${data}/arriving`, body);
+    renameSync(`${data}/arriving`, `${data}/open/${randomUUID()}`);
+  },
+  open: () => readdirSync(`${data}/open`),
+  kept: () => readdirSync(`${data}/done`).map((name) => readFileSync(`${data}/done/${name}`)),
+});

@@ -1,0 +1,5 @@
+// A server that keeps nothing.
+
+import { serve } from "./serve.mjs";
+
+serve();

@@ -1,0 +1,88 @@
+// What the month's servers share: a front page, an event stream, a WebSocket, a download and a slow request.
+
+import { createHash, randomBytes } from "node:crypto";
+import { createServer } from "node:http";
+import { buffer } from "node:stream/consumers";
+import { pipeline } from "node:stream/promises";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { banner, flaw, note, number, onStop } from "./version.mjs";
+
+const TICK_MS = 200;
+const PIECE_BYTES = 64 * 1024;
+/** RFC 6455 has servers prove with it that they know the protocol. */
+const WEBSOCKET_GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
+const LAST_TEXT_FRAME = 0x81;
+
+/** `keep` stores the body of a `POST /items`, and `kept` returns all bodies. `open` names those that still need work. */
+export function serve({ keep, kept, open } = {}) {
+  if (flaw === "start") {
+    note("start");
+    throw new Error("This version cannot start.");
+  }
+  const routes = {
+    "GET /": (_, response) => response.writeHead(flaw === "front page" ? 500 : 200).end(banner),
+    "GET /healthz": (_, response) => response.end(),
+    "GET /greeting": (_, response) => response.end(`${banner}${process.env.GREETING}`),
+    "GET /events": sendEvents,
+    "GET /download": (_, response, ms) => pipeline(download(ms), response),
+    "POST /slow": async (_, response, ms) => response.end(await sleep(ms, banner)),
+    "POST /items": async (request, response) => {
+      keep(await buffer(request));
+      response.end(banner);
+    },
+    "GET /open": (_, response) => response.end(banner + open().join("\n")),
+    "GET /items": (_, response) => response.end(banner + kept().map(digestOf).join("\n")),
+  };
+  const server = createServer(async (request, response) => {
+    const { pathname, searchParams } = new URL(request.url, "http://application");
+    try {
+      await routes[`${request.method} ${pathname}`](request, response, Number(searchParams.get("ms")));
+    } catch (error) {
+      console.error(error);
+      if (!response.headersSent) response.writeHead(500);
+      response.end(String(error));
+    }
+  });
+  server.on("upgrade", acceptWebSocket);
+  server.listen(process.env.PORT, process.env.HOST, () => note("start"));
+  onStop(() => new Promise((resolve) => server.close(resolve)));
+}
+
+function sendEvents(_, response) {
+  response.writeHead(200, { "content-type": "text/event-stream" });
+  const send = () => response.write(`data: version ${number}\n\n`);
+  const ticks = setInterval(send, TICK_MS);
+  response.once("close", () => clearInterval(ticks));
+  send();
+}
+
+/** Takes that long, and ends with the digest of all before it. */
+async function* download(ms) {
+  const hash = createHash("sha256").update(banner);
+  yield banner;
+  for (const end = Date.now() + ms; Date.now() < end; await sleep(TICK_MS)) {
+    const piece = randomBytes(PIECE_BYTES);
+    hash.update(piece);
+    yield piece;
+  }
+  yield hash.digest("hex");
+}
+
+/** Answers whatever the client says with the version. */
+function acceptWebSocket({ headers }, socket) {
+  const proof = createHash("sha1")
+    .update(`${headers["sec-websocket-key"]}${WEBSOCKET_GUID}`)
+    .digest("base64");
+  socket.write(
+    `HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Accept: ${proof}\r\n\r\n`,
+  );
+  socket.on("data", () =>
+    socket.write(Buffer.from([LAST_TEXT_FRAME, banner.length, ...Buffer.from(banner)])),
+  );
+  for (const event of ["end", "error"]) socket.on(event, () => socket.destroy());
+}
+
+function digestOf(body) {
+  return createHash("sha256").update(body).digest("hex");
+}
