@@ -67,7 +67,31 @@ it("nothing is unpacked ahead while the regions delete what an earlier Slipway h
   assert.equal(has("v2", "server.js"), "listen()");
 });
 
+it("a worker starts again during a backup, without interrupting it", async (t) => {
+  const { folders, start } = open(t);
+  for (const name of ["fra.0", "fra.mail.0"]) {
+    await start("v1", name);
+    write(folders.homeOf("v1", name), { "keeper.log": "" });
+  }
+  await folders.whileInPlace("shop", async (isAwaited) => {
+    await start("v1", "fra.mail.0");
+    assert.equal(isAwaited(), false);
+  });
+});
+
 describe("files that an application creates where it runs", () => {
+  it("reach a version whose programs could not start at first", async (t) => {
+    const artifacts = { v1: SOURCE, v2: { "server.js": "", "server.js/cannot be written": "" } as Files };
+    const { start, stop, app, has } = open(t, artifacts);
+    await start("v1");
+    write(app("v1"), { "orders.json": "[1]" });
+    await stop("v1");
+    for (const name of ["fra.0", "fra.1"]) await assert.rejects(start("v2", name));
+    artifacts.v2 = SOURCE;
+    await start("v2", "fra.1");
+    assert.equal(has("v2", "orders.json"), "[1]");
+  });
+
   it("count for a version that started beside theirs, so that the next one starts alone and gets them", async (t) => {
     const { start, stop, app, has, folders } = open(t);
     await start("v1");

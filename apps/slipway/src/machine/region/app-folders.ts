@@ -76,24 +76,28 @@ export class AppFolders {
   }
 
   /** Makes everything ready for an instance to start. It uses the folder until it leaves, also beyond the end of this process. */
-  enter(spec: InstanceSpec, instance: string): Promise<AppFolder> {
+  async enter(spec: InstanceSpec, instance: string): Promise<AppFolder> {
     const { deployment, files } = spec;
+    const version = this.#versionOf(deployment);
+    const environment = files === undefined ? undefined : new EnvironmentFiles(this.#files, files);
+    const folder = { root: version.app, data: environment?.data };
+    // Nothing moves then. So a worker that ends again and again neither waits for a backup nor interrupts it.
+    if (existsSync(this.homeOf(deployment, instance)) && (await this.#hasCompany(version, instance)))
+      return folder;
     return this.#alone(files ?? deployment, async () => {
-      const version = this.#versionOf(deployment);
       await mkdir(this.homeOf(deployment, instance), PRIVATE);
       await this.#unpack(spec);
       await this.#adoptOldFolder(version);
-      if (files === undefined) return { root: version.app, data: undefined };
-      const environment = new EnvironmentFiles(this.#files, files);
+      if (files === undefined || environment === undefined) return folder;
       await mkdir(environment.data, PRIVATE);
-      const others = await this.#versionsOf(files);
+      const others = (await this.#versionsOf(files)).filter((other) => other.deployment !== deployment);
       const users = await Promise.all(others.map((other) => other.instances()));
       // An instance of another version keeps the files until it ends. One of the same version has brought them.
-      if (users.flat().length === 1) {
-        for (const other of others) if (other.deployment !== deployment) await this.#putAway(other);
+      if (users.flat().length === 0 && !(await this.#hasCompany(version, instance))) {
+        for (const other of others) await this.#putAway(other);
         await environment.moveInto(version);
       }
-      return { root: version.app, data: environment.data };
+      return folder;
     });
   }
 
@@ -183,6 +187,14 @@ export class AppFolders {
       for (const version of await this.#versionsOf(files)) await rm(version.path, DELETE);
       await rm(new EnvironmentFiles(this.#files, files).path, DELETE);
     });
+  }
+
+  /** Whether another program of the version has been started. The home of one that a crash or a full disk has kept from that is empty. */
+  async #hasCompany(version: VersionFolder, instance: string): Promise<boolean> {
+    for (const name of await version.instances())
+      if (name !== instance && (await entriesOf(this.homeOf(version.deployment, name))).length > 0)
+        return true;
+    return false;
   }
 
   async #unpack({ deployment, artifact, files }: VersionSpec): Promise<void> {
