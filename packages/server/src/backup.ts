@@ -1,4 +1,4 @@
-/** Backups for the command line: where they are kept, how they are made without a server, and how they are restored. */
+/** Backups for the command line and for programs with an engine of their own: where they are kept, and how they are made and restored. */
 export {
   BackupDamagedError,
   type BackupManifest,
@@ -17,4 +17,5 @@ export {
   isS3Address,
   writeBackupFile,
 } from "./backup/backup-place.ts";
+export { backUp } from "./backup/engine-backup.ts";
 export { S3Error } from "./backup/s3.ts";

@@ -29,8 +29,8 @@ const GIT_LOCKS = /\.lock$|\/gc\.pid$/;
 /** A Slipway that runs, or one that is stopped. */
 export interface BackupSource {
   readonly dataDirectory: string;
-  /** Writes the file `ROWS` into `scratch`, and returns the engine's backup, as of the same moment. */
-  readonly cut: (scratch: string) => Promise<PackedBackup>;
+  /** Writes the files `ROWS` and `ENGINE` into `scratch`, as of the same moment. */
+  readonly cut: (scratch: string) => Promise<void>;
   readonly whileInPlace: AppFolders["whileInPlace"];
   readonly signal?: AbortSignal;
 }
@@ -49,7 +49,7 @@ export async function makeBackup(source: BackupSource): Promise<Backup> {
   const scratch = await mkdtemp(join(dataDirectory, "work", "backup-"));
   stack.defer(() => rm(scratch, { recursive: true, force: true }));
   const time = new Date();
-  const engine = stack.use(await source.cut(scratch));
+  await source.cut(scratch);
   const rows = await readRows(join(scratch, ROWS));
 
   const parts = [await snapshotOwn(dataDirectory, scratch, rows)];
@@ -61,13 +61,11 @@ export async function makeBackup(source: BackupSource): Promise<Backup> {
     time: time.toISOString(),
     schema: Object.keys(migrations),
     dataDirectory,
-    bytes: parts.reduce((sum, { bytes }) => sum + bytes, engine.bytes),
+    bytes: parts.reduce((sum, { bytes }) => sum + bytes, 0),
     projects: rows.projects.map(({ name, dueAt }) => (dueAt === null ? { name } : { name, dueAt })),
     lacks: parts.flatMap(({ lacks }) => lacks),
   };
   async function* entries(): AsyncGenerator<Entry> {
-    const facts = { type: "0", mode: 0o600, target: "", time: Math.floor(time.getTime() / 1_000) };
-    yield { ...facts, path: ENGINE, size: engine.bytes, content: engine.contents };
     for (const part of parts) yield* part.entries();
   }
   const kept = stack.move();
@@ -117,7 +115,7 @@ async function readRows(path: string) {
 async function snapshotOwn(dataDirectory: string, scratch: string, { deployments }: Rows): Promise<Snapshot> {
   const snapshot = await Snapshot.begin(scratch);
   const add = (path: string): Promise<void> => snapshot.add(bytesOf(join(dataDirectory, path)), path, stat);
-  await snapshot.add(bytesOf(join(scratch, ROWS)), ROWS);
+  for (const name of [ENGINE, ROWS]) await snapshot.add(bytesOf(join(scratch, name)), name);
   for (const path of ["secrets.key", "certificates", "uploads"]) await add(path);
   const byId = new Map(deployments.map((deployment) => [deployment.id, deployment]));
   const holders = join(dataDirectory, "store", "holders");

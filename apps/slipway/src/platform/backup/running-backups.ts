@@ -1,17 +1,16 @@
-import { mkdir, writeFile } from "node:fs/promises";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { backup as copyRows } from "node:sqlite";
 
 import { reasonOf } from "@holdfast/protocol";
 import type { Holdfast } from "@holdfast/server";
-import { backUpStopped, type PackedBackup } from "@holdfast/server/backup";
+import { backUp } from "@holdfast/server/backup";
 
-import packageJson from "../../../package.json" with { type: "json" };
 import { recordDeed } from "../../database/audit.ts";
 import { beginReading } from "../../machine/backup/sqlite-copy.ts";
 import { RefusedError } from "../../operations/core.ts";
 import type { LocalMachine } from "../local-machine.ts";
-import { makeBackup, ROWS, servedIn, type Backup } from "./make-backup.ts";
+import { ENGINE, makeBackup, ROWS, servedIn, type Backup } from "./make-backup.ts";
 
 /** A reader who takes nothing for so long has gone, and would keep everybody else from making a backup, ms. */
 const READER_MS_MAX = 10 * 60_000;
@@ -72,24 +71,17 @@ export class RunningBackups {
   }
 
   /** Other changes wait for this one, which only fixes what the two copies will hold. They are written afterwards. */
-  async #cut(scratch: string): Promise<PackedBackup> {
+  async #cut(scratch: string): Promise<void> {
     const { dataDirectory, database } = this.#machine;
     const { engine } = this.#engine;
     await using stack = new AsyncDisposableStack();
     await engine.checkpoint(); // It leaves little for the next one.
-    const { rows, store } = await database.change(async () => {
-      await engine.checkpoint();
-      const copy = await engine.store.copy?.();
-      if (copy === undefined) throw new Error("The engine keeps its data in no file.");
-      stack.defer(() => copy.close());
-      return { store: copy, rows: stack.use(beginReading(join(dataDirectory, ROWS))) };
-    });
+    const { packed, rows } = await database.change(async () => ({
+      packed: stack.use(await backUp(engine, { rateMax: Number.POSITIVE_INFINITY })),
+      rows: stack.use(beginReading(join(dataDirectory, ROWS))),
+    }));
     await copyRows(rows, join(scratch, ROWS));
-    // A store right after a checkpoint needs no log: this is the directory of an engine that has stopped there.
-    const directory = join(scratch, "engine");
-    await mkdir(join(directory, "log"), { recursive: true });
-    await writeFile(join(directory, "checkpoint.db"), store.contents);
-    return backUpStopped(directory, packageJson.version);
+    await writeFile(join(scratch, ENGINE), packed.contents);
   }
 
   #send({ contents }: Backup, held: AsyncDisposableStack, signal: AbortSignal): ReadableStream<Uint8Array> {
