@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { request } from "node:http";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { fileURLToPath } from "node:url";
@@ -14,12 +15,16 @@ import { readRunFacts } from "../platform/data-lock.ts";
 import { endAll } from "./end-all.ts";
 
 const MAIN = fileURLToPath(new URL("../main.ts", import.meta.url));
+/** Would otherwise be in the temporary folder of each test, and so be made anew. */
+const COMPILED = process.env["NODE_COMPILE_CACHE"] ?? join(tmpdir(), "node-compile-cache");
 /** No test waits this long for anything, on whatever machine: what has not come by now never will. */
 const PATIENCE_MS = 180_000;
 
 /** A data directory of a test. Disposing of it ends whatever still runs on it, so that a failed test leaves nothing. */
 export class TestData implements AsyncDisposable {
   readonly directory = new TemporaryDirectory().path;
+  /** The temporary folder of its Slipways. Processes that are killed leave their sockets there. */
+  readonly temporary = new TemporaryDirectory().path;
   readonly #started: SlipwayProcess[] = [];
 
   /** `npm start -- args` on this directory. */
@@ -86,7 +91,11 @@ export class SlipwayProcess {
   constructor(data: TestData, words: readonly string[]) {
     const args = [...words, "--data", data.directory, "--edge-port", "0", "--control-port", "0"];
     // Applications end with their data directory. This is for a test that is killed before it can delete that.
-    this.#child = new Child({ command: process.execPath, args: [MAIN, "--linger", "120", ...args] });
+    this.#child = new Child({
+      command: process.execPath,
+      args: [MAIN, "--linger", "120", ...args],
+      environment: { NODE_COMPILE_CACHE: COMPILED, TMPDIR: data.temporary },
+    });
     this.exited = this.#child.ended.then(({ code }) => code ?? undefined);
   }
 
