@@ -220,10 +220,10 @@ export class Foreground {
     const { platform, view, terminal } = this.#parts;
     const projects = await platform.views.projects();
     const apps = await Promise.all(
-      projects.map(async ({ name, environments }) => {
+      projects.map(async ({ name, environments, deletion }) => {
         const { live, hosts = [], isStopped } = environments.find((each) => each.name === PRODUCTION) ?? {};
         const [host = ""] = hosts;
-        if (live === undefined || isStopped === true) return [];
+        if (live === undefined || isStopped === true || deletion !== undefined) return [];
         try {
           await platform.whenServed(host, live, AbortSignal.timeout(SERVED_TIMEOUT_MS));
           return [{ name, url: platform.urlOf(host), live }];

@@ -60,6 +60,35 @@ it(
   },
 );
 
+it("a start does not miss a project that is to be deleted", OPTIONS, async () => {
+  await using data = new TestData();
+  const { slipway } = await startLive(data);
+  assert.equal(await data.start("delete", "sample-app", "--yes").exited, 0);
+  await slipway.terminate();
+  const next = data.start("serve");
+  await next.says(/Dashboard/);
+  assert.doesNotMatch(next.output, /is not back/);
+});
+
+it(
+  "what a killed backup has left paused goes on at the next start, and ends with end-apps",
+  OPTIONS,
+  async () => {
+    await using data = new TestData();
+    const { slipway, port } = await startLive(data);
+    const { keepers, programs } = findInstances(data.directory);
+    const pause = () => [...keepers, ...programs].forEach((pid) => process.kill(pid, "SIGSTOP"));
+    await slipway.kill();
+    pause();
+    const { slipway: next } = await startLive(data);
+    assert.equal((await fetchPage(port, HOST)).status, 200);
+    await next.kill();
+    pause();
+    assert.equal(await data.start("end-apps").exited, 0);
+    await untilNothingRuns(data);
+  },
+);
+
 it("a stop that is killed while it waits for a request still ends everything", OPTIONS, async () => {
   await using data = new TestData();
   const { slipway, port } = await startLive(data, "--linger", "");

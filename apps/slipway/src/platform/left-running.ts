@@ -3,10 +3,11 @@
 import { globSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 
+import { resume } from "../machine/backup/paused.ts";
 import { edgeLineIn } from "../machine/edge/edge-process.ts";
 import { sendMessage } from "../machine/edge/messages.ts";
 import { KeptProcess, LINE_FILE } from "../machine/process/kept-process.ts";
-import { killLeftovers } from "../machine/process/leftovers.ts";
+import { findAllWithin, killLeftovers } from "../machine/process/leftovers.ts";
 import { holdAgain, isRunningAt } from "../machine/process/lifeline.ts";
 import { GRACE_MS } from "../machine/region/open-regions.ts";
 
@@ -19,6 +20,7 @@ export function isServing(dataDirectory: string): Promise<boolean> {
 export async function endLeftRunning(
   dataDirectory: string,
 ): Promise<{ readonly edge: boolean; readonly instances: number }> {
+  resumePaused(dataDirectory);
   const edge = await holdAgain(edgeLineIn(dataDirectory));
   const held = await Promise.all(
     instanceLines(dataDirectory).map((file) => KeptProcess.takeOver(dirname(file))),
@@ -35,6 +37,11 @@ export async function endLeftRunning(
   await Promise.all(instances.map(({ exited }) => exited));
   killLeftovers(dataDirectory);
   return { edge: edge !== undefined, instances: instances.length };
+}
+
+/** Lets go on what a backup had paused when it was killed with all its children. The caller holds the lock on the data directory. */
+export function resumePaused(dataDirectory: string): void {
+  resume(findAllWithin(join(dataDirectory, "apps")));
 }
 
 /** Whoever holds them calls this before ending them. If that one is killed half-way, they then end by themselves. */

@@ -17,7 +17,7 @@ import { defineServices, servablesOf } from "../workflows/services.ts";
 import { settleRestored } from "./backup/first-start.ts";
 import { RunningBackups } from "./backup/running-backups.ts";
 import type { Config } from "./config.ts";
-import { disown } from "./left-running.ts";
+import { disown, resumePaused } from "./left-running.ts";
 import { openMachine, type LocalMachine, type PlatformEvents } from "./local-machine.ts";
 import { upgradeData } from "./upgrade/upgrade.ts";
 
@@ -87,6 +87,7 @@ export class Platform extends Operations {
   static async open(config: Config, events: PlatformEvents): Promise<Platform> {
     // 1. End processes of an earlier run, which could change the files that are read next.
     const leftovers = killLeftovers(config.dataDirectory);
+    resumePaused(config.dataDirectory);
     const machine = await openMachine(config, events);
     const upgrade = await upgradeData(machine);
     if (upgrade !== undefined) events.onWarning(upgrade);

@@ -8,6 +8,7 @@ import type { Command } from "commander";
 
 import { BackupError } from "../../machine/backup/backup-error.ts";
 import { MANIFEST, readBackup, type Manifest } from "../../machine/backup/backup-file.ts";
+import { properties } from "../../model/properties.ts";
 import { dataDirectoryOf, UsageError } from "../../platform/config.ts";
 import { SlipwayError } from "../../web/api/client.ts";
 import type { CommandContext } from "../command-context.ts";
@@ -109,6 +110,18 @@ async function openBackup(context: CommandContext): Promise<PackedBackup> {
     const bytes = Number(headers.get("x-slipway-bytes"));
     return { bytes, contents: contents(), [Symbol.asyncDispose]: () => Promise.resolve() };
   } catch (error) {
+    // It was there. If it has crashed, a backup of its directory would keep a service manager from starting it again.
+    const { code } = properties(properties(error)["cause"]);
+    if (code === "UND_ERR_HEADERS_TIMEOUT")
+      throw new BackupError(
+        "backup_failed",
+        "No backup was made: Slipway has sent nothing for five minutes.",
+      );
+    if (code === "UND_ERR_SOCKET" || code === "ECONNRESET")
+      throw new BackupError(
+        "backup_failed",
+        "No backup was made: the connection to Slipway was lost. Try again.",
+      );
     if (!isNotRunning(error) || namedAddress(options, caller.environment) !== undefined) throw error;
     const { backUpDirectory } = await import("../../platform/backup/stopped-backup.ts");
     return backUpDirectory(dataDirectoryOf(options, caller.environment, caller.folder));

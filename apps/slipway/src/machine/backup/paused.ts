@@ -21,5 +21,17 @@ export async function whilePaused<Result>(
   } finally {
     shell.stdin.destroy();
     await ended;
+    if (shell.signalCode !== null) resume(pids);
+  }
+}
+
+/** For when that shell has been killed. A paused keeper answers nobody, so that its program could not even be ended. */
+export function resume(pids: readonly number[]): void {
+  for (const pid of pids) {
+    try {
+      process.kill(pid, "SIGCONT");
+    } catch {
+      // ESRCH: it has ended meanwhile.
+    }
   }
 }

@@ -110,6 +110,17 @@ describe("a backup", { skip: process.platform !== "linux" }, () => {
     }
   });
 
+  it("leaves the data directory to the next Slipway when one has gone in the middle of it", async () => {
+    const folder = new TemporaryDirectory();
+    await using server = createServer((request) => request.socket.destroy());
+    await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
+    const control = `http://127.0.0.1:${server.address().port}`;
+    writeFileSync(folder.file("run.json"), JSON.stringify({ pid: process.pid, startedAt: "", control }));
+    const { code, output } = await attempt("backup", folder.file("b.tar"), "--data", folder.path);
+    assert.match(output, /^No backup was made: the connection to Slipway was lost/);
+    assert.equal(code, 1);
+  });
+
   it("that does not arrive whole makes no file, and none replaces a file", async () => {
     const folder = new TemporaryDirectory();
     const whole = await emptyBackup();
