@@ -180,6 +180,13 @@ describe("the command line", () => {
     }
   });
 
+  it("says what is true of a project in which nothing has been live", async () => {
+    await using rig = await CommandRig.open();
+    await rig.run("env", "set", "A=1", "--project", "shop");
+    assert.match((await rig.run("stop")).output, /^Nothing was live in shop/);
+    assert.match((await rig.run("redeploy")).errors, /^Nothing has been deployed there yet/);
+  });
+
   it("sets variables from the command line, a pipe or a file, and never shows a secret", async () => {
     await using rig = await CommandRig.open();
     await rig.api.world.deploy();

@@ -6,7 +6,12 @@ import type { CommandContext } from "./command-context.ts";
 
 /** What a word of the command line stands for: an environment, or one deployment. */
 export type Target =
-  | { readonly kind: "environment"; readonly place: Required<PlaceName>; readonly live: string | undefined }
+  | {
+      readonly kind: "environment";
+      readonly place: Required<PlaceName>;
+      readonly live: string | undefined;
+      readonly latest?: string | undefined;
+    }
   | { readonly kind: "deployment"; readonly id: string };
 
 /** The word is a project or a deployment. Without one, the only project there is. */
@@ -23,7 +28,12 @@ export async function findTarget(
     const names = project.environments.map(({ name }) => name).join(", ");
     throw new UsageError(`${project.name} has no environment "${environment}". It has: ${names}.`);
   }
-  return { kind: "environment", place: { project: project.name, environment }, live: found.live };
+  return {
+    kind: "environment",
+    place: { project: project.name, environment },
+    live: found.live,
+    latest: found.latest?.id,
+  };
 }
 
 export async function findPlace(

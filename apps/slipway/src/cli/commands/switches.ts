@@ -50,7 +50,7 @@ export function addSwitches(program: Command, run: Runner): void {
     );
   program
     .command("redeploy")
-    .argument("[deployment]", "or a project, whose live deployment is meant")
+    .argument("[deployment]", "or a project: what is live, or else its newest deployment")
     .option(...ENV)
     .option("--detach", "do not wait for the end")
     .description("Deploy the source of an earlier deployment once more, with today's variables.")
@@ -58,7 +58,8 @@ export function addSwitches(program: Command, run: Runner): void {
       run(
         async (context, word: string | undefined, options: PlaceOptions & { readonly detach?: boolean }) => {
           const target = await findTarget(context, word, options.env);
-          const earlier = target.kind === "deployment" ? target.id : (target.live ?? "");
+          const earlier = target.kind === "deployment" ? target.id : (target.live ?? target.latest);
+          if (earlier === undefined) throw new UsageError("Nothing has been deployed there yet.");
           const begun = await context.client.redeploy(earlier);
           return options.detach === true ? answerBegun(context, begun) : watchDeployment(context, begun);
         },
@@ -113,9 +114,11 @@ function addStopAndWake(program: Command, run: Runner): void {
         else await context.client.stop(target.place);
         const name = target.kind === "deployment" ? target.id : target.place.project;
         const wake = `wake ${name}${target.kind === "deployment" ? "" : environmentFlag(target.place.environment)}`;
-        context.answer(
-          { stopped: name },
-          () => `${name} has stopped. To start it again: ${context.command(wake)}`,
+        const isEmpty = target.kind === "environment" && target.live === undefined;
+        context.answer({ stopped: name }, () =>
+          isEmpty
+            ? `Nothing was live in ${name}.`
+            : `${name} has stopped. To start it again: ${context.command(wake)}`,
         );
       }),
     );

@@ -32,7 +32,7 @@ export function ProjectsPage(): JSX.Element {
   const kept = projects.filter((project) => !deleted.includes(project));
   const needy = kept.filter((project) => needsSomebody(project));
   return (
-    <Page title="Projects" heading={headingOf(needy.length, kept.length)}>
+    <Page title="Projects" heading={headingOf(needy.length, kept)}>
       <List title="Needs you" projects={needy} />
       <List
         title={needy.length === 0 ? undefined : "The others"}
@@ -47,10 +47,17 @@ export function ProjectsPage(): JSX.Element {
   );
 }
 
-function headingOf(needy: number, all: number): string {
+function headingOf(needy: number, projects: readonly ProjectView[]): string {
+  const all = projects.length;
   if (all === 0) return "All projects are to be deleted";
-  if (needy === 0) return all === 1 ? "Your project runs well" : `Your ${all} projects run well`;
-  return needy === 1 ? "1 project needs you" : `${needy} projects need you`;
+  if (needy > 0) return needy === 1 ? "1 project needs you" : `${needy} projects need you`;
+  const running = projects.filter(({ environments }) =>
+    environments.some(({ live, isStopped }) => live !== undefined && !isStopped),
+  ).length;
+  if (running === all) return all === 1 ? "Your project runs well" : `Your ${all} projects run well`;
+  return running === 0
+    ? "Nothing runs"
+    : `${running} of your ${all} projects ${running === 1 ? "runs" : "run"} well`;
 }
 
 function needsSomebody({ environments }: ProjectView): boolean {
