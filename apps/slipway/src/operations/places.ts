@@ -36,7 +36,7 @@ export interface Place {
 /** The environment that a deployment goes to. It and its project are made when there are none. */
 export async function ensurePlace(change: Change, to: Wanted, at: number): Promise<Place> {
   const project = await ensureProject(change, to, at);
-  const environment = hostLabel(to.environment ?? PRODUCTION);
+  const environment = await environmentNamed(change, project.name, to.environment ?? PRODUCTION);
   const known = await findEnvironment(change, project.id, environment);
   if (known !== undefined) {
     await givePort(change, known);
@@ -66,6 +66,19 @@ export async function ensurePlace(change: Change, to: Wanted, at: number): Promi
   if (made === undefined) throw new Error(`The environment ${id} is missing after it was made.`);
   await givePort(change, made);
   return made;
+}
+
+/** People also name a preview by its branch. That of "fix/cart" has a suffix if "fix-cart" was there first. */
+export async function environmentNamed(reader: Reader, project: string, name: string): Promise<string> {
+  const label = hostLabel(name);
+  if (label === name) return name;
+  const rows = await reader
+    .selectFrom("environment")
+    .innerJoin("project", "project.id", "environment.projectId")
+    .select(["environment.name", "environment.branch"])
+    .where("project.name", "=", project)
+    .execute();
+  return rows.find(({ branch }) => branch === name)?.name ?? label;
 }
 
 /** Applications reach the production of another project at a port of its own, which stays the same. */

@@ -5,7 +5,7 @@ import { EnvFileError, NAME_RULE, OWN_VARIABLES, parseEnvFile } from "../model/e
 import { hostLabel } from "../model/host-label.ts";
 import { ALL_PREVIEWS, PRODUCTION } from "../model/production.ts";
 import { RefusedError, type Core } from "./core.ts";
-import { ensurePlace, findPlace, type Place } from "./places.ts";
+import { ensurePlace, environmentNamed, findPlace, type Place } from "./places.ts";
 
 /** Whose variables are meant, by names. The environment may be `ALL_PREVIEWS`. */
 export interface Owner {
@@ -200,12 +200,14 @@ function rowsOf(reader: Reader, { table, environmentId }: Pick<Shelf, "table" | 
 function tableOf({ environment }: Owner): Pick<Shelf, "table" | "environment"> {
   return environment === ALL_PREVIEWS
     ? { table: "previewVariable", environment: PRODUCTION }
-    : { table: "variable", environment: hostLabel(environment) };
+    : { table: "variable", environment };
 }
 
 async function findShelf(reader: Reader, owner: Owner): Promise<Shelf> {
   const { table, environment } = tableOf(owner);
-  return { ...(await findPlace(reader, hostLabel(owner.project), environment)), table };
+  const project = hostLabel(owner.project);
+  const name = await environmentNamed(reader, project, environment);
+  return { ...(await findPlace(reader, project, name)), table };
 }
 
 /** So whoever has mistyped a name sees it. */

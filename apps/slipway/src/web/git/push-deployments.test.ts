@@ -10,6 +10,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { NO_OBJECT, Repositories } from "../../machine/repositories.ts";
 import { Deployments } from "../../operations/deployments.ts";
+import { Variables } from "../../operations/variables.ts";
 import { World } from "../../testing/world.ts";
 import { ApiServer } from "../api/api-server.ts";
 import { productOf } from "../api/testing/api-rig.ts";
@@ -135,6 +136,17 @@ describe("git push", { skip, concurrency: true }, () => {
     await rig.commit("two");
     await rig.push("main", ":x/y");
     assert.deepEqual(await rig.live(), { main: "two", "x-y": "one" });
+  });
+
+  it("gives variables to the preview of the branch that is named, where two names have one address", async () => {
+    await using rig = await openRig();
+    await rig.commit("one");
+    for (const ref of ["main:x-y", "main:x/y"]) await rig.push(ref);
+    const variables = new Variables(rig.world.core);
+    const owner = (environment) => ({ project: "shop", environment });
+    await variables.set(owner("x/y"), [{ name: "A", value: "1", isSecret: false }], "Ada");
+    assert.equal((await variables.list(owner("x/y"))).length, 1);
+    assert.deepEqual(await variables.list(owner("x-y")), []);
   });
 
   it("takes one shallow clone after another, and then what came before them", async () => {
