@@ -20,7 +20,7 @@ const BUILT_SERVERS = [
 ] as const;
 /** Commands that begin a server for development, which no visitor should meet, without their options. The site is built instead. */
 const DEVELOPMENT_SERVER =
-  /^((react-scripts|craco|react-app-rewired|docusaurus|nest) start|(ng|vue-cli-service|webpack) serve|gatsby develop|(astro|next|nux[ti]) dev|vite|parcel|webpack-dev-server)(?![\w-])/;
+  /^((react-scripts|craco|rescripts|react-app-rewired|docusaurus|nest) start|(ng|ember) (s|server?)|(vue-cli-service|webpack(-cli)?|rspack)( \S+)* serve|gatsby develop|(astro|next|nux[ti]|ng|quasar|rsbuild|snowpack|umi) dev|next(?= \d|$)|preact watch|vite|parcel|webpack-dev-server)(?![\w-])/;
 /** What stands in front of a command and only passes it on: variables, and programs that set them or find it. */
 const WRAPPERS =
   /^(\w+=("[^"]*"|'[^']*'|\S*)\s+|(cross-env|env|npx|exec|(pnpm|npm|yarn) exec)\s+(-\S+\s+)*|(dotenv|env-cmd)\s+(-[ef]\s+\S+\s+)*(--\s+)?|(\.\/)?node_modules\/\.bin\/)+/;
@@ -64,9 +64,19 @@ export function planNode(place: Place): LanguagePlan | undefined {
   };
 }
 
-function startScript({ scripts }: Manifest): string | undefined {
+function startScript({ scripts, dependencies }: Manifest): string | undefined {
   const { start } = scripts;
+  // What `react-scripts eject` leaves.
+  if (start?.endsWith("node scripts/start.js") === true && dependencies.includes("react-dev-utils"))
+    return undefined;
   return start === undefined || isForDevelopment(start, scripts) ? undefined : start;
+}
+
+/** Whether a line only calls the start script, which is not used because the build makes something better. */
+export function callsUnusedStart(directory: string, line: string): boolean {
+  const manifest = /^(npm|pnpm|yarn)( run)? start$/.test(line) ? readManifest(directory) : undefined;
+  if (manifest?.scripts["start"] === undefined || manifest.scripts[BUILD] === undefined) return false;
+  return startScript(manifest) === undefined;
 }
 
 /** The last command of the line decides. One that starts several at once may have a real server among them. */

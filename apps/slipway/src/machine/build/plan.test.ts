@@ -71,6 +71,9 @@ describe("the plan of a build", () => {
       "npx -y ng serve --open",
       "dotenv -e .env -- vite --host",
       "npm run dev",
+      "webpack --mode development serve",
+      "next -p 4000",
+      "ng s",
     ])
       assert.equal(startOf(start), `${SITE} dist`, start);
     for (const start of [
@@ -79,8 +82,16 @@ describe("the plan of a build", () => {
       "migrate && nest start",
       "node api.js & vite",
       "npm start",
+      "next start -p 4000",
+      "node scripts/start.js",
     ])
       assert.equal(startOf(start), start);
+    const ejected = {
+      scripts: { start: "node scripts/start.js", build: "make" },
+      dependencies: { "react-dev-utils": "1" },
+    };
+    const files = { "package.json": ejected, Procfile: "web: npm start" };
+    assert.equal(plan(t, files, { "build/index.html": "" }).start, `${SITE} build`);
   });
 
   it("runs prestart before the start script", (t) => {

@@ -7,7 +7,7 @@ import type { Worker } from "../../model/workers.ts";
 import { planGo } from "./go-plan.ts";
 import type { LanguagePlan, Place, Start, Step } from "./language-plan.ts";
 import { detectFailed } from "./manifest.ts";
-import { planNode } from "./node-plan.ts";
+import { callsUnusedStart, planNode } from "./node-plan.ts";
 import { type Procfile, readProcfile } from "./procfile.ts";
 import { planPython } from "./python-plan.ts";
 import { findSite, siteStart } from "./site.ts";
@@ -108,7 +108,7 @@ function namedStart({ settings, root, folder }: Place, procfile: Procfile): Star
     );
   }
   const web = procfile.get("web");
-  return web === undefined ? undefined : { command: web };
+  return web === undefined || callsUnusedStart(directory, web) ? undefined : { command: web };
 }
 
 function guessStart(place: Place, languages: readonly LanguagePlan[], workers: readonly Worker[]): Start {

@@ -117,8 +117,10 @@ describe("the server of sites", () => {
       { "index.html": '<div id="root">\n</div>', "terms.html": "" },
       { "index.html": "app", "404.html": "", _redirects: "/old /new 301\r\n/*  /index.html  200\r\n" },
       { "index.html": '<div id="root"><h1>Front</h1></div>', "terms.html": "" },
+      { "index.html": '<main>Loading</main><script src="a.js"></script>', "terms.html": "" },
+      { "index.html": '<a href="terms">Terms</a><script src="a.js"></script>', "terms.html": "" },
     ].map(async (files) => (await (await serve(t, files))("/orders/7")).status);
-    assert.deepEqual(await Promise.all(statuses), [200, 200, 200, 404]);
+    assert.deepEqual(await Promise.all(statuses), [200, 200, 200, 404, 200, 404]);
   });
 
   it("leaves the paths of an application with a single page to the page", async (t) => {

@@ -156,7 +156,10 @@ function namedFallback(): string | undefined {
 }
 
 function isApplication(): boolean {
-  return EMPTY_MOUNT.test(textOf("index.html")) || hasOnePage(root);
+  const page = textOf("index.html");
+  // The front page of a site leads to its other pages.
+  const isOnlyScript = /<script[^<>]* src=/i.test(page) && !/<a\s/i.test(page);
+  return EMPTY_MOUNT.test(page) || isOnlyScript || hasOnePage(root);
 }
 
 /** Without zero bytes, the ASCII in UTF-16 reads as well. */
