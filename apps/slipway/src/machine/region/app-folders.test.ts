@@ -160,11 +160,19 @@ describe("files that an application creates where it runs", () => {
       "inbox/.gitkeep": "",
       "media/logo.png": "",
       "logs/.gitkeep": "",
+      "scans/README.md": "",
+      "public/user_uploads/index.html": "",
       "app/media/views.py": "",
     };
     const { start, stop, app } = open(t, { v1: source, v2: source });
     await start("v1");
-    const kept = ["uploads/error.log", "inbox/build/plan.pdf", "media/customer.lock"];
+    const kept = [
+      "uploads/error.log",
+      "inbox/build/plan.pdf",
+      "media/customer.lock",
+      "scans/temp/a.png",
+      "public/user_uploads/a.log",
+    ];
     const all = [...kept, "logs/app.log", "app/media/__pycache__/views.pyc"];
     write(app("v1"), Object.fromEntries(all.map((path) => [path, "x"])));
     await stop("v1");

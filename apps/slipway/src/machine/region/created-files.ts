@@ -26,7 +26,9 @@ const MADE_AGAIN = [
   /^(core\.\d+|staticfiles|next-env\.d\.ts|.*\.egg-info)$/,
 ];
 /** Folders in which visitors choose the names. */
-const FOR_UPLOADS = /(^|\/)(uploads?|media|attachments)(\/|$)/i;
+const FOR_UPLOADS = /upload|(^|\/)(media|attachments|files|documents|storage)(\/|$)/i;
+/** Files that only keep a folder in Git. */
+const PLACEHOLDER = /^(\.|(readme|(git)?keep|empty|placeholder)(\.\w+)?$)/i;
 const CODE = /\.(py|go|[cm]?[jt]sx?)$|^package\.json$/;
 /** Folders for what a process leaves about itself. */
 const FOR_PROCESSES = /^(run|pids?)$/;
@@ -143,12 +145,12 @@ function canBeMadeAgain(name: string): boolean {
   return MADE_AGAIN.some((pattern) => pattern.test(name));
 }
 
-/** `brought` is what came with the artifact. A `.gitkeep` only keeps the folder in Git. A folder for uploads may hold code instead. */
+/** `brought` is what came with the artifact. A folder for uploads may hold code instead. */
 function isToBeFilled(folder: string, brought: readonly Dirent[]): boolean {
   if (folder === "" || folder.split("/").some((name) => canBeMadeAgain(name) || FOR_PROCESSES.test(name)))
     return false;
   if (FOR_UPLOADS.test(folder)) return !brought.some(({ name }) => CODE.test(name));
-  return brought.every(({ name }) => name.startsWith("."));
+  return brought.every(({ name }) => PLACEHOLDER.test(name));
 }
 
 function stampOf({ size, mtimeMs }: Stats): string {
