@@ -12,18 +12,21 @@ const TRIES_MAX = 3;
 
 /**
  * Sends the source of an application to a Slipway on another machine. `deploy` is called before the source is on its way: so the
- * deployment shows what it waits for.
+ * deployment shows what it waits for. `onNotice` is told what the user may not expect.
  */
 export async function sendFolder<Result>(
   directory: string,
   client: SlipwayClient,
   deploy: (source: UploadedSource) => Promise<Result>,
+  onNotice: (notice: string) => void,
 ): Promise<Result> {
   const work = await mkdtemp(join(tmpdir(), "slipway-"));
   try {
-    const { name, root, folder, leaveOut } = findSource(directory, work);
+    const found = findSource(directory, work);
+    const { name, root, folder, leaveOut } = found;
     const file = join(work, "source");
     await packInto(file, root, { leaveOut });
+    for (const notice of found.notices) onNotice(notice);
     const upload = await client.createUpload({
       bytes: (await stat(file)).size,
       sha256: await digestOf(file),

@@ -46,5 +46,10 @@ async function begin(
   };
   if (isHere) return client.deploy({ directory, ...place });
   const { sendFolder } = await import("../send-folder.ts");
-  return sendFolder(directory, client, (source) => client.deploy({ ...source, ...place }));
+  return sendFolder(
+    directory,
+    client,
+    (source) => client.deploy({ ...source, ...place }),
+    context.caller.printError,
+  );
 }
