@@ -68,12 +68,15 @@ export interface Switch {
  */
 export function wayBack(history: readonly Switch[], startable: readonly string[]): readonly string[] {
   const way: string[] = [];
+  const wereLive = new Set<string>();
   for (const { kind, toId } of history.toReversed()) {
-    // A roll back to what is not on the way takes back one switch.
-    if (kind === "rollback") way.splice(way.lastIndexOf(toId));
+    // Whoever names what a roll back has left promotes it. A roll back to what is older than the history takes back one switch.
+    const isForward = wereLive.has(toId) && !way.includes(toId);
+    if (kind === "rollback" && !isForward) way.splice(way.lastIndexOf(toId));
     way.push(toId);
+    wereLive.add(toId);
   }
-  const older = startable.filter((id) => !history.some(({ toId }) => toId === id));
+  const older = startable.filter((id) => !wereLive.has(id));
   const live = history[0]?.toId;
   return [...new Set([...way.toReversed(), ...older])].filter((id) => id !== live && startable.includes(id));
 }

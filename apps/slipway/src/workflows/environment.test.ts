@@ -68,6 +68,7 @@ describe("an environment", () => {
     await assert.rejects(back(), /nothing before/);
     // Whoever comes late is told what is live.
     assert.deepEqual([await back({ seen: second }), await back({ seen: second, to: third })], [first, first]);
+    assert.deepEqual([await back({ to: third }), await back()], [third, first]);
   });
 
   it("does not lead to a deployment that was under way when it was rolled back, but to later ones", async () => {
