@@ -3,6 +3,8 @@ import type { AddressInfo } from "node:net";
 
 /** Number of ports to try above the wanted one, before any free port is used. */
 const NEXT_PORTS_MAX = 20;
+/** Connections that may wait to be accepted, if the system allows so many. After a switch, all streams connect again at once. */
+export const BACKLOG = 65_535;
 
 /** Listens on the wanted port, else on one of the next that are free. Returns the port. */
 export async function listenNear(server: Server, wantedPort: number, host = "127.0.0.1"): Promise<number> {
@@ -29,6 +31,6 @@ export function listen(server: Server, port: number, host: string): Promise<numb
     };
     server.once("error", onError);
     server.once("listening", onListening);
-    server.listen(port, host);
+    server.listen(port, host, BACKLOG);
   });
 }

@@ -35,6 +35,8 @@ export interface Attempt {
   /** Headers for the visitor. */
   readonly additions: Readonly<Record<string, string>>;
   readonly passage: Passage;
+  /** To be called when the answer begins: the instance has accepted the connection, so the next in line can go on. */
+  readonly leave: (() => void) | undefined;
 }
 
 type Place =
@@ -131,7 +133,7 @@ export class Routing {
         ...(cookie === undefined ? {} : { "Set-Cookie": cookie }),
       };
       const passage = this.#underWay.begin(host, deployment);
-      const outcome = await attempt({ target, additions, passage }).finally(() =>
+      const outcome = await attempt({ target, additions, passage, leave }).finally(() =>
         this.#underWay.end(passage),
       );
       leave?.();

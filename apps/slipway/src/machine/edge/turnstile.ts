@@ -1,6 +1,6 @@
 /** So many of those who have waited go to a deployment at a time. Servers let 128 or more connections wait to be accepted. */
 export const PLACES = 100;
-/** A request that takes longer gives its place to the next one, ms. So slow ones hold nobody up for long. */
+/** A request whose answer has not begun by then gives its place to the next one, ms. So slow ones hold nobody up for long. */
 export const PLACE_MS = 250;
 
 /**

@@ -10,6 +10,7 @@ import { until } from "@holdfast/testkit";
 
 import { fetchPage } from "../../testing/slipway-process.ts";
 import { EdgeRig, HOST } from "./testing/edge-rig.ts";
+import { PLACES } from "./turnstile.ts";
 
 const EVENTS = { "Content-Type": "text/event-stream" };
 const { signal } = new AbortController();
@@ -97,6 +98,16 @@ describe("a switch with open connections", () => {
     await rig.edge.whenDrained("two", signal);
     open.get("/late").writeHead(200, EVENTS).flushHeaders();
     assert.equal(await text(await late), "");
+  });
+
+  it("lets the next of those who have waited go on as soon as a stream has begun", async (t) => {
+    t.mock.timers.enable({ apis: ["setTimeout"] }); // No place becomes free by itself.
+    hold();
+    const answers = Array.from({ length: PLACES + 1 }, () => answerTo("/events"));
+    while (rig.edge.traffic()[0]?.requests !== answers.length) await new Promise(setImmediate);
+    rig.route("one", 3);
+    for (const answer of await Promise.all(answers)) answer.destroy();
+    t.mock.timers.reset();
   });
 
   it("takes events that answer a POST for a long answer, because nobody asks for them again", async () => {

@@ -6,7 +6,7 @@ import { Server as TlsServer } from "node:tls";
 
 import type { DrainOptions, HostTraffic } from "../../model/interfaces/edge.ts";
 import { HEADERS_BYTES_MAX } from "../headers-limit.ts";
-import { listen, listenNear } from "../listen.ts";
+import { BACKLOG, listen, listenNear } from "../listen.ts";
 import type { Certificate } from "./certificate.ts";
 import { pageHeaders, renderPage, type EdgePage } from "./edge-page.ts";
 import { pathOf, VISIT_HEADER } from "./forwarded-headers.ts";
@@ -104,7 +104,7 @@ export class VisitorServer implements Front {
   adopt({ wanted, ports, isSecure }: ListeningPort, server: NetServer): void {
     this.#wanted = wanted;
     this.#ports = ports;
-    this.#serve(isSecure).listen(server);
+    this.#serve(isSecure).listen(server, BACKLOG);
   }
 
   /** The ports, for the edge that replaces this one. */
@@ -232,8 +232,11 @@ export class VisitorServer implements Front {
     if (challenge !== undefined) return void response.end(challenge);
     const elsewhere = this.#secureAddress(call);
     if (elsewhere !== undefined) return answer(request, response, httpsRequired(elsewhere));
-    const onHead = ({ statusCode = 0 }: IncomingMessage): void => onAnswer(statusCode);
-    const page = await this.#routing.send(call, ({ target, additions, passage }) => {
+    const page = await this.#routing.send(call, ({ target, additions, passage, leave }) => {
+      const onHead = ({ statusCode = 0 }: IncomingMessage): void => {
+        leave?.();
+        onAnswer(statusCode);
+      };
       const onStream = (close: CloseStream): void => this.#underWay.keepAsStream(passage, response, close);
       const exchange = { request, response, origin: call.origin, additions, passage, onHead, onStream };
       return proxyRequest(exchange, target, this.#agent);
