@@ -83,7 +83,7 @@ function List({ title, projects }: ListProps): JSX.Element | null {
 }
 
 function Row({ project: { name, environments } }: { readonly project: ProjectView }): JSX.Element {
-  const production = environments.find((environment) => environment.name === PRODUCTION) ?? environments[0];
+  const production = environments.find((environment) => environment.name === PRODUCTION);
   const previews = environments.filter((environment) => environment !== production);
   const need = production === undefined ? undefined : needOf(production);
   return (
@@ -96,7 +96,7 @@ function Row({ project: { name, environments } }: { readonly project: ProjectVie
           <HostLink host={production.hosts[1] ?? production.hosts[0]} />
         )}
       </div>
-      {production !== undefined && <Life environment={production} />}
+      {production === undefined ? <p>no production yet</p> : <Life environment={production} />}
       {production?.latest !== undefined && <Latest deployment={production.latest} />}
       {need !== undefined && (
         <p class="need">
