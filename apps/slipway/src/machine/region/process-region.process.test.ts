@@ -226,6 +226,19 @@ describe("a region on this machine", { concurrency: 4 }, () => {
     await untilNothingRuns();
   });
 
+  it("does not count the wait for a worker of the version before as time to become healthy", async (t) => {
+    const { region, specOf, logOf } = await open(t, { graceMs: 500, healthTimeoutMs: 50 });
+    const deaf = 'process.on("SIGTERM", () => {}); console.log("at work"); setInterval(() => {}, 1000)';
+    const [old, next] = [await specOf("shop-1", deaf), await specOf("shop-2", deaf)];
+    region.apply({ generation: 1, instances: [{ ...old, files: "shop", worker: "mail" }] });
+    await until(() => lastWords(logOf("shop-1")).includes("at work"));
+    region.apply({ generation: 2, instances: [{ ...next, files: "shop" }] });
+    let hasEnded = false;
+    void region.whenStopped("shop-1").then(() => (hasEnded = true));
+    await assert.rejects(region.whenHealthy("shop-2", signal), /within 0.05 s/);
+    assert.ok(hasEnded);
+  });
+
   it("gives a program time to finish", async (t) => {
     const { root, region, specOf } = await open(t);
     const note = join(root, "note.txt");

@@ -83,7 +83,11 @@ export class ProcessRegion implements Region {
 
   async whenHealthy(deployment: string, signal: AbortSignal): Promise<Address> {
     const { clock, healthTimeoutMs } = this.#options;
-    const deadline = clock.now() + healthTimeoutMs;
+    // Its time begins when it may start. The workers of the version before have half a minute to end.
+    let deadline = Number.POSITIVE_INFINITY;
+    void Promise.allSettled(this.#webOf(deployment).map(({ mayStart }) => mayStart)).then(
+      () => (deadline = clock.now() + healthTimeoutMs),
+    );
     for (;;) {
       signal.throwIfAborted();
       if (this.#isClosed) throw new Error(`${this.name} has been closed.`);
@@ -109,7 +113,7 @@ export class ProcessRegion implements Region {
           `within ${healthTimeoutMs / 1_000} s: ${late?.reason ?? "it was never started"}`,
         );
       }
-      await this.#nextChange(left, signal);
+      await this.#nextChange(Math.min(left, healthTimeoutMs), signal);
     }
   }
 
