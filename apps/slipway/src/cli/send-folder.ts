@@ -17,19 +17,21 @@ const PAUSE_S_MAX = 30;
 
 /**
  * Sends the source of an application to a Slipway on another machine. `deploy` is called before the source is on its way: so the
- * deployment shows what it waits for.
+ * deployment shows what it waits for. `onNotice` is told what the user may not expect.
  */
 export async function sendFolder<Result>(
   directory: string,
   client: SlipwayClient,
   deploy: (source: UploadedSource) => Promise<Result>,
-  onWait: (message: string) => void = () => undefined,
+  onNotice: (notice: string) => void,
 ): Promise<Result> {
   const work = await mkdtemp(join(tmpdir(), "slipway-"));
   try {
-    const { name, root, folder, leaveOut } = findSource(directory, work);
+    const found = findSource(directory, work);
+    const { name, root, folder, leaveOut } = found;
     const file = join(work, "source");
     await packInto(file, root, { leaveOut });
+    for (const notice of found.notices) onNotice(notice);
     const upload = await client.createUpload({
       bytes: (await stat(file)).size,
       sha256: await digestOf(file),
@@ -37,7 +39,7 @@ export async function sendFolder<Result>(
     const origin = `${hostname()}:${directory}`;
     const source = { upload: upload.upload, name, origin, ...(folder === undefined ? {} : { folder }) };
     const begun = await deploy(source);
-    if (isOfBucket(upload.url)) await sendToBucket(client, upload, file, onWait);
+    if (isOfBucket(upload.url)) await sendToBucket(client, upload, file, onNotice);
     else await sendToSlipway(client, upload, file);
     return begun;
   } finally {
@@ -61,7 +63,7 @@ async function sendToBucket(
   client: SlipwayClient,
   first: NewUpload,
   file: string,
-  onWait: (message: string) => void,
+  onNotice: (message: string) => void,
 ): Promise<void> {
   for (let upload = first, tries = 1, refusals = 0; ; tries++) {
     try {
@@ -73,7 +75,7 @@ async function sendToBucket(
       if (error.status < 500 && error.status !== 429) refusals += 1;
       if (refusals === TRIES_MAX || tries === TRIES_WHILE_AWAY_MAX) throw error;
       const seconds = Math.min(2 ** (tries - 1), PAUSE_S_MAX);
-      onWait(`${error.message} Trying again in ${seconds} s.`);
+      onNotice(`${error.message} Trying again in ${seconds} s.`);
       await sleep(seconds * 1_000);
       upload = await client.renewUpload(first.upload).catch(() => first);
     }

@@ -3,11 +3,12 @@
 import { globSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 
+import { resume } from "../machine/backup/paused.ts";
 import { ENGINE_FILE, removeStrays } from "../machine/containers/strays.ts";
 import { edgeLineIn } from "../machine/edge/edge-process.ts";
 import { sendMessage } from "../machine/edge/messages.ts";
 import { KeptProcess, LINE_FILE } from "../machine/process/kept-process.ts";
-import { killLeftovers } from "../machine/process/leftovers.ts";
+import { findAllWithin, killLeftovers } from "../machine/process/leftovers.ts";
 import { holdAgain, isRunningAt } from "../machine/process/lifeline.ts";
 import { GRACE_MS } from "../machine/region/open-regions.ts";
 import { readIfThere } from "../machine/region/version-folder.ts";
@@ -21,6 +22,7 @@ export function isServing(dataDirectory: string): Promise<boolean> {
 export async function endLeftRunning(
   dataDirectory: string,
 ): Promise<{ readonly edge: boolean; readonly instances: number }> {
+  resumePaused(dataDirectory);
   const edge = await holdAgain(edgeLineIn(dataDirectory));
   const held = await Promise.all(
     instanceLines(dataDirectory).map((file) => KeptProcess.takeOver(dirname(file))),
@@ -47,6 +49,11 @@ async function removeContainers(dataDirectory: string): Promise<void> {
   const { ContainerEngine } = await import("../machine/containers/container-engine.ts");
   // If the engine is gone, the next Slipway removes them.
   await removeStrays(new ContainerEngine(socket), dataDirectory, () => true).catch(() => undefined);
+}
+
+/** Lets go on what a backup had paused when it was killed with all its children. The caller holds the lock on the data directory. */
+export function resumePaused(dataDirectory: string): void {
+  resume(findAllWithin(join(dataDirectory, "apps")));
 }
 
 /** Whoever holds them calls this before ending them. If that one is killed half-way, they then end by themselves. */

@@ -188,10 +188,10 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
   );
 }
 
-function describeBuild({ artifact, image, isCached, warning }: Built): string {
+function describeBuild({ artifact, image, isCached, warnings }: Built): string {
   if (image !== undefined) return image;
   const built = `${shownFiles(artifact)}, ${artifact.digest.slice(0, SHOWN_DIGEST)}${isCached ? ", built before" : ""}`;
-  return warning === undefined ? built : `${built}. ${warning}`;
+  return warnings === undefined ? built : `${built}. ${warnings.join(" ")}`;
 }
 
 /** Where it goes, and whether it can start while the live version runs. */

@@ -65,7 +65,7 @@ export class ImageBuilds {
     const { images } = this.#options;
     const directory = join(root, folder);
     const settings = settingsIn(readText(join(directory, SETTINGS_FILE)));
-    const procfile = readProcfile(directory);
+    const procfile = readProcfile(directory, (warning) => log.write([`Warning: ${warning}`]));
     // Beside the source, where no COPY finds it.
     const aside = `${root}.image`;
     try {

@@ -7,7 +7,7 @@ import type { Worker } from "../../model/workers.ts";
 import { planGo } from "./go-plan.ts";
 import type { LanguagePlan, Place, Start, Step } from "./language-plan.ts";
 import { detectFailed } from "./manifest.ts";
-import { planNode } from "./node-plan.ts";
+import { callsUnusedStart, planNode } from "./node-plan.ts";
 import { type Procfile, readProcfile } from "./procfile.ts";
 import { planPython } from "./python-plan.ts";
 import { findSite, siteStart } from "./site.ts";
@@ -38,6 +38,7 @@ const HINTS = [
   [".svelte-kit/output", "SvelteKit needs @sveltejs/adapter-node, or adapter-static for a site. "],
   ["Procfile.txt", "Procfile.txt has to be called Procfile. "],
   ["slipway.json.txt", "slipway.json.txt has to be called slipway.json. "],
+  ["Procfile", 'The Procfile has no line such as "web: node server.js". '],
   [
     "Dockerfile",
     'A Dockerfile is used if Slipway runs with --containers, unless slipway.json says "dockerfile": false. ',
@@ -53,7 +54,8 @@ const HINTS = [
 export function planBuild(place: Place): Plan {
   const { settings, folder } = place;
   const languages = languagesOf(place);
-  const procfile = readProcfile(join(place.root, folder));
+  const warnings = languages.flatMap((language) => language.warnings ?? []);
+  const procfile = readProcfile(join(place.root, folder), (warning) => warnings.push(warning));
   const workers = findWorkers(procfile, settings.processes);
   const isKnown =
     languages.some(({ isServer, build }) => isServer || build.length > 0) ||
@@ -82,6 +84,7 @@ export function planBuild(place: Place): Plan {
       ...(own(settings.build, false) ?? languages.flatMap(({ build }) => build)),
     ],
     workers,
+    warnings,
     findStart: () => {
       const found = namedStart(place, procfile) ?? guessStart(place, languages, workers);
       const release = settings.release ?? procfile.get("release") ?? found.release;
@@ -108,7 +111,7 @@ function namedStart({ settings, root, folder }: Place, procfile: Procfile): Star
     );
   }
   const web = procfile.get("web");
-  return web === undefined ? undefined : { command: web };
+  return web === undefined || callsUnusedStart(directory, web) ? undefined : { command: web };
 }
 
 function guessStart(place: Place, languages: readonly LanguagePlan[], workers: readonly Worker[]): Start {

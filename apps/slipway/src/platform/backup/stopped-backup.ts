@@ -1,3 +1,4 @@
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { backup as copyRows } from "node:sqlite";
 
@@ -12,7 +13,7 @@ import { lockData } from "../data-lock.ts";
 import { openBlobs } from "../open-store.ts";
 import { openRows } from "../rows/open-rows.ts";
 import { findRows, ROWS } from "../rows/whereabouts.ts";
-import { makeBackup } from "./make-backup.ts";
+import { ENGINE, makeBackup } from "./make-backup.ts";
 import { refuseHalfRestored } from "./marks.ts";
 
 /** A backup of a data directory that no Slipway runs on. None starts there until it is disposed of. */
@@ -25,7 +26,7 @@ export async function backUpDirectory(config: Config): Promise<PackedBackup> {
   const lock = lockData(dataDirectory, { pid: process.pid, startedAt: new Date().toISOString() });
   stack.defer(() => lock.release());
   const { blobs } = await openBlobs(config);
-  const cut = async (scratch: string): Promise<PackedBackup> => {
+  const cut = async (scratch: string): Promise<void> => {
     if (findRows(dataDirectory).kind === "mysql") {
       await using database = await openRows(config);
       await copyRowsToFile(database.read, join(scratch, ROWS));
@@ -33,7 +34,8 @@ export async function backUpDirectory(config: Config): Promise<PackedBackup> {
       using rows = beginReading(join(dataDirectory, ROWS));
       await copyRows(rows, join(scratch, ROWS));
     }
-    return await backUpStopped(join(dataDirectory, "engine"), packageJson.version);
+    await using packed = await backUpStopped(join(dataDirectory, "engine"), packageJson.version);
+    await writeFile(join(scratch, ENGINE), packed.contents);
   };
   const { bytes, contents } = stack.use(
     await makeBackup({ dataDirectory, blobs, cut, whileInPlace: (_, work) => work(() => false) }),
