@@ -5,6 +5,7 @@ import { commandWords } from "./command-words.ts";
 
 it("takes a plain command line apart as a shell would", () => {
   assert.deepEqual(commandWords(""), []);
+  assert.deepEqual(commandWords("exec /app exec"), ["/app", "exec"]);
   assert.deepEqual(commandWords("/app  migrate --to=7"), ["/app", "migrate", "--to=7"]);
   assert.deepEqual(commandWords(`say 'it'\\''s $5' "a b" ''`), ["say", "it's $5", "a b", ""]);
 });

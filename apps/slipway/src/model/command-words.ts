@@ -7,7 +7,8 @@ export function commandWords(commandLine: string): readonly string[] {
   const words = commandLine.match(WORD) ?? [];
   const isPlain = /^[ \t]*$/.test(commandLine.replaceAll(WORD, "")) && !/^\w+=/.test(words[0] ?? "");
   if (!isPlain) return ["/bin/sh", "-c", commandLine];
-  return words.map((word) =>
+  // Without a shell there is none to replace.
+  return (words[0] === "exec" ? words.slice(1) : words).map((word) =>
     word.replaceAll(
       QUOTED,
       (_, single?: string, double?: string, letter?: string) => single ?? double ?? letter ?? "",

@@ -57,6 +57,7 @@ export async function startPodman({ bridge = false }: { readonly bridge?: boolea
   const start = async (): Promise<void> => {
     rmSync(socket, { force: true });
     const started = spawn("podman", ["system", "service", "--time=0", address], {
+      cwd: folder, // A file "oom" is left there when a container is killed for memory.
       env,
       stdio: ["ignore", "ignore", "pipe"],
     });

@@ -233,7 +233,7 @@ function commands(open: Open): void {
     const { region, appOf, program, untilNothingRuns } = await open(t);
     region.apply({ generation: 1, instances: [await appOf("shop-1", "serve")] });
     await region.whenHealthy("shop-1", signal);
-    const command = await region.startCommand("shop-1", `${program} echo complain=alas exit=5`);
+    const command = await region.startCommand("shop-1", `exec ${program} echo complain=alas exit=5`);
     command.input.end("rye");
     assert.deepEqual(await outputsOf(command), { stdout: "rye", stderr: "alas\n" });
     assert.equal(await command.exited, 5);
