@@ -19,6 +19,8 @@ const MAIN = fileURLToPath(new URL("../../main.ts", import.meta.url));
 /** Whatever has not happened by then never will, also on a slow machine. */
 const PATIENCE_MS = 300_000;
 const LOOK_MS = 50;
+/** These lead to the user's own database, bucket, registries and containers. */
+const USERS_OWN = /^(?:SLIPWAY_|AWS_|DOCKER_|CONTAINERS?_|REGISTRY_AUTH_FILE$)/;
 
 type Look<Value> = () => Promise<Value | false | undefined> | Value | false | undefined;
 
@@ -82,7 +84,7 @@ export class Stage implements AsyncDisposable {
     const slipway = spawn(process.execPath, [MAIN, ...words, "--linger", "60"], {
       stdio: ["ignore", "pipe", "pipe"],
       // Killed processes leave their sockets behind. Compiled code stays where Node keeps it by itself, for the next start.
-      env: { NODE_COMPILE_CACHE: join(tmpdir(), "node-compile-cache"), ...process.env, TMPDIR: this.folder },
+      env: { NODE_COMPILE_CACHE: join(tmpdir(), "node-compile-cache"), ...inherited(), TMPDIR: this.folder },
     });
     this.#slipway = slipway;
     for (const stream of [slipway.stdout, slipway.stderr])
@@ -249,6 +251,10 @@ export class Stage implements AsyncDisposable {
     }
     rmSync(this.folder, { recursive: true, force: true, maxRetries: 10, retryDelay: LOOK_MS });
   }
+}
+
+function inherited(): NodeJS.ProcessEnv {
+  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !USERS_OWN.test(name)));
 }
 
 /** Does nothing if the process has ended. */

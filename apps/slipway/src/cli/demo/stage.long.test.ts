@@ -1,0 +1,15 @@
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+
+import { Stage } from "./stage.ts";
+
+test("a demonstration's Slipway has none of the user's settings", async () => {
+  await using stage = new Stage(() => undefined);
+  // With any of these, it would refuse to start.
+  process.env.SLIPWAY_CONFIG = join(stage.folder, "missing.json");
+  process.env.SLIPWAY_DATABASE = "no address";
+  process.env.SLIPWAY_STORE = "no bucket";
+  await stage.start();
+  assert.deepEqual(await stage.client.projects(), []);
+});
