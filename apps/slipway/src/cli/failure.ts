@@ -43,6 +43,11 @@ export async function explainFailure(error: unknown, context: CommandContext): P
     say(message, error.code, lines);
     return ExitCode.failed;
   }
+  // A folder that this command has read itself. By its name, because most commands do not load the SDK.
+  if (error instanceof Error && error.name === "TerminalError" && "code" in error) {
+    say(error.message, String(error.code));
+    return ExitCode.failed;
+  }
   throw error;
 }
 

@@ -31,6 +31,13 @@ describe("the command line", () => {
     assert.match(output, /--detach/);
   });
 
+  it("says what is wrong with the folder that it reads for an image", async () => {
+    await using rig = await CommandRig.open();
+    const { code, errors } = await rig.run("deploy", import.meta.filename, "--image", "r.example/api");
+    assert.match(errors, /is a file\. Name the directory/);
+    assert.equal(code, 1);
+  });
+
   it("says that Slipway does not run", async () => {
     await using rig = await CommandRig.open();
     const url = `http://127.0.0.1:${await freePort()}`;

@@ -2,10 +2,12 @@ import { TerminalError, type Context, type RetryOptions } from "@holdfast/sdk";
 
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { storedImageName } from "../model/image-name.ts";
+import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { Built } from "../model/interfaces/builder.ts";
 import { RegistryUnavailableError } from "../model/interfaces/images.ts";
 import { advance, notePlan } from "./deployment-rows.ts";
 import { shownStep, type Machine } from "./machine.ts";
+import { storeFailure } from "./store-patience.ts";
 
 /** For about a quarter of an hour. */
 const RETRY = { attempts: 36, initial: "1s", max: "30s" } as const satisfies RetryOptions;
@@ -26,7 +28,9 @@ export function adoptImage(ctx: Context, machine: Machine, deployment: string): 
       const source = JSON.parse(row.source) as Extract<DeploymentSource, { readonly kind: "image" }>;
       await database.change((change) => advance(change, deployment, "queued", "building", clock.now()));
       const built = await images.adopt(source, deployment, signal).catch((error: unknown) => {
-        if (!(error instanceof RegistryUnavailableError) || attempt < RETRY.attempts) throw error;
+        if (attempt < RETRY.attempts) throw error;
+        if (error instanceof StoreUnavailableError) throw storeFailure(error);
+        if (!(error instanceof RegistryUnavailableError)) throw error;
         throw new TerminalError(error.message, { code: "registry_unavailable", status: 503 });
       });
       await notePlan(machine, deployment, built, {

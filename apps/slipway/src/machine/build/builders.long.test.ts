@@ -1,8 +1,16 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
-import { describe, it } from "node:test";
+import { afterEach, describe, it } from "node:test";
 import { gunzipSync } from "node:zlib";
 
 import { until } from "@holdfast/testkit";
@@ -19,11 +27,19 @@ const notLinux = process.platform === "linux" ? undefined : "it looks at process
 const noBuildah = spawnSync("buildah", ["--version"]).status === 0 ? undefined : "buildah is not installed";
 const BASE = "FROM scratch\nCOPY shell/ /\n";
 const { signal } = new AbortController();
+const roots = [];
+
+// Without root, nobody else can delete what buildah has stored.
+afterEach(() => {
+  for (const root of roots.splice(0))
+    if (process.getuid?.() !== 0) spawnSync("buildah", ["unshare", "rm", "-rf", join(root, "buildah")]);
+});
 
 async function open(limits = {}, given = {}, hasContainers = true) {
   const { root, store, images } = await openImages({ database: undefined, ...given });
   const workDirectory = mkdtempSync(join(root, "work-"));
   const output = [];
+  roots.push(root);
   const builder = new LocalBuilder({
     store,
     workDirectory,
@@ -120,6 +136,19 @@ RUN --mount=type=secret,id=TOKEN t=$(cat /run/secrets/TOKEN); echo "\${#t} [$TOK
     assert.match(own.output.join(), /ARG TOKEN gets no value/);
     const other = await own.builder.build(wanted(source, { variables: { TOKEN: "short" } }), signal);
     assert.equal(await own.madeBy(other), "5 []\n");
+  });
+
+  it("deletes layers that no build has used for two weeks", async () => {
+    const [earlier, own] = [await open(), await open()];
+    const files = { Dockerfile: `${BASE}CMD ["/app"]` };
+    await earlier.builder.build(wanted(await earlier.put(files)), signal);
+    const storages = join(own.root, "buildah");
+    renameSync(join(earlier.root, "buildah"), storages);
+    const [name] = readdirSync(storages);
+    renameSync(join(storages, name), join(storages, "old"));
+    utimesSync(join(storages, "old"), 0, 0);
+    await own.builder.build(wanted(await own.put(files)), signal);
+    assert.deepEqual(readdirSync(storages), [name]);
   });
 
   for (const auth of ["basic", "bearer"]) {

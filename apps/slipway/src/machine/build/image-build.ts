@@ -25,6 +25,8 @@ import { readProcfile } from "./procfile.ts";
 import { runStep } from "./run-step.ts";
 import { readText } from "./text-files.ts";
 
+/** Docker's format knows SHELL and HEALTHCHECK. */
+const BUILD = ["build", "--layers", "--force-rm", "--format=docker", "--network=host"];
 const PRIVATE_FOLDER = 0o700;
 const PAUSE_MS_MAX = 30_000;
 const NAME_CHARACTERS = 16;
@@ -109,8 +111,8 @@ export class ImageBuilds {
       };
       await run(
         `buildah build --file ${dockerfile}`,
-        // Docker's format knows SHELL and HEALTHCHECK.
-        ...["build", "--layers", "--force-rm", "--format=docker", "--network=host", `--iidfile=${id}`],
+        ...BUILD,
+        `--iidfile=${id}`,
         ...(request.isFresh === true ? ["--no-cache"] : []),
         ...args.map(([name, value]) => `--build-arg=${name}=${value}`),
         ...secrets.map(([name]) => `--secret=id=${name},src=${join(aside, `secret-${name}`)}`),

@@ -11,9 +11,11 @@ import type { PackedBackup } from "@holdfast/server/backup";
 
 import { Database, sqliteDialect, type Reader } from "../../database/database.ts";
 import { migrations } from "../../database/migrations.ts";
+import { imagesInUse } from "../../database/pushed-images.ts";
 import { snapshotFiles } from "../../machine/backup/application-files.ts";
 import { FORMAT, packBackup, type Entry, type Manifest } from "../../machine/backup/backup-file.ts";
 import { bytesOf, Snapshot } from "../../machine/backup/snapshot.ts";
+import { ImageShelf } from "../../machine/images/image-shelf.ts";
 import type { AppFolders } from "../../machine/region/app-folders.ts";
 import { entriesOf } from "../../machine/region/created-files.ts";
 import { isFinal } from "../../model/deployment-status.ts";
@@ -109,6 +111,7 @@ async function readRows(path: string) {
       environments: await read.selectFrom("environment").select(["id", "liveId"]).execute(),
       deployments: await read.selectFrom("deployment").select(["id", "status", "sourceDigest"]).execute(),
       served: await servedIn(read),
+      images: await imagesInUse(read),
     };
   } finally {
     await database.close();
@@ -118,7 +121,7 @@ async function readRows(path: string) {
 async function snapshotOwn(
   { dataDirectory, blobs }: BackupSource,
   scratch: string,
-  { deployments }: Rows,
+  { deployments, images }: Rows,
 ): Promise<(Snapshot | FarBlobs)[]> {
   const snapshot = await Snapshot.begin(scratch);
   const add = (path: string): Promise<void> => snapshot.add(bytesOf(join(dataDirectory, path)), path, stat);
@@ -126,7 +129,7 @@ async function snapshotOwn(
   for (const path of ["secrets.key", "certificates", "uploads"]) await add(path);
   const byId = new Map(deployments.map((deployment) => [deployment.id, deployment]));
   const holders = join(dataDirectory, "store", "holders");
-  const keys: string[] = [];
+  const keys = [...(await new ImageShelf(blobs).keysOf(images))];
   for (const hex of await namesIn(holders)) {
     // A deployment that has failed never runs again, but its source can be deployed once more.
     const users = (await namesIn(join(holders, hex))).filter((holder) => {

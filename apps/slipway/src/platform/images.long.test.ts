@@ -1,0 +1,186 @@
+/** The three ways of an image to its visitors, with the real Slipway, a real engine and real clients. */
+
+import assert from "node:assert/strict";
+import { execFile, execFileSync, spawnSync } from "node:child_process";
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { promisify } from "node:util";
+
+import { TemporaryDirectory, until } from "@holdfast/testkit";
+
+import { registryMissing, startRegistry } from "../testing/docker-registry.ts";
+import { podmanMissing, startPodman } from "../testing/podman.ts";
+import { controlOf, fetchPage, TestData } from "../testing/slipway-process.ts";
+import { attempt, command } from "./backup/testing/backup-rig.ts";
+
+const absent = ["buildah --version", "skopeo --version", "go version"]
+  .map((line) => line.split(" "))
+  .find(([name, word]) => spawnSync(name, [word]).status !== 0);
+const skip = podmanMissing() ?? registryMissing() ?? (absent && `${absent[0]} is not installed`);
+const PLAIN = "--tls-verify=false";
+
+describe("images", { skip }, () => {
+  const root = new TemporaryDirectory().path;
+  let podman;
+
+  before(async () => {
+    podman = await startPodman();
+    writeFileSync(join(root, "auth.json"), "{}");
+    const source = join(import.meta.dirname, "../testing/step-app/main.go");
+    execFileSync("go", ["build", "-ldflags=-s", "-o", join(root, "app"), source], {
+      env: { ...process.env, CGO_ENABLED: "0" },
+    });
+    for (const version of ["one", "two", "three"])
+      await run(
+        "buildah",
+        "build",
+        "--quiet",
+        "--isolation=chroot",
+        "--network=host",
+        "--tag",
+        version,
+        folderOf(version),
+      );
+  });
+  after(() => podman?.stop());
+
+  function folderOf(version, lines = "") {
+    const folder = join(root, version);
+    mkdirSync(folder, { recursive: true });
+    copyFileSync(join(root, "app"), join(folder, "app"));
+    const label = `LABEL slipway.json='{"release": "/app say=migrated"}'`;
+    writeFileSync(
+      join(folder, "Dockerfile"),
+      `FROM scratch\nCOPY app /\n${lines}ENV VERSION=${version}\n${label}\nCMD ["/app"]\n`,
+    );
+    return folder;
+  }
+
+  async function run(program, ...words) {
+    const env = {
+      PATH: process.env.PATH,
+      HOME: root,
+      REGISTRY_AUTH_FILE: join(root, "auth.json"),
+      ...podman.environment,
+    };
+    return (await promisify(execFile)(program, words, { env })).stdout;
+  }
+
+  async function serve(data, ...flags) {
+    const slipway = data.start("serve", ...podman.flags, ...flags);
+    const [, port] = await slipway.says(/visitors on port (\d+)/);
+    const version = async (label) =>
+      (await fetchPage(Number(port), `${label}.localhost`, "/?tell=$VERSION")).body;
+    const serves = (label, wanted) =>
+      until(
+        async () => (await version(label)) === wanted,
+        () => `${wanted} at ${label}. Slipway said:\n${slipway.output}`,
+      );
+    return { slipway, serves, host: new URL(controlOf(data)).host };
+  }
+
+  it("are pushed by podman, buildah and skopeo with a token, and come back from a backup", async () => {
+    await using data = new TestData();
+    const { slipway, serves, host } = await serve(data, "--api-host", "127.0.0.1");
+    const [, token] = await slipway.says(/only this once: (\S+)/);
+    await assert.rejects(
+      run("podman", "push", PLAIN, "one", `${host}/shop`),
+      /unauthorized|authentication required/i,
+    );
+    writeFileSync(join(root, "token"), token);
+    await run("sh", "-c", `podman login ${PLAIN} --username ci --password-stdin ${host} < ${root}/token`);
+    for (const _ of [1, 2]) await run("podman", "push", PLAIN, "--format=v2s2", "one", `${host}/shop`);
+    assert.equal(data.deployments().length, 1);
+    await serves("shop", "one");
+
+    await run("buildah", "manifest", "create", "both", "containers-storage:localhost/two");
+    await run("buildah", "manifest", "add", "--arch=mips", "both", "containers-storage:localhost/three");
+    await run("buildah", "manifest", "push", "--all", PLAIN, "both", `docker://${host}/shop:next`);
+    await serves("shop-next", "two");
+    await run(
+      "skopeo",
+      "copy",
+      "--all",
+      "--format=v2s2",
+      "--src-tls-verify=false",
+      "--dest-tls-verify=false",
+      `docker://${host}/shop:next`,
+      `docker://${host}/shop`,
+    );
+    await serves("shop", "two");
+    assert.deepEqual(JSON.parse(await run("skopeo", "list-tags", PLAIN, `docker://${host}/shop`)).Tags, [
+      "latest",
+      "next",
+    ]);
+
+    await command(data, "backup", join(root, "backup"));
+    await slipway.terminate();
+    await run("podman", "rmi", "--all", "--force");
+    await using restored = new TestData();
+    await command(restored, "restore", join(root, "backup"));
+    const again = await serve(restored);
+    await again.serves("shop", "two");
+    await command(restored, "rollback", "shop");
+    await again.serves("shop", "one");
+    await again.slipway.terminate();
+  });
+
+  it("come from a private registry that was gone, and stay what their tag was", async () => {
+    await using registry = await startRegistry("bearer");
+    await using data = new TestData();
+    const image = `${registry.host}/team/api:stable`;
+    const publish = async (version) => {
+      await run(
+        "buildah",
+        "build",
+        "--quiet",
+        "--isolation=chroot",
+        "--network=host",
+        "--tag",
+        version,
+        folderOf(version),
+      );
+      await run("buildah", "push", PLAIN, `--authfile=${registry.authFile}`, version, `docker://${image}`);
+    };
+    await publish("one");
+    await registry.kill();
+    const { slipway, serves } = await serve(data, "--registry-auth", registry.authFile);
+    const deploying = command(data, "deploy", root, "--image", image);
+    await slipway.says(/cannot be reached: ECONNREFUSED/);
+    await registry.start();
+    assert.match(await deploying, /team\/api@sha256:[0-9a-f]{64}[^]*say=migrated/);
+    await publish("two");
+    await command(data, "deploy", root, "--image", image);
+    await serves("api", "two");
+    await command(data, "rollback", "api");
+    await serves("api", "one");
+    const missing = await attempt("deploy", root, "--image", `${image}x`, "--data", data.directory);
+    assert.match(missing.output, /There is no image .*stablex/);
+    await serves("api", "one");
+    assert.equal(slipway.output.includes("hunter2"), false);
+    await slipway.terminate();
+  });
+
+  it("are built from a Dockerfile, also when Slipway is killed in the build", async () => {
+    await using data = new TestData();
+    // The first build waits for an answer that never comes.
+    let isOpen = false;
+    const asked = Promise.withResolvers();
+    await using server = createServer((_, response) => (isOpen ? response.end() : asked.resolve()));
+    await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
+    const folder = folderOf("built", `RUN ["/app", "fetch=http://127.0.0.1:${server.address().port}"]\n`);
+    const first = await serve(data);
+    await command(data, "deploy", folder, "--detach");
+    await asked.promise;
+    await first.slipway.kill();
+    isOpen = true;
+    const { slipway, serves } = await serve(data);
+    await serves("built", "built");
+    assert.equal(data.deployments().length, 1);
+    assert.match(await command(data, "status", data.deployments()[0]), /image +built@sha256:/);
+    await slipway.terminate();
+    assert.equal(readFileSync("/proc/self/mounts", "utf8").includes(data.directory), false);
+  });
+});
