@@ -17,7 +17,8 @@ const VISIT_RETRY: RetryOptions = { attempts: 5, initial: "100ms", max: "1s" };
 export const UNPACK_RETRY: RetryOptions = { max: "10s" };
 /** With those pauses, ten minutes. */
 const PULL_ATTEMPTS_MAX = 66;
-const VISIT_TIMEOUT = "1m";
+/** For the request alone. As a limit of the step, it would also count the wait for a database that is away. */
+const VISIT_MS = 60_000;
 const STATUS_SERVER_ERROR = 500;
 
 interface Facts {
@@ -204,7 +205,6 @@ function visit(ctx: Context, machine: Machine, deployment: string, host: string)
       deployment,
       name: "visit",
       retry: VISIT_RETRY,
-      timeout: VISIT_TIMEOUT,
       describe: (status) => `http://${host} answers ${status}`,
     },
     async ({ signal, attempt }) => {
@@ -212,7 +212,14 @@ function visit(ctx: Context, machine: Machine, deployment: string, host: string)
         transition(change, { deployment, from: ["deploying"], to: "verifying", at: clock.now() }),
       );
       if (!isFine && !(await isReady(machine, deployment))) throw gone(deployment);
-      const { status } = await edge.visit(host, signal, deployment);
+      const limit = AbortSignal.timeout(VISIT_MS);
+      const { status } = await edge
+        .visit(host, AbortSignal.any([signal, limit]), deployment)
+        .catch((error: unknown) => {
+          throw limit.aborted
+            ? new Error(`The front page of ${deployment} has not answered within a minute.`)
+            : error;
+        });
       if (status < STATUS_SERVER_ERROR) return status;
       const message = `The front page of ${deployment} answers ${status}, so nobody was sent there.`;
       if (attempt === VISIT_RETRY.attempts)

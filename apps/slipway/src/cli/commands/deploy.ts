@@ -1,12 +1,16 @@
 import { randomUUID } from "node:crypto";
 import { resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import type { Command } from "commander";
 
 import type { DeploymentDetail } from "../../operations/views.ts";
+import { SlipwayError, type SlipwayClient } from "../../web/api/client.ts";
 import type { CommandContext } from "../command-context.ts";
 import type { Runner } from "../runner.ts";
 import { answerBegun, watchDeployment } from "../watch-deployment.ts";
+
+const ASK_AGAIN_MS = 500;
 
 interface DeployOptions {
   readonly project?: string;
@@ -48,14 +52,33 @@ async function begin(
   };
   if (image !== undefined) {
     const { settingsOfFolder } = await import("../../machine/build/source.ts");
-    return client.deploy({ image, settings: settingsOfFolder(directory), ...place });
+    return send(context, { image, settings: settingsOfFolder(directory), ...place });
   }
-  if (isHere) return client.deploy({ directory, ...place });
+  if (isHere) return send(context, { directory, ...place });
   const { sendFolder } = await import("../send-folder.ts");
   return sendFolder(
     directory,
     client,
-    (source) => client.deploy({ ...source, ...place }),
+    (source) => send(context, { ...source, ...place }),
     context.caller.printError,
   );
+}
+
+/** If the database goes away while it is recorded, this asks again until it is back: the same key is the same deployment. */
+async function send(
+  context: CommandContext,
+  wanted: Parameters<SlipwayClient["deploy"]>[0],
+): Promise<DeploymentDetail> {
+  for (let hasBegun = false; ; hasBegun = true) {
+    try {
+      return await context.client.deploy(wanted);
+    } catch (error) {
+      if (!(error instanceof SlipwayError)) throw error;
+      if (error.code !== "database_away_meanwhile" && !(hasBegun && error.code === "database_away"))
+        throw error;
+      if (!hasBegun && context.options.json !== true)
+        context.print(`${error.message} The deployment waits for it.`);
+    }
+    await sleep(ASK_AGAIN_MS);
+  }
 }

@@ -37,7 +37,7 @@ export function readMysqlAddress(text: string, folder: string): MysqlAddress {
     throw new Error(`has an option that is none of ${OPTIONS.join(", ")}`);
   const file = (option: string): string | undefined => fileOf(option, options.get(option), folder);
   const [ca, secret] = [file("ca"), file("password-file")];
-  const wanted = options.get("tls") ?? (LOOPBACK.test(host) && ca === undefined ? "off" : "verified");
+  const wanted = options.get("tls") ?? (isLoopback(host) && ca === undefined ? "off" : "verified");
   const tls = TLS_MODES.find((mode) => mode === wanted);
   if (tls === undefined) throw new Error(`has a "tls" that is none of ${TLS_MODES.join(", ")}`);
   if (ca !== undefined && tls !== "verified") throw new Error('has a "ca", which is only for tls=verified');
@@ -53,6 +53,10 @@ export function readMysqlAddress(text: string, folder: string): MysqlAddress {
     tls,
     ...(ca === undefined ? {} : { ca }),
   };
+}
+
+export function isLoopback(host: string): boolean {
+  return LOOPBACK.test(host);
 }
 
 /** Without password and options. */

@@ -23,7 +23,7 @@ const add = (database, name) =>
 const added = async ({ read }) =>
   (await read.selectFrom("event").select("projectId").orderBy("seq").execute()).map((row) => row.projectId);
 
-describe("with a real server", { skip: lacksMariadb() }, () => {
+describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () => {
   const folder = new TemporaryDirectory();
   const authority = makeCertificate({ names: ["authority"] });
   let server;

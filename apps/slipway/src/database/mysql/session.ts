@@ -3,8 +3,8 @@ import { connect, type Socket } from "node:net";
 import { createConnection, type Connection, type ResultSetHeader } from "mysql2";
 
 import { refused } from "../database-error.ts";
-import type { MysqlAddress } from "./address.ts";
-import { away, READ_ONLY } from "./troubles.ts";
+import { isLoopback, type MysqlAddress } from "./address.ts";
+import { away, LOST, READ_ONLY } from "./troubles.ts";
 
 /** A server that says nothing for so long hangs, ms. */
 export const SILENCE_MS = 10_000;
@@ -57,6 +57,8 @@ export class Session {
       charset: "UTF8MB4_BIN",
       decimalNumbers: true,
       connectTimeout: 0,
+      // Without TLS, MySQL 8 has the password encrypted with a key that it sends. Anybody on the way could send another.
+      allowPublicKeyRetrieval: isLoopback(host),
       flags: ["-LOCAL_FILES"],
       ...(tls === "off" ? {} : { ssl }),
     });
@@ -127,7 +129,7 @@ export class Session {
   }
 
   drop(): void {
-    this.#lose(away("the connection was lost"));
+    this.#lose(away(LOST));
   }
 
   #lose(error: unknown): void {

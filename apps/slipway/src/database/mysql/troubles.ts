@@ -4,6 +4,7 @@ import { properties } from "../../model/properties.ts";
 import { DatabaseError, refused } from "../database-error.ts";
 
 export const READ_ONLY = "it is read-only";
+export const LOST = "the connection was lost";
 
 /** By the server's error number. These pass without anybody changing Slipway's settings. */
 const PASSING: readonly (readonly [string, readonly number[]])[] = [
@@ -32,6 +33,9 @@ const REFUSALS: readonly (readonly [readonly number[], string, string])[] = [
 ];
 
 const NETWORK: Readonly<Record<string, string>> = {
+  ECONNRESET: LOST,
+  EPIPE: LOST,
+  PROTOCOL_CONNECTION_LOST: LOST,
   ECONNREFUSED: "nothing listens at its address",
   ENOTFOUND: "its host name is not known",
   EAI_AGAIN: "its host name cannot be looked up",
@@ -52,13 +56,18 @@ export function troubleOf(error: unknown): DatabaseError | undefined {
   if (passing !== undefined) return away(passing[0]);
   const [, ...refusal] = REFUSALS.find(([numbers]) => has(numbers)) ?? [];
   if (refusal.length > 0) return refused(...(refusal as string[]));
+  if (code === "PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED")
+    return refused("This user cannot sign in safely without TLS.", "Take tls=off away.");
+  if (code === "AUTH_SWITCH_PLUGIN_ERROR" || code === "MYSQL_CLEAR_PASSWORD_NOT_ENABLED")
+    return refused("Slipway does not know the way in which this user signs in.", "Give it a plain password.");
   if (code === "HANDSHAKE_NO_SSL_SUPPORT")
     return refused("The database offers no TLS.", "Turn it on there. To do without: ?tls=off");
   if (code === "HANDSHAKE_SSL_ERROR" && /certificate|cert's/i.test(String(message))) {
     const help = "It has to name the host. If an authority of your own has signed it, add ?ca=FILE";
     return refused("The certificate of the database is not trusted.", String(message), help);
   }
-  return fatal === true ? away(NETWORK[String(code)] ?? "the connection was lost") : undefined;
+  if (fatal !== true) return undefined;
+  return away(typeof code === "string" ? (NETWORK[code] ?? `${LOST} (${code})`) : LOST);
 }
 
 /** Whether a statement that changes the schema has found its own work. */

@@ -8,7 +8,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 import { sqliteDialect } from "../../database/database.ts";
 import { FaultyLine } from "../../database/mysql/testing/faulty-line.ts";
 import { lacksMariadb, MariadbServer } from "../../testing/mariadb-server.ts";
-import { fetchPage, startLive, TestData } from "../../testing/slipway-process.ts";
+import { controlOf, fetchPage, startLive, TestData } from "../../testing/slipway-process.ts";
 
 const PASSWORD = "hush@:/?#";
 
@@ -20,7 +20,7 @@ async function run(data, code, ...words) {
   return command.output;
 }
 
-describe("Slipway with its rows in a real server", { skip: lacksMariadb() }, () => {
+describe("Slipway with its rows in a real server", { skip: lacksMariadb(), timeout: 600_000 }, () => {
   const folder = new TemporaryDirectory();
   const app = folder.file("shop");
   let server;
@@ -93,6 +93,32 @@ describe("Slipway with its rows in a real server", { skip: lacksMariadb() }, () 
     await run(restored, 0, "restore", folder.file("running.tar"));
     assert.match(await run(restored, 1, "move-rows", "mysql", ...database), /another data directory/);
     assert.match(await serve(restored), /^(one|two)$/);
+  });
+
+  it("makes one deployment of a request whose commit is cut off by an outage", async () => {
+    await using data = new TestData();
+    using line = await FaultyLine.open(server.port);
+    const url = (await server.createDatabase()).replace(`:${server.port}/`, `:${line.port}/`);
+    const slipway = data.start("serve", "--database", url);
+    await slipway.says(/visitors on port/);
+    let [isRecorded, isAway] = [false, false];
+    line.faultAt = (text) => {
+      if (isAway) return "before";
+      isRecorded ||= text.startsWith("insert into `deployment`");
+      isAway = isRecorded && text === "commit";
+      return isAway ? "behind" : undefined;
+    };
+    writeApp("one");
+    const deploy = data.start("deploy", app);
+    await deploy.says(/The database is away: .* The deployment waits for it/);
+    for (const path of ["/v2/", "/git/shop/info/refs?service=git-receive-pack"]) {
+      const response = await fetch(`${controlOf(data)}${path}`);
+      assert.match(`${response.status} ${await response.text()}`, /^503 .*The database is away/);
+    }
+    line.faultAt = () => undefined;
+    assert.equal(await deploy.exited, 0, deploy.output);
+    const { deployments } = await (await fetch(`${controlOf(data)}/v1/deployments`)).json();
+    assert.equal(deployments.length, 1);
   });
 
   it("moves its rows there and back, and never starts without them", async () => {

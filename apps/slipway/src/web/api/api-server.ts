@@ -81,9 +81,7 @@ export class ApiServer {
     app.all("/git/*", ({ req }) => this.#answerGit(req.raw));
     const { registry } = options;
     if (registry !== undefined)
-      app.all("/v2/*", ({ req }) =>
-        registry(req.raw, (role) => this.#access.require(req.raw, this.#port, role)),
-      );
+      app.all("/v2/*", ({ req }) => registry(req.raw, (role) => this.#admitToRegistry(req.raw, role)));
     app.notFound(({ req }) => this.#answerPage(req.raw));
     app.onError((error) => this.#refuse(error));
     const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false });
@@ -135,6 +133,14 @@ export class ApiServer {
     if (result instanceof Response) return result;
     if (result === undefined) return new Response(null, { status: STATUS_NO_CONTENT });
     return json(result, route.status ?? 200);
+  }
+
+  /** Regions do not come here: they pull without the database. */
+  async #admitToRegistry(request: Request, role: Role): Promise<Visitor> {
+    await this.#options.product.presence.require().catch((error: DatabaseError) => {
+      throw new ApiError(503, error.code, error.reason);
+    });
+    return this.#access.require(request, this.#port, role);
   }
 
   /** Git asks its user for name and password when it is told to, and sends the token as the password then. */
