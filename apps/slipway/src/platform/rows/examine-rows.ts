@@ -6,7 +6,7 @@ import { Session } from "../../database/mysql/session.ts";
 import { troubleOf } from "../../database/mysql/troubles.ts";
 import type { RowsConfig } from "../config.ts";
 import { requireRightKind } from "./open-rows.ts";
-import { ownerOf, requireSameMoment } from "./whereabouts.ts";
+import { newcomerOf, ownerOf, requireSameMoment } from "./whereabouts.ts";
 
 /** Whether a start would get at the rows in MySQL. Changes nothing, and takes no lock. */
 export async function examineRows(
@@ -20,10 +20,10 @@ export async function examineRows(
     if (address === undefined) return { isFine: true, text: "is a file in the data directory" };
     session = new Session(address);
     await session.begin();
-    const owner = isNew ? { id: "new", place: "", mayClaim: true } : ownerOf(dataDirectory);
+    const owner = isNew ? newcomerOf(dataDirectory) : ownerOf(dataDirectory);
     const standing = await readStanding(session, owner);
     if (standing !== undefined && !isRunning) requireSameMoment(dataDirectory, standing.changes);
-    const state = standing === undefined ? "is free" : "has the rows";
+    const state = isNew ? "is free" : "has the rows";
     return {
       isFine: true,
       text: `${shownAddress(address)} ${state}: ${session.version}, TLS ${address.tls}`,

@@ -54,6 +54,12 @@ export function ownerOf(directory: string): Owner {
   return { id: readFileSync(path, "utf8").trim(), place: `${hostname()}:${directory}`, mayClaim: false };
 }
 
+/** As `claimantOf`, for whoever changes nothing. */
+export function newcomerOf(directory: string): Owner {
+  const { id, place } = existsSync(join(directory, ID)) ? ownerOf(directory) : { id: randomUUID(), place: "" };
+  return { id, place, mayClaim: true };
+}
+
 /** The directory as the one that takes an empty database. The id stays, so that it can go on after a crash. */
 export function claimantOf(directory: string): Owner {
   if (!existsSync(join(directory, ID))) writeWhole(join(directory, ID), `${randomUUID()}\n`);
