@@ -1,6 +1,6 @@
 /** Slipway without processes: the durable part and its operations on a test engine, with a machine that remembers. */
 
-import type { Servable } from "@holdfast/protocol";
+import { parseDuration, type Servable } from "@holdfast/protocol";
 import { createTestEngine, type TestEngine } from "@holdfast/server/testing";
 import type { Dialect } from "kysely";
 
@@ -18,6 +18,8 @@ export class World implements AsyncDisposable {
   readonly machine: FakeMachine;
   engine: TestEngine;
   readonly #services: Core["services"];
+  /** Counts the statements to a database that answers in real time. */
+  #statements: { count: number } | undefined = undefined;
 
   private constructor(machine: FakeMachine, services: Core["services"], engine: TestEngine) {
     this.machine = machine;
@@ -28,11 +30,14 @@ export class World implements AsyncDisposable {
   /** Without a dialect, with a database in memory. */
   static async open(dialect?: Dialect): Promise<World> {
     let now = (): number => 0;
-    const machine = await fakeMachine(() => now(), dialect);
+    const statements = { count: 0 };
+    const machine = await fakeMachine(() => now(), dialect && counting(dialect, statements));
     const services = defineServices(machine);
     const engine = await createTestEngine({ services: servablesOf(services) });
     now = () => engine.clock.now();
-    return new World(machine, services, engine);
+    const world = new World(machine, services, engine);
+    if (dialect !== undefined) world.#statements = statements;
+    return world;
   }
 
   get core(): Core {
@@ -81,7 +86,17 @@ export class World implements AsyncDisposable {
   }
 
   async advance(by: string): Promise<void> {
-    await this.engine.advance(by);
+    const statements = this.#statements;
+    if (statements === undefined) return this.engine.advance(by);
+    // The engine waits only a moment for a step, so the clock would run away from a slow database.
+    const until = this.engine.clock.now() + (parseDuration(by) ?? 0);
+    do {
+      for (let seen = -1; seen !== statements.count;) {
+        seen = statements.count;
+        await this.machine.database.read.connection().execute(() => Promise.resolve());
+        await this.engine.settle();
+      }
+    } while (this.engine.clock.step(until));
   }
 
   async statusOf(id: string): Promise<string | undefined> {
@@ -116,4 +131,22 @@ export class World implements AsyncDisposable {
     await this.engine.close();
     await this.machine.database.close();
   }
+}
+
+/** The same database, whose statements are counted. */
+function counting(dialect: Dialect, statements: { count: number }): Dialect {
+  return {
+    createAdapter: () => dialect.createAdapter(),
+    createDriver: () => dialect.createDriver(),
+    createIntrospector: (db) => dialect.createIntrospector(db),
+    createQueryCompiler: () => {
+      const compiler = dialect.createQueryCompiler();
+      return {
+        compileQuery: (node, id) => {
+          statements.count += 1;
+          return compiler.compileQuery(node, id);
+        },
+      };
+    },
+  };
 }

@@ -56,7 +56,9 @@ export function ownerOf(directory: string): Owner {
 
 /** As `claimantOf`, for whoever changes nothing. */
 export function newcomerOf(directory: string): Owner {
-  const { id, place } = existsSync(join(directory, ID)) ? ownerOf(directory) : { id: randomUUID(), place: "" };
+  const { id, place } = existsSync(join(directory, ID))
+    ? ownerOf(directory)
+    : { id: randomUUID(), place: "" };
   return { id, place, mayClaim: true };
 }
 
