@@ -188,8 +188,9 @@ export class Deployments {
       const why = isFinal(found.status) ? `it has ${found.status} already` : `it is ${found.status}`;
       throw new RefusedError("conflict", `${id} cannot be cancelled: ${why}.`);
     });
-    await desired.apply();
+    // The workflow first. If it saw its instances end before, the cancel would hit it while it starts again what was live.
     if (row.invocationId !== null) await engine.handle(row.invocationId).cancel();
+    await desired.apply();
   }
 
   async #insert(
