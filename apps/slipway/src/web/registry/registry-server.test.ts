@@ -2,8 +2,11 @@ import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { describe, it } from "node:test";
 
+import { until } from "@holdfast/testkit";
+
 import { PLATFORM } from "../../machine/images/inspect-image.ts";
 import { digestOf } from "../../machine/images/manifests.ts";
+import { UNDER_WAY } from "../../model/deployment-status.ts";
 import { StoreUnavailableError } from "../../model/interfaces/blobs.ts";
 import { RegistryUnavailableError } from "../../model/interfaces/images.ts";
 import { openImages } from "../../testing/image-rig.ts";
@@ -28,6 +31,12 @@ async function open({ limits = {}, api = {}, canRun = true } = {}) {
     limits,
     onWarning: assert.fail,
   });
+  // The engine's clock does not wait for steps that read real files.
+  const settle = () =>
+    until(async () => {
+      await world.advance("1s");
+      return (await world.views.deployments({ status: UNDER_WAY })).length === 0;
+    }, "the end of all deployments");
   const shop = `${rig.url}/v2/shop`;
   return {
     ...parts,
@@ -35,11 +44,12 @@ async function open({ limits = {}, api = {}, canRun = true } = {}) {
     world,
     time,
     shop,
+    settle,
     ask: (method, path, body, headers) => fetch(new URL(path, `${shop}/`), { method, body, headers }),
     async push(tag, image) {
       const answer = await pushImage(shop, tag, image);
       assert.equal(answer.status, 201, await answer.text());
-      await world.advance("10s");
+      await settle();
     },
     async planOf(id) {
       const rows = world.machine.database.read.selectFrom("deployment").select("plan");
@@ -110,6 +120,7 @@ describe("a push", () => {
       await refusal(await pushImage(`${own.rig.url}/v2/team/api`, "1", one)),
       /NAME_INVALID.*"team-api"/,
     );
+    assert.equal((await own.ask("HEAD", `/v2/team/api/blobs/${one.digest}`)).status, 404);
     assert.deepEqual(await own.world.views.deployments({}), []);
   });
 
@@ -218,7 +229,7 @@ describe("a deployment of a named image", () => {
       image: `${new URL(own.rig.url).host}/shop:next`,
       settings: { instances: 2 },
     });
-    await own.world.advance("10s");
+    await own.settle();
     const { image } = await own.live();
     assert.partialDeepStrictEqual(await own.planOf(first.id), {
       image,
@@ -227,7 +238,7 @@ describe("a deployment of a named image", () => {
     });
     await own.push("next", two);
     await own.world.deployments.redeploy(first.id, "ada");
-    await own.world.advance("10s");
+    await own.settle();
     assert.partialDeepStrictEqual(await own.live(), { number: 2, image });
   });
 
@@ -244,6 +255,7 @@ describe("a deployment of a named image", () => {
     await own.world.advance("10m");
     images.adopt = adopt;
     await own.world.advance("1m");
+    await own.settle();
     assert.equal((await own.live()).id, patient);
     images.adopt = gone;
     const lost = await deploy();

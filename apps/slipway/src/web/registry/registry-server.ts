@@ -75,9 +75,10 @@ export class RegistryServer {
     if (method === "GET" && /^\/v2\/?$/.test(pathname)) return json(200, {});
     const [, project = "", kind, item = ""] = PATH.exec(pathname.replaceAll(/%3a/gi, ":")) ?? [];
     if (kind === undefined) throw new RegistryError(404, "UNSUPPORTED", `There is no ${pathname}.`);
+    // An answer to HEAD has no message. After 404 a client begins its upload, and is told then.
     if (hostLabel(project) !== project)
       throw new RegistryError(
-        400,
+        request.method === "HEAD" ? 404 : 400,
         "NAME_INVALID",
         `"${project}" is no name of a project: use "${hostLabel(project)}".`,
       );
