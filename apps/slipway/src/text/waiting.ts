@@ -4,6 +4,10 @@ import { formatWhen } from "./elapsed.ts";
 /** Why a deployment does not go on at this moment, in one sentence. Undefined if it has ended. */
 export function waitingReason(detail: DeploymentDetail, now: number): string | undefined {
   const { status, trouble, queuePlace, liveAt, environment } = detail;
+  const last = detail.steps.at(-1);
+  // A registry or the container engine may be gone, which is no failure of Slipway.
+  if (status === "building" && last?.name === "pull" && trouble?.isPaused !== true)
+    return last.status === "failed" ? `waits for its image: ${last.note}` : "waits for its image";
   if (trouble !== undefined) {
     const next =
       trouble.nextTryAt === undefined ? "" : ` It tries again ${formatWhen(trouble.nextTryAt, now)}.`;
