@@ -120,7 +120,7 @@ describe("programs beside the web process", { concurrency: 2 }, () => {
     assert.match((await late.ended).stderr, new RegExp(`ended with ${first}`));
 
     const orphan = run(data, ["sh", "long.sh", "orphan"]);
-    await app.untilNoted(`orphan ${second} begins`);
+    await once(orphan.child.stdout, "data"); // Its caller knows by then that it has begun.
     await slipway.kill();
     await app.untilNoted(`orphan ${second} ends`);
     assert.equal((await orphan.ended).code, 1);
