@@ -60,7 +60,10 @@ class TableCompiler extends MysqlQueryCompiler {
             },
           ],
     );
-    const columns = node.columns.map(({ references: _, ...column }) => column);
+    const columns = node.columns.map((definition) => {
+      const { references: _, ...column } = definition;
+      return column;
+    });
     super.visitCreateTable({ ...node, columns, constraints: [...(node.constraints ?? []), ...keys] });
     // These compare bytes. To "utf8mb4_bin", names are the same that differ in spaces at their end. The migrator has asked the server
     // for its tables by now, so its version is known.

@@ -32,8 +32,8 @@ export class Session {
   readonly #socket: Socket;
   readonly #connection: Connection;
   readonly #silenceMs: number;
-  #loss: unknown = undefined;
-  #onLoss: ((error: unknown) => void) | undefined = undefined;
+  #loss: Error | undefined = undefined;
+  #onLoss: ((error: Error) => void) | undefined = undefined;
   #bytesMax = Number.POSITIVE_INFINITY;
   #version = "";
 
@@ -62,7 +62,7 @@ export class Session {
       flags: ["-LOCAL_FILES"],
       ...(tls === "off" ? {} : { ssl }),
     });
-    this.#connection.on("error", (error) => this.#lose(error));
+    this.#connection.on("error", (error: Error) => this.#lose(error));
   }
 
   /** As the server says it: "8.4.2", "10.11.19-MariaDB". Known after `begin`. */
@@ -132,8 +132,8 @@ export class Session {
     this.#lose(away(LOST));
   }
 
-  #lose(error: unknown): void {
-    this.#loss ??= Object.assign(error as object, { fatal: true });
+  #lose(error: Error): void {
+    this.#loss ??= Object.assign(error, { fatal: true });
     this.#onLoss?.(this.#loss);
     this.#connection.destroy();
     this.#socket.destroy();
