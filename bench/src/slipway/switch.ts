@@ -1,0 +1,112 @@
+// What visitors notice when Slipway switches to a new version while connections are open. docs/slipway/edge.md has the method.
+//
+//   node bench/src/slipway/switch.ts [--only without-files|with-files|slow-migration] [--switches 3] [--download 120]
+
+import { execFile } from "node:child_process";
+import { cpSync, writeFileSync } from "node:fs";
+import { loadavg } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { parseArgs, promisify } from "node:util";
+
+import { Child, TemporaryDirectory } from "@holdfast/testkit";
+
+import { describeMachine } from "../machine/machine.ts";
+import { Visitors } from "./visitors.ts";
+
+const SLIPWAY = fileURLToPath(new URL("../../../apps/slipway/src/main.ts", import.meta.url));
+/** Those of `slipway demo month`. */
+const PROGRAMS = new URL("../../../apps/slipway/src/cli/demo/month/programs", import.meta.url);
+const PER_SECOND = 500;
+/** One of so many requests is a POST, which the edge could not repeat. */
+const POST_EVERY = 10;
+/** Before and after each deployment. */
+const PAUSE_MS = 2_000;
+/** The slow request takes this share of the download's time. */
+const SLOW_SHARE = 0.25;
+const STREAMS = ["/events", "/socket"] as const;
+
+interface Application {
+  readonly post: string;
+  /** For `slipway.json`. */
+  readonly settings: object;
+  readonly flaw?: string;
+}
+
+const LEDGER = { post: "POST /items", settings: { start: "node ledger.mjs", release: "node migrate.mjs" } };
+const APPLICATIONS: Readonly<Record<string, Application>> = {
+  "without-files": { post: "POST /slow?ms=0", settings: { start: "node plain.mjs" } },
+  "with-files": LEDGER,
+  "slow-migration": { ...LEDGER, flaw: "slow migration" },
+};
+
+const { values } = parseArgs({
+  options: {
+    only: { type: "string" },
+    switches: { type: "string", default: "3" },
+    download: { type: "string", default: "120" },
+  },
+});
+const [switches, downloadMs] = [Number(values.switches), Number(values.download) * 1_000];
+const chosen = Object.entries(APPLICATIONS).filter(([name]) => name === (values.only ?? name));
+if (chosen.length === 0 || !(switches >= 1 && downloadMs > 0)) {
+  console.error(
+    "Options: --only without-files|with-files|slow-migration, --switches NUMBER, --download SECONDS",
+  );
+  process.exit(2);
+}
+for (const [name, application] of chosen) await measure(name, application);
+
+async function measure(name: string, { post, settings, flaw }: Application): Promise<void> {
+  using folder = new TemporaryDirectory();
+  const [source, data] = [join(folder.path, name), join(folder.path, "data")];
+  const { cpu, cores, node, loadBefore } = describeMachine(folder.path);
+  cpSync(PROGRAMS, source, { recursive: true });
+  writeFileSync(join(source, "slipway.json"), JSON.stringify(settings));
+  const args = [SLIPWAY, "serve", "--data", data, "--edge-port", "0", "--control-port", "0"];
+  await using slipway = new Child({ command: process.execPath, args });
+  await slipway.says(/visitors on port \d+/);
+  const deploy = async (number: number): Promise<string> => {
+    writeFileSync(
+      join(source, "version.json"),
+      JSON.stringify({ number, flaw, diary: join(folder.path, "diary") }),
+    );
+    const words = [SLIPWAY, "deploy", source, "--data", data, "--json"];
+    const { stdout } = await promisify(execFile)(process.execPath, words);
+    return (JSON.parse(stdout) as { readonly url: string }).url;
+  };
+
+  const visitors = new Visitors(await deploy(0));
+  const long: Promise<void>[] = [];
+  const seconds: string[] = [];
+  try {
+    visitors.comeSteadily(PER_SECOND, (count) => (count % POST_EVERY === 0 ? post : "GET /"));
+    for (const path of STREAMS) void visitors.keepOpen(path);
+    for (let version = 1; version <= switches; version++) {
+      for (const what of [`GET /download?ms=${downloadMs}`, `POST /slow?ms=${downloadMs * SLOW_SHARE}`])
+        long.push(visitors.long(what, version - 1));
+      await sleep(PAUSE_MS);
+      const from = performance.now();
+      await deploy(version);
+      seconds.push(((performance.now() - from) / 1_000).toFixed(1));
+      await sleep(PAUSE_MS);
+      for (const path of STREAMS) await visitors.expectVersion(path, version);
+    }
+    await Promise.all(long);
+  } finally {
+    await visitors.leave();
+    await slipway.stop();
+  }
+
+  const waits = visitors.waits.toSorted((one, other) => one - other);
+  const at = (share: number): string => `${waits[Math.floor((waits.length - 1) * share)]?.toFixed(1)} ms`;
+  console.log(
+    `${name}: ${cpu}, ${cores} cores, Node ${node}, load ${loadBefore} before and ${loadavg()[0]} after`,
+  );
+  console.log(`  ${waits.length} requests answered, ${visitors.failures.length} failed`);
+  console.log(`  wait: median ${at(0.5)}, p99 ${at(0.99)}, longest ${at(1)}`);
+  console.log(`  deployments took ${seconds.join(", ")} s`);
+  for (const failure of new Set(visitors.failures)) console.log(`  ${failure}`);
+  if (visitors.failures.length > 0) process.exitCode = 1;
+}
