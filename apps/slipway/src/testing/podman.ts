@@ -11,7 +11,7 @@ import { ContainerEngine } from "../machine/containers/container-engine.ts";
 const START_MS_MAX = 60_000;
 const LOOK_MS = 50;
 
-/** A container engine with storage of its own. It pulls from registries on loopback without TLS. */
+/** A container engine with storage of its own. */
 export interface Podman {
   /** For `--containers`. */
   readonly address: string;
@@ -19,7 +19,7 @@ export interface Podman {
   readonly network: "host" | "bridge";
   /** Both settings, for a command line. */
   readonly flags: readonly string[];
-  /** With these variables, `podman` and `buildah` use its storage. */
+  /** With these variables, `podman` and `buildah` use its storage, and registries on loopback without TLS. */
   readonly environment: Readonly<Record<string, string>>;
   /** Runs `podman` on its storage, and resolves with the output. */
   run(...words: readonly string[]): Promise<string>;
@@ -58,7 +58,7 @@ export async function startPodman({ bridge = false }: { readonly bridge?: boolea
     rmSync(socket, { force: true });
     const started = spawn("podman", ["system", "service", "--time=0", address], {
       cwd: folder, // A file "oom" is left there when a container is killed for memory.
-      env,
+      env: { ...env, CONTAINERS_REGISTRIES_CONF: "/dev/null" }, // As installed, it does without TLS nowhere.
       stdio: ["ignore", "ignore", "pipe"],
     });
     service = started;

@@ -64,6 +64,17 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
     assert.equal(readFileSync(join(root, "files/shop/volumes/%2Fvar%2Fdb/rows"), "utf8"), "xx");
   });
 
+  it("takes its files back at a restart, from a release command with another user", async (t) => {
+    const { root, region, appOf } = await openContainerRig(t, { podman, image });
+    const spec = { ...(await appOf("shop-1", "append=/slipway/data/rows serve")), files: "shop" };
+    region.apply({ generation: 1, instances: [spec] });
+    const address = await region.whenHealthy("shop-1", signal);
+    const other = await stepImage(podman, "localhost/other", ["USER shop"]);
+    await region.runOnce({ ...spec, deployment: "shop-2", image: other }, "/app say=done", signal);
+    await get(address, "/?exit=1");
+    await until(() => readFileSync(join(root, "files/shop/data/rows"), "utf8") === "xx", "its next write");
+  });
+
   it("says why a command cannot be started in an image without a shell", async (t) => {
     const { region, appOf } = await openContainerRig(t, { podman, image });
     region.apply({ generation: 1, instances: [] });

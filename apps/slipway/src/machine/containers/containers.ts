@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
-import { mkdir, writeFile } from "node:fs/promises";
+import { mkdir, stat, writeFile } from "node:fs/promises";
 import { dirname, join, posix } from "node:path";
 import { promisify } from "node:util";
 
@@ -54,6 +54,7 @@ export interface ContainerWish {
   readonly port: number;
   readonly variables: Readonly<Record<string, string>>;
   readonly hasInput: boolean;
+  readonly graceMs: number;
 }
 
 interface EngineInfo {
@@ -110,6 +111,8 @@ export class Containers {
       Labels: labelsOf(dataDirectory, home),
       OpenStdin: hasInput,
       StdinOnce: hasInput,
+      // For an engine that shuts down, in seconds. Otherwise Slipway sends the signals.
+      StopTimeout: Math.ceil(wish.graceMs / 1_000),
       // Slipway checks its health.
       Healthcheck: { Test: ["NONE"] },
       ...(gateway && { ExposedPorts: { [`${port}/tcp`]: {} } }),
@@ -156,12 +159,15 @@ export class Containers {
 
   async #gateway(): Promise<string> {
     const { network } = this.#options;
-    type Network = { readonly IPAM: { readonly Config: readonly { readonly Gateway?: string }[] | null } };
+    type Range = { readonly Subnet?: string; readonly Gateway?: string };
+    type Network = { readonly IPAM: { readonly Config: readonly Range[] | null } };
     const found = await this.#engine
       .call<Network>("GET", `/networks/${encodeURIComponent(network)}`)
       .catch((error: unknown) => (isMissing(error) ? undefined : Promise.reject(error)));
-    const gateway = found?.IPAM.Config?.find(({ Gateway }) => Gateway?.includes("."))?.Gateway;
-    if (gateway !== undefined) return gateway;
+    const { Subnet = "", Gateway } = found?.IPAM.Config?.find((range) => range.Subnet?.includes(".")) ?? {};
+    // Docker names no gateway until it has been started for the second time. It has taken the first address.
+    const gateway = Gateway || Subnet.replace(/(\d+)\/\d+$/, (_, last: string) => String(Number(last) + 1));
+    if (gateway !== "") return gateway;
     throw new Error(
       `the container engine has no network "${network}" with an IPv4 gateway. See --container-network`,
     );
@@ -212,9 +218,11 @@ async function mountVolumes(
     folders.set(path, join(dirname(data), "volumes", encodeURIComponent(path)));
   folders.set(DATA_DIR, data);
   for (const folder of folders.values()) await mkdir(folder, { recursive: true, mode: 0o700 });
-  // The version before may have had another user, and so has what was restored. It is done once for each folder of a deployment.
+  // The version before may have had another user, and so has what was restored. It is done once for each folder of a
+  // deployment, and again if a version that has failed beside this one has taken the files.
   const done = join(dirname(home), "volumes-given");
-  if (process.getuid?.() === 0 && !existsSync(done)) {
+  const isGiven = existsSync(done) && (await stat(data)).uid === Number.parseInt(user, 10);
+  if (process.getuid?.() === 0 && !isGiven) {
     // Unlike a walk by paths, chown cannot be led astray by links that a running container makes. "/." is for the administrator's link.
     await promisify(execFile)("chown", [
       "-fhR",

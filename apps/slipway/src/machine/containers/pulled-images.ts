@@ -1,6 +1,7 @@
 import { TerminalError } from "@holdfast/sdk";
 
-import type { Images } from "../../model/interfaces/images.ts";
+import { isLoopback, storedImageName } from "../../model/image-name.ts";
+import type { Images, Pull } from "../../model/interfaces/images.ts";
 import { EngineRefusal, isMissing, type ContainerEngine } from "./container-engine.ts";
 
 /** A layer may take long, and podman says nothing meanwhile, ms. */
@@ -64,24 +65,42 @@ export class PulledImages {
   }
 
   async #get(image: string): Promise<PulledImage> {
-    const { reference, credentials } = await this.#images.pullOf(image);
-    const there = await this.#find(reference);
+    const { registry } = storedImageName(image);
+    // Before its login is asked for, which may fail while what is live has to be started again.
+    const known = registry === undefined ? undefined : await this.#find(image);
+    if (known !== undefined) return known;
+    const pull = await this.#images.pullOf(image);
+    const { reference } = pull;
+    const there = reference === image ? undefined : await this.#find(reference);
     if (there !== undefined) return there;
-    const login = JSON.stringify({ ...credentials, serveraddress: reference.split("/")[0] });
-    // Docker wants the alphabet for URLs, with padding.
-    const auth = Buffer.from(login).toString("base64").replaceAll("+", "-").replaceAll("/", "_");
-    const [name = "", digest = ""] = reference.split("@");
-    const reason = await this.#engine
-      .read("POST", `/images/create?${new URLSearchParams({ fromImage: name, tag: digest }).toString()}`, {
-        headers: credentials === undefined ? {} : { "x-registry-auth": auth },
-        silenceMs: PULL_SILENCE_MS,
-      })
-      .then(errorIn, (error: Error) =>
-        error instanceof EngineRefusal ? error.message : Promise.reject(error),
-      );
+    const reason = await this.#pull(pull, registry === undefined || isLoopback(registry));
     const pulled = reason === undefined ? await this.#find(reference) : undefined;
     if (pulled !== undefined) return pulled;
     throw pullFailure(reference, reason ?? "the engine does not have it after the pull");
+  }
+
+  /** Resolves with the reason if it has failed. `isHere`: its registry is on this machine. */
+  async #pull({ reference, credentials }: Pull, isHere: boolean): Promise<string | undefined> {
+    const login = JSON.stringify({ ...credentials, serveraddress: reference.split("/")[0] });
+    // Docker wants the alphabet for URLs, with padding.
+    const auth = Buffer.from(login).toString("base64").replaceAll("+", "-").replaceAll("/", "_");
+    const headers = credentials === undefined ? {} : { "x-registry-auth": auth };
+    const ask = (path: string, query: Record<string, string>): Promise<string | undefined> =>
+      this.#engine
+        .read("POST", `${path}?${new URLSearchParams(query).toString()}`, {
+          headers,
+          silenceMs: PULL_SILENCE_MS,
+        })
+        .then(errorIn, (error: Error) =>
+          error instanceof EngineRefusal ? error.message : Promise.reject(error),
+        );
+    const [fromImage = "", tag = ""] = reference.split("@");
+    const reason = await ask("/images/create", { fromImage, tag });
+    if (!isHere || !NO_TLS.test(reason ?? "")) return reason;
+    // Unlike Docker, podman wants TLS even on loopback. Only its own API can do without.
+    const version = await this.#engine.read("GET", "/version");
+    if (!version.includes("Podman")) return reason;
+    return ask("/v4.0.0/libpod/images/pull", { reference, tlsVerify: "false" });
   }
 
   async #find(reference: string): Promise<PulledImage | undefined> {
@@ -117,10 +136,12 @@ export class PulledImages {
   }
 }
 
-/** A pull that has begun answers 200, and tells of its failure in one of its lines. */
+/** A pull that has begun answers 200, and tells of its failure in one of its lines. Docker is giving up "error", and podman has only that. */
 function errorIn(progress: string): string | undefined {
-  const line = progress.split("\n").findLast((each) => each.includes('"error"'));
-  return line === undefined ? undefined : (JSON.parse(line) as { readonly error?: string }).error;
+  const line = progress.split("\n").findLast((each) => /"error(Detail)?":/.test(each));
+  type Line = { readonly error?: string; readonly errorDetail?: { readonly message?: string } };
+  const { error, errorDetail } = JSON.parse(line ?? "{}") as Line;
+  return errorDetail?.message ?? error;
 }
 
 function pullFailure(reference: string, said: string): Error {
@@ -132,7 +153,8 @@ function pullFailure(reference: string, said: string): Error {
   const fail = (advice: string, code = "image_pull_failed"): Error =>
     new TerminalError(`${reference} cannot be pulled: ${advice} (${reason}).`, { code, status: 422 });
   if (NO_ROOM.test(said)) return fail("the disk of the container engine is full", "disk_full");
-  if (NO_TLS.test(said)) return fail("the container engine has to be told that this registry has no TLS");
+  if (NO_TLS.test(said))
+    return fail("its registry has no TLS, so the container engine has to list it as insecure");
   if (REFUSED.test(said)) return fail("its registry wants credentials, or others. They may have expired");
   if (UNKNOWN.test(said)) return fail("its registry does not have it");
   return new Error(`${reference} cannot be pulled: ${reason}`);

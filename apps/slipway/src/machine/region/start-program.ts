@@ -69,7 +69,8 @@ export async function enterFolder(
   const keeperEnvironment = childEnvironment(environment, place, {});
   const own = { ...variables, REGION: region, DEPLOYMENT: deployment };
   if (spec.image !== undefined) {
-    const wish = { ...program, spec, home, data, variables: { PYTHONUNBUFFERED: "1", ...own } };
+    const graceMs = spec.graceMs ?? options.graceMs;
+    const wish = { ...program, spec, home, data, graceMs, variables: { PYTHONUNBUFFERED: "1", ...own } };
     const { run, port } = await containersIn(options).define(wish);
     return {
       directory: root,

@@ -1,0 +1,54 @@
+/** Answers that Docker gives and podman does not, from an engine that only answers. */
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import { Containers } from "./containers.ts";
+
+const IMAGE = `registry.example/api@sha256:${"1".repeat(64)}`;
+const HAS_IT = { [`/images/${IMAGE}/json`]: { Id: "sha256:1", Config: {} } };
+
+async function open(t, answers, pullOf = async (reference) => ({ reference })) {
+  const root = new TemporaryDirectory().path;
+  const socket = join(root, "socket");
+  const engine = createServer((request, response) => {
+    const answer = answers[request.url.split("?")[0]];
+    response.writeHead(answer === undefined ? 404 : 200).end(`${JSON.stringify(answer ?? {})}\r\n`);
+  });
+  await once(engine.listen(socket), "listening");
+  t.after(() => engine.close());
+  return {
+    root,
+    containers: new Containers({ socket, network: "bridge", images: { pullOf }, dataDirectory: root }),
+  };
+}
+
+describe("containers", { skip: process.platform === "win32" }, () => {
+  it("find the gateway of a Docker that was just installed, and tell it their time to end", async (t) => {
+    const Config = [{ Subnet: "fd00::/80", Gateway: "fd00::1" }, { Subnet: "172.17.0.0/16" }];
+    const { root, containers } = await open(t, { ...HAS_IT, "/networks/bridge": { IPAM: { Config } } });
+    const spec = { deployment: "api-1", image: IMAGE };
+    const { run } = await containers.define({ spec, commandLine: "", home: root, port: 1, graceMs: 90_500 });
+    assert.deepEqual([run.gateway, run.definition.StopTimeout], ["172.17.0.1", 91]);
+  });
+
+  it("read why a pull has failed from its details", async (t) => {
+    const { containers } = await open(t, {
+      "/images/create": { errorDetail: { message: "manifest unknown" } },
+    });
+    await assert.rejects(containers.pull(IMAGE), {
+      code: "image_pull_failed",
+      message: /does not have it \(/,
+    });
+  });
+
+  it("need no login for an image that the engine has", async (t) => {
+    const { containers } = await open(t, HAS_IT, () => Promise.reject(new Error("the helper has failed")));
+    await containers.pull(IMAGE);
+  });
+});
