@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
+import { once } from "node:events";
 import {
   mkdirSync,
   mkdtempSync,
@@ -9,6 +10,7 @@ import {
   utimesSync,
   writeFileSync,
 } from "node:fs";
+import { createServer } from "node:http";
 import { dirname, join } from "node:path";
 import { afterEach, describe, it } from "node:test";
 import { gunzipSync } from "node:zlib";
@@ -194,6 +196,26 @@ RUN --mount=type=secret,id=TOKEN t=$(cat /run/secrets/TOKEN); echo "\${#t} [$TOK
       },
     );
   }
+
+  it("waits for the registry of a base image, but not for an image that it lacks", async () => {
+    let status = 503;
+    await using registry = createServer((request, response) =>
+      response.writeHead(request.url === "/v2/" && status === 404 ? 200 : status).end(),
+    );
+    await once(registry.listen(0, "127.0.0.1"), "listening");
+    const files = { Dockerfile: `FROM 127.0.0.1:${registry.address().port}/base:1` };
+    const [hasty, own] = [await open({ registryMs: 0 }), await open()];
+    await assert.rejects(hasty.builder.build(wanted(await hasty.put(files)), signal), {
+      code: "registry_unavailable",
+      message: /base image .* 503/,
+    });
+    const failed = assert.rejects(own.builder.build(wanted(await own.put(files)), signal), {
+      code: "build_command_failed",
+    });
+    await until(() => /begins again/.test(own.output.join()), "a retry");
+    status = 404;
+    await failed;
+  });
 
   it("fails with a code when the registry stays away", { skip: registryMissing() }, async () => {
     await using registry = await startRegistry();

@@ -32,13 +32,17 @@ const PAUSE_MS_MAX = 30_000;
 const NAME_CHARACTERS = 16;
 /** Variables of Slipway's own environment by which its operator sets up buildah. */
 const BUILDAH_SETTINGS = /^(BUILDAH_\w+|CONTAINERS_\w+|STORAGE_(DRIVER|OPTS))$/;
+/** buildah's last line when it did not get the image of a FROM, and the reasons in it that may pass. */
+const NO_BASE = /^error:? creating build container: (.*)/i;
+const PASSING =
+  /connection re(fused|set)|timeout|unexpected EOF|toomanyrequests|status[^:]*:? (429|5\d\d)\b/i;
 
 export interface ImageBuildsOptions {
   readonly images: LocalImages;
   /** The data directory. */
   readonly owner: string;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** How long a registry that does not take the image is tried. */
+  /** How long a registry is tried that does not give a base image, or take the image. */
   readonly registryMs: number;
 }
 
@@ -72,13 +76,15 @@ export class ImageBuilds {
     const aside = `${root}.image`;
     try {
       await mkdir(aside, { mode: PRIVATE_FOLDER });
-      await this.#runBuildah(build, join(folder, dockerfile), aside);
+      const signal = AbortSignal.any([build.signal, build.watch.signal]);
+      await this.#patiently(log, signal, "The build begins again", () =>
+        this.#runBuildah(build, join(folder, dockerfile), aside).catch(throwWithBase),
+      );
       const layout = new Layout(join(aside, "layout"));
       const manifest = await layout.top();
       const how = await inspectImage(layout, manifest, { image: "The image", settings }, procfile);
-      const signal = AbortSignal.any([build.signal, build.watch.signal]);
       const { name, writer } = await images.placeFor(projectName, deployment, signal);
-      await this.#patiently(log, signal, () => layout.copyTo(writer, manifest));
+      await this.#patiently(log, signal, "The image is sent again", () => layout.copyTo(writer, manifest));
       const image = imageText({ ...name, reference: manifest.digest });
       log.write([`The image is ${image}`]);
       return { ...how, image, artifact: await images.artifactOf(image, deployment), isCached: false };
@@ -155,8 +161,13 @@ export class ImageBuilds {
     return files;
   }
 
-  /** Only this is tried again, and not the build before it. */
-  async #patiently(log: BuildLog, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
+  /** Tries again while a registry is away. `again` says so in the log. */
+  async #patiently(
+    log: BuildLog,
+    signal: AbortSignal,
+    again: string,
+    work: () => Promise<void>,
+  ): Promise<void> {
     const until = performance.now() + this.#options.registryMs;
     for (let pauseMs = 1_000; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
       try {
@@ -164,11 +175,23 @@ export class ImageBuilds {
       } catch (error) {
         if (!(error instanceof RegistryUnavailableError)) throw error;
         if (performance.now() >= until) throw unavailable(error.message);
-        log.write([`${error.message} The image is sent again in ${pauseMs / 1_000} s.`]);
+        log.write([`${error.message} ${again} in ${pauseMs / 1_000} s.`]);
       }
       await sleep(pauseMs, undefined, { signal }).catch(() => signal.throwIfAborted());
     }
   }
+}
+
+/** Throws what has ended a build, as `RegistryUnavailableError` if that was the absence of a base image's registry. */
+function throwWithBase(error: unknown): never {
+  const data =
+    error instanceof TerminalError
+      ? (error.data as { readonly lastLines?: string[] } | undefined)
+      : undefined;
+  const reason = NO_BASE.exec(data?.lastLines?.at(-1) ?? "")?.[1] ?? "";
+  throw PASSING.test(reason)
+    ? new RegistryUnavailableError(`A base image was not pulled: ${reason}.`)
+    : error;
 }
 
 /** What the Dockerfile asks for, and may have. The value of an ARG stays in the image's history. */
