@@ -4,10 +4,8 @@ import { formatWhen } from "./elapsed.ts";
 /** Why a deployment does not go on at this moment, in one sentence. Undefined if it has ended. */
 export function waitingReason(detail: DeploymentDetail, now: number): string | undefined {
   const { status, trouble, queuePlace, liveAt, environment } = detail;
-  const last = detail.steps.at(-1);
-  // A registry or the container engine may be gone, which is no failure of Slipway.
-  if (status === "building" && last?.name === "pull" && trouble?.isPaused !== true)
-    return last.status === "failed" ? `waits for its image: ${last.note}` : "waits for its image";
+  const forImage = waitForImage(detail);
+  if (forImage !== undefined) return forImage;
   if (trouble !== undefined) {
     const next =
       trouble.nextTryAt === undefined ? "" : ` It tries again ${formatWhen(trouble.nextTryAt, now)}.`;
@@ -37,6 +35,16 @@ export function waitingReason(detail: DeploymentDetail, now: number): string | u
     case "superseded":
       return undefined;
   }
+}
+
+/** Undefined unless it does. A registry or the container engine may be gone, which is no failure of Slipway. */
+export function waitForImage({ status, steps, trouble }: DeploymentDetail): string | undefined {
+  const last = steps.at(-1);
+  if (last === undefined || last.status === "done" || trouble?.isPaused === true) return undefined;
+  if (status !== "building" || (last.name !== "image" && last.name !== "pull")) return undefined;
+  return last.status === "failed"
+    ? `waits for its image: ${last.note?.replace(/\.$/, "")}`
+    : "waits for its image";
 }
 
 /** What follows the words that a deployment is queued: ", behind shop-1 and blog-4". Empty if it waits for no build. */

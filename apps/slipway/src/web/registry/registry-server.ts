@@ -175,8 +175,9 @@ export class RegistryServer {
     });
   }
 
-  async #manifest({ project, item }: Asked): Promise<Response> {
-    const manifest = await this.#options.images.manifestOf(project, item);
+  async #manifest({ request, project, item }: Asked): Promise<Response> {
+    const isHidden = TAG.test(item) && isBeforePush(request);
+    const manifest = isHidden ? undefined : await this.#options.images.manifestOf(project, item);
     if (manifest === undefined)
       throw new RegistryError(404, "MANIFEST_UNKNOWN", `${project} has no ${item}.`);
     const { bytes, digest, mediaType } = manifest;
@@ -229,6 +230,14 @@ export class RegistryServer {
     if (!request.signal.aborted) this.#options.onWarning(`A request to the registry failed: ${message}`);
     return new RegistryError(500, "UNKNOWN", "Slipway could not do it. Its log says why.");
   }
+}
+
+/**
+ * containerd, which pushes for Docker and BuildKit, asks for the tag first, and sends nothing if that is the same. But the same push may
+ * have to deploy again. It accepts the one type that it is about to send, and whoever pulls accepts several.
+ */
+function isBeforePush({ method, headers }: Request): boolean {
+  return method === "HEAD" && /^application\/vnd\.[^,]+, \*\/\*$/.test(headers.get("accept") ?? "");
 }
 
 function checkedDigest(text: string | null): string {

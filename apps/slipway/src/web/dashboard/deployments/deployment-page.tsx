@@ -5,7 +5,7 @@ import type { JSX } from "preact";
 
 import { labelsOf, workerLog } from "../../../model/workers.ts";
 import type { DeploymentDetail, DeploymentView } from "../../../operations/views.ts";
-import { behindText } from "../../../text/waiting.ts";
+import { behindText, waitForImage } from "../../../text/waiting.ts";
 import { DeletionOf } from "../deletion/deletion-notice.tsx";
 import { Page } from "../frame/page.tsx";
 import { useAnswer } from "../frame/session.ts";
@@ -151,6 +151,8 @@ function Failure({ deployment }: { readonly deployment: DeploymentView }): JSX.E
 /** Why it does not go on at this moment, or what it does. */
 function Waiting({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element | null {
   const { status, queuePlace, instances, trouble, steps } = deployment;
+  const forImage = waitForImage(deployment);
+  if (forImage !== undefined) return <p class="lead">It {forImage}. What is live stays live meanwhile.</p>;
   if (trouble !== undefined) {
     return (
       <section class="notice" aria-label="Why it does not go on">
