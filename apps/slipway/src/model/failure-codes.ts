@@ -110,6 +110,11 @@ export const FAILURES = {
     hint: "Start Docker or podman, name it with --containers, and deploy again.",
     isRetryable: true,
   },
+  files_left_behind: {
+    meaning: "The live version keeps files in the folder that it runs in, which an image would not see.",
+    hint: 'Keep them in DATA_DIR, with a version that is no image ("dockerfile": false in slipway.json). Or go without them: "keepsFiles": false.',
+    isRetryable: false,
+  },
   release_failed: {
     meaning: "The release command failed, for example a migration. The version before goes on.",
     hint: "The log says why. What the command had changed by then stays changed, and has to work with the version before.",

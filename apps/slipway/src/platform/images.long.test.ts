@@ -163,6 +163,29 @@ describe("images", { skip }, () => {
     await slipway.terminate();
   });
 
+  it("are built from a git push, and not in the place of a version with files in its folder", async () => {
+    await using data = new TestData();
+    const folder = folderOf("moved");
+    writeFileSync(join(folder, "Procfile"), "web: VERSION=plain ./app append=rows serve\n");
+    const git = (...words) =>
+      run("git", "-C", folder, "-c", "user.name=a", "-c", "user.email=a@example.com", ...words);
+    await git("init", "--initial-branch=main");
+    const { slipway, serves, host } = await serve(data);
+    const push = async (settings) => {
+      writeFileSync(join(folder, "slipway.json"), JSON.stringify(settings));
+      await git("add", "--all");
+      await git("commit", "--message=next");
+      await git("push", `http://${host}/git/moved.git`, "main");
+    };
+    await push({ dockerfile: false });
+    await serves("moved", "plain");
+    await push({}).catch(() => undefined);
+    await slipway.says(/keeps files in its folder.*: rows/);
+    await push({ keepsFiles: false });
+    await serves("moved", "moved");
+    await slipway.terminate();
+  });
+
   it("are built from a Dockerfile, also when Slipway is killed in the build", async () => {
     await using data = new TestData();
     // The first build waits for an answer that never comes.

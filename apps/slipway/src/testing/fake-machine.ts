@@ -39,6 +39,8 @@ export class FakeRegion implements Region {
   readonly ending = new Set<string>();
   /** Deployments that have written files. */
   readonly keeping = new Set<string>();
+  /** What deployments have written into their folders. */
+  readonly written = new Map<string, readonly string[]>();
   /** Deployments with a folder, and what ran when that was made. */
   readonly prepared = new Map<string, readonly string[]>();
   /** Commands that ran once, with their deployment. */
@@ -167,6 +169,10 @@ export class FakeRegion implements Region {
 
   keepsFiles(deployment: string): Promise<boolean> {
     return Promise.resolve(this.keeping.has(deployment));
+  }
+
+  filesInFolder(deployment: string): Promise<readonly string[]> {
+    return Promise.resolve(this.written.get(deployment) ?? []);
   }
 
   close(): Promise<void> {

@@ -15,6 +15,7 @@ import { bringUp, unpack, UNPACK_RETRY } from "./bring-up.ts";
 import { advance, notePlan } from "./deployment-rows.ts";
 import { readVariables } from "./desired-state.ts";
 import { failureOf, giveUp } from "./give-up.ts";
+import { refuseLeavingFiles } from "./leaving-files.ts";
 import { shownStep, type Machine } from "./machine.ts";
 import { environmentActivate } from "./references.ts";
 import { hasToEndFirst } from "./regions.ts";
@@ -64,8 +65,14 @@ export function defineDeployment(machine: Machine) {
         );
         // Before the environment is asked: while a registry is gone, that stays free for a roll back.
         if (hasImage) {
-          await shownStep(ctx, machine, { deployment, name: "pull", retry: UNPACK_RETRY }, ({ attempt }) =>
-            unpack(machine, deployment, attempt),
+          await shownStep(
+            ctx,
+            machine,
+            { deployment, name: "pull", retry: UNPACK_RETRY },
+            async ({ attempt }) => {
+              await refuseLeavingFiles(machine, deployment);
+              await unpack(machine, deployment, attempt);
+            },
           );
         }
         // Beside the live version, so that a slow start keeps nobody from switching. Versions that keep files start one after another.

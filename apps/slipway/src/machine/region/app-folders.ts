@@ -152,12 +152,18 @@ export class AppFolders {
 
   /** Whether the deployment or one before it has written files that the next one has to get. */
   async keepsFiles(deployment: string): Promise<boolean> {
-    const version = this.#versionOf(deployment);
-    const files = version.read()?.files;
+    const files = this.filesOf(deployment);
     if (files === undefined) return false;
     if (await new EnvironmentFiles(this.#files, files).hasAny()) return true;
-    for (const path of await createdBy(version)) if (await hasFile(join(version.app, path))) return true;
-    return false;
+    return (await this.filesInFolder(deployment)).length > 0;
+  }
+
+  /** What has been created in its folder, without folders that are empty. */
+  async filesInFolder(deployment: string): Promise<readonly string[]> {
+    const version = this.#versionOf(deployment);
+    const paths: string[] = [];
+    for (const path of await createdBy(version)) if (await hasFile(join(version.app, path))) paths.push(path);
+    return paths;
   }
 
   /** Size of an environment's files in bytes, wherever they are at the moment. */

@@ -197,6 +197,10 @@ export class ProcessRegion implements Region {
     return this.#options.folders.keepsFiles(deployment);
   }
 
+  filesInFolder(deployment: string): Promise<readonly string[]> {
+    return this.#options.folders.filesInFolder(deployment);
+  }
+
   async close({ keep = false }: { readonly keep?: boolean } = {}): Promise<void> {
     this.#isClosed = true;
     this.#sorted.reject(new Error(`${this.name} has been closed.`));

@@ -153,6 +153,8 @@ export interface Region {
   prepare(version: VersionSpec): Promise<void>;
   /** Whether the deployment has written files that have to be there after the next deployment. */
   keepsFiles(deployment: string): Promise<boolean>;
+  /** Those of them that are in the folder that it runs in, as paths of files and folders. No container would see them. */
+  filesInFolder(deployment: string): Promise<readonly string[]>;
   /** Ends all instances, or with `keep` leaves them to the next Slipway. */
   close(options?: { readonly keep?: boolean }): Promise<void>;
 }

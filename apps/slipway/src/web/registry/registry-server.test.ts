@@ -11,6 +11,7 @@ import { StoreUnavailableError } from "../../model/interfaces/blobs.ts";
 import { RegistryUnavailableError } from "../../model/interfaces/images.ts";
 import { openImages } from "../../testing/image-rig.ts";
 import { makeImage, makeIndex, pushImage } from "../../testing/made-images.ts";
+import { waitingReason } from "../../text/waiting.ts";
 import { ApiRig } from "../api/testing/api-rig.ts";
 import { RegistryServer } from "./registry-server.ts";
 
@@ -88,6 +89,18 @@ describe("a push", () => {
     await own.push("latest", two);
     await own.push("latest", one);
     assert.equal((await own.live()).number, 3);
+  });
+
+  it("is not left out by a client that asks for the tag first", async () => {
+    await using own = await open();
+    await own.push("latest", one);
+    const [image, index] = ["manifest", "index"].map((kind) => `application/vnd.oci.image.${kind}.v1+json`);
+    const head = async (item, accept) =>
+      (await own.ask("HEAD", `manifests/${item}`, undefined, { accept })).status;
+    assert.equal(await head("latest", `${image}, */*`), 404);
+    assert.equal(await head(one.digest, `${image}, */*`), 200);
+    for (const ofPull of [`${image}, ${index}, */*`, image, "*/*"])
+      assert.equal(await head("latest", ofPull), 200);
   });
 
   it("takes the settings from the label of this machine's platform, and deploys the index", async () => {
@@ -242,6 +255,20 @@ describe("a deployment of a named image", () => {
     assert.partialDeepStrictEqual(await own.live(), { number: 2, image });
   });
 
+  it("does not leave behind what a version without an image has written, unless it says so", async () => {
+    await using own = await open();
+    const first = await own.world.deploy({ project: "shop" });
+    own.world.machine.regions[1].written.set(first, ["shop.db"]);
+    await own.push("latest", one);
+    const [{ failure }] = await own.world.views.deployments({ status: ["failed"] });
+    assert.match(`${failure.code} ${failure.message}`, /^files_left_behind .*: shop\.db/);
+    assert.equal((await own.live()).id, first);
+    await own.push("latest", makeImage({ label: '{ "keepsFiles": false }' }));
+    own.world.machine.regions[1].written.set((await own.live()).id, ["shop.db"]);
+    await own.push("latest", one);
+    assert.equal((await own.live()).number, 4);
+  });
+
   it("waits for a registry that is gone, and fails with a code if it stays away", async () => {
     await using own = await open();
     await own.push("latest", one);
@@ -253,6 +280,11 @@ describe("a deployment of a named image", () => {
     images.adopt = gone;
     const patient = await deploy();
     await own.world.advance("10m");
+    const steps = [{ name: "image", status: "failed", note: "r.example answers 503." }];
+    assert.equal(
+      waitingReason({ ...(await own.world.views.deployment(patient)), steps }, 0),
+      "waits for its image: r.example answers 503",
+    );
     images.adopt = adopt;
     await own.world.advance("1m");
     await own.settle();
