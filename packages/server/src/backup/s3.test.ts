@@ -109,3 +109,17 @@ test("credentials in an address are refused, and not repeated", () => {
       (error) => error.code === "config-invalid" && !/hu\/?sh/.test(error.message),
     );
 });
+
+test("an object is read whole after the store has sent it and closed the connection", async (t) => {
+  const { promise: closed, resolve } = Promise.withResolvers();
+  const object = LARGE.subarray(0, 64 * 1024);
+  const sendAndClose = (response) => {
+    response.socket.once("close", resolve);
+    response.writeHead(200, { connection: "close", "content-length": object.length }).end(object);
+  };
+  const { bucket } = await lockedBucket(t, { GET: [sendAndClose] });
+  const contents = await bucket.get("key");
+  await closed;
+  await bucket.remove("another"); // By its answer, the end of the first connection has arrived.
+  assert.deepEqual(await buffer(contents), object);
+});

@@ -6,6 +6,8 @@ import { setImmediate, setTimeout } from "node:timers/promises";
 import { partsOf } from "@holdfast/storage/shared";
 import { AwsV4Signer } from "aws4fetch";
 
+import { exchange } from "./exchange.ts";
+
 /** Every part of an object but the last has at least 5 MiB, and an object has at most 10,000. Some stores want all of one size. */
 const PART_BYTES_MIN = 16 * 1024 * 1024;
 const PARTS_MAX = 10_000;
@@ -172,7 +174,7 @@ export class S3Bucket {
         }
         return;
       } catch (error) {
-        if (this.#settings.signal?.aborted === true) throw error;
+        this.#settings.signal?.throwIfAborted();
         if (etag === null || fruitless === ATTEMPTS) throw this.#unreachable(error);
         const headers = { range: `bytes=${at}-${range?.last ?? ""}`, "if-match": etag };
         ({ response } = await this.#send({ method: "GET", key, headers, isStream: true, isUnderWay: true }));
@@ -215,7 +217,8 @@ export class S3Bucket {
         failure = this.#refusal(text, status);
         if (status < 500 && !PASSING_STATUSES.has(status) && !PASSING.has(failure.code ?? "")) throw failure;
       } catch (error) {
-        if (error instanceof S3Error || signal?.aborted === true) throw error;
+        if (error instanceof S3Error) throw error;
+        signal?.throwIfAborted();
         failure = this.#unreachable(error);
       }
       if (attempt === (attemptsMax ?? (request.isUnderWay === true ? ATTEMPTS_UNDER_WAY : ATTEMPTS)))
@@ -270,12 +273,10 @@ export class S3Bucket {
             () => silence.abort(new Error(`no answer in ${answerMsMax} ms`)),
             answerMsMax,
           );
-    return await fetch(signed.url, {
+    return await exchange(signed.url, {
       method,
       headers: signed.headers,
-      // A request that is sent elsewhere needs another signature.
-      redirect: "manual",
-      ...(body === undefined ? {} : { body }),
+      body,
       signal: AbortSignal.any([...signals, silence.signal]),
     });
   }
@@ -318,10 +319,9 @@ function unescaped(text: string): string {
   });
 }
 
-/** `fetch` puts the reason into the cause. */
+/** A request that was given up has the reason as its cause. Attempts at several addresses fail with a code alone. */
 function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
-  const { cause } = error;
-  if (!(cause instanceof Error)) return error.message;
-  return cause.message === "" ? String((cause as NodeJS.ErrnoException).code) : cause.message;
+  const reason = error.cause instanceof Error ? error.cause : error;
+  return reason.message === "" ? String((reason as NodeJS.ErrnoException).code) : reason.message;
 }

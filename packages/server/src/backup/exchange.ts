@@ -1,0 +1,45 @@
+import { request as plainRequest, type IncomingMessage } from "node:http";
+import { request as secureRequest } from "node:https";
+import { Readable } from "node:stream";
+
+/** A connection on which nothing moves for so long is given up. */
+const SILENCE_MS_MAX = 5 * 60_000;
+const WITHOUT_BODY = new Set([204, 205, 304]);
+
+export type Sent = {
+  readonly method: string;
+  readonly headers: Headers;
+  readonly body: Uint8Array | undefined;
+  readonly signal: AbortSignal;
+};
+
+/**
+ * Like `fetch`, and follows no redirect, which would need another signature. The `fetch` of Node 24 ends the process with a failed assertion when a server closes the
+ * connection behind its answer while the reader lags, as one does who writes a large object to a disk.
+ */
+export function exchange(url: URL, { method, headers, body, signal }: Sent): Promise<Response> {
+  const request = url.protocol === "https:" ? secureRequest : plainRequest;
+  return new Promise((resolve, reject) => {
+    const sent = request(url, { method, headers: Object.fromEntries(headers), signal }, (answer) => {
+      try {
+        resolve(responseOf(answer, method));
+      } catch (error) {
+        sent.destroy(error as Error); // Its status is none of HTTP.
+      }
+    });
+    sent.setTimeout(SILENCE_MS_MAX, () => sent.destroy(new Error(`nothing for ${SILENCE_MS_MAX} ms`)));
+    sent.on("error", reject).end(body);
+  });
+}
+
+function responseOf(answer: IncomingMessage, method: string): Response {
+  const status = answer.statusCode ?? 0;
+  const headers = new Headers();
+  for (const [name, value] of Object.entries(answer.headers)) headers.set(name, String(value));
+  if (method === "HEAD" || WITHOUT_BODY.has(status)) {
+    answer.resume();
+    return new Response(null, { status, headers });
+  }
+  const strategy = new ByteLengthQueuingStrategy({ highWaterMark: answer.readableHighWaterMark });
+  return new Response(Readable.toWeb(answer, { strategy }) as ReadableStream, { status, headers });
+}
