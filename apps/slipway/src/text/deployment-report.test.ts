@@ -33,4 +33,20 @@ describe("the description of a deployment", () => {
     assert.match(text, /fra +restarting\n +5s ago: its process ended with exit code 1\. Restarts: 8\n/);
     assert.match(text, /│ Error: no ships/);
   });
+
+  it("has one line for attempts that have failed with the same words", () => {
+    const steps = ["gone", "gone", "gone", "full"].map((note, index) => ({
+      name: "pull",
+      attempt: index + 1,
+      status: "failed",
+      begunAt: 0,
+      endedAt: 0,
+      note,
+    }));
+    const source = { kind: "directory", directory: "/shop" };
+    const detail = { id: "shop-1", status: "building", source, steps, actions: [], instances: [] };
+    const facts = { words: { program: "slipway", flags: "" }, now: NOW, url: "http://shop.localhost" };
+    const text = describeDeployment(detail as unknown as DeploymentDetail, facts, styleOf(false));
+    assert.deepEqual(text.match(/✗ pull \S+/g), ["✗ pull (3)", "✗ pull (4)"]);
+  });
 });

@@ -97,9 +97,16 @@ function stepLines(
     "",
     ...detail.steps
       .filter((step) => step.status !== "begun" || active.includes(step))
+      // A step that waits for something fails dozens of times with the same words. The last one has its number.
+      .filter(({ name, status, note }, index, all) => {
+        const next = all[index + 1];
+        return status !== "failed" || next?.status !== status || next.name !== name || next.note !== note;
+      })
       .map((step) => {
         const time = formatElapsed((step.endedAt ?? now) - step.begunAt).padStart(9);
-        return `  ${mark[step.status]} ${step.name.padEnd(NAME_WIDTH)}${time}   ${dim(shownLine(step.note ?? ""))}`.trimEnd();
+        const name =
+          step.status === "failed" && step.attempt > 1 ? `${step.name} (${step.attempt})` : step.name;
+        return `  ${mark[step.status]} ${name.padEnd(NAME_WIDTH)}${time}   ${dim(shownLine(step.note ?? ""))}`.trimEnd();
       }),
   ];
 }
