@@ -113,6 +113,7 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
   return {
     ...own,
     ...stores,
+    hasBucket: config.store !== undefined,
     folders,
     images,
     repositories,

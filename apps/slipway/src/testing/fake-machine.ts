@@ -351,6 +351,7 @@ export async function fakeMachine(
       collect: () => Promise.resolve(),
     },
     store: new FakeStore(),
+    hasBucket: false,
     recorder: new FakeRecorder(),
     objects: {
       addressFor: (key, { api }) => Promise.resolve(`${api}/v1/uploads/${key}?pass=x`),

@@ -13,6 +13,8 @@ export function waitingReason(detail: DeploymentDetail, now: number): string | u
     if (ofStore !== undefined && !trouble.isPaused) return `${ofStore}.${next}`;
     return `Slipway itself failed: ${trouble.message}.${trouble.isPaused ? " It waits for an operator." : next}`;
   }
+  if (status === "building" && detail.steps.at(-1)?.name === "fetch")
+    return "waits for its files from the store";
   const wait = detail.steps.findLast(({ name }) => name === "long requests");
   if (status === "building" && wait?.status === "begun")
     return "waits for the long requests of the live version, which serves everybody meanwhile";

@@ -10,13 +10,13 @@ import { ownCommand, parsePlan, termsOf, type Plan } from "../model/plan.ts";
 import { readVariables } from "./desired-state.ts";
 import { shownStep, type Machine } from "./machine.ts";
 import { regionNamed } from "./regions.ts";
-import { storeFailure } from "./store-patience.ts";
+import { STORE_RETRY, storeFailure, waitingForStore } from "./store-patience.ts";
 
 const VISIT_RETRY: RetryOptions = { attempts: 5, initial: "100ms", max: "1s" };
-/** While a registry or the container engine does not answer. */
-export const UNPACK_RETRY: RetryOptions = { max: "10s" };
-/** With those pauses, ten minutes. */
+/** With their pauses, ten minutes. */
 const PULL_ATTEMPTS_MAX = 66;
+/** While a registry or the container engine does not answer. Other failures end, too: the environment makes no switch meanwhile. */
+export const UNPACK_RETRY: RetryOptions = { attempts: PULL_ATTEMPTS_MAX, max: "10s" };
 /** For the request alone. As a limit of the step, it would also count the wait for a database that is away. */
 const VISIT_MS = 60_000;
 const STATUS_SERVER_ERROR = 500;
@@ -98,12 +98,30 @@ function imageOf({ image }: Plan): { readonly image?: string } {
   return image === undefined ? {} : { image };
 }
 
-/** Makes the folder that it runs in, or gets its image. For a large application, that takes longer than its start. */
-export async function unpack(
-  { database, regions }: Machine,
+/** Unpacks an artifact from a bucket, and waits for that as a build does. Its environment is free for other switches meanwhile. */
+export function fetchArtifact(
+  ctx: Context,
+  machine: Machine,
   deployment: string,
-  attempt: number,
+  artifact: string,
 ): Promise<void> {
+  const fetch = waitingForStore(STORE_RETRY.attempts, async ({ attempt }) => {
+    // Asks first: while a region waits for the store, no instance of the environment starts.
+    await machine.store.hold(artifact, deployment);
+    await prepare(machine, deployment, attempt);
+  });
+  return shownStep(ctx, machine, { deployment, name: "fetch", retry: STORE_RETRY }, fetch);
+}
+
+/** It does not wait for the store: its environment could make no other switch meanwhile. */
+export async function unpack(machine: Machine, deployment: string, attempt: number): Promise<void> {
+  await prepare(machine, deployment, attempt).catch((error: unknown) => {
+    throw error instanceof StoreUnavailableError ? storeFailure(error) : error;
+  });
+}
+
+/** Makes the folder that it runs in, or gets its image. For a large application, that takes longer than its start. */
+async function prepare({ database, regions }: Machine, deployment: string, attempt: number): Promise<void> {
   const row = await database.read
     .selectFrom("deployment")
     .select(["plan", "environmentId"])
@@ -113,17 +131,12 @@ export async function unpack(
   if (row === undefined || plan === undefined) throw gone(deployment);
   const version = { deployment, artifact: plan.artifact, files: row.environmentId, ...imageOf(plan) };
   try {
-    try {
-      await Promise.all(plan.regions.map((name) => regionNamed(regions, name).prepare(version)));
-    } catch (error) {
-      if (plan.image === undefined || error instanceof TerminalError || attempt < PULL_ATTEMPTS_MAX)
-        throw error;
-      const message = `The image of ${deployment} was not pulled: ${reasonOf(error)}`;
-      throw new TerminalError(message, { code: "image_pull_failed", status: 503 });
-    }
+    await Promise.all(plan.regions.map((name) => regionNamed(regions, name).prepare(version)));
   } catch (error) {
-    // It does not wait for the store: its environment could make no other switch meanwhile.
-    throw error instanceof StoreUnavailableError ? storeFailure(error) : error;
+    if (plan.image === undefined || error instanceof TerminalError || attempt < PULL_ATTEMPTS_MAX)
+      throw error;
+    const message = `The image of ${deployment} was not pulled: ${reasonOf(error)}`;
+    throw new TerminalError(message, { code: "image_pull_failed", status: 503 });
   }
 }
 

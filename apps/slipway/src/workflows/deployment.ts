@@ -11,7 +11,7 @@ import { shownFiles, type Tree } from "../model/interfaces/tree-store.ts";
 import { parsePlan } from "../model/plan.ts";
 import { PRODUCTION } from "../model/production.ts";
 import { adoptImage } from "./adopt-image.ts";
-import { bringUp, unpack, UNPACK_RETRY } from "./bring-up.ts";
+import { bringUp, fetchArtifact, unpack, UNPACK_RETRY } from "./bring-up.ts";
 import { advance, notePlan } from "./deployment-rows.ts";
 import { readVariables } from "./desired-state.ts";
 import { failureOf, giveUp } from "./give-up.ts";
@@ -60,10 +60,10 @@ export function defineDeployment(machine: Machine) {
         const source = await ctx.run("look for the source", () => holdSource(machine, deployment));
         if (source === false) await awaitSource(ctx, machine, deployment);
         await (source === "image" ? adoptImage : build)(ctx, machine, deployment);
-        const { environment, host, artifact, isBeside, hasImage } = await ctx.run("look", () =>
+        const { environment, host, artifact, isBeside, hasImage, hasBucket } = await ctx.run("look", () =>
           placeOf(machine, deployment),
         );
-        // Before the environment is asked: while a registry is gone, that stays free for a roll back.
+        // Before the environment is asked: while a registry or the store is gone, that stays free for a roll back.
         if (hasImage) {
           await shownStep(
             ctx,
@@ -74,7 +74,7 @@ export function defineDeployment(machine: Machine) {
               await unpack(machine, deployment, attempt);
             },
           );
-        }
+        } else if (hasBucket) await fetchArtifact(ctx, machine, deployment, artifact);
         // Beside the live version, so that a slow start keeps nobody from switching. Versions that keep files start one after another.
         if (isBeside) await bringUp(ctx, machine, deployment);
         const request: ActivationRequest = {
@@ -201,8 +201,8 @@ function describeBuild({ artifact, image, isCached, warnings }: Built): string {
   return warnings === undefined ? built : `${built}. ${warnings.join(" ")}`;
 }
 
-/** Where it goes, and whether it can start while the live version runs. */
-async function placeOf({ database, regions, baseDomain }: Machine, deployment: string) {
+/** Where it goes, and whether it can start while the live version runs. Earlier journals lack what calls for a pull or a fetch. */
+async function placeOf({ database, regions, baseDomain, hasBucket }: Machine, deployment: string) {
   const row = await database.read
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")
@@ -216,6 +216,7 @@ async function placeOf({ database, regions, baseDomain }: Machine, deployment: s
     host: `${row.label}.${baseDomain}`,
     artifact: plan?.artifact ?? "",
     hasImage: plan?.image !== undefined,
+    hasBucket,
     isBeside: liveId === null || !(await hasToEndFirst(regions, liveId, plan)),
   };
 }

@@ -25,6 +25,8 @@ export interface Machine {
   readonly builder: Builder;
   readonly images: ImageSources;
   readonly store: TreeStore;
+  /** The store is in one, so it may be away. */
+  readonly hasBucket: boolean;
   readonly uploads: Uploads;
   readonly objects: ObjectStore;
   readonly edge: Edge;
@@ -39,7 +41,8 @@ export interface Machine {
   readonly instancesMax: number;
 }
 
-export interface ShownStep<Result> extends RunOptions<Result> {
+/** It has no `timeout`: each execution is a row, so a limit would count the wait for a database that is away. */
+export interface ShownStep<Result> extends Omit<RunOptions<Result>, "timeout"> {
   readonly deployment: string;
   readonly name: string;
   /** Takes long or must not be repeated: even if the workflow begins again, its result is used. Its name is unique in the deployment. */

@@ -3,6 +3,7 @@ import { it } from "node:test";
 
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import { World } from "../testing/world.ts";
+import { waitingReason } from "../text/waiting.ts";
 
 const AWAY = new StoreUnavailableError("The store is away.");
 
@@ -36,4 +37,36 @@ it("a build gives the store up after half an hour, and other failures after thre
   assert.equal(await world.statusOf(second), "building");
   await world.advance("20m");
   assert.equal((await world.views.deployment(second)).failure.code, "store_unavailable");
+});
+
+it("a deployment that is built waits for the store, and keeps nobody from a roll back", async () => {
+  await using world = await World.open();
+  Object.assign(world.machine, { hasBucket: true });
+  const [first, second] = [await world.deploy(), await world.deploy()];
+  const [region] = world.machine.regions;
+  const prepare = region.prepare.bind(region);
+  region.prepare = (spec) =>
+    [first, second].includes(spec.deployment) ? prepare(spec) : Promise.reject(AWAY);
+  const third = await world.begin();
+  await world.advance("10m");
+  const waiting = await world.views.deployment(third);
+  assert.match(waitingReason(waiting, 0), /^The store is away\. It tries again/);
+  await world.environments.promote(first, { actor: "ada" });
+  assert.equal((await world.production()).live, first);
+  region.prepare = prepare;
+  await world.advance("2m");
+  assert.equal(await world.statusOf(third), "ready");
+
+  region.prepare = () => Promise.reject(AWAY);
+  const fourth = await world.begin();
+  await world.advance("40m");
+  assert.equal((await world.views.deployment(fourth)).failure.code, "store_unavailable");
+});
+
+it("a version that cannot be unpacked fails in the end", async () => {
+  await using world = await World.open();
+  world.machine.regions[0].prepare = () => Promise.reject(new Error("The stored tree is damaged."));
+  const id = await world.begin();
+  await world.advance("15m");
+  assert.match((await world.views.deployment(id)).failure.message, /is damaged/);
 });
