@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { chmodSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, it } from "node:test";
 
@@ -26,6 +26,19 @@ describe("the lock on a data directory", () => {
     }
     lockData(directory, facts).release();
   });
+
+  it(
+    "closes a directory that was made for its configuration file, once",
+    { skip: process.platform === "win32" },
+    () => {
+      writeFileSync(join(directory, "config.json"), "{}");
+      for (const mode of [0o700, 0o755]) {
+        chmodSync(directory, 0o755);
+        lockData(directory, facts).release();
+        assert.equal(statSync(directory).mode & 0o777, mode);
+      }
+    },
+  );
 
   it("keeps the directory out of git", () => {
     lockData(directory, facts).release();

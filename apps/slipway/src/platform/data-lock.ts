@@ -3,11 +3,12 @@
  * committed. So the lock ends with the process, even after a crash.
  */
 
-import { chmodSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 
 import { properties } from "../model/properties.ts";
+import { CONFIG_FILE } from "./config-file.ts";
 
 const LOCK_FILE = "lock.db";
 const RUN_FILE = "run.json";
@@ -49,6 +50,9 @@ export interface DataLock {
 export function lockData(directory: string, facts: RunFacts): DataLock {
   // It has the applications' secrets.
   mkdirSync(directory, { recursive: true, mode: 0o700 });
+  // Whoever has made it by hand, for its configuration file, has left it open to all.
+  const isPrepared = existsSync(join(directory, CONFIG_FILE)) && !existsSync(join(directory, LOCK_FILE));
+  if (isPrepared && statSync(directory).uid === process.getuid?.()) chmodSync(directory, 0o700);
   // Keeps the directory out of git.
   writeFileSync(join(directory, ".gitignore"), "*\n");
   const database = new DatabaseSync(join(directory, LOCK_FILE), { timeout: 0 });

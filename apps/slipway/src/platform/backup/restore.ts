@@ -18,6 +18,7 @@ import { damaged, readBackup, tooNew, type Manifest } from "../../machine/backup
 import { Unpacker } from "../../machine/backup/unpacker.ts";
 import { syncDirectory } from "../../machine/store/folder-blobs.ts";
 import { PIECE_BYTES } from "../../machine/store/tar-writer.ts";
+import { CONFIG_FILE } from "../config-file.ts";
 import { lockData } from "../data-lock.ts";
 import { ROWS } from "../rows/whereabouts.ts";
 import { ENGINE } from "./make-backup.ts";
@@ -25,8 +26,8 @@ import { RESTORED, UNFINISHED } from "./marks.ts";
 
 /** What a restore writes. */
 const PARTS = [ROWS, "engine", "secrets.key", "certificates", "uploads", "store", "git", "files"];
-/** Made by the lock, or by the file system. */
-const NO_DATA = ["lock.db", "lock.db-journal", "run.json", ".gitignore", "lost+found"];
+/** Made by the lock, by the file system, or by whoever prepares the start. */
+const NO_DATA = ["lock.db", "lock.db-journal", "run.json", ".gitignore", "lost+found", CONFIG_FILE];
 const PRIVATE_FOLDER = 0o700;
 
 /** Reads all of the backup, and throws `BackupError` unless this Slipway can restore it. */
