@@ -1,7 +1,7 @@
 /** One data directory through all its days with a bucket: before it, with it, while it is away, and after it. */
 
 import assert from "node:assert/strict";
-import { readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 
@@ -99,6 +99,8 @@ describe("Slipway with --store", { skip: s3Program() === undefined && S3_MISSING
     await stop();
     await command(data, "backup", root.file("stopped.tar"));
     await store.kill();
+    mkdirSync(restored.directory, { recursive: true });
+    writeFileSync(join(restored.directory, "config.json"), "{}");
     await command(restored, "restore", root.file("running.tar"));
     const other = new TestData();
     await command(other, "restore", root.file("stopped.tar"));
@@ -111,6 +113,13 @@ describe("Slipway with --store", { skip: s3Program() === undefined && S3_MISSING
     await command(restored, "promote", idOf(4));
     await untilVersion(4);
     await slipway.terminate();
+  });
+
+  it("names what a backup lacks if --store leads to another place", async () => {
+    await store.start();
+    const { code, output } = await tryTo("backup", root.file("astray.tar"), "--store", "s3://slipway/other");
+    assert.equal(code, 1, output);
+    assert.match(output, /It lacks trees\/\w+\.tar in the bucket of an earlier --store/);
   });
 
   it("without --store serves what was live, and says which versions are in the bucket", async () => {

@@ -4,7 +4,7 @@ import { HoldfastError, reasonOf } from "@holdfast/protocol";
 import { openBucket } from "@holdfast/server/backup";
 
 import { BucketBlobs } from "../machine/store/bucket-blobs.ts";
-import { bucketNames, hasLeftBucket } from "../machine/store/bucket-names.ts";
+import { bucketNames, hasUsedBucket } from "../machine/store/bucket-names.ts";
 import { BucketObjects } from "../machine/store/bucket-objects.ts";
 import type { BucketPlace } from "../machine/store/bucket-place.ts";
 import { DirectoryStore } from "../machine/store/directory-store.ts";
@@ -45,7 +45,7 @@ export async function openStores(
   const { blobs, place } = await openBlobs(config, { signal: closing.signal, onWarning });
   const store = await DirectoryStore.open(directory, blobs);
   const ownUploads = new FolderObjects(join(config.dataDirectory, "uploads"), secrets, Date.now);
-  const stores = { blobs, store, ownUploads, closeStore, isPartial: hasLeftBucket(directory, blobs) };
+  const stores = { blobs, store, ownUploads, closeStore, isPartial: hasUsedBucket(directory) };
   if (place === undefined) return { ...stores, objects: ownUploads };
   store.deleteUnheld().catch((error: unknown) => {
     if (!closing.signal.aborted) onWarning(`${reasonOf(error)} What is live stays live; deployments wait.`);

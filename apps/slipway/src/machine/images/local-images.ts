@@ -91,7 +91,7 @@ export class LocalImages implements Images, ImageSources {
     const used = (): Promise<ReadonlySet<string>> => imagesInUse(this.#options.database.read);
     // A manifest that is out of reach may need layers that are here.
     if (this.#options.isPartial === true)
-      for (const digest of await used()) if (!(await this.shelf.has(digest))) return;
+      for (const digest of await used()) if ((await this.shelf.manifest(digest)) === undefined) return;
     await this.shelf.collect(used);
   }
 

@@ -3,8 +3,7 @@ import { existsSync } from "node:fs";
 import { mkdir, open, readdir, readFile, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
-import type { Blobs } from "../../model/interfaces/blobs.ts";
-import { FolderBlobs, syncDirectory } from "./folder-blobs.ts";
+import { syncDirectory } from "./folder-blobs.ts";
 
 /** In the directory of the store. It is there once a bucket has been used. */
 const NAMES_FOLDER = "names";
@@ -39,9 +38,9 @@ export async function bucketNames(directory: string): Promise<BucketNames> {
   return { own, inherited: names, isNew: true };
 }
 
-/** Whether some blobs may be in a bucket that Slipway was not started with this time. */
-export function hasLeftBucket(directory: string, blobs: Blobs): boolean {
-  return blobs instanceof FolderBlobs && existsSync(join(directory, NAMES_FOLDER));
+/** If so, some blobs may be in a bucket that Slipway was not started with this time: none may be named, or another. */
+export function hasUsedBucket(directory: string): boolean {
+  return existsSync(join(directory, NAMES_FOLDER));
 }
 
 async function stampOf(path: string): Promise<string> {

@@ -20,6 +20,7 @@ import type { AppFolders } from "../../machine/region/app-folders.ts";
 import { entriesOf } from "../../machine/region/created-files.ts";
 import { isFinal } from "../../model/deployment-status.ts";
 import type { Blobs } from "../../model/interfaces/blobs.ts";
+import { parsePlan } from "../../model/plan.ts";
 import { ROWS } from "../rows/whereabouts.ts";
 import { farBlobs, type FarBlobs } from "./stored-blobs.ts";
 
@@ -109,7 +110,10 @@ async function readRows(path: string) {
         .orderBy("project.name")
         .execute(),
       environments: await read.selectFrom("environment").select(["id", "liveId"]).execute(),
-      deployments: await read.selectFrom("deployment").select(["id", "status", "sourceDigest"]).execute(),
+      deployments: await read
+        .selectFrom("deployment")
+        .select(["id", "status", "sourceDigest", "plan"])
+        .execute(),
       served: await servedIn(read),
       images: await imagesInUse(read),
     };
@@ -128,19 +132,22 @@ async function snapshotOwn(
   for (const name of [ENGINE, ROWS]) await snapshot.add(bytesOf(join(scratch, name)), name);
   for (const path of ["secrets.key", "certificates", "uploads"]) await add(path);
   const byId = new Map(deployments.map((deployment) => [deployment.id, deployment]));
+  // A tree gets its holder before it is stored, and its place in a row afterwards.
+  const stored = new Set(deployments.flatMap((row) => [row.sourceDigest, parsePlan(row.plan)?.artifact]));
   const holders = join(dataDirectory, "store", "holders");
   const keys = [...(await new ImageShelf(blobs).keysOf(images))];
+  const arriving: string[] = [];
   for (const hex of await namesIn(holders)) {
     // A deployment that has failed never runs again, but its source can be deployed once more.
     const users = (await namesIn(join(holders, hex))).filter((holder) => {
       const row = byId.get(holder);
       return row !== undefined && (!isFinal(row.status) || row.sourceDigest === `sha256:${hex}`);
     });
-    if (users.length > 0) keys.push(`trees/${hex}.tar`);
+    if (users.length > 0) (stored.has(`sha256:${hex}`) ? keys : arriving).push(`trees/${hex}.tar`);
     for (const user of users) await add(`store/holders/${hex}/${user}`);
   }
-  for (const key of keys) await add(`store/${key}`);
-  return [snapshot, await farBlobs(dataDirectory, blobs, keys)];
+  for (const key of [...keys, ...arriving]) await add(`store/${key}`);
+  return [snapshot, await farBlobs(dataDirectory, blobs, keys, arriving)];
 }
 
 /** A version that is to start does not wait for the snapshot, because visitors may be waiting for that version. */

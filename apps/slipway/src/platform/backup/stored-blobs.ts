@@ -1,7 +1,7 @@
 import { join } from "node:path";
 
 import type { Entry } from "../../machine/backup/backup-file.ts";
-import { hasLeftBucket } from "../../machine/store/bucket-names.ts";
+import { hasUsedBucket } from "../../machine/store/bucket-names.ts";
 import { FolderBlobs } from "../../machine/store/folder-blobs.ts";
 import { BLOCK_BYTES, padded } from "../../machine/store/tar-header.ts";
 import type { Blobs } from "../../model/interfaces/blobs.ts";
@@ -15,22 +15,24 @@ export interface FarBlobs {
 
 /**
  * Those of `keys` that the data directory does not have. They go from the bucket into the backup without touching the disk, to the
- * places that they would have in the directory. So what is restored needs no bucket.
+ * places that they would have in the directory. So what is restored needs no bucket. The same for `arriving`, which need not be there yet.
  */
 export async function farBlobs(
   dataDirectory: string,
   blobs: Blobs,
   keys: readonly string[],
+  arriving: readonly string[],
 ): Promise<FarBlobs> {
   const directory = join(dataDirectory, "store");
   const folder = new FolderBlobs(directory);
   const sizes = new Map<string, number>();
   const lacks: string[] = [];
-  for (const key of keys) {
+  for (const key of [...keys, ...arriving]) {
     if ((await folder.sizeOf(key)) !== undefined) continue;
     const size = await blobs.sizeOf(key);
     if (size !== undefined) sizes.set(key, size);
-    else if (hasLeftBucket(directory, blobs)) lacks.push(`${key} in the bucket of an earlier --store`);
+    else if (!arriving.includes(key) && hasUsedBucket(directory))
+      lacks.push(`${key} in the bucket of an earlier --store`);
   }
   async function* entries(): AsyncGenerator<Entry> {
     const facts = { target: "", time: Math.floor(Date.now() / 1_000) };
