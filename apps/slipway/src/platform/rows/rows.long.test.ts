@@ -153,7 +153,8 @@ describe("Slipway with its rows in a real server", { skip: lacksMariadb(), timeo
     const owner = `${new URL(url).pathname.slice(1)}.slipway_owner`;
     await server.query(`update ${owner} set changes = changes - 1`);
     assert.match(await run(data, 1, "serve", ...database), /database is older than the data directory/);
-    await server.query(`update ${owner} set changes = changes + 1`);
+    rmSync(join(data.directory, "database-changes")); // As that refusal says.
+    assert.equal(await serve(data, ...database), "two");
 
     assert.match(await run(data, 0, "move-rows", "sqlite", ...database), /Moved \d\d+ rows/);
     assert.equal(data.deployments().length, 2);

@@ -37,8 +37,9 @@ export function findRows(directory: string): Whereabouts {
   if (size !== undefined && size > NOTE_BYTES_MAX) return { kind: "sqlite" };
   const [line = ""] = size ? readFileSync(path, "utf8").split("\n") : [];
   if (line.startsWith(NOTE)) return { kind: "mysql", address: line.slice(NOTE.length) };
-  // Somebody has deleted the note.
-  if (existsSync(join(directory, CHANGES))) return { kind: "mysql", address: "MySQL" };
+  // Somebody has deleted the note, and perhaps the count. A directory that looks new would empty its database. The key is made after the note.
+  const has = (name: string): boolean => existsSync(join(directory, name));
+  if (has(CHANGES) || (has(ID) && has("secrets.key"))) return { kind: "mysql", address: "MySQL" };
   return { kind: size === undefined ? "nowhere" : "sqlite" };
 }
 
