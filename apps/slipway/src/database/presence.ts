@@ -60,7 +60,7 @@ export class Presence {
     });
   }
 
-  /** For a stop, which does not wait for the database. Undefined if it is away. */
+  /** For whatever ends rather than wait for the database. Undefined if it is away. */
   async ifThere<Result>(work: Promise<Result>): Promise<Result | undefined> {
     try {
       return await this.unlessAway(work);

@@ -109,6 +109,24 @@ describe("the API", () => {
     await later.return(undefined);
   });
 
+  it("tells who follows the events that the database is away, and goes on when it is back", async (t) => {
+    await using rig = await ApiRig.open();
+    const { presence } = rig.world.machine.database;
+    const told = [];
+    const events = rig.client.events({ onConnection: (isThere, error) => told.push(error?.code ?? isThere) });
+    const next = events.next();
+    await until(() => told.length > 0);
+    t.mock.timers.enable({ apis: ["setTimeout"] });
+    presence.lost("The database is away.");
+    t.mock.timers.tick(3_000);
+    t.mock.timers.reset();
+    await until(() => told.includes("database_away"));
+    presence.found();
+    const id = await rig.world.deploy();
+    assert.equal((await next).value.deploymentId, id);
+    await events.return(undefined);
+  });
+
   it("does nothing for foreign web pages, whatever name they reach it by", async () => {
     await using rig = await ApiRig.open();
     const { url } = rig;

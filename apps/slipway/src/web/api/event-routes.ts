@@ -6,9 +6,16 @@ import type { Product } from "./product.ts";
 import { route, type Route } from "./route.ts";
 
 /** What happens, as it happens. */
-export function eventRoutes({ events }: Product): readonly Route[] {
+export function eventRoutes({ events, presence }: Product): readonly Route[] {
+  /** Ends when the database is away. So its reader connects again, and is told why nothing happens. */
   async function* follow(after: number, signal: AbortSignal): AsyncGenerator<StreamedEvent> {
-    for await (const event of events.follow(after, signal)) yield { id: String(event.seq), data: event };
+    const all = events.follow(after, signal);
+    for (;;) {
+      const next = await presence.ifThere(all.next());
+      if (next?.done !== false) break;
+      yield { id: String(next.value.seq), data: next.value };
+    }
+    void all.return(undefined); // It may wait for the database.
   }
   return [
     route({

@@ -11,8 +11,8 @@ export interface FollowOptions {
   readonly signal?: AbortSignal;
   /** How long to try to connect again before the error is thrown, ms. Default: without end. */
   readonly patienceMs?: number;
-  /** Called with true when the server answers, and with false when the connection is lost. */
-  readonly onConnection?: (isThere: boolean) => void;
+  /** Called with true when the server answers, and with false when the connection is lost, or was not made for `error`. */
+  readonly onConnection?: (isThere: boolean, error?: unknown) => void;
 }
 
 /** `headers` has "Last-Event-ID" when the connection is not the first. */
@@ -37,6 +37,7 @@ export async function* followStream(
   let lostAt: number | undefined;
   for (let waitMs = WAIT_MS; !signal.aborted; waitMs = Math.min(2 * waitMs, WAIT_MS_MAX)) {
     const silence = new AbortController();
+    let failure: unknown;
     let timer = setTimeout(() => silence.abort(), SILENCE_MS);
     try {
       const headers = lastId === undefined ? {} : { "Last-Event-ID": lastId };
@@ -58,10 +59,11 @@ export async function* followStream(
       const isRefused = error instanceof Error && "status" in error && Number(error.status) < 500;
       lostAt ??= Date.now();
       if (isRefused || Date.now() - lostAt >= patienceMs) throw error;
+      failure = error;
     } finally {
       clearTimeout(timer);
     }
-    onConnection(false);
+    onConnection(false, failure);
     if (!signal.aborted) await pause(waitMs, signal);
   }
 }

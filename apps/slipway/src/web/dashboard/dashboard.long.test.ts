@@ -224,6 +224,18 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.context().close();
   });
 
+  test("it says when the database is away, and when it is back", async () => {
+    const { presence } = rig.world.machine.database;
+    const page = await rig.open("/");
+    await heading(page, "1 project needs you");
+    presence.lost("The database is away: it is read-only.");
+    const notice = page.getByText(/^The database is away: it is read-only\. What you see/);
+    await notice.waitFor();
+    presence.found();
+    await notice.waitFor({ state: "detached" });
+    await page.context().close();
+  });
+
   test("no page is hard to read, to hear, or wider than the window", async () => {
     const project = "/projects/shop/production";
     const tabs = ["variables", "domains", "switches"].map((tab) => `${project}/${tab}`);

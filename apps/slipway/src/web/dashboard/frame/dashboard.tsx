@@ -100,8 +100,9 @@ function Connection(): JSX.Element {
         <p>
           <StateMark mark="off" tone="stop" />
           <span>
-            No connection to Slipway since {shownMoment(live.lostAt, Date.now())}. What you see is from then.
-            Your applications may well run: visitors do not need Slipway.
+            {live.outage === undefined
+              ? `No connection to Slipway since ${shownMoment(live.lostAt, Date.now())}. What you see is from then. Your applications may well run: visitors do not need Slipway.`
+              : `${live.outage} What you see may be old. Visitors are served, and deployments go on when it is back.`}
           </span>
           <button onClick={live.tryNow}>Try now</button>
         </p>

@@ -1,5 +1,5 @@
 /** The one connection over which Slipway tells this tab what happens. */
-import type { SlipwayClient } from "../../api/client.ts";
+import { SlipwayError, type SlipwayClient } from "../../api/client.ts";
 import type { Change } from "./answers.ts";
 
 /** A shorter interruption is not worth a word, ms. */
@@ -11,6 +11,7 @@ export class Live {
   readonly #onChange: (change?: Change) => void;
   readonly #listeners = new Set<() => void>();
   #lostAt: number | undefined;
+  #outage: string | undefined;
   /** The last event that came: after a pause, it goes on behind that. */
   #last: number | undefined;
   #stop: AbortController | undefined;
@@ -24,6 +25,11 @@ export class Live {
   /** Since when there is no connection, ms since the epoch. Undefined while there is one. */
   get lostAt(): number | undefined {
     return this.#lostAt;
+  }
+
+  /** Why the database is away, if that is the reason. */
+  get outage(): string | undefined {
+    return this.#outage;
   }
 
   listen(listener: () => void): () => void {
@@ -62,8 +68,14 @@ export class Live {
   }
 
   async #read(signal: AbortSignal): Promise<void> {
-    const onConnection = (isThere: boolean): void => {
+    const onConnection = (isThere: boolean, error?: unknown): void => {
       clearTimeout(this.#timer);
+      const outage =
+        error instanceof SlipwayError && error.code === "database_away" ? error.message : undefined;
+      if (outage !== this.#outage) {
+        this.#outage = outage;
+        for (const listener of this.#listeners) listener();
+      }
       if (isThere) {
         this.#setLost(undefined);
         // What happened before the connection was there has not been told.
