@@ -19,6 +19,8 @@ describe("the command line", () => {
       [["--edge-port", "http"], /--edge-port is "http"; it has to be a whole number/],
       [["delete", "shop", "--after", "soon"], /--after is "soon"/],
       [["rollback"], /Nothing has been deployed/],
+      [["move-rows", "mysql://ada:hu@sh@db/x"], /'mysql:\/\/ada:…@db\/x' is invalid/],
+      [["serve", "--databse=mysql://ada:hush@db/x"], /unknown option '--databse=mysql:\/\/ada:…@db\/x'/],
       [["status", "--url", "ftp://x"], /--url is "ftp:/],
     ] as const;
     for (const [words, message] of cases) {

@@ -24,7 +24,8 @@ import type { Runner, Work } from "./runner.ts";
 const KEY_AS_OPTION = "error: a key is no option. To set it as a variable: env set NAME < FILE";
 
 /** Runs a command line. Resolves with the exit code; what went wrong has been printed. */
-export async function runCommandLine(words: readonly string[], caller: Caller): Promise<number> {
+export async function runCommandLine(words: readonly string[], own: Caller): Promise<number> {
+  const caller = { ...own, printError: (text: string) => own.printError(withoutPasswords(text, words)) };
   let code: number = ExitCode.ok;
   const run: Runner =
     <Args extends readonly unknown[]>(work: Work<Args>) =>
@@ -50,6 +51,12 @@ export async function runCommandLine(words: readonly string[], caller: Caller): 
     if (!(error instanceof CommanderError)) throw error;
     return error.exitCode === 0 ? ExitCode.ok : ExitCode.usage;
   }
+}
+
+/** An error may quote a word that is in the wrong place, such as the address of a database. */
+function withoutPasswords(text: string, words: readonly string[]): string {
+  const passwords = words.flatMap((word) => /:\/\/[^:/]*(:.+@)/s.exec(word)?.[1] ?? []);
+  return passwords.reduce((rest, password) => rest.replaceAll(password, ":…@"), text);
 }
 
 /** All commands with their options and texts. docs/slipway/commands.md is made from it. */
