@@ -13,7 +13,7 @@ import { FolderObjects } from "../machine/store/folder-objects.ts";
 import type { Blobs } from "../model/interfaces/blobs.ts";
 import type { ObjectStore } from "../model/interfaces/object-store.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";
-import { UsageError, type Config } from "./config.ts";
+import { UsageError, type BucketConfig, type Config } from "./config.ts";
 
 /** About four seconds. Longer waits are those of workflows, where people see them. */
 const PATIENCE = { attemptsMax: 5, firstRetryMs: 250, answerMsMax: 15_000 };
@@ -61,14 +61,8 @@ export async function openBlobs(
   const directory = join(dataDirectory, "store");
   const folder = await FolderBlobs.open(directory);
   if (store === undefined) return { blobs: folder };
-  const { address, ...given } = store;
-  let opened: ReturnType<typeof openBucket>;
-  try {
-    opened = openBucket(address, { ...given, ...PATIENCE, environment, ...(signal && { signal }) });
-  } catch (error) {
-    if (!(error instanceof HoldfastError)) throw error;
-    throw new UsageError(`--store: ${error.message.replace(/\.$/, "")}.\n${error.hint}`);
-  }
+  const { address } = store;
+  const opened = bucketOf(store, environment, signal);
   const { own, inherited, isNew } = await bucketNames(directory);
   if (isNew && inherited.length > 0) {
     onWarning?.(
@@ -78,4 +72,18 @@ export async function openBlobs(
   const prefixOf = (name: string): string => `${opened.prefix}${name}/`;
   const place = { bucket: opened.bucket, own: prefixOf(own), inherited: inherited.map(prefixOf) };
   return { blobs: new BucketBlobs(place, folder), place };
+}
+
+/** Asks the store nothing yet. Throws `UsageError` if the settings are not complete. */
+export function bucketOf(
+  { address, ...given }: BucketConfig,
+  environment: Config["environment"],
+  signal?: AbortSignal,
+): ReturnType<typeof openBucket> {
+  try {
+    return openBucket(address, { ...given, ...PATIENCE, environment, ...(signal && { signal }) });
+  } catch (error) {
+    if (!(error instanceof HoldfastError)) throw error;
+    throw new UsageError(`--store: ${error.message.replace(/\.$/, "")}.\n${error.hint}`);
+  }
 }

@@ -9,6 +9,7 @@ import type { Command } from "commander";
 import { listen } from "../../machine/listen.ts";
 import { readConfig, type Config, type GivenSettings } from "../../platform/config.ts";
 import { isAlive, readRunFacts } from "../../platform/data-lock.ts";
+import type { Finding } from "../../platform/examine-connectors.ts";
 import { findRows } from "../../platform/rows/whereabouts.ts";
 import type { CommandContext } from "../command-context.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -18,12 +19,6 @@ const BYTES_PER_GB = 1024 ** 3;
 /** A build of a larger application needs about this much. */
 const FREE_GB_MIN = 2;
 const TOOL_TIMEOUT_MS = 10_000;
-
-interface Finding {
-  readonly subject: string;
-  readonly isFine: boolean;
-  readonly text: string;
-}
 
 /** Programs that builds use, with what is missing without them. */
 const TOOLS = [
@@ -36,13 +31,19 @@ const TOOLS = [
   { subject: "Go", command: ["go", "version"], without: "install Go to build applications in Go" },
   { subject: "git push", command: ["git", "--version"], without: "install git to deploy with git push" },
 ] as const;
+/** Of use only with containers. */
+const BUILDAH = {
+  subject: "Dockerfiles",
+  command: ["buildah", "--version"],
+  without: "install it to build Dockerfiles",
+} as const;
 
 export function addDoctor(program: Command, run: Runner): void {
   program
     .command("doctor")
     .summary("what this machine can build and serve")
     .description(
-      "Look at this machine: which kinds of applications can be built, disk, ports. Changes nothing.",
+      "Look at this machine: which kinds of applications can be built, disk, ports, and the database, bucket, registry and container engine of the settings. Changes nothing.",
     )
     .action(
       run(async (context) => {
@@ -67,13 +68,15 @@ async function examine({ caller, options }: CommandContext): Promise<readonly Fi
   const run = readRunFacts(dataDirectory);
   const isRunning = run !== undefined && isAlive(run.pid);
   const { isServing } = await import("../../platform/left-running.ts");
+  const { examineConnectors } = await import("../../platform/examine-connectors.ts");
   const edge = { subject: "visitors", isFine: true, text: "are served without Slipway, until end-apps" };
   const visitors = async (): Promise<Finding> =>
     (await isServing(dataDirectory)) ? edge : freePort("visitors", edgePort);
   return [
-    ...(await Promise.all(TOOLS.map(findTool))),
+    ...(await Promise.all([...TOOLS, ...(config.containers === undefined ? [] : [BUILDAH])].map(findTool))),
     freeSpace(dataDirectory),
     ...(await findDatabase(config, isRunning)),
+    ...(await examineConnectors(config)),
     isRunning
       ? { subject: "Slipway", isFine: true, text: `runs as process ${run.pid}, ${run.control}` }
       : { subject: "Slipway", isFine: true, text: `does not run on ${dataDirectory}` },
@@ -92,7 +95,11 @@ async function findDatabase(config: Config, isRunning: boolean): Promise<readonl
   return [{ subject, ...(await examineRows(config, isRunning)) }];
 }
 
-async function findTool({ subject, command, without }: (typeof TOOLS)[number]): Promise<Finding> {
+async function findTool({
+  subject,
+  command,
+  without,
+}: (typeof TOOLS)[number] | typeof BUILDAH): Promise<Finding> {
   const [program, argument] = command;
   try {
     const { stdout } = await promisify(execFile)(program, [argument], {

@@ -1,0 +1,61 @@
+/** Asks the bucket, the registry and the container engine of the settings whether they answer and let Slipway in. Changes nothing. */
+
+import { reasonOf } from "@holdfast/protocol";
+
+import { ContainerEngine } from "../machine/containers/container-engine.ts";
+import { RegistryLogins } from "../machine/images/registry-logins.ts";
+import { RegistrySession } from "../machine/images/registry-session.ts";
+import type { Config } from "./config.ts";
+import { bucketOf } from "./open-store.ts";
+
+const SILENCE_MS = 10_000;
+/** What is asked for. It need not exist. */
+const NAME = "doctor";
+
+export interface Finding {
+  readonly subject: string;
+  readonly isFine: boolean;
+  readonly text: string;
+}
+
+/** One finding for each that is named. */
+export function examineConnectors(config: Config): Promise<readonly Finding[]> {
+  const { store, registry, containers, environment } = config;
+  const findings = [
+    store &&
+      examine("store", async () => {
+        const { bucket, prefix } = bucketOf(store, environment);
+        await bucket.list(`${prefix}${NAME}/`);
+        return `${store.address} can be read`;
+      }),
+    registry === undefined ? undefined : examine("registry", () => askRegistry(registry, config)),
+    containers &&
+      examine("containers", async () => {
+        const engine = new ContainerEngine(containers.socket);
+        const answer = await engine.call<{ Version: string }>("GET", "/version", { silenceMs: SILENCE_MS });
+        return `${containers.socket} answers, version ${answer.Version}`;
+      }),
+  ];
+  return Promise.all(findings.filter((finding) => finding !== undefined));
+}
+
+async function askRegistry(name: string, { registryAuth, environment }: Config): Promise<string> {
+  const [registry = "", ...path] = name.split("/");
+  const session = new RegistrySession({
+    registry,
+    repository: [...path, NAME].join("/"),
+    actions: "pull",
+    logins: new RegistryLogins(registryAuth, environment),
+    signal: new AbortController().signal,
+    silenceMs: SILENCE_MS,
+  });
+  await session.ask("manifests/latest");
+  return `${name} can be read`;
+}
+
+function examine(subject: string, ask: () => Promise<string>): Promise<Finding> {
+  return ask().then(
+    (text) => ({ subject, isFine: true, text }),
+    (error: unknown) => ({ subject, isFine: false, text: reasonOf(error).replaceAll("\n", " ") }),
+  );
+}
