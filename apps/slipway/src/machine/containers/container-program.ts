@@ -141,7 +141,8 @@ export class ContainerProgram {
         if (isMissing(error)) return { code: undefined, reason: "its container was removed" };
         if (!isCutOff) this.#listener.onNote((error as Error).message);
         isCutOff = true;
-        if (this.#isVisible && this.#processes().length === 0)
+        const isAwaited = this.#run.needsCode === true && this.#signal === undefined;
+        if (!isAwaited && this.#isVisible && this.#processes().length === 0)
           return { code: undefined, reason: `its container ended while ${(error as Error).message}` };
         await delay(PAUSE_MS);
       }

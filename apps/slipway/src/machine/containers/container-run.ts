@@ -8,6 +8,8 @@ export interface ContainerRun {
   readonly home: string;
   /** Where it reaches this machine, if it has a network of its own. */
   readonly gateway: string | undefined;
+  /** Its exit code decides something. If it ends while the engine is gone, the engine is waited for, which alone knows the code. */
+  readonly needsCode?: boolean;
   /** As the engine takes it to create the container. */
   readonly definition: {
     readonly Env: readonly string[];

@@ -54,6 +54,7 @@ export interface ContainerWish {
   readonly port: number;
   readonly variables: Readonly<Record<string, string>>;
   readonly hasInput: boolean;
+  readonly needsCode?: boolean;
   readonly graceMs: number;
 }
 
@@ -85,7 +86,7 @@ export class Containers {
   /** Gets its image and makes its volumes. Also returns the port that it has to listen on. */
   async define(wish: ContainerWish): Promise<{ readonly run: ContainerRun; readonly port: number }> {
     const { socket, network, dataDirectory } = this.#options;
-    const { spec, commandLine, home, data, hasInput } = wish;
+    const { spec, commandLine, home, data, hasInput, needsCode = false } = wish;
     await writeFile(join(dataDirectory, ENGINE_FILE), socket);
     await writeFile(join(home, CONTAINER_MARK), "");
     const image = await this.#images.get(spec.image ?? "");
@@ -130,7 +131,7 @@ export class Containers {
       },
     };
     const name = `slipway-${spec.deployment}-${createHash("sha256").update(home).digest("hex").slice(0, 12)}`;
-    return { run: { socket, name, home, gateway, definition }, port };
+    return { run: { socket, name, home, gateway, needsCode, definition }, port };
   }
 
   /** An instance has ended for good, and its folder is about to go. A process waits for no engine. */

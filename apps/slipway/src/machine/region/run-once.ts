@@ -31,7 +31,7 @@ export async function runOnce(
   const port = await takeFreePort();
   try {
     signal.throwIfAborted();
-    const program = { name, commandLine: command, port, log, note: {} };
+    const program = { name, commandLine: command, port, log, note: {}, needsCode: true };
     const running = await startProgram(spec, program, { ...options, lingerMs: 0 });
     const stop = (): void => running.stop(graceMs);
     signal.addEventListener("abort", stop, { once: true });

@@ -24,6 +24,8 @@ export interface StartedProgram {
   /** The instance's name in the deployment's folder. */
   readonly name: string;
   readonly commandLine: string;
+  /** See `ContainerRun`. */
+  readonly needsCode?: boolean;
   readonly port: number;
   readonly log: string;
   /** The port that it has to listen on is added as `ownPort`. In a container, that may be another one. */
@@ -33,13 +35,13 @@ export interface StartedProgram {
 /** Starts a command of a deployment in its folder, with the variables that every instance gets. */
 export async function startProgram(
   spec: InstanceSpec,
-  { name, commandLine, port, log, note }: StartedProgram,
+  { name, commandLine, port, log, note, needsCode = false }: StartedProgram,
   options: StartOptions,
 ): Promise<KeptProcess> {
   const { folders, lingerMs } = options;
   const { ownPort, ...place } = await enterFolder(
     spec,
-    { name, commandLine, port, hasInput: false },
+    { name, commandLine, port, needsCode, hasInput: false },
     options,
   );
   const home = folders.homeOf(spec.deployment, name);
@@ -57,7 +59,9 @@ export async function startProgram(
 /** Where a program of a deployment runs, and with which variables. It uses the folder under its name from here on. */
 export async function enterFolder(
   spec: InstanceSpec,
-  program: Pick<StartedProgram, "name" | "commandLine" | "port"> & { readonly hasInput: boolean },
+  program: Pick<StartedProgram, "name" | "commandLine" | "port" | "needsCode"> & {
+    readonly hasInput: boolean;
+  },
   options: StartOptions,
 ) {
   const { region, folders, environment } = options;
