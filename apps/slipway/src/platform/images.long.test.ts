@@ -10,8 +10,8 @@ import { promisify } from "node:util";
 
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
+import { podmanMissing, startPodman } from "../machine/servers/podman.ts";
 import { registryMissing, startRegistry } from "../testing/docker-registry.ts";
-import { podmanMissing, startPodman } from "../testing/podman.ts";
 import { controlOf, fetchPage, TestData } from "../testing/slipway-process.ts";
 import { attempt, command } from "./backup/testing/backup-rig.ts";
 

@@ -6,12 +6,13 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 
-import { Child, freePort, TemporaryDirectory, until } from "@holdfast/testkit";
+import { TemporaryDirectory } from "@holdfast/testkit";
 
-export const REGISTRY_LOGIN = { username: "ada", password: "hunter2" } as const;
+import { REGISTRY_LOGIN, RegistryServer } from "../machine/servers/registry-server.ts";
+
+export { REGISTRY_LOGIN, registryMissing } from "../machine/servers/registry-server.ts";
+
 const AUTH = btoa(`${REGISTRY_LOGIN.username}:${REGISTRY_LOGIN.password}`);
-/** Of that password, by bcrypt. */
-const HASH = "$2b$04$1Qct/WWfd6Hw15llFgBhGulpNwIACnmUZszRIg4eJ3txXf3l8sV4q";
 const TOKEN_S = 600;
 
 /** The registry of the Distribution project, on loopback. */
@@ -27,45 +28,14 @@ export interface DockerRegistry extends AsyncDisposable {
   setFull(repository: string, isFull: boolean): void;
 }
 
-/** Why it cannot be started here. Undefined if it can. */
-export function registryMissing(): string | undefined {
-  return spawnSync("docker-registry", ["--version"]).status === 0
-    ? undefined
-    : "docker-registry is not installed";
-}
-
 /** "bearer" needs openssl. */
 export async function startRegistry(auth: "none" | "basic" | "bearer" = "none"): Promise<DockerRegistry> {
   const folder = new TemporaryDirectory().path;
-  const host = `127.0.0.1:${await freePort()}`;
-  const write = (name: string, content: string): string => {
-    writeFileSync(join(folder, name), content);
-    return join(folder, name);
-  };
   const issuer = auth === "bearer" ? await startIssuer(folder) : undefined;
-  const htpasswd = { realm: "test", path: write("htpasswd", `${REGISTRY_LOGIN.username}:${HASH}\n`) };
-  const settings = {
-    version: 0.1,
-    log: { level: "error", accesslog: { disabled: true } },
-    storage: { filesystem: { rootdirectory: folder } },
-    http: { addr: host },
-    ...(auth === "none" ? {} : { auth: issuer === undefined ? { htpasswd } : { token: issuer.settings } }),
-  };
-  const args = ["serve", write("settings.yml", JSON.stringify(settings))];
-  let child: Child | undefined;
-  const start = async (): Promise<void> => {
-    child = new Child({ command: "docker-registry", args });
-    const answers = (): Promise<boolean> =>
-      fetch(`http://${host}/v2/`, { method: "HEAD" }).then(
-        () => true,
-        () => false,
-      );
-    await until(answers, () => `the registry, which says: ${child?.output}`);
-  };
-  const kill = async (): Promise<void> => {
-    child?.signal("SIGKILL");
-    await child?.exited;
-  };
+  const asked = auth === "none" ? {} : issuer === undefined ? undefined : { token: issuer.settings };
+  const server = await RegistryServer.start(folder, asked);
+  const { host, authFile } = server;
+  const [start, kill] = [(): Promise<void> => server.restart(), (): Promise<void> => server.kill()];
   const setFull = (repository: string, isFull: boolean): void => {
     const path = join(folder, "docker/registry/v2/repositories", repository);
     mkdirSync(path, { recursive: true });
@@ -73,8 +43,6 @@ export async function startRegistry(auth: "none" | "basic" | "bearer" = "none"):
     // Its writes fail where a file is in the way, as they do on a full disk.
     if (isFull) writeFileSync(join(path, "_uploads"), "");
   };
-  await start();
-  const authFile = write("config.json", JSON.stringify({ auths: { [host]: { auth: AUTH } } }));
   const dispose = (): Promise<void> => {
     issuer?.server.close();
     return kill();

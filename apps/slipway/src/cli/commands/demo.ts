@@ -27,8 +27,10 @@ export function addDemo(program: Command, run: Runner): void {
         const { DEMOS } = await import("../demo/demos.ts");
         const { soak } = await import("../demo/soak.ts");
         const { month } = await import("../demo/month/month.ts");
-        // These two are too long to be among all.
-        const demos = [...DEMOS, soak(SOAK_MINUTES), month({ seed: Number(seed), judgesWaits: true })];
+        const { connectors } = await import("../demo/connectors/connectors.ts");
+        // These are too long to be among all, and the last one needs other programs.
+        const long = [soak(SOAK_MINUTES), month({ seed: Number(seed), judgesWaits: true }), connectors];
+        const demos = [...DEMOS, ...long];
         const print = (line: string): void => context.print(line);
         if (name === undefined) {
           for (const demo of demos) print(`${demo.name.padEnd(20)} ${demo.promise}`);

@@ -8,5 +8,7 @@ export interface Demo {
   readonly promise: string;
   /** Settings that Slipway is started with. */
   readonly settings?: readonly string[];
+  /** It starts Slipway itself, after other programs. */
+  readonly startsSlipway?: true;
   readonly play: (stage: Stage) => Promise<void>;
 }

@@ -50,6 +50,7 @@ export async function play(
 ): Promise<void> {
   tell(`${demo.name}: ${demo.promise}`);
   await using stage = new Stage(tell);
-  const played = stage.start(...(demo.settings ?? [])).then(() => demo.play(stage));
+  const started = demo.startsSlipway ? Promise.resolve() : stage.start(...(demo.settings ?? []));
+  const played = started.then(() => demo.play(stage));
   await Promise.race(interrupted === undefined ? [played] : [played, interrupted]);
 }

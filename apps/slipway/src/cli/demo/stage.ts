@@ -41,6 +41,7 @@ export class Stage implements AsyncDisposable {
   /** Ends the commands that still run, and a demonstration that goes on after an interrupt. */
   readonly #over = new AbortController();
   readonly #others: Stage[] = [];
+  readonly #owned: Promise<AsyncDisposable | undefined>[] = [];
   #slipway: ChildProcess | undefined = undefined;
   #output = "";
   #visitors: Visitors | undefined = undefined;
@@ -55,6 +56,14 @@ export class Stage implements AsyncDisposable {
     const stage = new Stage(this.#tell);
     this.#others.push(stage);
     return stage;
+  }
+
+  /** Starts a server. It is ended after Slipway and the applications, also if the demonstration is interrupted while it starts. */
+  own<Server extends AsyncDisposable>(start: () => Promise<Server>): Promise<Server> {
+    this.#over.signal.throwIfAborted();
+    const started = start();
+    this.#owned.push(started.catch(() => undefined));
+    return started;
   }
 
   /** Says what is done next. */
@@ -249,6 +258,7 @@ export class Stage implements AsyncDisposable {
       for (const pid of left) signal(pid, "SIGKILL");
       await sleep(LOOK_MS);
     }
+    for (const server of await Promise.all(this.#owned)) await server?.[Symbol.asyncDispose]();
     rmSync(this.folder, { recursive: true, force: true, maxRetries: 10, retryDelay: LOOK_MS });
   }
 }

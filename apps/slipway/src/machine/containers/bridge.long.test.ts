@@ -8,9 +8,9 @@ import { createServer } from "node:http";
 import { it } from "node:test";
 import { promisify } from "node:util";
 
-import { startPodman } from "../../testing/podman.ts";
 import { stepImage } from "../../testing/step-image.ts";
 import { get } from "../region/testing/region-rig.ts";
+import { startPodman } from "../servers/podman.ts";
 import { openContainerRig, skip } from "./testing/container-rig.ts";
 
 const { signal } = new AbortController();

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 
@@ -7,11 +9,11 @@ import { TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { REGISTRY_LOGIN, registryMissing, startRegistry } from "../../testing/docker-registry.ts";
-import { startPodman } from "../../testing/podman.ts";
 import { stepImage } from "../../testing/step-image.ts";
 import { findAllWithin } from "../process/leftovers.ts";
 import { regionContract } from "../region/region.contract.ts";
 import { get } from "../region/testing/region-rig.ts";
+import { startPodman } from "../servers/podman.ts";
 import { openContainerRig, skip } from "./testing/container-rig.ts";
 
 const { signal } = new AbortController();
@@ -146,7 +148,14 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
       [shop, blog, wiki].map(({ deployment }) => region.whenHealthy(deployment, signal)),
     );
     const life = await get(stays, "/");
+    const gate = createServer().listen(0, "127.0.0.1");
+    t.after(() => gate.close().closeAllConnections());
+    await once(gate, "listening");
+    const migration = `/app fetch=http://127.0.0.1:${gate.address().port} exit=4`;
+    const released = region.runOnce(await appOf("shop-2", ""), migration, signal).catch((error) => error);
+    const [, held] = await once(gate, "request");
     await own.kill();
+    held.end();
     await assert.rejects(region.prepare(shop), { name: "EngineGone" });
     await get(ends, "/?exit=1");
     await until(() => /engine .* does not answer/.test(region.list()[1].trouble?.reason), "the reason");
@@ -155,6 +164,7 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
     assert.ok(existsSync(join(root, "files/wiki/data/note")), "it had its time");
 
     await own.start();
+    assert.match((await released).message, /exit code 4/, "a release command has its own exit code");
     await region.whenHealthy("blog-1", signal);
     assert.equal(await get(stays, "/"), life);
     await until(() => readFileSync(logOf("shop-1"), "utf8").includes("is back"), "the keeper");

@@ -9,7 +9,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { StoreUnavailableError } from "../../model/interfaces/blobs.ts";
 import { BucketRig } from "../../testing/bucket-rig.ts";
-import { S3_MISSING, s3Program } from "../../testing/s3-server.ts";
+import { S3_MISSING, s3Program } from "../servers/s3-server.ts";
 import { putBlob, readBlob, testBlobs } from "./blobs.contract.ts";
 import { BucketBlobs } from "./bucket-blobs.ts";
 import { bucketNames } from "./bucket-names.ts";

@@ -6,9 +6,9 @@ import { it } from "node:test";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { digestOf } from "../../machine/images/manifests.ts";
+import { lacksMariadb, MariadbServer } from "../../machine/servers/mariadb-server.ts";
+import { S3_MISSING, s3Program, S3Server } from "../../machine/servers/s3-server.ts";
 import { makeImage, pushImage } from "../../testing/made-images.ts";
-import { lacksMariadb, MariadbServer } from "../../testing/mariadb-server.ts";
-import { S3_MISSING, s3Program, S3Server } from "../../testing/s3-server.ts";
 import { controlOf, TestData } from "../../testing/slipway-process.ts";
 import { command, serve, writeShop } from "./testing/backup-rig.ts";
 

@@ -7,7 +7,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { sqliteDialect } from "../../database/database.ts";
 import { FaultyLine } from "../../database/mysql/testing/faulty-line.ts";
-import { lacksMariadb, MariadbServer } from "../../testing/mariadb-server.ts";
+import { lacksMariadb, MariadbServer } from "../../machine/servers/mariadb-server.ts";
 import { controlOf, fetchPage, startLive, TestData } from "../../testing/slipway-process.ts";
 
 const PASSWORD = "hush@:/?#";

@@ -6,8 +6,8 @@ import { it } from "node:test";
 import { openBucket } from "@holdfast/server/backup";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
+import { S3_MISSING, s3Program, S3Server } from "../../machine/servers/s3-server.ts";
 import { Tokens } from "../../operations/tokens.ts";
-import { S3_MISSING, s3Program, S3Server } from "../../testing/s3-server.ts";
 import { ApiRig } from "./testing/api-rig.ts";
 
 /** A deployment whose source is there, which nobody has said. */

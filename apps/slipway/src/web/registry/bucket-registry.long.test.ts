@@ -4,12 +4,12 @@ import { describe, it } from "node:test";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { digestOf } from "../../machine/images/manifests.ts";
+import { S3_MISSING, s3Program } from "../../machine/servers/s3-server.ts";
 import { BucketBlobs } from "../../machine/store/bucket-blobs.ts";
 import { FolderBlobs } from "../../machine/store/folder-blobs.ts";
 import { BucketRig } from "../../testing/bucket-rig.ts";
 import { openImages } from "../../testing/image-rig.ts";
 import { makeImage, pushImage } from "../../testing/made-images.ts";
-import { S3_MISSING, s3Program } from "../../testing/s3-server.ts";
 import { ApiRig } from "../api/testing/api-rig.ts";
 import { RegistryServer } from "./registry-server.ts";
 

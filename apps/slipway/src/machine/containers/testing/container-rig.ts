@@ -4,9 +4,9 @@ import type { TestContext } from "node:test";
 import { until } from "@holdfast/testkit";
 
 import type { Images } from "../../../model/interfaces/images.ts";
-import { podmanMissing, type Podman } from "../../../testing/podman.ts";
 import type { RegionsOptions } from "../../region/open-regions.ts";
 import { HOST, openRig } from "../../region/testing/region-rig.ts";
+import { podmanMissing, type Podman } from "../../servers/podman.ts";
 import { Containers } from "../containers.ts";
 
 /** Why tests of containers cannot run here, or false. */

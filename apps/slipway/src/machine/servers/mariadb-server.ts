@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 
 import { createConnection } from "mysql2/promise";
 
-import { takeFreePort } from "../machine/region/free-port.ts";
+import { takeFreePort } from "../region/free-port.ts";
 
 const MYSQLD = process.env["SLIPWAY_TEST_MYSQLD"];
 const PROGRAM = MYSQLD ?? "mariadbd";
@@ -43,6 +43,8 @@ export class MariadbServer implements AsyncDisposable {
     mkdirSync(folder, { recursive: true });
     const own = ["--no-defaults", `--datadir=${join(folder, "data")}`, `--user=${userInfo().username}`];
     const small = MYSQLD === undefined ? "--innodb-log-file-size=8M" : "--innodb-redo-log-capacity=8M";
+    // At its start, a server deletes the temporary tables of all others that use the same folder.
+    own.push(`--tmpdir=${folder}`);
     const [installer, ...install] =
       MYSQLD === undefined
         ? ["mariadb-install-db", "--auth-root-authentication-method=normal", "--skip-test-db"]
@@ -74,8 +76,10 @@ export class MariadbServer implements AsyncDisposable {
   }
 
   /** Makes an empty database with a user of its own, and returns its URL. Its defaults are the worst for Slipway. */
-  async createDatabase(password = "secret-of-the-test"): Promise<string> {
-    const name = `slipway${++this.#databases}`;
+  async createDatabase(
+    password = "secret-of-the-test",
+    name = `slipway${++this.#databases}`,
+  ): Promise<string> {
     await this.query(`CREATE DATABASE ${name} CHARACTER SET latin1`);
     await this.query(`CREATE USER ${name}@'127.0.0.1' IDENTIFIED BY ?`, [password]);
     await this.query(`GRANT ${RIGHTS} ON ${name}.* TO ${name}@'127.0.0.1'`);

@@ -5,7 +5,8 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, readdirSync } from "node:fs";
 import { join, relative } from "node:path";
 
-import { Child, freePort, until } from "@holdfast/testkit";
+import { takeFreePort } from "../region/free-port.ts";
+import { ServerProcess } from "./server-process.ts";
 
 export const S3_MISSING = "needs versitygw: go install github.com/versity/versitygw/cmd/versitygw@v1.8.0";
 
@@ -23,7 +24,7 @@ export class S3Server implements AsyncDisposable {
   /** Where it sends its events from its next start on. Somebody has to listen there by then. */
   eventsUrl: string | undefined = undefined;
   readonly #directory: string;
-  #child: Child | undefined = undefined;
+  readonly #server = new ServerProcess();
 
   private constructor(directory: string, port: number) {
     this.#directory = directory;
@@ -33,7 +34,7 @@ export class S3Server implements AsyncDisposable {
   /** It has its address, and does not run yet. `directory` gets its buckets. */
   static async prepare(directory: string): Promise<S3Server> {
     mkdirSync(directory, { recursive: true });
-    return new S3Server(directory, await freePort());
+    return new S3Server(directory, await takeFreePort());
   }
 
   async start(): Promise<void> {
@@ -45,18 +46,12 @@ export class S3Server implements AsyncDisposable {
       ROOT_SECRET_ACCESS_KEY: this.keys.AWS_SECRET_ACCESS_KEY,
       VGW_EVENT_WEBHOOK_URL: this.eventsUrl ?? "",
     };
-    const child = new Child({ command, args: [...args, "posix", this.#directory], environment });
-    this.#child = child;
-    await until(async () => {
-      if (child.exit !== undefined) throw new Error(`versitygw has ended:\n${child.output}`);
-      const answer = await fetch(`${this.endpoint}/health`).catch(() => undefined);
-      await answer?.body?.cancel();
-      return answer?.ok;
-    });
+    const health = `${this.endpoint}/health`;
+    await this.#server.start({ command, args: [...args, "posix", this.#directory], environment, health });
   }
 
   async kill(): Promise<void> {
-    await this.#child?.kill();
+    await this.#server.kill();
   }
 
   /** As if the keys had expired, and others had been issued. */

@@ -6,13 +6,13 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 
-import { ContainerEngine } from "../machine/containers/container-engine.ts";
+import { ContainerEngine } from "../containers/container-engine.ts";
 
 const START_MS_MAX = 60_000;
 const LOOK_MS = 50;
 
 /** A container engine with storage of its own. */
-export interface Podman {
+export interface Podman extends AsyncDisposable {
   /** For `--containers`. */
   readonly address: string;
   /** For `--container-network`. */
@@ -33,9 +33,10 @@ export interface Podman {
 
 /** Why podman cannot be started here. Undefined if it can. */
 export function podmanMissing(): string | undefined {
-  if (process.platform !== "linux" || process.getuid?.() !== 0) return "containers need root on Linux here";
+  if (process.platform !== "linux" || process.getuid?.() !== 0)
+    return "needs root on Linux for its containers";
   const missing = ["podman", "runc"].find((name) => spawnSync(name, ["--version"]).status !== 0);
-  return missing === undefined ? undefined : `${missing} is not installed`;
+  return missing === undefined ? undefined : `needs ${missing}: apt-get install podman runc catatonit`;
 }
 
 /**
@@ -85,7 +86,7 @@ export async function startPodman({ bridge = false }: { readonly bridge?: boolea
   });
   const network = bridge ? "bridge" : "host";
   const flags = ["--containers", address, "--container-network", network];
-  return { address, network, flags, environment, run, kill, start, stop };
+  return { address, network, flags, environment, run, kill, start, stop, [Symbol.asyncDispose]: stop };
 }
 
 function configure(folder: string, bridge: boolean): Readonly<Record<string, string>> {

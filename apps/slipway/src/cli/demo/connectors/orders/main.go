@@ -1,0 +1,106 @@
+// The service of `slipway demo connectors`. Each file in migrations/ adds a column to its table, which is a file in DATA_DIR.
+//
+//	orders           serves
+//	orders check     fails if a migration cannot be read
+//	orders migrate   applies the migrations that the table lacks
+package main
+
+import (
+	"embed"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+)
+
+//go:embed migrations
+var migrations embed.FS
+
+var table = filepath.Join(os.Getenv("DATA_DIR"), "columns")
+
+func main() {
+	columns := wanted()
+	switch command := strings.Join(os.Args[1:], " "); command {
+	case "":
+		serve(len(columns))
+	case "check":
+		pause(command)
+	case "migrate":
+		migrate(columns)
+		pause(command)
+	default:
+		log.Fatalf("there is no command %q", command)
+	}
+}
+
+// A version is the number of its migrations. It runs on the table of a later one, so that it can be rolled back to.
+func serve(version int) {
+	if len(present()) < version {
+		log.Fatal("the table has not been migrated")
+	}
+	http.HandleFunc("/", func(response http.ResponseWriter, _ *http.Request) {
+		json.NewEncoder(response).Encode(map[string]any{
+			"version": strconv.Itoa(version),
+			"pid":     os.Getpid(),
+			"region":  os.Getenv("REGION"),
+			"columns": present(),
+		})
+	})
+	must(http.ListenAndServe(net.JoinHostPort(os.Getenv("HOST"), os.Getenv("PORT")), nil))
+}
+
+// A release command that is cut off runs again, so each migration is one write, and is left out if the table has it.
+func migrate(columns []string) {
+	file, err := os.OpenFile(table, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
+	must(err)
+	for _, column := range columns[min(len(present()), len(columns)):] {
+		_, err := fmt.Fprintln(file, column)
+		must(err)
+		fmt.Println("added the column", column)
+	}
+	must(file.Sync())
+}
+
+func wanted() (columns []string) {
+	entries, err := migrations.ReadDir("migrations")
+	must(err)
+	for _, entry := range entries {
+		text, err := migrations.ReadFile("migrations/" + entry.Name())
+		must(err)
+		column, isKnown := strings.CutPrefix(strings.TrimSpace(string(text)), "add ")
+		if !isKnown {
+			log.Fatalf("%s does not begin with \"add\"", entry.Name())
+		}
+		columns = append(columns, column)
+	}
+	return columns
+}
+
+func present() []string {
+	text, err := os.ReadFile(table)
+	if !errors.Is(err, fs.ErrNotExist) {
+		must(err)
+	}
+	return strings.Fields(string(text))
+}
+
+// The demonstration answers when it has killed what it wants to kill at this point.
+func pause(point string) {
+	if address := os.Getenv("PAUSE_URL"); address != "" {
+		_, err := http.Get(address + "/" + point)
+		must(err)
+	}
+}
+
+func must(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}

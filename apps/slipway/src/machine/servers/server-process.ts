@@ -1,0 +1,48 @@
+import { spawn, type ChildProcess } from "node:child_process";
+import { once } from "node:events";
+import { setTimeout as delay } from "node:timers/promises";
+
+const START_MS_MAX = 180_000;
+const LOOK_MS = 50;
+const SHOWN_CHARACTERS = 4_000;
+
+export interface ServerCommand {
+  readonly command: string;
+  readonly args: readonly string[];
+  /** All that it gets, beside PATH. */
+  readonly environment?: Readonly<Record<string, string>>;
+  /** It has started when this address gives any answer. */
+  readonly health: string;
+}
+
+/** A server for tests and demonstrations. It ends with this process at the latest. */
+export class ServerProcess {
+  #child: ChildProcess | undefined = undefined;
+  readonly #killAtExit = (): void => void this.#child?.kill("SIGKILL");
+
+  async start({ command, args, environment, health }: ServerCommand): Promise<void> {
+    await this.kill();
+    const child = spawn(command, args, { env: { PATH: process.env["PATH"], ...environment } });
+    this.#child = child;
+    process.once("exit", this.#killAtExit);
+    let said = "";
+    const hear = (text: unknown): void => void (said = `${said}${String(text)}`.slice(-SHOWN_CHARACTERS));
+    child.on("error", hear);
+    for (const output of [child.stdout, child.stderr]) output.on("data", hear);
+    const deadline = performance.now() + START_MS_MAX;
+    while ((await fetch(health, { method: "HEAD" }).catch(() => undefined)) === undefined) {
+      if ((child.exitCode ?? child.signalCode) !== null || performance.now() > deadline) {
+        await this.kill();
+        throw new Error(`${command} did not start:\n${said}`);
+      }
+      await delay(LOOK_MS);
+    }
+  }
+
+  /** As a crash. */
+  async kill(): Promise<void> {
+    const child = this.#child;
+    process.off("exit", this.#killAtExit);
+    if (child?.kill("SIGKILL") === true) await once(child, "exit");
+  }
+}
