@@ -15,6 +15,8 @@ const PAUSE_MS = 500;
 const LAST_WORDS_MS = 2_000;
 const MEGABYTE = 1024 * 1024;
 const KILLED = 137;
+/** As Docker and podman call a container that has never run. */
+const NOT_STARTED = ["created", "configured", "initialized"];
 /** podman without catatonit. */
 const NO_INIT = /container-init binary not found|lookup init binary/;
 
@@ -27,7 +29,12 @@ export interface ContainerListener {
 }
 
 interface Inspected {
-  readonly State: { readonly Running: boolean; readonly ExitCode: number; readonly OOMKilled: boolean };
+  readonly State: {
+    readonly Status: string;
+    readonly Running: boolean;
+    readonly ExitCode: number;
+    readonly OOMKilled: boolean;
+  };
   readonly NetworkSettings: { readonly Networks?: Record<string, { readonly IPAddress: string }> | null };
 }
 
@@ -149,7 +156,13 @@ export class ContainerProgram {
     }
   }
 
-  #endOf({ ExitCode: code, OOMKilled: hadNoMemory }: Inspected["State"]): ProgramEnd {
+  #endOf({ Status: status, ExitCode: code, OOMKilled: hadNoMemory }: Inspected["State"]): ProgramEnd {
+    // An engine that was killed in the start has not noted it, and gives 0 as the code of whatever has happened.
+    if (code === 0 && NOT_STARTED.includes(status))
+      return {
+        code: undefined,
+        reason: "the container engine was interrupted while it started the container",
+      };
     const limit = this.#run.definition.HostConfig.Memory;
     if (limit === undefined || code === 0) return endOf(code, null);
     const advice = `its limit is ${Math.round(limit / MEGABYTE)} MB, which "memory" in slipway.json sets`;

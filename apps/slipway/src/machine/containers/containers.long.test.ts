@@ -154,6 +154,7 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
     const migration = `/app fetch=http://127.0.0.1:${gate.address().port} exit=4`;
     const released = region.runOnce(await appOf("shop-2", ""), migration, signal).catch((error) => error);
     const [, held] = await once(gate, "request");
+    await until(async () => (await own.run("ps")).includes("shop-2"), "the engine to note the start");
     await own.kill();
     held.end();
     await assert.rejects(region.prepare(shop), { name: "EngineGone" });

@@ -17,7 +17,7 @@ const DOMAIN = "orders.example";
 const CONNECTORS = ["database", "store", "registry", "containers"];
 const VISITS_PER_SECOND = 20;
 /** Tables that outlive a project. */
-const KEPT = ["audit"];
+const KEPT = ["audit", "deletion"];
 
 interface Scene extends Servers {
   readonly stage: Stage;
@@ -123,7 +123,8 @@ function crashesOf({ stage, database, store, registry, engine }: Scene): readonl
       program: "The container engine",
       column: "paid",
       at: "migrate",
-      kill: () => engine.kill(),
+      // `ps` waits until the engine has noted the start. Killed before that, it would never know the exit code.
+      kill: () => engine.run("ps", "--all").then(() => engine.kill()),
       isNoticed: says(/the container engine at .* does not answer/, "logs"),
       start: () => engine.start(),
     },
