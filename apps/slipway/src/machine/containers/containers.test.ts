@@ -1,4 +1,4 @@
-/** Answers that Docker gives and podman does not, from an engine that only answers. */
+/** Answers that a running podman does not give, from an engine that only answers. */
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -8,6 +8,7 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
+import { ContainerProgram } from "./container-program.ts";
 import { Containers } from "./containers.ts";
 
 const IMAGE = `registry.example/api@sha256:${"1".repeat(64)}`;
@@ -20,10 +21,14 @@ async function open(t, answers, pullOf = async (reference) => ({ reference })) {
     const answer = answers[request.url.split("?")[0]];
     response.writeHead(answer === undefined ? 404 : 200).end(`${JSON.stringify(answer ?? {})}\r\n`);
   });
+  engine.on("upgrade", (_, connection) =>
+    connection.end("HTTP/1.1 101 Upgraded\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n"),
+  );
   await once(engine.listen(socket), "listening");
   t.after(() => engine.close());
   return {
     root,
+    socket,
     containers: new Containers({ socket, network: "bridge", images: { pullOf }, dataDirectory: root }),
   };
 }
@@ -45,6 +50,21 @@ describe("containers", { skip: process.platform === "win32" }, () => {
       code: "image_pull_failed",
       message: /does not have it \(/,
     });
+  });
+
+  it("take the exit code 0 only from a container that has run", async (t) => {
+    for (const [Status, code] of [
+      ["exited", 0],
+      ["created", undefined],
+    ]) {
+      const { root, socket } = await open(t, {
+        "/containers/create": { Id: "1" },
+        "/containers/1/start": {},
+        "/containers/1/json": { State: { Status, Running: false, ExitCode: 0 } },
+      });
+      const run = { socket, name: "migration", home: root, definition: { Env: [], HostConfig: {} } };
+      assert.equal((await new ContainerProgram(run, { onOutput() {}, onNote() {} }).exited).code, code);
+    }
   });
 
   it("need no login for an image that the engine has", async (t) => {
