@@ -43,12 +43,12 @@ export function addProjectCommands(program: Command, run: Runner): void {
           after: `${delay}ms`,
           ...(reason === undefined ? {} : { reason }),
         });
-        context.answer(
-          planned,
-          () =>
-            `${project} is off the net, and is deleted ${formatWhen(planned.dueAt, Date.now())}, on ${dateText(planned.dueAt)}.${
-              planned.isOld ? " That was planned already." : ""
-            }\nTo bring it back: ${context.command(`restore ${project}`)}`,
+        context.answer(planned, () =>
+          planned.dueAt <= Date.now()
+            ? `${project} is off the net, and is being deleted.`
+            : `${project} is off the net, and is deleted ${formatWhen(planned.dueAt, Date.now())}, on ${dateText(planned.dueAt)}.${
+                planned.isOld ? " That was planned already." : ""
+              }\nTo bring it back: ${context.command(`restore ${project}`)}`,
         );
         return ExitCode.ok;
       }),
