@@ -117,7 +117,10 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
   ],
   "apps/slipway": [
     ["cli", "the commands; `foreground.ts` is Slipway in a terminal, and `demo/` shows what it promises"],
-    ["web", "what the control port serves: the HTTP API with its client, the dashboard, `git push`"],
+    [
+      "web",
+      "what the control port serves: the HTTP API with its client, the dashboard, `git push`, a registry for `docker push`",
+    ],
     ["platform", "puts everything together: settings, the lock on the data, the order of a start, old data"],
     ["text", "deployments as text, for the terminal and for `git push`"],
     ["operations", "what people can do and see"],
@@ -125,8 +128,14 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
       "workflows",
       "the program on Holdfast; `desired-state.ts` computes from the rows what runs, and where visitors go",
     ],
-    ["machine", "builds, stored trees, regions, processes, the edge, secrets and Git on this machine"],
-    ["database", "tables, migrations, and the transactions that change a status or a route"],
+    [
+      "machine",
+      "builds, images, stored trees (in a folder or S3), regions with processes and containers, the edge, secrets and Git; `servers/` starts MariaDB and the like for tests and demonstrations",
+    ],
+    [
+      "database",
+      "tables, migrations, and the transactions that change a status or a route, in SQLite or MySQL",
+    ],
     ["model", "plain rules: statuses, what may be done when, failures; `interfaces/` to the machine"],
   ],
 };

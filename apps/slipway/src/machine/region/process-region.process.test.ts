@@ -5,6 +5,7 @@ import { describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
+import { lastWords } from "./last-words.ts";
 import { regionContract } from "./region.contract.ts";
 import { get, openRig as open } from "./testing/region-rig.ts";
 

@@ -35,6 +35,6 @@ async function take(step) {
   }
 }
 
-(async () => {
+void (async () => {
   for (const step of process.argv.slice(2)) process.stdout.write(await take(step));
 })();
