@@ -24,6 +24,17 @@ const PLAIN = "--tls-verify=false";
 describe("images", { skip }, () => {
   const root = new TemporaryDirectory().path;
   let podman;
+  const build = (version) =>
+    run(
+      "buildah",
+      "build",
+      "--quiet",
+      "--isolation=chroot",
+      "--network=host",
+      "--tag",
+      version,
+      folderOf(version),
+    );
 
   before(async () => {
     podman = await startPodman();
@@ -32,17 +43,7 @@ describe("images", { skip }, () => {
     execFileSync("go", ["build", "-ldflags=-s", "-o", join(root, "app"), source], {
       env: { ...process.env, CGO_ENABLED: "0" },
     });
-    for (const version of ["one", "two", "three"])
-      await run(
-        "buildah",
-        "build",
-        "--quiet",
-        "--isolation=chroot",
-        "--network=host",
-        "--tag",
-        version,
-        folderOf(version),
-      );
+    for (const version of ["one", "two", "three"]) await build(version);
   });
   after(() => podman?.stop());
 
@@ -132,16 +133,7 @@ describe("images", { skip }, () => {
     await using data = new TestData();
     const image = `${registry.host}/team/api:stable`;
     const publish = async (version) => {
-      await run(
-        "buildah",
-        "build",
-        "--quiet",
-        "--isolation=chroot",
-        "--network=host",
-        "--tag",
-        version,
-        folderOf(version),
-      );
+      await build(version);
       await run("buildah", "push", PLAIN, `--authfile=${registry.authFile}`, version, `docker://${image}`);
     };
     await publish("one");

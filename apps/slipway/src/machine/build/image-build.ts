@@ -23,6 +23,7 @@ import { BuildahStorages } from "./buildah-storages.ts";
 import { basesOf, wishesOf } from "./dockerfile.ts";
 import { readProcfile } from "./procfile.ts";
 import { runStep } from "./run-step.ts";
+import { quote } from "./site.ts";
 import { readText } from "./text-files.ts";
 
 /** Docker's format knows SHELL and HEALTHCHECK. */
@@ -112,7 +113,7 @@ export class ImageBuilds {
     const id = join(aside, "id");
     await this.#storages.use(storage, async (options) => {
       const run = (command: string, ...words: readonly string[]): Promise<void> => {
-        const commandLine = ["buildah", ...options, ...words].map(quoted).join(" ");
+        const commandLine = ["buildah", ...options, ...words].map(quote).join(" ");
         return runStep({ command, commandLine, directory: root, environment, log, watch, signal });
       };
       await run(
@@ -219,10 +220,6 @@ function registryOfBase(base: string): readonly string[] {
     if (error instanceof TerminalError) return [];
     throw error;
   }
-}
-
-function quoted(word: string): string {
-  return `'${word.replaceAll("'", String.raw`'\''`)}'`;
 }
 
 /** A folder with one image, in the layout of OCI. */
