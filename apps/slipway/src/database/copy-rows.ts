@@ -17,7 +17,7 @@ interface Table {
   readonly key: readonly string[];
 }
 
-/** Replaces what `to` has. Nobody else changes either meanwhile. Returns the number of rows. */
+/** Replaces all rows of `to`, and returns their number. The caller keeps other writers out of both databases. */
 export async function copyRows(from: Reader, to: Reader): Promise<number> {
   const tables = await allTables();
   const target = plain(to);

@@ -1,7 +1,7 @@
 /** The database cannot be used. The first line says why, and further lines what helps. None has a password. */
 export class DatabaseError extends Error {
   override readonly name = "DatabaseError";
-  /** "database_away": it may come back by itself. "database_refused": somebody has to do something. */
+  /** "database_away": a retry may succeed. "database_refused": an operator has to mend the cause. */
   readonly code: "database_away" | "database_refused";
 
   constructor(code: DatabaseError["code"], ...lines: readonly string[]) {

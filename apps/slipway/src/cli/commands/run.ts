@@ -108,7 +108,7 @@ async function sendInput({ client, caller }: CommandContext, id: string): Promis
   }
 }
 
-/** False if nobody reads there any more. */
+/** Resolves with false if the write fails, as when the reader of a pipe has closed it. */
 function write(output: Writable, base64: string): Promise<boolean> {
   return new Promise((resolve) => output.write(Buffer.from(base64, "base64"), (error) => resolve(!error)));
 }

@@ -74,7 +74,7 @@ export class Link {
     return this.#persist((session) => session.requireWritable());
   }
 
-  /** The server hears of it with the first write. Nobody else can change what is read before. */
+  /** The transaction begins on the server with its first write. Earlier reads stay valid, because Slipway is the only writer. */
   begin(): void {
     this.#writes = [];
   }

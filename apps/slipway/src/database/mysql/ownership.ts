@@ -7,7 +7,7 @@ import { IDLE_S, type Session } from "./session.ts";
 
 export const OWNER_TABLE = "slipway_owner";
 /** The id of a database whose rows have been moved out. Anybody may take it. */
-export const NOBODY = "";
+export const NO_OWNER = "";
 const LOCK_WAIT_S = 2;
 
 /** A data directory, as its database knows it. */
@@ -15,7 +15,7 @@ export interface Owner {
   readonly id: string;
   /** Machine and path, for messages. */
   readonly place: string;
-  /** Whether it takes a database that belongs to nobody. */
+  /** Whether this data directory may claim a database that has no owner. */
   readonly mayClaim: boolean;
 }
 
@@ -51,15 +51,15 @@ export async function takeDatabase(session: Session, owner: Owner, run: string):
   return standing ?? claim(session, owner, run);
 }
 
-/** Undefined if the database belongs to nobody, and the owner may take it. Changes nothing. */
+/** Undefined if the database is unclaimed, and `owner` may claim it. Changes nothing. */
 export async function readStanding(session: Session, owner: Owner): Promise<Standing | undefined> {
   const tables = (await session.run("show tables")).rows.flatMap((row) => Object.values(row));
   if (tables.length > 0 && !tables.includes(OWNER_TABLE))
     throw refused("The database has tables of another program.", "Slipway needs an empty one of its own.");
   const row = tables.length === 0 ? {} : await session.row(`select * from ${OWNER_TABLE}`);
-  const { id = NOBODY, place, changes, writer } = row;
+  const { id = NO_OWNER, place, changes, writer } = row;
   if (id === owner.id) return { changes: Number(changes), writer: String(writer) };
-  if (id !== NOBODY) {
+  if (id !== NO_OWNER) {
     throw refused(
       "The database belongs to another data directory.",
       `That was ${String(place)}. Rows are of no use without its engine and its secrets.key.`,

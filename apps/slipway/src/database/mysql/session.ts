@@ -13,7 +13,7 @@ export const IDLE_S = 30;
 
 /**
  * Whatever the server's own settings are: values are never cut off, and backslashes escape, as the client library assumes. A wait for
- * somebody's lock ends before it looks like a hang.
+ * another connection's lock times out before Slipway takes the server for hung.
  */
 const SETTINGS = `set session sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', autocommit = 1, completion_type = 0,
   foreign_key_checks = 1, sql_safe_updates = 0, sql_select_limit = 18446744073709551615,

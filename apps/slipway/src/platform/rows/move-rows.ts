@@ -14,7 +14,7 @@ import { copyRows, copyRowsToFile, findDifference } from "../../database/copy-ro
 import { DatabaseError, refused } from "../../database/database-error.ts";
 import { Database, sqliteDialect } from "../../database/database.ts";
 import { shownAddress, type MysqlAddress } from "../../database/mysql/address.ts";
-import { NOBODY, OWNER_TABLE } from "../../database/mysql/ownership.ts";
+import { NO_OWNER, OWNER_TABLE } from "../../database/mysql/ownership.ts";
 import { refuseHalfRestored } from "../backup/marks.ts";
 import type { RowsConfig } from "../config.ts";
 import { lockData } from "../data-lock.ts";
@@ -73,7 +73,9 @@ async function moveBack(config: RowsConfig): Promise<number> {
   }
   noteSqlite(directory, path);
   // If this fails, the rows are back all the same, and the database has to be emptied by hand before its next use.
-  await sql`update ${sql.table(OWNER_TABLE)} set id = ${NOBODY}`.execute(source.read).catch(() => undefined);
+  await sql`update ${sql.table(OWNER_TABLE)} set id = ${NO_OWNER}`
+    .execute(source.read)
+    .catch(() => undefined);
   return count;
 }
 
