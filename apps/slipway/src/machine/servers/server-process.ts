@@ -11,8 +11,8 @@ export interface ServerCommand {
   readonly args: readonly string[];
   /** All that it gets, beside PATH. */
   readonly environment?: Readonly<Record<string, string>>;
-  /** It has started when this address gives any answer. */
-  readonly health: string;
+  /** It has started when this address gives any answer, or when this function says so. */
+  readonly health: string | (() => Promise<boolean>);
 }
 
 /** A server for tests and demonstrations. It ends with this process at the latest. */
@@ -30,7 +30,8 @@ export class ServerProcess {
     child.on("error", hear);
     for (const output of [child.stdout, child.stderr]) output.on("data", hear);
     const deadline = performance.now() + START_MS_MAX;
-    while ((await fetch(health, { method: "HEAD" }).catch(() => undefined)) === undefined) {
+    const isUp = typeof health === "string" ? () => fetch(health, { method: "HEAD" }) : health;
+    while (!(await isUp().catch(() => false))) {
       if ((child.exitCode ?? child.signalCode) !== null || performance.now() > deadline) {
         await this.kill();
         throw new Error(`${command} did not start:\n${said}`);
