@@ -5,7 +5,14 @@
 import type { EndpointManifest, InvocationAction, Message, Result } from "@holdfast/protocol";
 
 import type { FoldSettings } from "./limits.ts";
-import type { Inheritance, InvocationSource, LimitRule, ServiceOverrides, Target } from "./rows.ts";
+import type {
+  CallExtras,
+  Inheritance,
+  InvocationSource,
+  LimitRule,
+  ServiceOverrides,
+  Target,
+} from "./rows.ts";
 
 /**
  * A message of a session, as it is stored in a record. `message` is the decoded `body`, and is filled by the first code that
@@ -35,6 +42,8 @@ export type InvokeRecord = {
   /** 0: now. */
   readonly startAt: number;
   readonly source: InvocationSource;
+  /** Absent, not empty, if the call has none. */
+  readonly extras?: CallExtras;
 };
 
 /** Messages of an attempt, in order: commands, proposals, and at most one of Suspension, Error, End as the last. */

@@ -120,6 +120,21 @@ export type InheritedCall = {
   readonly inherited: Inheritance;
 };
 
+/**
+ * What only some calls have. The record `invoke` stores it as one JSON object, and `submit` copies it to the invocation. Every field is
+ * optional and survives JSON; its name is on disk.
+ */
+export type CallExtras = {
+  /** Milliseconds by which it counts as older than it is in the queues of limit rules. */
+  readonly priorityMs?: number;
+};
+
+/** What only some invocations have, stored like `CallExtras`. `setExtras` in rules/fold.ts changes it. */
+export type InvocationExtras = CallExtras & {
+  /** Key of the timer that ends it if it has not begun by then. */
+  readonly expiry?: string;
+};
+
 export type Invocation = {
   readonly id: string;
   readonly target: Target;
@@ -133,6 +148,8 @@ export type Invocation = {
    */
   readonly seedId: string;
   inherited: Inheritance | undefined;
+  /** Never an empty object. */
+  extras: InvocationExtras | undefined;
   readonly createdAt: number;
   modifiedAt: number;
   status: InvocationStatus;

@@ -17,6 +17,7 @@ const HELP = `Runs Holdfast in simulated worlds and says which promise was broke
   --trace         prints everything that happened, and leaves nothing out
 
   --histories N   compares the fold alone with the model, over N random histories of records
+  --theme NAME    histories with the verbs of that theme (src/themes.ts); its seeds are those of --base NAME-TEXT
 
   --mutants       looks whether each seeded bug is found (npm run sim:mutants)
   --only NAME     those whose name contains NAME
@@ -54,8 +55,11 @@ async function carryOut(values: ReturnType<typeof readOptions>): Promise<number>
   }
   if (values.histories !== undefined) {
     const { failureOfHistory } = await import("./model/histories.ts");
+    const { THEMES } = await import("./themes.ts");
+    if (values.theme !== undefined && !Object.hasOwn(THEMES, values.theme))
+      throw new OptionError(`There is no theme "${values.theme}", only ${Object.keys(THEMES).join(", ")}`);
     for (let number = 0; number < Number(values.histories); number++) {
-      const failure = failureOfHistory(number);
+      const failure = failureOfHistory(number, values.theme);
       if (failure === undefined) continue;
       console.log(`FAILED history ${number}: ${failure}`);
       return 1;
@@ -90,6 +94,7 @@ function readOptions() {
     plan: { type: "string" },
     trace: { type: "boolean", default: false },
     histories: { type: "string" },
+    theme: { type: "string" },
     mutants: { type: "boolean", default: false },
     only: { type: "string" },
     mutant: { type: "string" },

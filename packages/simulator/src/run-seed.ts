@@ -7,6 +7,7 @@ import { generateProgram } from "./programs/generate.ts";
 import type { Verb } from "./programs/verbs.ts";
 import { createRandom } from "./random.ts";
 import { isUnstable, run, type Observer, type RunResult } from "./run.ts";
+import { themeOf } from "./themes.ts";
 import { Trace } from "./trace.ts";
 import { CLUSTER, withServers } from "./world/cluster/cluster-plan.ts";
 import { withScopes } from "./world/plan-scopes.ts";
@@ -46,7 +47,8 @@ export function planOf(seed: string): Plan {
     isCluster ? CLUSTER_SPANS : undefined,
   );
   const scoped = withScopes(random.fork("scopes"), plan);
-  return isCluster ? withServers(random.fork("servers"), scoped) : scoped;
+  if (isCluster) return withServers(random.fork("servers"), scoped);
+  return themeOf(seed)?.plan(random.fork("theme"), scoped) ?? scoped;
 }
 
 /** Messages of errors that are retried: those that programs throw, and the SDK's for steps that take too long or do not stop. */

@@ -151,6 +151,7 @@ const invocation: Invocation = {
   failuresSinceCommand: 0,
   restateVersion: 0,
   inherited: undefined,
+  extras: undefined,
   nextRetryAt: AT + 6,
   timer: "t",
   hasSlot: false,
@@ -275,6 +276,8 @@ const broken: Invocation = {
     { why: "suspended", from: AT + 7, to: 0 },
   ],
 };
+const extras = { priorityMs: 60_000 };
+const withExtras: Invocation = { ...invocation, extras };
 const bucket: BucketRow = {
   running: 2,
   waiting: 3,
@@ -411,6 +414,8 @@ const SAMPLES: readonly Sample[] = [
   { name: "document", bytes: encodeDocument({ text: "{}" }), value: { text: "{}" }, decode: decodeDocument },
   ...WITH_DOCUMENTS.map((body, index) => recordSample(body, BODIES.length + 5 + index, { documents })),
   ...ACTION_KINDS.map(actionSample),
+  { name: "invocation 7", bytes: encodeInvocation(withExtras), value: withExtras, decode: decodeInvocation },
+  { ...recordSample({ ...BODIES[1], extras } as RecordBody, 0), name: "record with extras" },
 ];
 
 test("there is a sample of every kind of record", () => {

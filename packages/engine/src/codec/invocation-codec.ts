@@ -1,7 +1,7 @@
 /**
  * Encodes the row of an invocation. Formats: 1 the first; 2 adds the failures since the newest command; 3 the version of
  * Restate's protocol; 4 scope, limit key, and whether the invocation has a slot; 5 the times without an attempt;
- * 6 what it has inherited. An unknown format is refused. Each row is
+ * 6 what it has inherited; 7 its extras, as one JSON object. An unknown format is refused. Each row is
  * written in the oldest format that can represent it, so that an older server can read it.
  */
 import { EVENTS_MAX } from "../limits.ts";
@@ -10,6 +10,7 @@ import type {
   Inheritance,
   Invocation,
   InvocationEvent,
+  InvocationExtras,
   InvocationStatus,
   OpenOperation,
   Waiter,
@@ -28,7 +29,7 @@ import {
   writeWord,
 } from "./target-codec.ts";
 
-const NEWEST_VERSION = 6;
+const NEWEST_VERSION = 7;
 
 /** Positions are codes on disk: append only. */
 const STATUSES: readonly InvocationStatus[] = [
@@ -62,7 +63,9 @@ function begin(version: number): void {
   writer.byte(version);
 }
 
-function versionFor({ target, failuresSinceCommand, restateVersion, breaks, inherited }: Invocation): number {
+function versionFor(row: Invocation): number {
+  const { target, failuresSinceCommand, restateVersion, breaks, inherited } = row;
+  if (row.extras !== undefined) return 7;
   if (inherited !== undefined) return 6;
   if (breaks.length > 0) return 5;
   if (target.scope !== undefined) return 4;
@@ -127,7 +130,8 @@ export function encodeInvocation(row: Invocation): Uint8Array {
   writeFlow(writer, row.target);
   writer.bool(row.hasSlot);
   if (version >= 5) writeBreaks(row.breaks);
-  if (version >= 6) writer.string(JSON.stringify(row.inherited));
+  if (version >= 6) writer.string(JSON.stringify(row.inherited ?? null));
+  if (version >= 7) writer.string(JSON.stringify(row.extras));
   return writer.takeShared();
 }
 
@@ -224,6 +228,7 @@ export function decodeInvocation(value: Uint8Array): Invocation {
     inputHash: reader.uint(),
     seedId: reader.optionalString() ?? id,
     inherited: undefined,
+    extras: undefined,
     createdAt: reader.uint(),
     modifiedAt: reader.uint(),
     status: readWord(reader, STATUSES),
@@ -266,7 +271,9 @@ export function decodeInvocation(value: Uint8Array): Invocation {
   const scoped = { ...row, target: { ...row.target, ...readFlow(reader) }, hasSlot: reader.bool() };
   if (version < 5) return scoped;
   const breaks = readBreaks(reader);
-  return { ...scoped, breaks, inherited: version < 6 ? undefined : (reader.json() as Inheritance) };
+  const inherited = version < 6 ? undefined : ((reader.json() as Inheritance | null) ?? undefined);
+  const extras = version < 7 ? undefined : (reader.json() as InvocationExtras);
+  return { ...scoped, breaks, inherited, extras };
 }
 
 function readAwaiting(reader: BinaryReader): Invocation["awaiting"] {

@@ -3,7 +3,7 @@
  *
  * Formats: 1 the first; 2 for records with a scope, which follows the other fields; 3 for a restart with a result, which follows
  * them too; 4 for documents, which a record of another format follows; 5 for a restart with what it carries over, and
- * then its result if it has one. An unknown format or kind stops the recovery: a newer
+ * then its result if it has one; 6 for a call with extras, which follow its scope as one JSON object. An unknown format or kind stops the recovery: a newer
  * program wrote it, and skipping a record would change the history.
  */
 import type { EndpointManifest, FlowControl } from "@holdfast/protocol";
@@ -25,17 +25,18 @@ import {
   type RestartRecord,
   type SessionMessage,
 } from "../record.ts";
-import type { ServiceOverrides } from "../rows.ts";
+import type { CallExtras, ServiceOverrides } from "../rows.ts";
 import { BinaryReader, type BinaryWriter, DecodeError } from "./binary.ts";
 import { readResult, writeResult } from "./result-codec.ts";
 import { readFlow, readSource, readTarget, writeFlow, writeSource, writeTarget } from "./target-codec.ts";
 
-export const RECORD_FORMAT_VERSION = 5;
+export const RECORD_FORMAT_VERSION = 6;
 const FIRST_FORMAT = 1;
 const WITH_SCOPE = 2;
 const WITH_RESULT = 3;
 const WITH_DOCUMENTS = 4;
 const WITH_CARRY_OVER = 5;
+const WITH_EXTRAS = 6;
 
 /** Codes on disk, beside those of `ACTION_RECORDS`. A new kind gets the next number that neither has. */
 const OTHER_CODES = {
@@ -91,11 +92,15 @@ export function encodeRecord(writer: BinaryWriter, record: LogRecord): void {
       writeDocuments(writer, documents);
     }
     const flow = flowOf(body);
-    writer.byte(flow !== undefined ? WITH_SCOPE : body.kind === "restart" ? formatOf(body) : FIRST_FORMAT);
+    const extras = body.kind === "invoke" ? body.extras : undefined;
+    if (extras !== undefined) writer.byte(WITH_EXTRAS);
+    else
+      writer.byte(flow !== undefined ? WITH_SCOPE : body.kind === "restart" ? formatOf(body) : FIRST_FORMAT);
     writer.byte(KIND_CODES[body.kind]);
     writer.uint(record.at);
     encodeBody(writer, body);
-    if (flow !== undefined) writeFlow(writer, flow);
+    if (flow !== undefined || extras !== undefined) writeFlow(writer, flow ?? {});
+    if (extras !== undefined) writer.string(JSON.stringify(extras));
     if (body.kind === "restart") writeRestartRest(writer, body);
   } catch (error) {
     writer.truncate(start);
@@ -358,6 +363,10 @@ function decodePlain(reader: BinaryReader, version: number): LogRecord {
   }
   const at = reader.uint();
   const body = decodeBody(reader, kind);
+  if (version === WITH_EXTRAS && body.kind === "invoke") {
+    const target = { ...body.target, ...readFlow(reader) };
+    return { at, body: { ...body, target, extras: reader.json() as CallExtras } };
+  }
   if (version === WITH_SCOPE) return { at, body: withFlow(body, readFlow(reader)) };
   return { at, body: body.kind === "restart" ? withRestartRest(reader, body, version) : body };
 }

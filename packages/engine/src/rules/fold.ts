@@ -1,6 +1,6 @@
 /** The context of every function of the fold. */
 import type { Effect } from "../effect.ts";
-import type { Invocation, InvocationStatus } from "../rows.ts";
+import type { Invocation, InvocationExtras, InvocationStatus } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import { noteBreak } from "./breaks.ts";
 
@@ -31,6 +31,15 @@ export function enterStatus(fold: Fold, row: Invocation, status: InvocationStatu
   fold.watcher?.entering(row, status);
   if (row.startedAt !== 0) noteBreak(row, status, fold.at);
   row.status = status;
+}
+
+/** Changes some of an invocation's extras; `undefined` removes one. The object is replaced, because a record may share it. */
+export function setExtras(
+  row: Invocation,
+  changes: { readonly [Name in keyof InvocationExtras]: InvocationExtras[Name] | undefined },
+): void {
+  const kept = Object.entries({ ...row.extras, ...changes }).filter(([, value]) => value !== undefined);
+  row.extras = kept.length === 0 ? undefined : Object.fromEntries(kept);
 }
 
 /** Why a command cannot be applied. The attempt fails with this, and neither the command nor any later message is recorded. */

@@ -2,7 +2,7 @@
 import { flowOf, flowProblem, MessageType, type FlowControl } from "@holdfast/protocol";
 
 import { isSecondEdition, isFifthEdition } from "../limits.ts";
-import type { Inheritance, Invocation, InvocationSource, JournalEntry, Target } from "../rows.ts";
+import type { CallExtras, Inheritance, Invocation, InvocationSource, JournalEntry, Target } from "../rows.ts";
 import { objectKeyOf, type Tables } from "../tables/tables.ts";
 import { forgetInvocation } from "./completion.ts";
 import { isBlockedBy } from "./deadlock.ts";
@@ -26,6 +26,7 @@ export type Submission = {
   /** For a send of a handler: names the command that made it. */
   readonly sentBy?: string | undefined;
   readonly inherited?: Inheritance | undefined;
+  readonly extras?: CallExtras | undefined;
 };
 
 export type Submitted =
@@ -164,7 +165,7 @@ function inputEntry(fold: Fold, { input, target }: Submission): JournalEntry {
 
 type Identity = Pick<
   Submission,
-  "id" | "target" | "source" | "idempotencyKey" | "inputHash" | "sentBy" | "inherited"
+  "id" | "target" | "source" | "idempotencyKey" | "inputHash" | "sentBy" | "inherited" | "extras"
 >;
 
 export function newInvocation(fold: Fold, identity: Identity): Invocation {
@@ -176,6 +177,7 @@ export function newInvocation(fold: Fold, identity: Identity): Invocation {
     inputHash: identity.inputHash,
     seedId: identity.inherited?.seedId ?? seedIdOf(fold.tables, identity),
     inherited: identity.inherited,
+    extras: identity.extras,
     createdAt: fold.at,
     modifiedAt: fold.at,
     status: "queued",

@@ -33,6 +33,7 @@ import {
 } from "../record.ts";
 import { sessionMessage } from "./attempt.ts";
 import { object, service, workflow } from "./handlers.ts";
+import type { Draws, HistoryTheme } from "./history-theme.ts";
 import { World, type WorldOptions } from "./world.ts";
 
 const KEYS = ["ada", "bob"];
@@ -62,9 +63,14 @@ const OTHER_SERVICES: readonly ServiceManifest[] = [
 ];
 
 /** Plays a history of about one step for a few numbers, and then ends every invocation. */
-export function playHistory(numbers: readonly number[], options: WorldOptions = {}): void {
-  const history = new History(numbers, options);
+export function playHistory(
+  numbers: readonly number[],
+  options: WorldOptions = {},
+  theme?: HistoryTheme,
+): void {
+  const history = new History(numbers, options, theme);
   while (!history.isOver) history.step();
+  theme?.end?.(history.world);
   finish(history.world);
 }
 
@@ -93,7 +99,15 @@ class History {
   /** Number of records applied. New ids contain it, so that they differ. */
   #made = 0;
 
-  constructor(numbers: readonly number[], options: WorldOptions) {
+  readonly #theme: HistoryTheme | undefined;
+  readonly #draws: Draws = {
+    below: (limit) => this.#below(limit),
+    oneOf: (choices) => this.#oneOf(choices),
+    apply: (body) => this.#apply(body),
+  };
+
+  constructor(numbers: readonly number[], options: WorldOptions, theme: HistoryTheme | undefined) {
+    this.#theme = theme;
     this.#numbers = numbers;
     this.world = new World({ ...options, historic: true, settings: this.#settings(), services: SERVICES });
     // Without a limit rule from the beginning, few histories have invocations that wait for a slot.
@@ -251,6 +265,7 @@ class History {
   // -- records ---------------------------------------------------------------------------------------------------------
 
   step(): void {
+    this.#theme?.step(this.world, this.#draws);
     const kind = this.#below(72);
     if (kind > 65) this.#store();
     else if (kind > 63) this.#limit();

@@ -105,6 +105,7 @@ const inheritance: fc.Arbitrary<Inheritance> = fc
     ],
     takesSignals: true,
   }));
+const extras = fc.record({ priorityMs: number }, PLAIN);
 const carryOver = fc.record(
   { dropped: fc.array(number), callees: fc.array(fc.tuple(anyText, anyText)), inherited: inheritance },
   PLAIN,
@@ -207,17 +208,20 @@ function anyAction(kind: ActionRecord["kind"]): fc.Arbitrary<RecordBody> {
   );
 }
 
+const invoke = {
+  id: anyText,
+  target,
+  input: bytes,
+  inputHash: number,
+  idempotencyKey: optionalText,
+  startAt: number,
+  source,
+};
+
 export const anyBody: fc.Arbitrary<RecordBody> = fc.oneof(
   body("engine-started", { epoch: number, settings }),
-  body("invoke", {
-    id: anyText,
-    target,
-    input: bytes,
-    inputHash: number,
-    idempotencyKey: optionalText,
-    startAt: number,
-    source,
-  }),
+  body("invoke", invoke),
+  body("invoke", { ...invoke, extras }),
   body("attempt-messages", {
     id: anyText,
     attempt: number,
@@ -363,6 +367,7 @@ export const anyInvocation: fc.Arbitrary<Invocation> = fc.record(
     inputHash: number,
     seedId: anyText,
     inherited: fc.option(inheritance, { nil: undefined }),
+    extras: fc.option(extras, { nil: undefined }),
     createdAt: number,
     modifiedAt: number,
     status: fc.constantFrom(...INVOCATION_STATUSES),

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { TURN, TURNS } from "../testing/turn.ts";
+import { THEMES } from "../themes.ts";
 import { simulate } from "./simulate.ts";
 
 /** Enough for the batch to judge as well whether everything was reached that there is. In a turn it judges only the verbs. */
@@ -15,3 +16,19 @@ it("fixed seeds break no invariant", async () => {
   const skipped = seeds * (TURN - 1);
   assert.equal(await simulate({ seeds: String(seeds), skipped, base: BASE, write: false }), 0);
 });
+
+/** Too few for the batch to ask whether everything was reached. */
+const THEME_SEEDS = 50;
+
+for (const theme of Object.keys(THEMES)) {
+  it(`fixed seeds with the verbs of ${theme} break no invariant`, async () => {
+    const seeds = Math.ceil(THEME_SEEDS / TURNS);
+    const options = {
+      seeds: String(seeds),
+      skipped: seeds * (TURN - 1),
+      base: `${theme}-${BASE}`,
+      write: false,
+    };
+    assert.equal(await simulate(options), 0);
+  });
+}

@@ -3,6 +3,7 @@
 import { playHistory } from "../../../engine/src/testing/any-history.ts";
 import type { WorldWatcher } from "../../../engine/src/testing/world.ts";
 import { createRandom } from "../random.ts";
+import { THEMES } from "../themes.ts";
 import { describeDifference } from "./compare.ts";
 import { ModelDifferential } from "./model-differential.ts";
 
@@ -26,12 +27,13 @@ export function modelWatcher(): WorldWatcher {
 }
 
 /** Plays the history of a number. Returns why it fails, if it does. */
-export function failureOfHistory(number: number): string | undefined {
+export function failureOfHistory(number: number, theme?: string): string | undefined {
   const random = createRandom(`history-${number}`);
   try {
     playHistory(
       Array.from({ length: NUMBERS }, () => random.below(100_000)),
       { watcher: modelWatcher() },
+      theme === undefined ? undefined : THEMES[theme]?.history,
     );
     return undefined;
   } catch (error) {

@@ -8,6 +8,7 @@ import fc from "fast-check";
 import { playHistory } from "../../../engine/src/testing/any-history.ts";
 import { RESTATE, service, workflow } from "../../../engine/src/testing/handlers.ts";
 import { World, type WorldWatcher } from "../../../engine/src/testing/world.ts";
+import { THEMES } from "../themes.ts";
 import { modelWatcher } from "./histories.ts";
 
 /** HOLDFAST_HISTORIES=1000 npm test -- --only model looks longer. */
@@ -21,6 +22,16 @@ test("in random histories model and product agree, a restart changes nothing, an
     { numRuns: RUNS },
   );
 });
+
+for (const [name, { history }] of Object.entries(THEMES)) {
+  if (history === undefined) continue;
+  test(`they do so with the verbs of ${name} too`, () => {
+    fc.assert(
+      fc.property(histories, (numbers) => playHistory(numbers, { watcher: modelWatcher() }, history)),
+      { numRuns: Math.ceil(RUNS / 3) },
+    );
+  });
+}
 
 test("those histories hold every kind of record and every message of a handler, accepted and refused", () => {
   const seen = new Set<string>();

@@ -75,12 +75,13 @@ async function byPlan({ name }: Mutant): Promise<Found | undefined> {
   return message === undefined ? undefined : { number: undefined, text: `its plan: ${message}` };
 }
 
-async function byHistories({ name, file }: Mutant): Promise<Found | undefined> {
+async function byHistories({ name, file, theme }: Mutant): Promise<Found | undefined> {
   if (!FOLD.test(file) || name in firstSeeds()) return undefined;
-  const text = await failureWith(name, ["--histories", String(HISTORIES_MAX)]);
+  const themed = theme === undefined ? [] : ["--theme", theme];
+  const text = await failureWith(name, ["--histories", String(HISTORIES_MAX), ...themed]);
   if (text === undefined) return undefined;
   const number = Number(/\d+/.exec(text)?.[0]);
-  const without = failureOfHistory(number);
+  const without = failureOfHistory(number, theme);
   if (without !== undefined) throw new Error(`History ${number} fails without a seeded bug: ${without}`);
   return { number: undefined, text };
 }
@@ -94,7 +95,8 @@ async function failureWith(name: string, options: readonly string[]): Promise<st
 
 async function bySeeds(mutant: Mutant): Promise<Found | undefined> {
   // A single server cannot make the mistakes of several.
-  const base = clusterMutants.includes(mutant) ? `${CLUSTER}mutants` : "mutants";
+  const themed = mutant.theme === undefined ? "mutants" : `${mutant.theme}-mutants`;
+  const base = clusterMutants.includes(mutant) ? `${CLUSTER}mutants` : themed;
   const first = firstSeeds()[mutant.name] ?? 0;
   const share = { main: MAIN, base, seeds: first + SEEDS_MAX, seconds: Number.MAX_SAFE_INTEGER, jobs: 1 };
   const { failures } = await runBatch({

@@ -8,4 +8,6 @@ export type Mutant = {
   /** Text that is in the file once. */
   readonly find: string;
   readonly replace: string;
+  /** Only the seeds and histories of this theme (`themes.ts`) can find it. */
+  readonly theme?: string;
 };

@@ -1,0 +1,21 @@
+/**
+ * Themes add verbs to runs of their own, so that all other seeds and histories keep their runs and their seeded bugs are found where
+ * they were. The seeds of a theme begin with its name and "-": `npm run sim -- --base NAME-TEXT`.
+ */
+
+import type { HistoryTheme } from "../../engine/src/testing/history-theme.ts";
+import type { Random } from "./random.ts";
+import type { Plan } from "./world/plan.ts";
+
+export type Theme = {
+  /** Adds to the plan of a single server. `random` is a stream of its own. */
+  readonly plan: (random: Random, plan: Plan) => Plan;
+  /** Adds to the histories in which the fold alone is compared with the model. */
+  readonly history?: HistoryTheme;
+};
+
+export const THEMES: Readonly<Record<string, Theme>> = {};
+
+export function themeOf(seed: string): Theme | undefined {
+  return Object.entries(THEMES).find(([name]) => seed.startsWith(`${name}-`))?.[1];
+}
