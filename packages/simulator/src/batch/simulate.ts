@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 
 import { readNumber, writeSection } from "@holdfast/testkit";
 
+import { themeOf } from "../themes.ts";
 import { CLUSTER } from "../world/cluster/cluster-plan.ts";
 import { runBatch } from "./batch.ts";
 import { addReports, plainReport, type BatchReport } from "./seed-report.ts";
@@ -50,9 +51,9 @@ export async function simulate(options: SimulateOptions): Promise<number> {
         console.log(`FAILED ${message}\n  again: npm run sim -- --seed ${seed}`);
       },
     });
-  const isCluster = base.startsWith(CLUSTER);
-  const report = await run({ base, share: isCluster ? 1 : 1 - CLUSTER_SHARE });
-  if (!isCluster)
+  const isOfOneKind = base.startsWith(CLUSTER) || themeOf(`${base}-`) !== undefined;
+  const report = await run({ base, share: isOfOneKind ? 1 : 1 - CLUSTER_SHARE });
+  if (!isOfOneKind)
     addReports(report, plainReport(await run({ base: `${CLUSTER}${base}`, share: CLUSTER_SHARE })));
   const summary = summaryOf(report, base);
   for (const [name, what] of summary) console.log(`${name.padEnd(NAME_WIDTH)}${what}`);
