@@ -4,9 +4,10 @@ import { existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 
 import { closestName, reasonOf } from "@holdfast/protocol";
-import { parseTree, type Node } from "jsonc-parser";
+import { getNodeValue, parseTree, type Node } from "jsonc-parser";
 
 import { readText } from "../machine/build/text-files.ts";
+import { clustersText, readClusters } from "../machine/kubernetes/cluster-settings.ts";
 import { jsonFault } from "../model/json-fault.ts";
 import { lineAt } from "../model/user-text.ts";
 import {
@@ -56,6 +57,13 @@ function variablesIn(path: string): readonly (readonly [variable: string, value:
     if (setting === undefined) throw fault(`there is no setting "${name}". ${wayOut(name)}`);
     if (seen.has(name)) throw fault(`"${name}" is there twice.`);
     seen.add(name);
+    if (setting === SETTINGS.kubernetes && value !== undefined) {
+      try {
+        return [setting.variable, clustersText(readClusters(getNodeValue(value) ?? {}, dirname(path)))];
+      } catch (error) {
+        throw fault(`"${name}" ${reasonOf(error)}.`);
+      }
+    }
     const text = textOf(value);
     if (text === undefined || (text !== "" && setting.read(text) === undefined))
       throw fault(`"${name}" has to be ${setting.expected}.`);

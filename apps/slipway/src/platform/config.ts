@@ -5,6 +5,7 @@ import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import { reasonOf } from "@holdfast/protocol";
+import { parse } from "jsonc-parser";
 
 import { readMysqlAddress, type MysqlAddress } from "../database/mysql/address.ts";
 import { readText } from "../machine/build/text-files.ts";
@@ -14,6 +15,7 @@ import type { AuthoritySettings } from "../machine/edge/certificate-authority.ts
 import { FRONT_DEFAULTS } from "../machine/edge/front.ts";
 import type { EdgeConfig } from "../machine/edge/open-edge.ts";
 import { trustProxies } from "../machine/edge/origin.ts";
+import { readClusters, type ClusterSettings } from "../machine/kubernetes/cluster-settings.ts";
 import { isRegistryPath } from "../model/image-name.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -46,6 +48,8 @@ export interface Config {
   readonly store: BucketConfig | undefined;
   /** Undefined: no deployment with an image can run. */
   readonly containers: ContainerSettings | undefined;
+  /** Further regions, each a namespace of a cluster. */
+  readonly kubernetes: readonly ClusterSettings[];
   /** npm as a command line. */
   readonly npm: string;
   /** Environment of this process. `childEnvironment` decides what child processes get. */
@@ -173,6 +177,10 @@ export const SETTINGS = {
     "--container-network NAME",
     "the engine's network that containers are in, or host for that of this machine; default: bridge",
   ),
+  kubernetes: text(
+    "--kubernetes JSON",
+    'regions that are namespaces of clusters: {"eu":{"kubeconfig":"FILE","context":"NAME","namespace":"NAME"}}; default: none',
+  ),
 } as const satisfies Readonly<Record<string, Setting<unknown>>>;
 
 /** What the command line says, by the names of its flags. */
@@ -204,6 +212,11 @@ export function readConfig(given: GivenSettings, environment: Environment, cwd: 
     ...registryConfig((name) => value(name, SETTINGS[name]), userFolder(environment, cwd)),
     store: bucketConfig((name) => value(name, SETTINGS[name]), userFolder(environment, cwd)),
     containers: containersOf((name) => value(name, SETTINGS[name]), environment),
+    kubernetes: clustersOf(
+      value("kubernetes", SETTINGS.kubernetes),
+      value("regions", SETTINGS.regions),
+      userFolder(environment, cwd),
+    ),
     npm: npmCommand(environment),
     environment,
   };
@@ -328,6 +341,17 @@ function containersOf(
       "--containers has to be docker, podman, or a socket of this machine: unix:///path/of/its.sock",
     );
   return { socket, network: network ?? "bridge" };
+}
+
+function clustersOf(json: string | undefined, local: readonly string[], from: string): Config["kubernetes"] {
+  try {
+    const clusters = json === undefined ? [] : readClusters(parse(json), from);
+    const taken = clusters.find(({ name }) => local.includes(name));
+    if (taken !== undefined) throw new Error(`names "${taken.name}", which is a region of this machine`);
+    return clusters;
+  } catch (error) {
+    throw new UsageError(`--kubernetes ${reasonOf(error)}.`);
+  }
 }
 
 type EdgeSetting =
