@@ -183,7 +183,8 @@ function run(node, nodeArgs) {
   // Node keeps what it makes of each source file: the second `npm start` shows its first line in half the time.
   const cache = join(root, "node_modules", ".cache", "node-compile");
   const child = spawn(node, nodeArgs, {
-    stdio: "inherit",
+    // No signal handler passes `kill -9` on. Slipway learns of it from the end of this channel.
+    stdio: verb === "start" ? ["inherit", "inherit", "inherit", "ipc"] : "inherit",
     env: { NODE_COMPILE_CACHE: cache, ...process.env },
   });
   let isTold = false;

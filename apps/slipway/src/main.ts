@@ -2,6 +2,14 @@
 
 import { enableCompileCache } from "node:module";
 
+// The launcher (tools/bootstrap.mjs) stands for this process, so `kill -9` of it is a crash of Slipway: the applications go on, and the
+// data directory is free for the next start.
+if (process.send !== undefined) {
+  const crash = (): void => void process.kill(process.pid, "SIGKILL");
+  if (!process.connected) crash();
+  process.once("disconnect", crash).channel?.unref();
+}
+
 // `npm start` has done this already. The line is for programs that start this file directly, and comes before what it speeds up.
 enableCompileCache();
 const { callerOf } = await import("./cli/caller.ts");

@@ -1,0 +1,21 @@
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+
+import { Child } from "@holdfast/testkit";
+
+import { readRunFacts } from "../platform/data-lock.ts";
+import { TestData } from "../testing/slipway-process.ts";
+
+const LAUNCHER = join(import.meta.dirname, "../../bin/slipway.mjs");
+
+test("kill -9 of the launcher ends Slipway, and leaves the data directory to the next start", async () => {
+  await using data = new TestData();
+  const args = [LAUNCHER, "serve", "--data", data.directory, "--edge-port", "0", "--control-port", "0"];
+  const launcher = new Child({ command: process.execPath, args, environment: { TMPDIR: data.temporary } });
+  await launcher.says(/visitors on port/);
+  assert.notEqual(readRunFacts(data.directory).pid, launcher.pid);
+  launcher.signal("SIGKILL");
+  await launcher.ended; // Not before Slipway, which has the same output open.
+  await data.start("serve").says(/visitors on port/);
+});
