@@ -103,5 +103,6 @@ export {
   type ServiceRow,
 } from "./tables/tables.ts";
 export { presentReason, reasonOf } from "./tables/wait-reason.ts";
+export { tellOfPassed } from "./rules/passed-entries.ts";
 export { tellOfSchemas } from "./rules/schema-stamp.ts";
 export { isInputRefusal } from "./rules/refused-input.ts";

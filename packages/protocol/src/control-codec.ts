@@ -151,6 +151,8 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   if (start.fence !== undefined) writer.presentUint64(107, start.fence);
   writer.bool(120, start.takesSchemaNotes === true);
   writer.bool(123, start.isCodeReplaced === true);
+  writer.uint32(124, start.passedEntries ?? 0);
+  writer.uint32(125, start.givenEntries ?? 0);
   if (start.acceptedBy === undefined) return;
   writer.presentString(121, start.acceptedBy.input);
   writer.presentString(122, start.acceptedBy.promises);
@@ -203,6 +205,8 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === 108) start.stepDelays = [...(start.stepDelays ?? []), readStepDelay(reader)];
     else if (field === 121) start.acceptedBy = { promises: "", ...start.acceptedBy, input: reader.string() };
     else if (field === 122) start.acceptedBy = { input: "", ...start.acceptedBy, promises: reader.string() };
+    else if (field === 124) start.passedEntries = reader.uint32();
+    else if (field === 125) start.givenEntries = reader.uint32();
     else if (field !== 120 && field !== 123) reader.skip();
     else if (reader.bool()) start[field === 120 ? "takesSchemaNotes" : "isCodeReplaced"] = true;
   }

@@ -82,6 +82,8 @@ export type HandlerManifest = HandlerOptions & {
   readonly inputSchema?: unknown;
   readonly outputSchema?: unknown;
   readonly certain?: CertainSchemas;
+  /** Names that its own text passes to `ctx.since`. */
+  readonly since?: readonly string[];
   readonly inputRule?: InputRule;
   readonly outputRule?: OutputRule;
   /** Workflows: names of the declared durable promises with the JSON Schema of their payload (`true`: anything). */
@@ -126,6 +128,8 @@ export type EndpointManifest = {
   readonly tellsAwaited?: true;
   /** Its SDK takes `keptKeys` and `firstAwakeable` from a Start. */
   readonly keepsKeys?: true;
+  /** Its SDK takes `passedEntries` and `givenEntries` from a Start. */
+  readonly takesPassed?: true;
   /** Present if and only if `wires` contains "restate". */
   readonly restate?: RestateEndpoint;
   readonly services: readonly ServiceManifest[];

@@ -169,6 +169,10 @@ export type StartMessage = FlowControl & {
   acceptedBy?: SchemaFingerprints;
   /** The handler has schemas, and its code may have been replaced since the invocation was accepted. */
   isCodeReplaced?: true;
+  /** Number of first entries that the handler had got when it last suspended. Only if the manifest has `takesPassed`. */
+  passedEntries?: number;
+  /** Number of first entries that the attempt which recorded the last command was given. It may have ended before it got them. */
+  givenEntries?: number;
 };
 
 /** Short texts that change with a handler's schemas; "" where it has none, or where they are not known. */
@@ -181,7 +185,7 @@ export type SchemaFingerprints = { readonly input: string; readonly promises: st
 export type SchemaNote = {
   /** Names the value, e.g. "input". The newest note of a subject counts. */
   readonly subject: string;
-  /** Fingerprint of the schema. */
+  /** Fingerprint of the schema. In a note of `ctx.since`, whose result is void: a `SinceState`. */
   readonly schema: string;
   /** The schema answered with a promise. */
   readonly isAsync?: true;
@@ -202,6 +206,21 @@ export type ProposeSchemaNoteMessage = {
  */
 export function awakeableSchemaSubject(signalIndex: number): string {
   return `schema of awakeable ${signalIndex}`;
+}
+
+/** The answer of `ctx.since`. "known": the code has the name, and has not asked yet. */
+export type SinceState = "known" | "true" | "false";
+
+const SINCE_PREFIX = "since ";
+
+/** Subject of the notes of `ctx.since(name)`. */
+export function sinceSubject(name: string): string {
+  return SINCE_PREFIX + name;
+}
+
+/** The name in the subject of a note of `ctx.since`; undefined for other notes. */
+export function sinceNameOf({ subject }: SchemaNote): string | undefined {
+  return subject.startsWith(SINCE_PREFIX) ? subject.slice(SINCE_PREFIX.length) : undefined;
 }
 
 /** What wakes a handler without an attempt. */

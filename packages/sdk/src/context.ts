@@ -154,6 +154,16 @@ export interface Context {
   random(): number;
   /** A random UUID (version 4), the same on every replay. */
   uuid(): string;
+
+  /**
+   * Guards a change inside a handler. True for an invocation that comes here for the first time, false for one that was past this place
+   * before the code had the call. The first answer for a name stays, also in a loop. `holdfast deployments since` tells when the call
+   * can be deleted.
+   *
+   * @example
+   * if (ctx.since("charge-tax")) await ctx.run("charge tax", () => chargeTax(order));
+   */
+  since(name: string): boolean;
 }
 
 /** What a `shared` handler of an object can use. It runs beside other handlers of the same key, so it only reads state. */

@@ -278,7 +278,7 @@ test("the same services on a newer SDK or runtime are no other deployment: they 
   assert.deepEqual([mail?.revision, mail?.manifest.journalRetentionMs], [1, 5]);
 });
 
-for (const ability of ["signalsToNewest", "tellsAwaited", "keepsKeys"] as const) {
+for (const ability of ["signalsToNewest", "tellsAwaited", "keepsKeys", "takesPassed"] as const) {
   test(`the same services are registered again without force when their SDK has gained ${ability}`, () => {
     const w = new World({ settings: { edition: 4 } });
     const registration = (gained: object): Outcome =>

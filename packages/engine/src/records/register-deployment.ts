@@ -88,6 +88,7 @@ function withoutAbilities(manifest: EndpointManifest): object {
     signalsToNewest: undefined,
     tellsAwaited: undefined,
     keepsKeys: undefined,
+    takesPassed: undefined,
   };
 }
 

@@ -195,6 +195,8 @@ const start = fc.record(
       PLAIN,
     ),
     firstAwakeable: id,
+    passedEntries: id,
+    givenEntries: id,
     recordedOn: text,
     deployment: text,
   },

@@ -48,6 +48,7 @@ import { CheckedWaits } from "./checked-waits.ts";
 import { HandlerLog } from "./log.ts";
 import { DurableNamedPromise } from "./named-promise.ts";
 import { SeededRandom } from "./random.ts";
+import { SinceAnswers } from "./since.ts";
 import { StateOfKey } from "./state.ts";
 import { Waits } from "./waits.ts";
 
@@ -71,6 +72,7 @@ export class HandlerContext implements Context {
   #state: OpenState | undefined = undefined;
   #log: Log | undefined = undefined;
   #checked: CheckedWaits | undefined = undefined;
+  #since: SinceAnswers | undefined = undefined;
 
   constructor(session: Session, handler: DefinedHandler, input: InputCommand) {
     this.#session = session;
@@ -78,6 +80,7 @@ export class HandlerContext implements Context {
     this.#input = input;
     this.#waits = new Waits(session);
     this.#nextSignal = session.start.firstAwakeable ?? FIRST_AWAKEABLE_SIGNAL;
+    if (handler.since.length > 0) this.#since = new SinceAnswers(session, handler.since);
   }
 
   static {
@@ -346,6 +349,12 @@ export class HandlerContext implements Context {
     const bytes = this.#session.values.encode(value, signalOf(signalName), place);
     const result = { kind: "value", value: bytes } as const;
     this.#session.issue({ type: MessageType.SendSignal, target, signalName, result }, this.sendSignal);
+  }
+
+  since(name: string): boolean {
+    const session = enter(this, "ctx.since");
+    this.#since ??= new SinceAnswers(session, []);
+    return this.#since.answer(textFrom(name, "ctx.since"));
   }
 
   random(): number {

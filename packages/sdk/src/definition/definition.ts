@@ -19,6 +19,7 @@ import type { AnyHandler, AnySharedHandler } from "./handler.ts";
 import { jsonSchemaOf } from "./json-schema.ts";
 import { manifestOptions, type ExecutionOptions } from "./options.ts";
 import { fingerprintOf, traitsOf } from "./schema-traits.ts";
+import { sinceNamesIn } from "./since-names.ts";
 
 /** Property in which a definition keeps its run-time form. Not part of the public interface. */
 export const definitionOf: unique symbol = Symbol.for("holdfast.definition") as never;
@@ -39,6 +40,8 @@ export interface DefinedHandler {
   readonly output: StandardSchema | undefined;
   /** Durable promises of its workflow. */
   readonly promises: SchemaRecord | undefined;
+  /** Names that its own text passes to `ctx.since`. */
+  readonly since: readonly string[];
   readonly run: (context: never, input: never) => unknown;
 }
 
@@ -91,6 +94,7 @@ export function defineHandler(
     input: requireSchema(spec.input, `input of ${what}`),
     output: requireSchema(spec.output, `output of ${what}`),
     promises: place.promises,
+    since: sinceNamesIn(called),
     run: called,
   };
 }
@@ -200,6 +204,7 @@ function handlerManifest(handler: DefinedHandler): HandlerManifest {
     ...(inputSchema === undefined ? {} : { inputSchema }),
     ...(outputSchema === undefined ? {} : { outputSchema }),
     ...(certain === undefined ? {} : { certain }),
+    ...(handler.since.length === 0 ? {} : { since: handler.since }),
     ...(handler.kind === "run" ? { promises: promiseSchemas(handler.promises ?? {}) } : {}),
   };
 }

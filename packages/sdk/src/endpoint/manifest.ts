@@ -17,6 +17,7 @@ export function endpointManifest(
     signalsToNewest: true,
     tellsAwaited: true,
     keepsKeys: true,
+    takesPassed: true,
     services: definitions.map(serviceManifest),
   };
 }

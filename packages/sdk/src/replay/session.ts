@@ -117,6 +117,8 @@ export class Session implements SdkEnd {
   readonly environment: Environment;
   readonly values: StoredValues;
   readonly notes: SchemaNotes;
+  /** Set by who wants to know what `ctx.since` answers in this attempt, by name. */
+  sinceAnswers: Map<string, boolean> | undefined = undefined;
   readonly #engine: EngineEnd;
   readonly #program: Program;
   readonly #commands: Commands;
@@ -236,6 +238,9 @@ export class Session implements SdkEnd {
   #next = 0;
   /** Number of known notifications that have not been delivered. */
   #known = 0;
+  /** Number of notifications that have been delivered, and the places of the known ones in the journal, from 1. */
+  #delivered = 0;
+  #places: number[] | undefined = undefined;
   #hasHandlerStarted = false;
   #isDeliveryScheduled = false;
   /** Round of `Turns` in which the handler last got something. */
@@ -264,6 +269,14 @@ export class Session implements SdkEnd {
   #loadNotification(message: Incoming): void {
     this.#enqueue(message);
     this.#known += 1;
+    if (this.start.givenEntries !== undefined || this.start.passedEntries !== undefined)
+      (this.#places ??= []).push(this.start.knownEntries - this.#entriesMissing);
+  }
+
+  /** True if the handler has got no notification but those among this number of first entries of the journal. */
+  isWithin(entries = 0): boolean {
+    const place = this.#delivered === 0 ? 1 : this.#places?.[this.#delivered - 1];
+    return place !== undefined && place <= entries;
   }
 
   /** Appends a live notification. The engine calls this, so it must not be called back from here. */
@@ -306,6 +319,7 @@ export class Session implements SdkEnd {
     if (message === undefined) return;
     this.#queue[this.#next] = undefined;
     this.#next += 1;
+    this.#delivered += 1;
     if (this.#next === this.#queue.length) {
       this.#queue.length = 0;
       this.#next = 0;

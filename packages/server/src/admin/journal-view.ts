@@ -9,12 +9,14 @@ import {
   isCommandType,
   MessageType,
   messageTypeName,
+  sinceNameOf,
   type Command,
   type InvocationTarget,
   type JournalEntryInfo,
   type JournalMessage,
   type Notification,
   type NotificationResult,
+  type SchemaNote,
   type ValuePreview,
 } from "@holdfast/protocol";
 
@@ -166,8 +168,15 @@ function showSignal(
   Object.assign(view, showResult(signal.result));
   if (signal.signalName !== undefined) view.name = signal.signalName;
   else if (signal.index === CANCEL_SIGNAL) view.name = "cancel";
-  else if (signal.note !== undefined) Object.assign(view, { name: "schema", detail: signal.note.subject });
+  else if (signal.note !== undefined) Object.assign(view, showNote(signal.note));
   else if (signal.index !== undefined) view.detail = `awakeable ${formatAwakeableId(row.id, signal.index)}`;
+}
+
+function showNote(note: SchemaNote): Shown {
+  const name = sinceNameOf(note);
+  if (name === undefined) return { name: "schema", detail: note.subject };
+  const state = note.schema === "known" ? "in the code, not reached yet" : note.schema;
+  return { name: "since", detail: `${JSON.stringify(name)} is ${state}` };
 }
 
 function describe(message: Command): Shown {

@@ -10,6 +10,7 @@ import {
   isAnyWaitingForSlot,
   isCancel,
   openSteps,
+  tellOfPassed,
   tellOfSchemas,
   usesRestateSdk,
   type DeliverEffect,
@@ -249,6 +250,8 @@ export class Invoker implements AttemptEffects {
     const journal = tables.journal(row, effect.start.knownEntries);
     effect.start.fence = this.#options.position();
     if (journal[0] !== undefined) tellOfSchemas(tables, effect.start, journal[0]);
+    if (effect.attempt > 1 && tables.deployments.get(effect.start.deployment)?.manifest.takesPassed === true)
+      tellOfPassed(effect.start, row, journal);
     const span = this.#options.tracer?.attempt(row, journal[0]);
     attempt.span = span;
     attempt.session = wire.open(effect.start, journal, this.#listener(attempt), {

@@ -121,6 +121,9 @@ function handlerProblem(service: string, kind: ServiceKind, handler: unknown): s
   if (!HANDLER_KINDS[kind].includes(handler["kind"] as HandlerKind)) {
     return `handler "${service}/${name}" of a ${kind} cannot be of kind "${shown(handler["kind"])}"`;
   }
+  const { since = [] } = handler;
+  if (!Array.isArray(since) || since.some((each) => typeof each !== "string"))
+    return `handler "${service}/${name}" has a "since" that is not a list of names`;
   return optionsProblem(`handler "${service}/${name}"`, handler);
 }
 

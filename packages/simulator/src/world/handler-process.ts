@@ -57,7 +57,9 @@ export class HandlerProcess {
     this.#machine = machine;
     this.lifetime = machine.lifetime;
     const definitions = definitionsIn(services);
-    this.manifest = endpointManifest(definitions, ["native"]);
+    // A longer Start would be cut at other places, and so give the seeds whose programs have no `ctx.since` other runs.
+    const { takesPassed: _, ...manifest } = endpointManifest(definitions, ["native"]);
+    this.manifest = manifest;
     this.#programs = new ProgramTable(definitions);
     const clock = processClock(scheduler, wall, this.lifetime);
     this.#environment = systemEnvironment(

@@ -1,0 +1,13 @@
+/** Finds the names that a handler passes to `ctx.since` in its own text. Those in functions that it calls are not found. */
+
+const FIRST_PARAMETER = /^(?:async\s+)?([\w$]+)\s*=>|^[^(]*\(\s*([\w$]+)/;
+const CALL = /(?<![\w$.])([\w$]+)\.since\(\s*(["'`])([^"'`\\$\n]{1,200})\2\s*\)/g;
+const COMMENT = /^\s*\/\/.*$|^\s*\/\*[^]*?\*\//gm;
+
+export function sinceNamesIn(run: (...args: never[]) => unknown): readonly string[] {
+  const text = Function.prototype.toString.call(run);
+  if (!text.includes(".since(")) return [];
+  const [, bare, listed] = FIRST_PARAMETER.exec(text) ?? [];
+  const calls = [...text.replaceAll(COMMENT, "").matchAll(CALL)];
+  return [...new Set(calls.flatMap(([, on, , name = ""]) => (on === (bare ?? listed) ? [name] : [])))];
+}

@@ -1,0 +1,201 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { service } from "@holdfast/sdk";
+
+import { journalView } from "../admin/journal-view.ts";
+import { createTestEngine } from "./test-engine.ts";
+import { rowOf, statusOf } from "./testing/semantics-rig.ts";
+
+const log = () => {};
+const shop = (run) => service("shop", { run });
+const other = service("other", { work: async () => "done" });
+
+/** Starts `before`, lets `meanwhile` happen, and goes on with `after`. */
+async function changed(before, after, meanwhile = async (_engine, _id) => {}) {
+  const first = await createTestEngine({ services: [shop(before), other], log });
+  const { invocationId: id } = await first.send(shop(before).run);
+  await first.settle();
+  await meanwhile(first, id);
+  const engine = await first.restart([shop(after), other]);
+  await engine.settle();
+  return { engine, id };
+}
+
+async function resultOf(engine, id) {
+  const result = engine.handle(id).attach();
+  await engine.advance("10h");
+  assert.equal(statusOf(engine, id), "completed", rowOf(engine, id).lastFailure?.message);
+  return await result;
+}
+
+const signal = (engine, id) =>
+  engine.engine.propose({
+    kind: "signal",
+    id,
+    index: undefined,
+    name: "go",
+    result: { kind: "void" },
+    cause: "ingress",
+  });
+
+/** Not in a handler's own text. */
+const asks = (ctx) => ctx.since("tax");
+
+describe("ctx.since", () => {
+  const twoSleeps = async (ctx) => {
+    await ctx.sleep("1h");
+    await ctx.sleep("1h");
+  };
+  const taxed = async (ctx) => {
+    await ctx.sleep("1h");
+    const isTaxed = ctx.since("tax");
+    if (isTaxed) await ctx.run("tax", () => 1);
+    await ctx.sleep("1h");
+    return isTaxed;
+  };
+
+  it("is true for a run that sleeps before it, and false for one that sleeps behind it", async () => {
+    const early = await changed(twoSleeps, taxed);
+    assert.equal(await resultOf(early.engine, early.id), true);
+    const late = await changed(twoSleeps, taxed, (engine) => engine.advance("90m"));
+    assert.equal(await resultOf(late.engine, late.id), false);
+    const row = rowOf(early.engine, early.id);
+    const shown = journalView(row, early.engine.engine.tables.journal(row));
+    assert.equal(shown.findLast(({ name }) => name === "since")?.detail, '"tax" is true');
+  });
+
+  for (const [where, after] of Object.entries({
+    "its own text": async (ctx) => {
+      await ctx.run("order", () => 1);
+      const answer = ctx.since("tax");
+      await ctx.signal("go");
+      return answer;
+    },
+    "a function that it calls": async (ctx) => {
+      await ctx.run("order", () => 1);
+      const answer = asks(ctx);
+      await ctx.signal("go");
+      return answer;
+    },
+  })) {
+    it(`is false for a run that is suspended just behind it, in ${where}`, async () => {
+      const before = async (ctx) => {
+        await ctx.run("order", () => 1);
+        await ctx.signal("go");
+      };
+      const { engine, id } = await changed(before, after, (first) => first.advance("1h"));
+      await signal(engine, id);
+      assert.equal(await resultOf(engine, id), false);
+    });
+  }
+
+  it("is false for a run that had only just begun to wait behind it when the process died", async () => {
+    const { engine, id } = await changed(
+      async (ctx) => {
+        await ctx.call(other.work);
+        await ctx.signal("go");
+      },
+      async (ctx) => {
+        await ctx.call(other.work);
+        const answers = [ctx.since("before")];
+        await ctx.signal("go");
+        return [...answers, ctx.since("behind")];
+      },
+    );
+    await signal(engine, id);
+    assert.deepEqual(await resultOf(engine, id), [false, true]);
+  });
+
+  it("is true behind a wait that ended while no code could take it", async () => {
+    const { engine, id } = await changed(
+      (ctx) => ctx.signal("go", { timeout: "5h" }),
+      async (ctx) => {
+        await ctx.signal("go", { timeout: "5h" });
+        return ctx.since("tax");
+      },
+      async (first, id) => {
+        await first.engine.propose({ kind: "pause", id });
+        await signal(first, id);
+      },
+    );
+    await engine.engine.propose({ kind: "resume", id, deployment: undefined });
+    assert.equal(await resultOf(engine, id), true);
+  });
+
+  it("answers each parallel branch by how far that had come", async () => {
+    const { engine, id } = await changed(
+      (ctx) => Promise.all([ctx.sleep("1h").then(() => ctx.signal("go")), ctx.sleep("3h")]),
+      (ctx) =>
+        Promise.all([
+          ctx.sleep("1h").then(async () => [ctx.since("fast"), await ctx.signal("go")][0]),
+          ctx.sleep("3h").then(() => ctx.since("slow")),
+        ]),
+      (first) => first.advance("2h"),
+    );
+    await signal(engine, id);
+    assert.deepEqual(await resultOf(engine, id), [false, true]);
+  });
+
+  it("keeps its first answer in a loop, through every replay", async () => {
+    const loop = async (ctx) => {
+      const answers = [];
+      for (let round = 0; round < 4; round++) {
+        answers.push(ctx.since("tax"));
+        if (answers.at(-1)) await ctx.run("tax", () => 1);
+        await ctx.sleep("1h");
+      }
+      return answers;
+    };
+    const before = async (ctx) => {
+      for (let round = 0; round < 4; round++) await ctx.sleep("1h");
+    };
+    const old = await changed(before, loop);
+    assert.deepEqual(await resultOf(old.engine, old.id), [false, false, false, false]);
+    const fresh = await changed(loop, loop);
+    assert.deepEqual(await resultOf(fresh.engine, fresh.id), [true, true, true, true]);
+  });
+
+  it("can be deleted under a run for which it was true", async () => {
+    const { engine, id } = await changed(
+      taxed,
+      async (ctx) => {
+        await ctx.sleep("1h");
+        await ctx.run("tax", () => 1);
+        await ctx.sleep("1h");
+        return "ended";
+      },
+      (first) => first.advance("90m"),
+    );
+    assert.equal(await resultOf(engine, id), "ended");
+  });
+
+  for (const isInText of [true, false]) {
+    it(`stays true for a new run if a crash takes its note, ${isInText ? "in" : "not in"} the handler's text`, async () => {
+      const crashed = Promise.withResolvers();
+      let first = await createTestEngine({ services: [], log });
+      const crashOnce = () => {
+        first?.engine.abandon();
+        crashed.resolve();
+      };
+      const run = isInText
+        ? async (ctx) => (await ctx.run("order", () => 1), crashOnce(), ctx.since("tax"))
+        : async (ctx) => (await ctx.run("order", () => 1), crashOnce(), asks(ctx));
+      first = await first.restart([shop(run)]);
+      const { invocationId: id } = await first.send(shop(run).run);
+      await crashed.promise;
+      const dead = first;
+      first = undefined;
+      assert.equal(await resultOf(await dead.restart(), id), true);
+    });
+  }
+
+  it("refuses an empty name", async () => {
+    const { engine, id } = await changed(
+      (ctx) => ctx.sleep("1h"),
+      async (ctx) => (await ctx.sleep("1h"), ctx.since("")),
+    );
+    await engine.advance("2h");
+    assert.match(rowOf(engine, id).lastFailure.message, /ctx.since takes the name of a change/);
+  });
+});
