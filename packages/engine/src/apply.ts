@@ -18,6 +18,7 @@ import { keepDocuments } from "./records/keep-documents.ts";
 import { patchState } from "./records/patch-state.ts";
 import { registerDeployment } from "./records/register-deployment.ts";
 import { removeDeployment } from "./records/remove-deployment.ts";
+import { setTagPaths } from "./records/set-tag-paths.ts";
 import { sendSignal } from "./records/signal.ts";
 import { fireTimers } from "./records/timers-fired.ts";
 import { updateDeployment } from "./records/update-deployment.ts";
@@ -83,6 +84,8 @@ function applyBody(fold: Fold, body: RecordBody): Outcome {
       return changeLimitRules(fold, body);
     case "configure-service":
       return configureService(fold, body);
+    case "set-tag-paths":
+      return setTagPaths(fold, body);
     case "update-deployment":
       return updateDeployment(fold, body);
     case "keep-documents":

@@ -239,6 +239,15 @@ export type ConfigureServiceRecord = {
   readonly options: ServiceOverrides;
 };
 
+/** Changes where the tags of a service's invocations are found, or those of one handler's. */
+export type SetTagPathsRecord = {
+  readonly kind: "set-tag-paths";
+  readonly service: string;
+  readonly handler: string | undefined;
+  /** JSON paths by name; null removes one. Other names stay as they are. */
+  readonly paths: Readonly<Record<string, string | null>>;
+};
+
 /** Applied as a whole: if one change is refused, none takes effect. */
 export type ChangeLimitRulesRecord = {
   readonly kind: "change-limit-rules";
@@ -282,6 +291,7 @@ type OtherRecord =
   | RemoveDeploymentRecord
   | PatchStateRecord
   | ConfigureServiceRecord
+  | SetTagPathsRecord
   | ChangeLimitRulesRecord
   | UpdateDeploymentRecord
   | KeepDocumentsRecord;

@@ -14,6 +14,8 @@ import type {
   KeptKeys,
   Result,
   RetryPolicy,
+  TagPath,
+  Tags,
 } from "@holdfast/protocol";
 
 export type Target = {
@@ -131,6 +133,8 @@ export type CallExtras = {
 
 /** What only some invocations have, stored like `CallExtras`. `setExtras` in rules/fold.ts changes it. */
 export type InvocationExtras = CallExtras & {
+  /** Fields of the input by which people find it: see `rules/tags.ts`. Never empty. The store searches for their JSON. */
+  readonly tags?: Tags;
   /** Key of the timer that ends it if it has not begun by then. */
   readonly expiry?: string;
 };
@@ -299,6 +303,9 @@ export type LimitRulesRow = {
   /** By pattern. */
   readonly rules: Map<string, LimitRule>;
 };
+
+/** The tags that operators have set, of all services: one row. */
+export type TagPathsRow = { paths: readonly TagPath[] };
 
 /** A text of the server around the engine. The fold does not read it. */
 export type DocumentRow = { text: string };

@@ -29,6 +29,7 @@ import {
   writeFailure,
   type Mutable,
 } from "./result-codec.ts";
+import { readNestedTags, readTags, writeTags } from "./tags-codec.ts";
 
 /** Version of the Restate service protocol whose fields the native wire has in Start, beside its own. */
 const NATIVE_RESTATE_VERSION = 6;
@@ -41,6 +42,8 @@ export function writeControl(writer: ProtobufWriter, message: ControlMessage): v
       return writeProposal(writer, message);
     case MessageType.ProposeSchemaNote:
       return writeNoteProposal(writer, message);
+    case MessageType.SetTags:
+      return writeTags(writer, message.tags);
     case MessageType.RunAck:
       return writer.uint32(1, message.completionId);
     case MessageType.Start:
@@ -70,6 +73,8 @@ export function readControl(reader: ProtobufReader, type: number): ControlMessag
       return readProposal(reader);
     case MessageType.ProposeSchemaNote:
       return readNoteProposal(reader);
+    case MessageType.SetTags:
+      return { type, tags: readTags(reader) };
     case MessageType.RunAck:
       return readRunAck(reader);
     case MessageType.Start:
@@ -153,6 +158,11 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   writer.bool(123, start.isCodeReplaced === true);
   writer.uint32(124, start.passedEntries ?? 0);
   writer.uint32(125, start.givenEntries ?? 0);
+  if (start.tags !== undefined) {
+    const mark = writer.begin(130);
+    writeTags(writer, start.tags);
+    writer.end(mark);
+  }
   if (start.acceptedBy === undefined) return;
   writer.presentString(121, start.acceptedBy.input);
   writer.presentString(122, start.acceptedBy.promises);
@@ -207,6 +217,7 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === 122) start.acceptedBy = { input: "", ...start.acceptedBy, promises: reader.string() };
     else if (field === 124) start.passedEntries = reader.uint32();
     else if (field === 125) start.givenEntries = reader.uint32();
+    else if (field === 130) start.tags = readNestedTags(reader);
     else if (field !== 120 && field !== 123) reader.skip();
     else if (reader.bool()) start[field === 120 ? "takesSchemaNotes" : "isCodeReplaced"] = true;
   }

@@ -355,3 +355,22 @@ export {
 } from "./run-comparison.ts";
 export { BusyMap } from "./busy-map.ts";
 export { shownAddress, withShownAddresses } from "./shown-address.ts";
+export {
+  formatJsonPath,
+  hasTags,
+  isTagValue,
+  JSON_PATH_RULE,
+  parseJsonPath,
+  splitTag,
+  TAG_LENGTH_MAX,
+  TAG_NAME,
+  TAG_NAME_RULE,
+  tagOf,
+  TAGS_MAX,
+  tagTexts,
+  type JsonPath,
+  type TagInfo,
+  type TagPath,
+  type Tags,
+  type TagValues,
+} from "./tags.ts";

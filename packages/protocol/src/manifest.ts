@@ -84,6 +84,8 @@ export type HandlerManifest = HandlerOptions & {
   readonly certain?: CertainSchemas;
   /** Names that its own text passes to `ctx.since`. */
   readonly since?: readonly string[];
+  /** Present if the handler has a function for tags. By name, the JSON path of each in the input; null if the function computes it. */
+  readonly tags?: Readonly<Record<string, string | null>>;
   readonly inputRule?: InputRule;
   readonly outputRule?: OutputRule;
   /** Workflows: names of the declared durable promises with the JSON Schema of their payload (`true`: anything). */

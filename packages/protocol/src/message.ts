@@ -9,6 +9,7 @@
  * A command or notification is stored in the journal as its type code and its encoded body, byte for byte as it arrived.
  */
 import type { KeptKeys } from "./step-keys.ts";
+import type { Tags } from "./tags.ts";
 
 /** Numeric type code of every message. Commands are 0x0400-0x7fff, notifications 0x8000-0xfbff, the rest is control. */
 export const MessageType = {
@@ -29,6 +30,8 @@ export const MessageType = {
   Awaiting: 0x0303,
   /** Ours, from the SDK: record a `SchemaNote`. Sent only if the Start has `takesSchemaNotes`. */
   ProposeSchemaNote: 0x0310,
+  /** Ours, from the SDK: the tags of the invocation are these. Sent only if the Start has `tags`, and they are others. */
+  SetTags: 0x0320,
 
   // Commands.
   Input: 0x0400,
@@ -173,6 +176,8 @@ export type StartMessage = FlowControl & {
   passedEntries?: number;
   /** Number of first entries that the attempt which recorded the last command was given. It may have ended before it got them. */
   givenEntries?: number;
+  /** Present if the handler has tags: those that the engine knows. */
+  tags?: Tags;
 };
 
 /** Short texts that change with a handler's schemas; "" where it has none, or where they are not known. */
@@ -194,6 +199,8 @@ export type SchemaNote = {
 };
 
 /** Answered by a signal with `SCHEMA_SIGNAL`, the note and the result, when it is durable. */
+export type SetTagsMessage = { readonly type: typeof MessageType.SetTags; readonly tags: Tags };
+
 export type ProposeSchemaNoteMessage = {
   readonly type: typeof MessageType.ProposeSchemaNote;
   readonly note: SchemaNote;
@@ -526,6 +533,7 @@ export type SdkMessage =
   | Exclude<Command, InputCommand>
   | ProposeRunCompletionMessage
   | ProposeSchemaNoteMessage
+  | SetTagsMessage
   | RunAttemptFailedMessage
   | AwaitingMessage
   | SuspensionMessage

@@ -372,6 +372,13 @@ const SAMPLES: readonly Sample[] = [
   ...BODIES.map((body, index) => recordSample(body, index)),
   recordSample(configuring, BODIES.length),
   recordSample(updating, BODIES.length + 1),
+  {
+    ...recordSample(
+      { kind: "set-tag-paths", service: "mail", handler: "send", paths: { to: "$.to", cc: null } },
+      0,
+    ),
+    name: "record set-tag-paths",
+  },
   { name: "invocation", bytes: encodeInvocation(invocation), value: invocation, decode: decodeInvocation },
   { name: "journal chunk", bytes: undefined, value: journal, decode: decodeChunk },
   { name: "object", bytes: encodeObject(cart), value: cart, decode: decodeObject },

@@ -55,6 +55,7 @@ const OTHER_CODES = {
   "update-deployment": 19,
   "change-limit-rules": 20,
   "keep-documents": 21,
+  "set-tag-paths": 23,
 } as const satisfies Readonly<Record<Exclude<RecordBody, ActionRecord>["kind"], number>>;
 
 export const KIND_CODES = {
@@ -230,6 +231,9 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
       return;
     case "change-limit-rules":
       writer.string(JSON.stringify(body.changes));
+      return;
+    case "set-tag-paths":
+      writer.string(JSON.stringify([body.service, body.handler ?? null, body.paths]));
       return;
     case "configure-service":
       writer.string(body.service);
@@ -457,6 +461,14 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
       return readPatchState(reader);
     case "change-limit-rules":
       return { kind, changes: readLimitRuleChanges(reader) };
+    case "set-tag-paths": {
+      const [service, handler, paths] = reader.json() as [
+        string,
+        string | null,
+        Record<string, string | null>,
+      ];
+      return { kind, service, handler: handler ?? undefined, paths };
+    }
     case "configure-service":
       return { kind, service: reader.string(), options: reader.json() as ServiceOverrides };
     case "update-deployment":

@@ -12,6 +12,7 @@ import type {
   ObjectRow,
   Places,
   PromiseRow,
+  TagPathsRow,
   ServiceOverrides,
   TimerRow,
 } from "../rows.ts";
@@ -223,6 +224,16 @@ export function encodeDocument(row: DocumentRow): Uint8Array {
 
 export function decodeDocument(value: Uint8Array): DocumentRow {
   return { text: open(value, "A document").string() };
+}
+
+export function encodeTagPaths(row: TagPathsRow): Uint8Array {
+  begin();
+  writer.string(JSON.stringify(row.paths));
+  return writer.takeShared();
+}
+
+export function decodeTagPaths(value: Uint8Array): TagPathsRow {
+  return { paths: open(value, "The paths of tags").json() as TagPathsRow["paths"] };
 }
 
 export function encodeMeta(row: MetaRow): Uint8Array {

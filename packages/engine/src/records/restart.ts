@@ -38,6 +38,7 @@ import { runOf } from "../rules/promises.ts";
 import { notFound } from "../rules/refusals.ts";
 import { refuseUnseeded, refuseVersion } from "../rules/restate.ts";
 import { begin, newInvocation } from "../rules/submit.ts";
+import { pickTags } from "../rules/tags.ts";
 import type { Tables } from "../tables/tables.ts";
 import { canWaitAgain, waitAgain, type Unanswered } from "./restart-waits.ts";
 
@@ -66,6 +67,7 @@ export function restartInvocation(fold: Fold, record: RestartRecord): Outcome {
     seedId: record.fromCommand === 0 ? (record.carryOver?.inherited.seedId ?? record.newId) : known.seedId,
     restateVersion: record.fromCommand === 0 ? 0 : known.restateVersion,
   };
+  pickTags(fold.tables, row, must(kept.entries[0], "input").body, known.extras?.tags);
   fold.tables.invocations.insert(record.newId, row, true);
   fold.watcher?.created(row);
   if (row.target.kind === "run") editObject(fold.tables, row.target).runId = row.id;

@@ -9,6 +9,7 @@ import { enterStatus, type Fold } from "./fold.ts";
 import { addIdentity } from "./identity.ts";
 import { returnSlot, joinBucket, leaveBucket, takeSlot } from "./limit-buckets.ts";
 import { restateVersionOf } from "./restate.ts";
+import { tellTags } from "./tags.ts";
 import { clearTimer } from "./timers.ts";
 
 /**
@@ -40,7 +41,7 @@ export function startAttempt(fold: Fold, row: Invocation): void {
     id: row.id,
     attempt: row.attempt,
     deployment: row.deployment,
-    start: addIdentity(startMessage(fold, row), row),
+    start: tellTags(fold.tables, addIdentity(startMessage(fold, row), row), row),
   });
 }
 

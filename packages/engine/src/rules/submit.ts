@@ -11,6 +11,7 @@ import { seedIdOf } from "./identity.ts";
 import { appendEntry } from "./journal.ts";
 import { editObject, startOrQueue } from "./locks.ts";
 import { newestSchemaStamp } from "./schema-stamp.ts";
+import { pickTags } from "./tags.ts";
 import { setTimer } from "./timers.ts";
 import { hasBegun } from "./unclaimed-promises.ts";
 
@@ -90,6 +91,7 @@ export function submit(fold: Fold, submission: Submission): Submitted {
   if (refusal !== undefined) return { kind: "refused", refusal };
   if (existing !== undefined) forgetInvocation(fold, existing);
   const row = newInvocation(fold, submission);
+  pickTags(tables, row, submission.input);
   tables.invocations.insert(submission.id, row, !hasDerivedId(submission));
   fold.watcher?.created(row);
   if (row.target.kind === "run") editObject(tables, row.target).runId = row.id;

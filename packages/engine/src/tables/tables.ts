@@ -6,6 +6,7 @@ import {
   type HandlerManifest,
   type HandlerOptions,
   type ServiceManifest,
+  type TagPath,
 } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
@@ -20,6 +21,7 @@ import {
   decodeLimitRules,
   decodeMeta,
   decodeObject,
+  decodeTagPaths,
   decodeTimer,
   encodeDeployment,
   encodeDocument,
@@ -28,6 +30,7 @@ import {
   encodeLimitRules,
   encodeMeta,
   encodeObject,
+  encodeTagPaths,
   encodeTimer,
 } from "../codec/row-codec.ts";
 import { defaultFoldSettings, type FoldSettings } from "../limits.ts";
@@ -44,11 +47,13 @@ import type {
   LimitRulesRow,
   MetaRow,
   ObjectRow,
+  TagPathsRow,
   Target,
   TimerRow,
 } from "../rows.ts";
 import { PackedWrites, type CheckpointWrite, type InvocationColumns } from "./packed-writes.ts";
 import { Table, type RowSource } from "./table.ts";
+import { tagSourcesOf, type TagSources } from "./tag-sources.ts";
 import { reasonOf } from "./wait-reason.ts";
 
 /** The newest revision of a service, which serves new invocations. */
@@ -59,6 +64,8 @@ export type ServiceRow = {
   readonly handlers: ReadonlyMap<string, HandlerManifest>;
   /** True if a Restate SDK serves it: then its rules describe inputs and outputs, which need not be JSON. */
   readonly usesRestateSdk: boolean;
+  /** By handler, for those that have tags. */
+  readonly tagSources: ReadonlyMap<string, TagSources>;
 };
 
 export type JournalPart = { readonly first: number; readonly entries: readonly JournalEntry[] };
@@ -69,6 +76,7 @@ const SEPARATOR = "\u0000";
 const AFTER_PREFIX = "\uffff";
 const META_KEY = "partition";
 const LIMIT_RULES_KEY = "limit-rules";
+const TAG_PATHS_KEY = "tag-paths";
 const NO_RULES: ReadonlyMap<string, LimitRule> = new Map();
 /** Precedes the scope in a key. */
 const SCOPE_MARK = "\u0001";
@@ -129,15 +137,17 @@ export class Tables {
   readonly inbox: Table<InboxRow>;
   readonly timers: Table<TimerRow>;
   readonly deployments: Table<DeploymentRow>;
-  /** Stored in the table `meta`, like the three below, with keys of their own: the store has no tables for them. */
+  /** Stored in the table `meta`, like those below, with keys of their own: the store has no tables for them. */
   readonly buckets: Table<BucketRow>;
   /** By `documentKey`. */
   readonly documents: Table<DocumentRow>;
   readonly #limitRules: Table<LimitRulesRow>;
+  readonly #tagPaths: Table<TagPathsRow>;
   readonly #meta: Table<MetaRow>;
   readonly #source: RowSource;
   /** Journal chunks of removed invocations. They are deleted with the next checkpoint. */
   readonly #journal: Table<never>;
+  #hasTags = false;
   #services = new Map<string, ServiceRow>();
   /**
    * Cache by deployment, service and handler. It is read twice for each call, and joining the names would cost more than
@@ -156,6 +166,7 @@ export class Tables {
     this.buckets = simpleTable(source, "meta", encodeBucket, decodeBucket);
     this.documents = simpleTable(source, "meta", encodeDocument, decodeDocument);
     this.#limitRules = simpleTable(source, "meta", encodeLimitRules, decodeLimitRules, () => true);
+    this.#tagPaths = simpleTable(source, "meta", encodeTagPaths, decodeTagPaths, () => true);
     this.#meta = simpleTable(source, "meta", encodeMeta, decodeMeta, () => true);
     this.#journal = journalTable(source);
     if (this.#meta.get(META_KEY) === undefined) {
@@ -198,6 +209,21 @@ export class Tables {
     return this.#limitRules.edit(LIMIT_RULES_KEY);
   }
 
+  get tagPaths(): readonly TagPath[] {
+    return this.#tagPaths.get(TAG_PATHS_KEY)?.paths ?? [];
+  }
+
+  setTagPaths(paths: readonly TagPath[]): void {
+    if (this.#tagPaths.get(TAG_PATHS_KEY) === undefined) this.#tagPaths.insert(TAG_PATHS_KEY, { paths });
+    else this.#tagPaths.edit(TAG_PATHS_KEY).paths = paths;
+    this.refreshServices();
+  }
+
+  /** Undefined if the handler has no tags. */
+  tagSources({ service, handler }: Target): TagSources | undefined {
+    return this.#hasTags ? this.#services.get(service)?.tagSources.get(handler) : undefined;
+  }
+
   get services(): ReadonlyMap<string, ServiceRow> {
     return this.#services;
   }
@@ -209,6 +235,7 @@ export class Tables {
   /** Rebuilds the data that is derived from the deployments. */
   refreshServices(): void {
     const services = new Map<string, ServiceRow>();
+    const { tagPaths } = this;
     for (const [, row] of this.deployments.loaded()) {
       if (row === undefined) continue;
       for (const service of row.manifest.services) {
@@ -218,10 +245,19 @@ export class Tables {
         const manifest = asConfigured(row, service);
         const handlers = new Map(manifest.handlers.map((handler) => [handler.name, handler]));
         const usesRestateSdk = isRestateEndpoint(row.manifest);
-        services.set(manifest.name, { manifest, deployment: row.id, revision, handlers, usesRestateSdk });
+        const tagSources = tagSourcesOf(manifest, tagPaths);
+        services.set(manifest.name, {
+          manifest,
+          deployment: row.id,
+          revision,
+          handlers,
+          usesRestateSdk,
+          tagSources,
+        });
       }
     }
     this.#services = services;
+    this.#hasTags = [...services.values()].some(({ tagSources }) => tagSources.size > 0);
     this.#handlerSettings.clear();
   }
 
@@ -329,6 +365,7 @@ export class Tables {
       this.buckets,
       this.documents,
       this.#limitRules,
+      this.#tagPaths,
       this.#meta,
     ];
     return tables as unknown as Array<Table<never>>;

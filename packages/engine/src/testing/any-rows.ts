@@ -281,6 +281,11 @@ export const anyBody: fc.Arbitrary<RecordBody> = fc.oneof(
   }),
   body("update-deployment", { id: anyText, url: anyText, headers: strings, manifest }),
   body("configure-service", { service: anyText, options: overrides }),
+  body("set-tag-paths", {
+    service: anyText,
+    handler: optionalText,
+    paths: fc.dictionary(anyText, fc.option(anyText), PLAIN),
+  }),
   body("keep-documents", {}),
 );
 

@@ -28,6 +28,7 @@ export function dumpTables(tables: Tables): Dump {
   for (const [key, row] of sorted(tables.inbox.all())) dump.set(`inbox ${readable(key)}`, flatten(row));
   for (const [key, row] of sorted(tables.timers.all())) dump.set(`timer ${shortTimer(key)}`, flatten(row));
   for (const [bucket, row] of sorted(bucketRows(tables))) dump.set(`bucket ${bucket}`, flatten(row));
+  if (tables.tagPaths.length > 0) dump.set("tag paths", flatten({ paths: tables.tagPaths }));
   for (const [pattern, rule] of sorted(tables.limitRules)) dump.set(`limit rule ${pattern}`, flatten(rule));
   for (const [key, row] of documentRows(tables)) dump.set(key, flatten(row));
   return dump;

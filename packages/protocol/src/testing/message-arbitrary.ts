@@ -262,6 +262,10 @@ const controlArbitraries: Readonly<Record<string, fc.Arbitrary<Message>>> = {
     },
     PLAIN,
   ),
+  SetTags: fc.record(
+    { type: fc.constant(MessageType.SetTags), tags: fc.dictionary(text, text, PLAIN) },
+    PLAIN,
+  ),
   RunAck: fc.record({ type: fc.constant(MessageType.RunAck), completionId: id }, PLAIN),
   RunAttemptFailed: fc.record(
     {

@@ -20,6 +20,7 @@ import { jsonSchemaOf } from "./json-schema.ts";
 import { manifestOptions, type ExecutionOptions } from "./options.ts";
 import { fingerprintOf, traitsOf } from "./schema-traits.ts";
 import { sinceNamesIn } from "./since-names.ts";
+import { tagPathsOf, type TagsFunction } from "./tag-paths.ts";
 
 /** Property in which a definition keeps its run-time form. Not part of the public interface. */
 export const definitionOf: unique symbol = Symbol.for("holdfast.definition") as never;
@@ -38,6 +39,7 @@ export interface DefinedHandler {
   readonly options: ExecutionOptions;
   readonly input: StandardSchema | undefined;
   readonly output: StandardSchema | undefined;
+  readonly tags: TagsFunction | undefined;
   /** Durable promises of its workflow. */
   readonly promises: SchemaRecord | undefined;
   /** Names that its own text passes to `ctx.since`. */
@@ -54,6 +56,7 @@ export type WrittenHandler =
 type SpecWithSchemas = ExecutionOptions & {
   readonly input?: StandardSchema;
   readonly output?: StandardSchema;
+  readonly tags?: TagsFunction;
 };
 
 /** The handlers that a user passed. Throws a TypeError if they are not an object of handlers by name. */
@@ -86,6 +89,12 @@ export function defineHandler(
         "Options of the whole service come before its handlers.",
     );
   }
+  const tags = spec.tags ?? undefined;
+  if (tags !== undefined && typeof tags !== "function") {
+    throw new TypeError(
+      `The tags of ${what} are ${shown(tags)}, which is not a function: write tags: (input) => ({ customer: input.customer }).`,
+    );
+  }
   return {
     service,
     name,
@@ -93,6 +102,7 @@ export function defineHandler(
     options: spec,
     input: requireSchema(spec.input, `input of ${what}`),
     output: requireSchema(spec.output, `output of ${what}`),
+    tags,
     promises: place.promises,
     since: sinceNamesIn(called),
     run: called,
@@ -205,6 +215,9 @@ function handlerManifest(handler: DefinedHandler): HandlerManifest {
     ...(outputSchema === undefined ? {} : { outputSchema }),
     ...(certain === undefined ? {} : { certain }),
     ...(handler.since.length === 0 ? {} : { since: handler.since }),
+    ...(handler.tags === undefined
+      ? {}
+      : { tags: tagPathsOf(handler.tags, `"${handler.service}/${handler.name}"`) }),
     ...(handler.kind === "run" ? { promises: promiseSchemas(handler.promises ?? {}) } : {}),
   };
 }

@@ -12,6 +12,17 @@ export interface HandlerSpec<CallerInput, Input, Output, CallerOutput> extends E
   readonly input?: StandardSchema<CallerInput, Input>;
   /** Schema of the result, checked when the handler returns. A result that does not fit pauses the invocation. */
   readonly output?: StandardSchema<Output, CallerOutput>;
+  /**
+   * Names the fields of the input by which operators find, count and repair invocations. Tags are never encrypted, and everybody who may
+   * look at invocations sees them. A field that is only picked is there while the call still waits; one that is computed, from the first
+   * attempt on. If the function throws, the call goes on.
+   *
+   * @example
+   * handler({ input: Order, tags: (order) => ({ customer: order.customer }) }, async (ctx, order) => { … })
+   */
+  readonly tags?: (
+    input: Input,
+  ) => Readonly<Record<string, string | number | boolean | bigint | Date | null | undefined>>;
 }
 
 /** A function that can be a handler, by the context it needs. */

@@ -18,6 +18,7 @@ import type { Environment, ValuePlace } from "../replay/environment.ts";
 import { Session, type Program } from "../replay/session.ts";
 import { scopeOf } from "../replay/stored-values.ts";
 import { describeIssues, type StandardIssue, type StandardSchema } from "../standard-schema.ts";
+import { reportTags } from "./report-tags.ts";
 
 export class ProgramTable {
   readonly #programs = new Map<string, Map<string, Program>>();
@@ -92,6 +93,7 @@ function programOf(handler: DefinedHandler): Program {
 }
 
 function call(session: Session, handler: DefinedHandler, input: InputCommand, value: unknown): unknown {
+  if (handler.tags !== undefined) reportTags(session, handler.tags, value);
   const context = new HandlerContext(session, handler, input);
   try {
     return handler.run(context as never, value as never);

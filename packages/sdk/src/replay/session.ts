@@ -36,6 +36,7 @@ import {
   type SdkEnd,
   type SdkMessage,
   type StartMessage,
+  type Tags,
 } from "@holdfast/protocol";
 
 import type { RunOptions, StepContext, Undo } from "../context.ts";
@@ -156,6 +157,10 @@ export class Session implements SdkEnd {
 
   warn(message: string): void {
     logWarning(this, message);
+  }
+
+  setTags(tags: Tags): void {
+    if (!this.#isOver) this.#engine.receive({ type: MessageType.SetTags, tags });
   }
 
   unhandledRejection(reason: unknown): void {

@@ -56,6 +56,8 @@ export function entryTextOf(tables: Tables, body: RecordBody): AuditEntryText | 
       return ofDeployment(tables, body);
     case "configure-service":
       return { action: "configure service", target: body.service, ...detail(...pairs(body.options)) };
+    case "set-tag-paths":
+      return ofTags(body);
     case "change-limit-rules":
       return ofLimits(tables, body);
     case "engine-started":
@@ -179,6 +181,15 @@ function ofDeployment(
       `serves ${services.join(", ")}`,
       headers,
     ),
+  };
+}
+
+function ofTags({ service, handler, paths }: Of<"set-tag-paths">): AuditEntryText {
+  const entries = Object.entries(paths);
+  return {
+    action: entries.every(([, path]) => path === null) ? "remove tags" : "set tags",
+    target: handler === undefined ? service : `${service}/${handler}`,
+    ...detail(...entries.map(([name, path]) => (path === null ? name : `${name}=${path}`))),
   };
 }
 

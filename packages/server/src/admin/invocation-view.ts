@@ -57,6 +57,7 @@ export function summaryOf(
     handler: target.handler,
     ...(target.kind === "plain" ? {} : { key: listed(target.key) }),
     ...flowOf(target),
+    ...(row.extras?.tags === undefined ? {} : { tags: row.extras.tags }),
     status: row.status,
     createdAt: iso(row.createdAt),
     modifiedAt: iso(row.modifiedAt),

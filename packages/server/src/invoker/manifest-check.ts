@@ -6,7 +6,10 @@ import {
   HANDLER_NAME,
   HoldfastError,
   isReservedName,
+  parseJsonPath,
   SERVICE_NAME,
+  TAG_NAME,
+  TAGS_MAX,
   type EndpointManifest,
   type HandlerKind,
   type HandlerManifest,
@@ -124,7 +127,19 @@ function handlerProblem(service: string, kind: ServiceKind, handler: unknown): s
   const { since = [] } = handler;
   if (!Array.isArray(since) || since.some((each) => typeof each !== "string"))
     return `handler "${service}/${name}" has a "since" that is not a list of names`;
-  return optionsProblem(`handler "${service}/${name}"`, handler);
+  const owner = `handler "${service}/${name}"`;
+  return tagsProblem(owner, handler["tags"]) ?? optionsProblem(owner, handler);
+}
+
+function tagsProblem(owner: string, tags: unknown): string | undefined {
+  if (tags === undefined) return undefined;
+  if (!isObject(tags) || Object.keys(tags).length > TAGS_MAX)
+    return `${owner} has tags that are not an object with up to ${TAGS_MAX} names`;
+  const isPath = (path: unknown): boolean => typeof path === "string" && parseJsonPath(path) !== undefined;
+  const invalid = Object.entries(tags).find(
+    ([name, path]) => !TAG_NAME.test(name) || !(path === null || isPath(path)),
+  );
+  return invalid === undefined ? undefined : `${owner} has the invalid tag ${shown(invalid)}`;
 }
 
 function optionsProblem(owner: string, options: Json): string | undefined {

@@ -88,6 +88,8 @@ function applyMessage(
       return proposeResult(state, invocation, message);
     case MessageType.ProposeSchemaNote:
       return noteSchema(state, invocation, message);
+    case MessageType.SetTags:
+      return;
     case MessageType.RunAttemptFailed:
       return stepFailed(invocation, message);
     case MessageType.Suspension:

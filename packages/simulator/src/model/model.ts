@@ -3,7 +3,7 @@
  * is fed with the records of the log in their order and keeps the visible facts. Naive on purpose; `compare.ts` holds it
  * against the product's tables.
  *
- * Left out: the events that are kept for people to read, the wording of messages, times that decide nothing (created,
+ * Left out: the events and tags that are kept for people to read, the wording of messages, times that decide nothing (created,
  * modified, started), how a retry is spread within its third, and the limits of the search for circles and of the number of rules.
  */
 
@@ -81,6 +81,7 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
       return update(state, body);
     case "change-limit-rules":
       return startingReady(state, changeLimitRules(state, body));
+    case "set-tag-paths":
     case "keep-documents":
       return;
     default:

@@ -36,6 +36,7 @@ import { appendEntry, hasArrived, hasNewEntries, recordRunResult } from "../../r
 import { attemptIsOver } from "../../rules/refusals.ts";
 import { recordSchemaNote } from "../../rules/schemas.ts";
 import { isBadKey } from "../../rules/submit.ts";
+import { takeTags } from "../../rules/tags.ts";
 import { timeAfter } from "../../rules/timers.ts";
 import { applyCommand } from "./apply-command.ts";
 import type { CommandContext } from "./context.ts";
@@ -79,6 +80,9 @@ function applyMessage(context: RecordContext, sent: SessionMessage): Refusal | u
       return proposeRunResult(context, message.completionId, message.result);
     case MessageType.ProposeSchemaNote:
       return recordSchemaNote(fold, row, message);
+    case MessageType.SetTags:
+      takeTags(fold.tables, row, message.tags);
+      return undefined;
     case MessageType.RunAttemptFailed: {
       const operation = row.open.get(message.completionId);
       if (operation === undefined) return undefined;

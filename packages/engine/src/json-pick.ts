@@ -1,0 +1,103 @@
+/**
+ * Takes one value out of a JSON text without parsing the rest. An input may have megabytes, and a parser would round the 64-bit ids
+ * of other languages. Any bytes may come: what is no JSON has no value, or that of its valid beginning.
+ */
+import { isTagValue, TAG_LENGTH_MAX, type JsonPath } from "@holdfast/protocol";
+
+const [SPACE, QUOTE, COMMA, COLON, BACKSLASH] = [0x20, 0x22, 0x2c, 0x3a, 0x5c];
+const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = [0x5b, 0x5d, 0x7b, 0x7d];
+/** Bytes of the longest way to write a character: \u00e9. */
+const ESCAPE_BYTES = 6;
+const NUMBER_OR_FLAG = /^(?:true|false|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?)$/;
+/** Stored forms of values that have one text. */
+const WRAPPERS = ["$bigint", "$date"];
+const NOWHERE = -1;
+
+const utf8 = new TextDecoder();
+
+/** The text, number or flag at the path, as the value of a tag. Undefined for anything else, and for what is empty or too long. */
+export function pickJson(bytes: Uint8Array, path: JsonPath): string | undefined {
+  let at = behindSpaces(bytes, 0);
+  for (const part of path) {
+    at = bytes[at] === OPEN_ARRAY ? itemAt(bytes, at, part) : fieldAt(bytes, at, part);
+    if (at === NOWHERE) return undefined;
+  }
+  if (bytes[at] === OPEN_OBJECT) at = Math.max(...WRAPPERS.map((name) => fieldAt(bytes, at, name)));
+  if (at === NOWHERE || bytes[at] === OPEN_OBJECT || bytes[at] === OPEN_ARRAY) return undefined;
+  const end = endOfValue(bytes, at);
+  if (end - at > TAG_LENGTH_MAX * ESCAPE_BYTES + 2) return undefined;
+  const text = utf8.decode(bytes.subarray(at, end));
+  const value = bytes[at] === QUOTE ? unquoted(text) : NUMBER_OR_FLAG.test(text) ? text : undefined;
+  return value !== undefined && isTagValue(value) ? value : undefined;
+}
+
+/** Where the value of the first field with this name begins, in the object that begins at `start`. */
+function fieldAt(bytes: Uint8Array, start: number, name: string): number {
+  for (let at = start, before = OPEN_OBJECT; bytes[at] === before; before = COMMA) {
+    const key = behindSpaces(bytes, at + 1);
+    if (bytes[key] !== QUOTE) break;
+    const end = endOfString(bytes, key);
+    const colon = behindSpaces(bytes, end);
+    if (bytes[colon] !== COLON) break;
+    const value = behindSpaces(bytes, colon + 1);
+    if (isKey(bytes, key, end, name)) return value;
+    at = behindSpaces(bytes, endOfValue(bytes, value));
+  }
+  return NOWHERE;
+}
+
+function itemAt(bytes: Uint8Array, start: number, place: string): number {
+  let at = start;
+  for (let index = 0; index === 0 || bytes[at] === COMMA; index++) {
+    const value = behindSpaces(bytes, at + 1);
+    if (String(index) === place) return value;
+    at = behindSpaces(bytes, endOfValue(bytes, value));
+  }
+  return NOWHERE;
+}
+
+/** Most keys are plain ASCII, and are compared without making a string. */
+function isKey(bytes: Uint8Array, start: number, end: number, name: string): boolean {
+  const length = end - start - 2;
+  if (length < name.length || length > name.length * ESCAPE_BYTES) return false;
+  for (let index = 0; index < length; index++) {
+    const byte = bytes[start + 1 + index] ?? 0;
+    if (byte === BACKSLASH || byte > 0x7f) return unquoted(utf8.decode(bytes.subarray(start, end))) === name;
+    if (byte !== name.charCodeAt(index)) return false;
+  }
+  return true;
+}
+
+function unquoted(text: string): string | undefined {
+  try {
+    return JSON.parse(text) as string;
+  } catch {
+    return undefined;
+  }
+}
+
+function behindSpaces(bytes: Uint8Array, start: number): number {
+  let at = start;
+  while ((bytes[at] ?? QUOTE) <= SPACE) at++;
+  return at;
+}
+
+function endOfString(bytes: Uint8Array, start: number): number {
+  let at = start + 1;
+  while (at < bytes.length && bytes[at] !== QUOTE) at += bytes[at] === BACKSLASH ? 2 : 1;
+  return at + 1;
+}
+
+function endOfValue(bytes: Uint8Array, start: number): number {
+  let depth = 0;
+  let at = start;
+  while (at < bytes.length) {
+    const byte = bytes[at] ?? 0;
+    const closes = byte === CLOSE_ARRAY || byte === CLOSE_OBJECT;
+    if (depth === 0 && (closes || byte === COMMA || byte <= SPACE)) break;
+    if (closes) depth -= 1;
+    else if (byte === OPEN_ARRAY || byte === OPEN_OBJECT) depth += 1;
+    at = byte === QUOTE ? endOfString(bytes, at) : at + 1;
+  }
+  return at;
+}

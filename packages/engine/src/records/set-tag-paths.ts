@@ -1,0 +1,25 @@
+/** Sets and removes the paths at which operators find tags in the inputs of a service. They hold for invocations created from now on. */
+import { TAGS_MAX, type TagPath } from "@holdfast/protocol";
+
+import type { Outcome } from "../effect.ts";
+import type { SetTagPathsRecord } from "../record.ts";
+import type { Fold } from "../rules/fold.ts";
+
+export function setTagPaths({ tables }: Fold, { service, handler, paths }: SetTagPathsRecord): Outcome {
+  const isChanged = (each: TagPath): boolean =>
+    each.service === service && each.handler === handler && Object.hasOwn(paths, each.name);
+  const added = Object.entries(paths).flatMap(([name, path]) =>
+    path === null ? [] : [{ service, ...(handler === undefined ? {} : { handler }), name, path }],
+  );
+  const before = tables.tagPaths.filter(isChanged);
+  if (before.length === added.length && before.every(({ name, path }) => paths[name] === path))
+    return { ok: true, detail: { unchanged: true } };
+  const all = [...tables.tagPaths.filter((each) => !isChanged(each)), ...added];
+  const names = new Set(all.filter((each) => each.service === service).map(({ name }) => name));
+  if (names.size > TAGS_MAX) {
+    const message = `"${service}" would have ${names.size} tags of operators, and the limit is ${TAGS_MAX}: delete one first`;
+    return { ok: false, code: "request-invalid", message };
+  }
+  tables.setTagPaths(all);
+  return { ok: true };
+}

@@ -1,0 +1,67 @@
+/**
+ * Gives invocations their tags. The fold picks them from the input when it creates an invocation, so those that wait have them too. The
+ * function of a handler has the last word: each Start tells the SDK the tags, and it answers only if it finds others.
+ */
+import {
+  decodeMessage,
+  isTagValue,
+  MessageType,
+  ProtocolError,
+  TAG_NAME,
+  TAGS_MAX,
+  type InputCommand,
+  type StartMessage,
+  type Tags,
+} from "@holdfast/protocol";
+
+import { pickJson } from "../json-pick.ts";
+import type { Invocation } from "../rows.ts";
+import type { Tables } from "../tables/tables.ts";
+import { setExtras } from "./fold.ts";
+
+type Tag = readonly [name: string, value: string];
+
+/** `input`: the encoded Input command. `kept`: the tags of an invocation with the same input, for what no path finds. */
+export function pickTags(tables: Tables, row: Invocation, input: Uint8Array, kept?: Tags): void {
+  const sources = tables.tagSources(row.target);
+  if (sources === undefined && kept === undefined) return;
+  const value = valueOf(input);
+  const picked = [...(sources?.paths ?? [])].flatMap(([name, path]): Tag[] => {
+    const found = pickJson(value, path);
+    return found === undefined ? [] : [[name, found]];
+  });
+  setTags(row, [...Object.entries(kept ?? {}), ...picked]);
+}
+
+/** Adds the tags for which the handler answers to the Start of an attempt. */
+export function tellTags(tables: Tables, start: StartMessage, row: Readonly<Invocation>): StartMessage {
+  if (row.extras?.tags !== undefined || tables.tagSources(row.target) !== undefined)
+    start.tags = Object.fromEntries(tagsSetBy(tables, row, "handler"));
+  return start;
+}
+
+/** Takes what the handler's function has returned. What breaks a limit is left out: tags never fail an attempt. */
+export function takeTags(tables: Tables, row: Invocation, tags: Tags): void {
+  const valid = Object.entries(tags).filter(([name, value]) => TAG_NAME.test(name) && isTagValue(value));
+  setTags(row, [...valid.slice(0, TAGS_MAX), ...tagsSetBy(tables, row, "operator")]);
+}
+
+function tagsSetBy(tables: Tables, row: Readonly<Invocation>, who: "handler" | "operator"): readonly Tag[] {
+  const ofOperators = tables.tagSources(row.target)?.ofOperators;
+  const tags = Object.entries(row.extras?.tags ?? {});
+  return tags.filter(([name]) => (ofOperators?.has(name) === true) === (who === "operator"));
+}
+
+/** Of two with one name, the later one counts. */
+function setTags(row: Invocation, tags: readonly Tag[]): void {
+  setExtras(row, { tags: tags.length === 0 ? undefined : Object.fromEntries(tags) });
+}
+
+function valueOf(input: Uint8Array): Uint8Array {
+  try {
+    return (decodeMessage(MessageType.Input, input) as InputCommand).value;
+  } catch (error) {
+    if (error instanceof ProtocolError) return new Uint8Array(0);
+    throw error;
+  }
+}

@@ -1,0 +1,28 @@
+/** Where the tags of each handler's invocations come from: its newest manifest, and what operators have set. */
+import { parseJsonPath, type JsonPath, type ServiceManifest, type TagPath } from "@holdfast/protocol";
+
+export type TagSources = {
+  readonly paths: ReadonlyMap<string, JsonPath>;
+  /** Names whose paths an operator has set. They take the place of the handler's own. */
+  readonly ofOperators: ReadonlySet<string>;
+};
+
+/** By handler, for those that have tags. A path for one handler takes the place of that for its whole service. */
+export function tagSourcesOf(service: ServiceManifest, all: readonly TagPath[]): Map<string, TagSources> {
+  const set = all.filter((each) => each.service === service.name);
+  const sources = new Map<string, TagSources>();
+  for (const { name: handler, tags } of service.handlers) {
+    const given = [undefined, handler].flatMap((wanted) => set.filter((each) => each.handler === wanted));
+    if (tags === undefined && given.length === 0) continue;
+    const paths = new Map<string, JsonPath>();
+    for (const [name, text] of [
+      ...Object.entries(tags ?? {}),
+      ...given.map((o) => [o.name, o.path] as const),
+    ]) {
+      const path = typeof text === "string" ? parseJsonPath(text) : undefined;
+      if (path !== undefined) paths.set(name, path);
+    }
+    sources.set(handler, { paths, ofOperators: new Set(given.map(({ name }) => name)) });
+  }
+  return sources;
+}

@@ -1,0 +1,36 @@
+/** Runs the `tags` function of a handler at the beginning of an attempt, and tells the engine if it has other tags. */
+import { hasTags, isTagValue, TAG_LENGTH_MAX, TAG_NAME, TAGS_MAX } from "@holdfast/protocol";
+
+import { entriesOf, type TagsFunction } from "../definition/tag-paths.ts";
+import { messageOf } from "../replay/failure.ts";
+import type { Session } from "../replay/session.ts";
+
+/** Never throws: an invocation without its tags is better than one that fails for them. */
+export function reportTags(session: Session, tagsOf: TagsFunction, input: unknown): void {
+  const { tags: known, attempt } = session.start;
+  // An older engine knows no tags.
+  if (known === undefined) return;
+  const warn = (problem: string): void => void (attempt === 1 && session.warn(problem));
+  const found: Array<readonly [string, string]> = [];
+  try {
+    for (const [name, value] of entriesOf(tagsOf(input as never))) {
+      if (value === undefined || value === null || value === "") continue;
+      const text = textOf(value);
+      if (text !== undefined && isTagValue(text) && TAG_NAME.test(name) && found.length < TAGS_MAX)
+        found.push([name, text]);
+      else warn(`the tag "${name.slice(0, 64)}" is left out: ${LIMITS}`);
+    }
+  } catch (error) {
+    warn(`the function \`tags\` failed, and the call goes on without it: ${messageOf(error)}`);
+    return;
+  }
+  const tags = Object.fromEntries(found);
+  if (found.length !== Object.keys(known).length || !hasTags(known, tags)) session.setTags(tags);
+}
+
+const LIMITS = `there may be ${TAGS_MAX}, each a text of up to ${TAG_LENGTH_MAX} characters, a number, a flag or a date`;
+
+function textOf(value: unknown): string | undefined {
+  if (value instanceof Date) return Number.isNaN(value.getTime()) ? undefined : value.toISOString();
+  return ["string", "number", "boolean", "bigint"].includes(typeof value) ? String(value) : undefined;
+}
