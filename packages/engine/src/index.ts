@@ -104,5 +104,6 @@ export {
 } from "./tables/tables.ts";
 export { presentReason, reasonOf } from "./tables/wait-reason.ts";
 export { tellOfPassed } from "./rules/passed-entries.ts";
+export { trialStart } from "./rules/attempt-start.ts";
 export { tellOfSchemas } from "./rules/schema-stamp.ts";
 export { isInputRefusal } from "./rules/refused-input.ts";

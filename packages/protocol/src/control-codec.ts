@@ -34,6 +34,9 @@ import { readNestedTags, readTags, writeTags } from "./tags-codec.ts";
 /** Version of the Restate service protocol whose fields the native wire has in Start, beside its own. */
 const NATIVE_RESTATE_VERSION = 6;
 
+/** Field of Start. */
+const TRIAL_ENTRIES = 140;
+
 export type ControlMessage = Exclude<Message, JournalMessage>;
 
 export function writeControl(writer: ProtobufWriter, message: ControlMessage): void {
@@ -108,7 +111,8 @@ export function writeRestateStart(writer: ProtobufWriter, start: StartMessage, v
     throw new RangeError(`Start cannot be encoded: ${start.invocationId} is not an invocation id`);
   writer.presentBytes(1, id);
   writer.presentString(2, start.invocationId);
-  writer.uint32(3, start.knownEntries);
+  // An SDK that knows no trials would execute steps. It refuses a Start without entries, so a trial has their number elsewhere.
+  writer.uint32(start.isTrial === true ? TRIAL_ENTRIES : 3, start.knownEntries);
   for (const [key, value] of start.state) {
     const mark = writer.begin(4);
     writer.string(1, key);
@@ -161,6 +165,11 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   if (start.tags !== undefined) {
     const mark = writer.begin(130);
     writeTags(writer, start.tags);
+    writer.end(mark);
+  }
+  if (start.awaitedBefore !== undefined) {
+    const mark = writer.begin(141);
+    writeAwaiting(writer, start.awaitedBefore);
     writer.end(mark);
   }
   if (start.acceptedBy === undefined) return;
@@ -218,6 +227,8 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === 124) start.passedEntries = reader.uint32();
     else if (field === 125) start.givenEntries = reader.uint32();
     else if (field === 130) start.tags = readNestedTags(reader);
+    else if (field === TRIAL_ENTRIES) Object.assign(start, { isTrial: true, knownEntries: reader.uint32() });
+    else if (field === 141) start.awaitedBefore = readInnerAwaiting(reader, "Start");
     else if (field !== 120 && field !== 123) reader.skip();
     else if (reader.bool()) start[field === 120 ? "takesSchemaNotes" : "isCodeReplaced"] = true;
   }
@@ -298,6 +309,13 @@ function readSuspension(reader: ProtobufReader): SuspensionMessage {
   return { type: MessageType.Suspension, ...readAwaiting(reader, "Suspension") };
 }
 
+function readInnerAwaiting(reader: ProtobufReader, what: string): AwaitingSet {
+  const outer = reader.enter();
+  const awaiting = readAwaiting(reader, what);
+  reader.leave(outer);
+  return awaiting;
+}
+
 function readAwaiting(reader: ProtobufReader, what: string): AwaitingSet {
   const completions: number[] = [];
   const signals: number[] = [];
@@ -349,11 +367,8 @@ function readError(reader: ProtobufReader): ErrorMessage {
     else if (field === 6) error.relatedCommandType = reader.uint32();
     else if (field === 8) error.nextRetryDelayMs = reader.uint64();
     else if (field === 9) error.behavior = behaviorOf(reader.uint32());
-    else if (field === 100) {
-      const outer = reader.enter();
-      error.awaiting = readAwaiting(reader, "Error");
-      reader.leave(outer);
-    } else reader.skip();
+    else if (field === 100) error.awaiting = readInnerAwaiting(reader, "Error");
+    else reader.skip();
   }
   return error;
 }

@@ -374,3 +374,24 @@ export {
   type Tags,
   type TagValues,
 } from "./tags.ts";
+export {
+  checkHeadline,
+  checkSentence,
+  CheckTally,
+  type CheckedInvocation,
+  type CheckGroup,
+  type CheckReport,
+  type CheckRequest,
+} from "./admin/check.ts";
+export {
+  GOES_ON,
+  handlerGone,
+  judge,
+  noAnswer,
+  verdictIn,
+  verdictMessage,
+  verdictOfManifest,
+  type Objection,
+  type TrialSubject,
+  type Verdict,
+} from "./verdict.ts";

@@ -132,6 +132,8 @@ export type EndpointManifest = {
   readonly keepsKeys?: true;
   /** Its SDK takes `passedEntries` and `givenEntries` from a Start. */
   readonly takesPassed?: true;
+  /** Its SDK can judge a journal without executing anything: see `verdict.ts`. */
+  readonly judges?: true;
   /** Present if and only if `wires` contains "restate". */
   readonly restate?: RestateEndpoint;
   readonly services: readonly ServiceManifest[];

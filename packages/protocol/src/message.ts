@@ -178,6 +178,10 @@ export type StartMessage = FlowControl & {
   givenEntries?: number;
   /** Present if the handler has tags: those that the engine knows. */
   tags?: Tags;
+  /** The SDK only judges the journal, see `verdict.ts`. Sent only to SDKs with `judges` in their manifest. */
+  isTrial?: true;
+  /** For a trial: what the invocation waits for, if it is suspended. */
+  awaitedBefore?: AwaitingSet;
 };
 
 /** Short texts that change with a handler's schemas; "" where it has none, or where they are not known. */

@@ -4,6 +4,8 @@ import {
   reasonText,
   type AuditEntry,
   type AuditFilter,
+  type CheckReport,
+  type CheckRequest,
   type ClusterInfo,
   type CompletionResponse,
   type ConfigEntryInfo,
@@ -270,6 +272,15 @@ class DeploymentAdmin {
    */
   register(request: RegisterDeploymentRequest): Promise<RegisterDeploymentResponse> {
     return this.#transport.exchange("POST", ["deployments"], request);
+  }
+
+  /**
+   * Asks a deployment, or the handlers at an address, whether the open invocations would go on there. Nothing is executed or changed.
+   *
+   * @example const { stop, groups } = await admin.deployments.check({ url: "http://localhost:9081" });
+   */
+  check(request: CheckRequest): Promise<CheckReport> {
+    return this.#transport.exchange("POST", ["check"], request);
   }
 
   /**

@@ -3,12 +3,14 @@ import { flowOf, MessageType, type StartMessage } from "@holdfast/protocol";
 
 import { assert } from "../assert.ts";
 import { randomSeedOf } from "../hash.ts";
-import type { Invocation } from "../rows.ts";
-import { objectKeyOf } from "../tables/tables.ts";
+import type { Invocation, JournalEntry } from "../rows.ts";
+import { objectKeyOf, type Tables } from "../tables/tables.ts";
 import { enterStatus, type Fold } from "./fold.ts";
 import { addIdentity } from "./identity.ts";
 import { returnSlot, joinBucket, leaveBucket, takeSlot } from "./limit-buckets.ts";
+import { tellOfPassed } from "./passed-entries.ts";
 import { restateVersionOf } from "./restate.ts";
+import { schemasForOtherCode } from "./schema-stamp.ts";
 import { tellTags } from "./tags.ts";
 import { clearTimer } from "./timers.ts";
 
@@ -74,7 +76,31 @@ export function pin(fold: Fold, row: Invocation, deployment: string | undefined)
   }
 }
 
-function startMessage(fold: Fold, row: Invocation): StartMessage {
+/**
+ * The Start of a trial: that of the next attempt, on other code. It has no state, because the journal holds what the handler has read.
+ * The caller sets `deployment`.
+ */
+export function trialStart(
+  tables: Tables,
+  row: Readonly<Invocation>,
+  journal: readonly JournalEntry[],
+  at: number,
+): StartMessage {
+  const start = addIdentity(startMessage({ tables, at }, row), row);
+  if (row.attempt > 0) tellOfPassed(start, row, journal);
+  const { awaiting } = row;
+  return {
+    ...start,
+    ...schemasForOtherCode(tables, journal[0]?.cause ?? ""),
+    ...(row.status === "suspended" && awaiting !== undefined ? { awaitedBefore: awaiting } : {}),
+    isTrial: true,
+    attempt: row.attempt + 1,
+    state: [],
+    partialState: true,
+  };
+}
+
+function startMessage(fold: Pick<Fold, "tables" | "at">, row: Readonly<Invocation>): StartMessage {
   const { tables } = fold;
   const settings = tables.handlerSettings(row.deployment, row.target.service, row.target.handler);
   const stepFailures: Array<readonly [number, number]> = [];

@@ -29,6 +29,13 @@ export function tellOfSchemas(tables: Tables, start: StartMessage, { cause: stam
   if (stamp !== stampOf(tables, start.deployment, start, fingerprints)) start.isCodeReplaced = true;
 }
 
+/** What `tellOfSchemas` adds after the code was replaced. */
+export function schemasForOtherCode(tables: Tables, stamp: string): Partial<StartMessage> {
+  if (!isFifthEdition(tables.settings)) return {};
+  const [input = "", promises = ""] = stamp.split(" ");
+  return { takesSchemaNotes: true, acceptedBy: { input, promises }, isCodeReplaced: true };
+}
+
 function stampOf(
   tables: Tables,
   deployment: string | undefined,

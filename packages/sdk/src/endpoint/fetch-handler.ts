@@ -147,7 +147,7 @@ class FetchEndpoint {
   }
 
   #run(start: StartMessage, journal: readonly EngineMessage[]): Response {
-    if (this.#environment.left.isOpen(start))
+    if (start.isTrial !== true && this.#environment.left.isOpen(start))
       return json(409, { message: "this attempt, or a newer one, is under way here already" });
     // Cloudflare's runtime drops the callbacks of a request that has ended. Shared turns would wait for them for ever.
     const environment = { ...this.#environment, turns: createTurns(systemDefer()) };

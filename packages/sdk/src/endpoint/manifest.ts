@@ -18,6 +18,7 @@ export function endpointManifest(
     tellsAwaited: true,
     keepsKeys: true,
     takesPassed: true,
+    judges: true,
     services: definitions.map(serviceManifest),
   };
 }

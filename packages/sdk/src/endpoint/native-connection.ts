@@ -64,7 +64,7 @@ export interface NativeConnectionOptions {
 
 interface OpenSession {
   readonly number: number;
-  /** Id of the invocation, once Start has been read. */
+  /** Id of the invocation, once Start has been read; "" for a trial, which executes nothing. */
   invocationId: string;
   sdk: SdkEnd | undefined;
   /** Messages of the stored journal that have not arrived yet. */
@@ -122,7 +122,7 @@ export class NativeConnection {
 
   /** Invocations of the attempts that are open. */
   get invocationIds(): readonly string[] {
-    return Array.from(this.#sessions.values(), ({ invocationId }) => invocationId);
+    return Array.from(this.#sessions.values(), ({ invocationId }) => invocationId).filter((id) => id !== "");
   }
 
   /** Bytes from the engine. */
@@ -261,7 +261,7 @@ export class NativeConnection {
         this.#breakOff(session, `this connection is for deployment ${deployment}, not ${start.deployment}`);
         return;
       }
-      session.invocationId = start.invocationId;
+      if (start.isTrial !== true) session.invocationId = start.invocationId;
       session.entriesMissing = start.knownEntries;
       this.#noteReceived(session, frame.body.length);
       const engine = {

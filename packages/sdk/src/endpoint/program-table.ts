@@ -1,5 +1,6 @@
 /** Finds the handler that an attempt runs, and calls it with its checked input. */
 import {
+  handlerGone,
   INPUT_REFUSED,
   type EngineEnd,
   type InputCommand,
@@ -19,6 +20,7 @@ import { Session, type Program } from "../replay/session.ts";
 import { scopeOf } from "../replay/stored-values.ts";
 import { describeIssues, type StandardIssue, type StandardSchema } from "../standard-schema.ts";
 import { reportTags } from "./report-tags.ts";
+import { openTrial, verdictOf } from "./trial.ts";
 
 export class ProgramTable {
   readonly #programs = new Map<string, Map<string, Program>>();
@@ -35,8 +37,11 @@ export class ProgramTable {
 
   /** Opens a session for the attempt. If the handler does not exist, the attempt ends with an error that says so. */
   open(start: StartMessage, engine: EngineEnd, environment: Environment): SdkEnd {
-    const program = this.#programs.get(start.service)?.get(start.handler) ?? absent(start);
-    return new Session(start, engine, environment, program);
+    const program = this.#programs.get(start.service)?.get(start.handler);
+    if (start.isTrial !== true) return new Session(start, engine, environment, program ?? absent(start));
+    return openTrial(start, engine, async (journal) =>
+      program === undefined ? handlerGone(start) : await verdictOf({ start, program, environment }, journal),
+    );
   }
 }
 

@@ -90,14 +90,16 @@ export class Commands {
 
   mismatch(recorded: Command, now: Mismatch["now"], place?: string): ErrorMessage {
     const later = this.#recorded.slice(this.#next).filter((command) => command !== undefined);
-    return mismatchError({
+    const mismatch = {
       start: this.#start,
       commandIndex: this.nextIndex,
       recorded,
       later,
       now,
       callSite: place,
-    });
+    };
+    this.#environment.onMismatch?.(mismatch);
+    return mismatchError(mismatch);
   }
 }
 

@@ -11,6 +11,7 @@ import {
 
 import { systemContexts, type AsyncContexts } from "./async-contexts.ts";
 import { LeftExecutions } from "./executions.ts";
+import type { Mismatch } from "./mismatch.ts";
 import { createTurns, systemDefer, type Turns } from "./turns.ts";
 
 export interface Environment {
@@ -22,6 +23,8 @@ export interface Environment {
   /** When the endpoint was made, as `elapsed` counts, and what `SchemaNotes.process` keeps for all its attempts. */
   readonly process: { readonly startedAt: number; firstFence?: number };
   readonly timers: Timers;
+  /** The timers of trials. They run also while a test holds the clock. */
+  readonly trialTimers: Timers;
   readonly codec: ValueCodec;
   readonly log: LogSink;
   /** Largest value that goes into one message, in bytes. */
@@ -45,6 +48,8 @@ export interface Environment {
   readonly left: LeftExecutions;
   /** See `EndpointHost.awaitedSchemas`. */
   readonly awaitedSchemas?: Set<unknown> | undefined;
+  /** Tells a trial what differs from the journal. */
+  readonly onMismatch?: (mismatch: Mismatch) => void;
 }
 
 export interface Timers {
@@ -118,6 +123,7 @@ const MESSAGE_FIELDS_BYTES = 64 * 1024;
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
 const systemTurns = createTurns(systemDefer());
+export const systemTimers: Timers = { set: setTimer };
 const systemLeft = new LeftExecutions();
 
 const OWN_CODEC: ValueCodec = { encode: encodeValue, decode: decodeValue };
@@ -141,7 +147,8 @@ export function systemEnvironment(
     now: Date.now,
     elapsed,
     process: { startedAt: elapsed() },
-    timers: { set: setTimer },
+    timers: systemTimers,
+    trialTimers: overrides.timers ?? systemTimers,
     codec: options.codec === undefined ? OWN_CODEC : withBytesOfItsOwn(options.codec),
     log: options.log ?? logToConsole,
     messageBytesMax: options.messageBytesMax ?? FRAME_BODY_BYTES_MAX - MESSAGE_FIELDS_BYTES,

@@ -280,11 +280,19 @@ export function logWarning(logged: Logged, message: string): void {
   log(logged, message, "warn");
 }
 
-/** The message in one line, and the first place in the stack that is neither in this package, as it is installed, nor in Node. */
+/** The message in one line, and the user's place in the stack. */
 function shown(message: string, stack: string): string {
   const line = message.slice(0, SHOWN_MAX).replace(/\s+/g, " ");
-  const frame = stack.split("\n").find((text) => /^\s+at /.test(text) && !FOREIGN_FRAME.test(text));
-  return frame === undefined ? line : `${line} ${frame.trim()}`;
+  const frame = userFrameOf(stack);
+  return frame === undefined ? line : `${line} ${frame}`;
+}
+
+/** The first place in the stack that is neither in this package, as it is installed, nor in Node. */
+export function userFrameOf(stack: string): string | undefined {
+  return stack
+    .split("\n")
+    .find((text) => /^\s+at /.test(text) && !FOREIGN_FRAME.test(text))
+    ?.trim();
 }
 
 const FOREIGN_FRAME = /[/\\]holdfast[/\\]dist[/\\]|\bnode:|<anonymous>/;

@@ -110,7 +110,7 @@ function waysOut({ invocationId, recordedOn, deployment }: StartMessage): readon
   ];
 }
 
-function isSameStep(a: Command, b: Command): boolean {
+export function isSameStep(a: Command, b: Command): boolean {
   return a.type === b.type && a.name === b.name && subject(a) === subject(b);
 }
 
@@ -137,11 +137,11 @@ const VERBS: ReadonlyMap<number, string> = new Map<number, string>([
   [MessageType.Output, "return"],
 ]);
 
-function verb(command: Command): string {
+export function verb(command: Command): string {
   return VERBS.get(command.type) ?? messageTypeName(command.type);
 }
 
-function subject(command: Command): string {
+export function subject(command: Command): string {
   switch (command.type) {
     case MessageType.Call:
     case MessageType.OneWayCall:

@@ -7,7 +7,7 @@ import {
 } from "@holdfast/protocol";
 
 import { inProcessEndpoint } from "../endpoint/in-process.ts";
-import type { Environment } from "../replay/environment.ts";
+import { systemTimers, type Environment } from "../replay/environment.ts";
 import { LeftExecutions } from "../replay/executions.ts";
 
 /**
@@ -36,5 +36,6 @@ function timeOf(clock: EndpointClock): Partial<Environment> {
     now: () => clock.now(),
     elapsed: () => Math.floor(clock.elapsed()),
     timers: { set: (ms, callback) => clock.after(ms, callback) },
+    trialTimers: systemTimers,
   };
 }

@@ -17,6 +17,7 @@ import { auditedEngine } from "./audited-engine.ts";
 import { getBackup } from "./backup-route.ts";
 import { BulkActions } from "./bulk-actions.ts";
 import { getChanges } from "./changes.ts";
+import { checkCode } from "./check.ts";
 import { getCluster, handOver } from "./cluster-routes.ts";
 import { asksForConsole, sendConsole } from "./console-page.ts";
 import { listDecisions, settleAwakeable } from "./decisions.ts";
@@ -73,6 +74,7 @@ export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("GET", "/deployments/:id", getDeployment)
   .on("PATCH", "/deployments/:id", updateInEitherForm)
   .on("DELETE", "/deployments/:id", removeDeployment)
+  .on("POST", "/check", checkCode)
   .on("GET", "/services", listServices)
   .on("GET", "/services/:service", getService)
   .on("POST", "/services/:service/handlers/:handler/send", sendToHandler)

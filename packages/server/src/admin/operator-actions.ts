@@ -19,9 +19,9 @@ export type OperatorAction = Partial<Operator> & {
   readonly leftOut?: number;
 };
 
-/** False for requests that only read: a query is posted as well. */
+/** False for requests that only read: a query and a check are posted as well. */
 export function mayChange(method: string, path: readonly string[]): boolean {
-  return method !== "GET" && path.at(-1) !== "query";
+  return method !== "GET" && path.at(-1) !== "query" && path[0] !== "check";
 }
 
 /** The server's log has no payloads. */

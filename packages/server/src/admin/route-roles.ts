@@ -53,6 +53,8 @@ const OPERATOR = [
   "PUT /limits/rules",
   "DELETE /limits/rules",
   "POST /limits/rules/bulk-delete",
+  // It sends journals to an address.
+  "POST /check",
   "POST /deployments",
   "PATCH /deployments/{id}",
   "DELETE /deployments/{id}",

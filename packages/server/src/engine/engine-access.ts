@@ -1,14 +1,25 @@
 /** The engine's interface for ingress, admin and queries. They never access its log, sessions or timers. */
 
-import type { AwaitingSet, DocumentChange, Outcome, RecordBody, Tables } from "@holdfast/engine";
+import type {
+  AwaitingSet,
+  DeploymentRow,
+  DocumentChange,
+  Outcome,
+  RecordBody,
+  Tables,
+} from "@holdfast/engine";
 import type { EndpointManifest, HoldfastError, Result } from "@holdfast/protocol";
 import type { CheckpointStore } from "@holdfast/storage";
 
 import type { DiscoveryOptions } from "../invoker/discovery.ts";
 import type { WholeAnswer } from "../invoker/restate/whole-answer.ts";
+import type { Trials } from "../invoker/trials.ts";
 import type { Sample } from "../metrics/sample.ts";
 import type { Urgency } from "../partition/batcher.ts";
 import type { InvocationAddress } from "../partition/invocation-ids.ts";
+
+/** Handlers at an address, registered or not. */
+export type Code = Readonly<Pick<DeploymentRow, "id" | "url" | "headers" | "manifest">>;
 
 export interface EngineAccess {
   /** Present state, read-only. May be ahead of the log: do not answer a caller from it before `whenDurable`. */
@@ -71,6 +82,8 @@ export interface EngineAccess {
    * moment. The result lacks handlers that cannot tell, or that do not answer quickly.
    */
   askWhatFor(ids?: readonly string[]): Promise<ReadonlyMap<string, AwaitingSet>>;
+  /** Opens a wire of its own to the code, for verdicts on journals. Close it. */
+  trialsOn(code: Code): Trials;
   /** Makes everything that is applied and durable visible in `store`. For queries that cannot read the tables as well. */
   checkpoint(): Promise<void>;
   /** Tells if proposals are accepted now, and if not, why. */

@@ -39,6 +39,7 @@ import { RequestWire } from "../invoker/request-wire.ts";
 import { IdentitySigner } from "../invoker/restate/identity-signer.ts";
 import { askOnWire, RestateWire } from "../invoker/restate/restate-wire.ts";
 import type { WholeAnswer } from "../invoker/restate/whole-answer.ts";
+import { Trials } from "../invoker/trials.ts";
 import type { NoWire, WhenLeading, Wire } from "../invoker/wire.ts";
 import { sample, type Sample } from "../metrics/sample.ts";
 import type { Urgency } from "../partition/batcher.ts";
@@ -49,7 +50,7 @@ import { type InvocationAddress, InvocationIds } from "../partition/invocation-i
 import { PartitionProcessor, type Recovery } from "../partition/processor.ts";
 import { Retention } from "../partition/retention.ts";
 import { InvocationTracer, type SpanSink } from "../tracing/invocation-tracer.ts";
-import type { EngineAccess, EngineHealth } from "./engine-access.ts";
+import type { Code, EngineAccess, EngineHealth } from "./engine-access.ts";
 import { measureDeployments, measureDisk, measureWaiting } from "./measure.ts";
 import { SpareTime } from "./spare-time.ts";
 
@@ -128,7 +129,7 @@ export type EngineOptions = {
 /** The external dependencies of an engine besides clock, log and store. */
 export type EngineOutside = {
   /** Creates the wire to a deployment at a URL. */
-  readonly connect: (deployment: DeploymentRow, whenLeading: WhenLeading | undefined) => Wire;
+  readonly connect: (deployment: Code, whenLeading: WhenLeading | undefined) => Wire;
   readonly discover: (
     url: string,
     headers: Readonly<Record<string, string>>,
@@ -339,6 +340,10 @@ export class Engine implements EngineAccess {
     return askOnWire(this.#wireFor(id), { url, path, body });
   }
 
+  trialsOn(code: Code): Trials {
+    return new Trials(this.#makeWire(code), this.#options.clock);
+  }
+
   #signDiscovery(url: string, headers: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
     const base = URL.parse(url);
     if (base === null || this.#signer === undefined) return {};
@@ -493,7 +498,7 @@ export class Engine implements EngineAccess {
     return wire;
   }
 
-  #makeWire(row: DeploymentRow): Wire | undefined {
+  #makeWire(row: Code): Wire | undefined {
     const { id, url, headers } = row;
     const { messageBytesMax } = this.#limits;
     if (url.startsWith(IN_PROCESS_SCHEME)) {

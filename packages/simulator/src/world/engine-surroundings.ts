@@ -71,7 +71,7 @@ export class EngineSurroundings {
   }
 
   #connect(
-    { id: deployment, url }: DeploymentRow,
+    { id: deployment, url }: Pick<DeploymentRow, "id" | "url">,
     whenLeading: WhenLeading | undefined,
     life: number,
     tables: () => Tables | undefined,

@@ -26,6 +26,7 @@ import {
 import { MemoryStore, rowSource, type CheckpointStore } from "@holdfast/storage";
 
 import type { WholeAnswer } from "../../invoker/restate/whole-answer.ts";
+import { Trials } from "../../invoker/trials.ts";
 import { HandlerMeters } from "../../metrics/handler-meters.ts";
 import type { Sample } from "../../metrics/sample.ts";
 import type { Urgency } from "../../partition/batcher.ts";
@@ -179,6 +180,10 @@ export class FakeEngine implements EngineAccess {
   }
 
   /** Fake handlers are functions that cannot be asked. */
+  trialsOn(): Trials {
+    return new Trials(undefined, { after: () => () => {} });
+  }
+
   askWhatFor(): Promise<ReadonlyMap<string, AwaitingSet>> {
     return Promise.resolve(new Map<string, AwaitingSet>());
   }

@@ -1,0 +1,163 @@
+/**
+ * A trial replays one journal against code, and executes no step, call or send. It is a session whose Start has `isTrial`. The SDK
+ * answers with one message, which holds the verdict.
+ */
+
+import type { HandlerEndpoint } from "./endpoint.ts";
+import type { EndpointManifest, HandlerKind } from "./manifest.ts";
+import {
+  ErrorBehavior,
+  MessageType,
+  type ErrorMessage,
+  type JournalMessage,
+  type SdkMessage,
+  type StartMessage,
+} from "./message.ts";
+
+export type Verdict = (Objection | { readonly kind: "goes-on" }) & {
+  /** What `ctx.since` has answered in the replay, by name. */
+  readonly since?: ReadonlyArray<readonly [name: string, answer: boolean]>;
+};
+
+/** Why an invocation would stop on the code, or why a replay cannot tell. */
+export type Objection = {
+  readonly kind: "stops" | "cannot-tell";
+  readonly cause: ObjectionCause;
+  /** The recorded command at which the replay ends, e.g. "`migrate`". */
+  readonly at?: string;
+  /** Line of the new code, e.g. "deploy.ts:41". */
+  readonly place?: string;
+  /** E.g. "the new code calls `backup` first". It holds no value of the invocation. */
+  readonly reason: string;
+  /** The change that would let the invocation go on, or let a replay tell. */
+  readonly edit?: string;
+  /** What differs in this invocation. It may hold its values. */
+  readonly detail?: string;
+};
+
+export type ObjectionCause =
+  /** The code issues other commands than the journal has. */
+  | "inserted"
+  | "removed"
+  | "moved"
+  | "replaced"
+  | "other-arguments"
+  /** The code no longer waits for a signal or an awakeable that the invocation waits for. */
+  | "other-wait"
+  /** A stored value does not fit a schema. */
+  | "schema"
+  | "throws"
+  | "handler-gone"
+  | "handler-kind"
+  /** The handler neither ends nor waits for `ctx`. */
+  | "hangs"
+  /** The codec cannot decode a stored value. */
+  | "unreadable"
+  /** The code reads a field that an export has left out. */
+  | "left-out"
+  /** An SDK of Restate, or an older one of ours. */
+  | "sdk"
+  | "unreachable";
+
+export const GOES_ON: Verdict = { kind: "goes-on" };
+
+/** Code of the Error that ends a trial. Its message is the verdict as JSON. */
+const VERDICT_CODE = 572;
+/** Longest text of a verdict that is kept, in characters. */
+const TEXT_MAX = 1_000;
+
+export function verdictMessage(verdict: Verdict): ErrorMessage {
+  const message = JSON.stringify(verdict);
+  return {
+    type: MessageType.Error,
+    code: VERDICT_CODE,
+    message,
+    stacktrace: "",
+    behavior: ErrorBehavior.Retry,
+  };
+}
+
+/** The verdict in the answer to a trial, which comes from another program. */
+export function verdictIn(message: SdkMessage): Verdict {
+  const isVerdict = message.type === MessageType.Error && message.code === VERDICT_CODE;
+  const fields = isVerdict ? fieldsOf(message.message) : {};
+  const { kind, cause, reason, since } = fields;
+  const answers = Array.isArray(since) && since.every(isAnswer) ? { since } : {};
+  if (kind === "goes-on") return { kind, ...answers };
+  if ((kind !== "stops" && kind !== "cannot-tell") || typeof cause !== "string" || typeof reason !== "string")
+    return noAnswer("its answer is no verdict");
+  const texts = ["at", "place", "reason", "edit", "detail"].flatMap((name) => {
+    const text = fields[name];
+    return typeof text === "string" ? [[name, text.slice(0, TEXT_MAX)] as const] : [];
+  });
+  return { kind, cause: cause as ObjectionCause, reason, ...Object.fromEntries(texts), ...answers };
+}
+
+function isAnswer(value: unknown): value is readonly [string, boolean] {
+  return Array.isArray(value) && typeof value[0] === "string" && typeof value[1] === "boolean";
+}
+
+function fieldsOf(json: string): Readonly<Record<string, unknown>> {
+  try {
+    return { ...(JSON.parse(json) as object) };
+  } catch {
+    return {};
+  }
+}
+
+export function noAnswer(why: string): Objection {
+  return { kind: "cannot-tell", cause: "unreachable", reason: "the new code gave no verdict", detail: why };
+}
+
+/** What is known of an invocation without its journal. */
+export type TrialSubject = {
+  readonly service: string;
+  readonly handler: string;
+  readonly kind: HandlerKind;
+  readonly usesRestateSdk: boolean;
+};
+
+/** Undefined if only a trial can tell. */
+export function verdictOfManifest(manifest: EndpointManifest, subject: TrialSubject): Objection | undefined {
+  const { service, handler, kind, usesRestateSdk } = subject;
+  const now = manifest.services
+    .find(({ name }) => name === service)
+    ?.handlers.find(({ name }) => name === handler);
+  if (now === undefined) return handlerGone(subject);
+  if (usesRestateSdk || manifest.restate !== undefined) {
+    const reason = "Restate's SDKs cannot replay a journal without executing steps";
+    const edit = "Register the new code at another address, and keep the old deployment until it has drained";
+    return { kind: "cannot-tell", cause: "sdk", reason, edit };
+  }
+  if (manifest.judges !== true) {
+    const reason = "the SDK of the new code is too old to judge journals";
+    return { kind: "cannot-tell", cause: "sdk", reason, edit: "Upgrade the package holdfast there" };
+  }
+  if (now.kind === kind) return undefined;
+  const reason = `the handler was of kind "${kind}", and is "${now.kind}" now`;
+  return { kind: "cannot-tell", cause: "handler-kind", reason, edit: "Give the changed handler a new name" };
+}
+
+export function handlerGone({ service, handler }: Pick<TrialSubject, "service" | "handler">): Objection {
+  return {
+    kind: "stops",
+    cause: "handler-gone",
+    reason: `the new code has no handler ${service}/${handler}`,
+    edit: "Keep the handler under this name until its invocations have ended",
+  };
+}
+
+/** Holds a trial with handlers of this process, whose manifest has `judges`. */
+export function judge(
+  endpoint: HandlerEndpoint,
+  start: StartMessage,
+  journal: readonly JournalMessage[],
+): Promise<Verdict> {
+  return new Promise((resolve) => {
+    const sdk = endpoint.open(
+      { ...start, isTrial: true },
+      { receive: (message) => resolve(verdictIn(message)), closed: (reason) => resolve(noAnswer(reason)) },
+    );
+    for (const message of journal) sdk.receive(message);
+  });
+}

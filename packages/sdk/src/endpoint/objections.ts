@@ -1,0 +1,136 @@
+/** The words for what a trial has found, and for the edit that would save the invocation. */
+import {
+  ErrorBehavior,
+  MessageType,
+  type Command,
+  type ErrorMessage,
+  type Objection,
+  type Verdict,
+} from "@holdfast/protocol";
+
+import { messageOf, userFrameOf } from "../replay/failure.ts";
+import { isSameStep, subject, verb, type Mismatch } from "../replay/mismatch.ts";
+
+export const HANGS: Objection = {
+  kind: "cannot-tell",
+  cause: "hangs",
+  reason: "the handler waits for something that does not come from ctx",
+  edit: "Move that wait into a ctx.run",
+};
+
+export const LOOPS: Objection = {
+  kind: "stops",
+  cause: "hangs",
+  reason: "the handler issues commands in a loop that never waits",
+};
+
+export function mismatchObjection({ recorded, later, now, callSite }: Mismatch): Objection {
+  const was = shown(recorded);
+  const common = { kind: "stops", at: was, ...placed(callSite) } as const;
+  const keep = `Keep it for the runs that have it: ${unlessSince(`no-${nameOf(recorded)}`)}`;
+  if (!("command" in now))
+    return {
+      ...common,
+      cause: "removed",
+      reason: "the new code waits before it gets there",
+      edit: keep,
+      detail: `it waits for ${now.waitsFor}`,
+    };
+  const { command, difference } = now;
+  const is = shown(command);
+  if (isSameStep(recorded, command)) {
+    const edit = `Compute them as before for the runs that are past it: ${ifSince(`new-${nameOf(recorded)}`)} else { … }`;
+    const detail = `${difference?.field}: ${difference?.recorded} was recorded, and is ${difference?.now} now`;
+    return {
+      ...common,
+      cause: "other-arguments",
+      reason: "the new code gives it other arguments",
+      edit,
+      detail,
+    };
+  }
+  if (command.type === MessageType.Output)
+    return { ...common, cause: "removed", reason: "the new code ends before it", edit: keep };
+  if (later.some((other) => isSameStep(other, command)))
+    return {
+      ...common,
+      cause: "removed",
+      reason: `the new code leaves it out, and goes on with ${is}`,
+      edit: keep,
+    };
+  const edit = `Let only runs that are not past this place do it: ${ifSince(nameOf(command))}`;
+  return { ...common, cause: "inserted", reason: `the new code calls ${is} first`, edit };
+}
+
+function ifSince(name: string): string {
+  return `if (ctx.since(${JSON.stringify(name)})) { … }`;
+}
+
+function unlessSince(name: string): string {
+  return `if (!ctx.since(${JSON.stringify(name)})) { … }`;
+}
+
+/** A step by its name, anything else with its verb. The key of a call and the target of a signal differ from run to run. */
+function shown(command: Command): string {
+  if (command.type === MessageType.Run) return `\`${command.name ?? ""}\``;
+  if ("handler" in command) return `\`${verb(command)} ${command.service}/${command.handler}\``;
+  const isOfRun = command.type === MessageType.SendSignal || command.type === MessageType.CompleteAwakeable;
+  return `\`${verb(command)}${isOfRun ? "" : subject(command)}\``;
+}
+
+function nameOf(command: Command): string {
+  return shown(command)
+    .replace(/[^\p{L}\p{N}]+/gu, " ")
+    .trim()
+    .replaceAll(" ", "-");
+}
+
+/** "deploy.ts:41:9" → "deploy.ts:41". */
+function placed(frame: string | undefined): { readonly place?: string } {
+  const place = /([^/\\()\s]+:\d+):\d+\)?$/.exec(frame ?? "")?.[1];
+  return place === undefined ? {} : { place };
+}
+
+/** The messages of `schema-value.ts`, up to their ways out. */
+const MISFIT =
+  /^\w+: (?:(.+?) was accepted earlier, and (?:does not fit the schema of the present code|the schema of the present code throws)|The schema of the present code adds to (.+?), and what was recorded lacks that): (.*?)(?:\. Let the schema take.*)?$/s;
+/** Errors that come from a mistake in the code, which no retry mends. */
+const MISTAKE = /^(?:Type|Reference|Range|Syntax|Usage|NestedOperation|UnawaitedOperation)Error\b/;
+
+/** `isReplaying`: the handler has not got through its journal. */
+export function failureObjection(
+  { message, stacktrace, behavior }: ErrorMessage,
+  isReplaying: boolean,
+): Objection {
+  const misfit = MISFIT.exec(message);
+  if (misfit !== null) {
+    return {
+      kind: "stops",
+      cause: "schema",
+      reason: `${misfit[1] ?? misfit[2]} does not fit the new schema`,
+      edit: "Let the schema take the old form too: make a new field optional, and keep a field's old type in a union",
+      detail: misfit[3] ?? "",
+    };
+  }
+  const common = { cause: "throws", ...placed(userFrameOf(stacktrace)), detail: message } as const;
+  const throws = `the new code throws ${/^\w+(?=: )/.exec(message)?.[0] ?? "an error"}`;
+  if (!isReplaying && behavior === ErrorBehavior.Retry && !MISTAKE.test(message))
+    return {
+      kind: "cannot-tell",
+      ...common,
+      reason: `${throws} after the journal, and a retry may get further`,
+    };
+  const edit = "Let the code take inputs and results in the form in which they were recorded";
+  return { kind: "stops", ...common, reason: throws, edit };
+}
+
+/** A value that cannot be decoded explains whatever followed. */
+export function unreadable({ kind }: Verdict, error: unknown): Objection {
+  return {
+    kind: kind === "stops" ? kind : "cannot-tell",
+    cause: "unreadable",
+    reason: "the new code cannot decode a stored value",
+    edit: "Give it the codec and the keys with which the value was written",
+    detail: messageOf(error),
+  };
+}

@@ -1,0 +1,182 @@
+/** A server asks code on each wire whether the open invocations would go on there. */
+
+import assert from "node:assert/strict";
+import { createServer } from "node:http";
+import { after, before, describe, it } from "node:test";
+
+import {
+  checkSentence,
+  decodeMessage,
+  encodeMessage,
+  MANIFEST_MEDIA_TYPE,
+  MessageType,
+} from "@holdfast/protocol";
+import { fetchHandler, serve, service, toNodeHandler, type Context } from "@holdfast/sdk";
+import { TemporaryDirectory, until } from "@holdfast/testkit";
+
+import { checkInvocations } from "../admin/check.ts";
+import { LocalClient } from "../embedded/local-client.ts";
+import { createTestEngine } from "../embedded/test-engine.ts";
+import { loadConfig } from "./config.ts";
+import { startServer } from "./server.ts";
+
+const quiet = { log: () => {} };
+const ran: string[] = [];
+
+/** The new version makes a backup for large apps. */
+function version(hasBackup: boolean) {
+  return service("apps", {
+    deploy: async (ctx: Context, isLarge: boolean) => {
+      if (hasBackup && isLarge) await ctx.run("backup", () => void ran.push("backup"));
+      await ctx.run("migrate", () => void ran.push("migrate"));
+      const rest = ctx.sleep("3d");
+      if (hasBackup) await ctx.run("announce", () => void ran.push("announce"));
+      await rest;
+    },
+  });
+}
+
+function assertReport(report) {
+  assert.deepEqual([report.total, report.goOn, report.stop, report.cannotTell], [30, 20, 10, 0]);
+  const [group] = report.groups;
+  assert.match(
+    checkSentence(group),
+    /^10 stop at `migrate` \(check\.test\.ts:\d+\): the new code calls `backup` first\.$/,
+  );
+  assert.equal(group.invocations.length, 10);
+  assert.deepEqual(new Set(ran), new Set(["migrate"]));
+}
+
+describe("POST /check", () => {
+  const opened = new AsyncDisposableStack();
+  let server;
+  const post = async (path: string, body: object) => {
+    const headers = { "content-type": "application/json" };
+    const response = await fetch(server.adminUrl + path, {
+      method: "POST",
+      headers,
+      body: JSON.stringify(body),
+    });
+    return (await response.json()) as any;
+  };
+  const served = async (services, options = {}) => {
+    const endpoint = await serve({ services, port: 0, ...quiet, ...options });
+    opened.defer(() => endpoint.close());
+    return endpoint.url;
+  };
+  const listening = async (listener) => {
+    const app = createServer(listener);
+    await new Promise<void>((resolve) => app.listen(0, "127.0.0.1", resolve));
+    opened.defer(() => void app.close().closeAllConnections());
+    return `http://127.0.0.1:${(app.address() as any).port}`;
+  };
+  let deployment: string;
+
+  before(async () => {
+    const { path: data } = opened.use(new TemporaryDirectory());
+    const config = loadConfig({ arguments: { data, "ingress.port": 0, "admin.port": 0 } });
+    server = await startServer({ config, onLog: () => {} });
+    opened.defer(() => server.close());
+    const old = version(false);
+    deployment = (await post("/deployments", { url: await served([old]) })).deployment.id;
+    const client = new LocalClient(server.engine);
+    const sent = await Promise.all(
+      Array.from({ length: 30 }, (_, n) => client.send(old.deploy, n % 3 === 0)),
+    );
+    await until(() =>
+      sent.every(
+        ({ invocationId }) => server.engine.tables.invocations.get(invocationId).status === "suspended",
+      ),
+    );
+    await server.engine.checkpoint();
+  });
+  after(() => opened.disposeAsync());
+
+  it("asks handlers on the native wire that are not registered, and changes nothing", async () => {
+    const position = server.engine.progress;
+    const identityKeys = [server.engine.identityKey];
+    assertReport(await post("/check", { url: await served([version(true)], { identityKeys }) }));
+    assert.equal(server.engine.progress, position);
+  });
+
+  it("waits for handlers that take few attempts at a time", async () => {
+    assertReport(await post("/check", { url: await served([version(true)], { sessionsMax: 8 }) }));
+  });
+
+  it("asks handlers in an app", async () => {
+    assertReport(
+      await post("/check", { url: await listening(toNodeHandler(fetchHandler([version(true)], quiet))) }),
+    );
+  });
+
+  it("asks a deployment about the invocations of a filter", async () => {
+    assert.equal((await post("/check", { deployment })).goOn, 30);
+    assert.equal((await post("/check", { deployment, filter: { status: ["paused"] } })).total, 0);
+    assert.equal((await post("/check", {})).error, "request-invalid");
+  });
+
+  it("names a handler that is gone, and counts other services apart", async () => {
+    const renamed = await post("/check", { url: await served([service("apps", { ship: async () => {} })]) });
+    assert.equal(checkSentence(renamed.groups[0]), "30 stop: the new code has no handler apps/deploy.");
+    const other = await post("/check", { url: await served([service("mail", { send: async () => {} })]) });
+    assert.deepEqual([other.total, other.otherServices], [0, { apps: 30 }]);
+  });
+
+  it("sends no journal to an older SDK, and cannot tell for handlers that do not answer", async () => {
+    const manifest = await (await fetchHandler([version(true)])(new Request("http://app/discover"))).json();
+    for (const [judges, cause, isAsked] of [
+      [undefined, "sdk", false],
+      [true, "unreachable", true],
+    ]) {
+      let posts = 0;
+      const url = await listening((req, res) => {
+        posts += Number(req.method === "POST");
+        if (req.method === "POST") res.writeHead(500).end();
+        else
+          res
+            .setHeader("content-type", MANIFEST_MEDIA_TYPE)
+            .end(JSON.stringify({ ...(manifest as object), judges }));
+      });
+      const { cannotTell, groups } = await post("/check", { url });
+      assert.deepEqual([cannotTell, groups[0].cause, posts > 0], [30, cause, isAsked]);
+    }
+  });
+});
+
+it("handlers in the engine's process judge, also while a test holds the clock", async () => {
+  const old = version(false);
+  await using first = await createTestEngine({ services: [old], ...quiet });
+  for (let n = 0; n < 30; n++) await first.send(old.deploy, n % 3 === 0);
+  await first.settle();
+  await using second = await first.restart([version(true)]);
+  const { tables } = second.engine;
+  assertReport(
+    await checkInvocations(second.engine, tables.deployments.get(tables.service("apps").deployment)),
+  );
+});
+
+it("an SDK that knows no trials finds no entries in the Start of one, and so refuses it", () => {
+  const start = {
+    type: MessageType.Start,
+    invocationId: `inv_1${"0".repeat(33)}`,
+    knownEntries: 7,
+    state: [],
+    partialState: true,
+    key: "",
+    retryCount: 0,
+    sinceLastEntryMs: 0,
+    randomSeed: 0n,
+    service: "a",
+    handler: "b",
+    attempt: 1,
+    stepFailures: [],
+    recordedOn: "",
+    deployment: "",
+    isTrial: true,
+  } as const;
+  const bytes = Buffer.from(encodeMessage(start));
+  assert.deepEqual(decodeMessage(MessageType.Start, new Uint8Array(bytes)), start);
+  // The number of the field becomes one that no SDK knows.
+  bytes[bytes.indexOf(Buffer.from([0xe0, 0x08, 7])) + 1] = 0x7f;
+  assert.throws(() => decodeMessage(MessageType.Start, bytes), /announces no journal entries/);
+});
