@@ -15,6 +15,7 @@ import { startEngine } from "./records/engine-started.ts";
 import { expireInvocations } from "./records/expire.ts";
 import { invoke } from "./records/invoke.ts";
 import { keepDocuments } from "./records/keep-documents.ts";
+import { moveInvocation } from "./records/move.ts";
 import { patchState } from "./records/patch-state.ts";
 import { registerDeployment } from "./records/register-deployment.ts";
 import { removeDeployment } from "./records/remove-deployment.ts";
@@ -88,6 +89,8 @@ function applyBody(fold: Fold, body: RecordBody): Outcome {
       return setTagPaths(fold, body);
     case "update-deployment":
       return updateDeployment(fold, body);
+    case "move":
+      return moveInvocation(fold, body);
     case "keep-documents":
       return OK;
     default:

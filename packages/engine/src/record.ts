@@ -273,6 +273,18 @@ export type PatchStateRecord = {
   readonly entries: ReadonlyArray<readonly [key: string, value: Uint8Array]>;
 };
 
+/** Binds an invocation to a deployment, if both are still as they were when that code judged its journal. */
+export type MoveRecord = {
+  readonly kind: "move";
+  readonly id: string;
+  readonly deployment: string;
+  /** Revision of the service on that deployment, and length of the journal, at the verdict. */
+  readonly revision: number;
+  readonly journalLength: number;
+  /** A paused invocation goes on. */
+  readonly resumes: boolean;
+};
+
 /** Changes nothing by itself: for documents that go with no other record. */
 export type KeepDocumentsRecord = { readonly kind: "keep-documents" };
 
@@ -294,6 +306,7 @@ type OtherRecord =
   | SetTagPathsRecord
   | ChangeLimitRulesRecord
   | UpdateDeploymentRecord
+  | MoveRecord
   | KeepDocumentsRecord;
 
 /** A small text that the engine keeps for the server around it, by its key. `undefined` removes it. */

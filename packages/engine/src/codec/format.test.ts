@@ -423,6 +423,10 @@ const SAMPLES: readonly Sample[] = [
   ...ACTION_KINDS.map(actionSample),
   { name: "invocation 7", bytes: encodeInvocation(withExtras), value: withExtras, decode: decodeInvocation },
   { ...recordSample({ ...BODIES[1], extras } as RecordBody, 0), name: "record with extras" },
+  recordSample(
+    { kind: "move", id: "inv_1", deployment: "dp_2", revision: 3, journalLength: 7, resumes: true },
+    0,
+  ),
 ];
 
 test("there is a sample of every kind of record", () => {

@@ -27,6 +27,7 @@ import {
 } from "../record.ts";
 import type { CallExtras, ServiceOverrides } from "../rows.ts";
 import { BinaryReader, type BinaryWriter, DecodeError } from "./binary.ts";
+import { readMove, writeMove } from "./move-codec.ts";
 import { readResult, writeResult } from "./result-codec.ts";
 import { readFlow, readSource, readTarget, writeFlow, writeSource, writeTarget } from "./target-codec.ts";
 
@@ -56,6 +57,7 @@ const OTHER_CODES = {
   "change-limit-rules": 20,
   "keep-documents": 21,
   "set-tag-paths": 23,
+  move: 24,
 } as const satisfies Readonly<Record<Exclude<RecordBody, ActionRecord>["kind"], number>>;
 
 export const KIND_CODES = {
@@ -244,6 +246,9 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
       writer.string(body.url);
       writer.string(JSON.stringify(body.headers));
       writer.string(JSON.stringify(body.manifest));
+      return;
+    case "move":
+      writeMove(writer, body);
       return;
     case "keep-documents":
       return;
@@ -479,6 +484,8 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
         headers: reader.json() as Record<string, string>,
         manifest: reader.json() as EndpointManifest,
       };
+    case "move":
+      return readMove(reader);
     case "keep-documents":
       return { kind };
     default:

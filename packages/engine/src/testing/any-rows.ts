@@ -286,6 +286,13 @@ export const anyBody: fc.Arbitrary<RecordBody> = fc.oneof(
     handler: optionalText,
     paths: fc.dictionary(anyText, fc.option(anyText), PLAIN),
   }),
+  body("move", {
+    id: anyText,
+    deployment: anyText,
+    revision: number,
+    journalLength: number,
+    resumes: fc.boolean(),
+  }),
   body("keep-documents", {}),
 );
 

@@ -60,6 +60,11 @@ export function entryTextOf(tables: Tables, body: RecordBody): AuditEntryText | 
       return ofTags(body);
     case "change-limit-rules":
       return ofLimits(tables, body);
+    case "move":
+      return {
+        ...ofInvocation(tables, "move", body.id),
+        ...detail(movedTo(tables, body.id, body.deployment)),
+      };
     case "engine-started":
     case "attempt-messages":
     case "attempt-lost":

@@ -64,6 +64,7 @@ const MAY_BE_REFUSED: ReadonlyArray<RecordBody["kind"]> = [
   "patch-state",
   "configure-service",
   "update-deployment",
+  "move",
   "change-limit-rules",
 ];
 

@@ -15,7 +15,7 @@ import { answer, start, startAttempt, startReady } from "./lifecycle.ts";
 import { changeLimitRules } from "./limit-buckets.ts";
 import { ModelState, Refused, type ModelEffect } from "./model-state.ts";
 import { patchState } from "./object-state.ts";
-import { act, expireAll } from "./operators.ts";
+import { act, expireAll, move } from "./operators.ts";
 import { completePromise } from "./promises.ts";
 import { configure, register, remove, update } from "./services.ts";
 import { signal } from "./signals.ts";
@@ -79,6 +79,8 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
       return configure(state, body);
     case "update-deployment":
       return update(state, body);
+    case "move":
+      return move(state, body);
     case "change-limit-rules":
       return startingReady(state, changeLimitRules(state, body));
     case "set-tag-paths":

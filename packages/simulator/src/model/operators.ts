@@ -76,6 +76,25 @@ function resume(state: ModelState, { id, deployment }: RecordOf<"resume">) {
   return undefined;
 }
 
+/** Only what is as it was judged, and has no attempt. What waits goes on there at once; what is paused only if the record says so. */
+export function move(
+  state: ModelState,
+  { id, deployment, revision, journalLength, resumes }: RecordOf<"move">,
+) {
+  const invocation = state.live(id);
+  const { status, target } = invocation;
+  const next = deploymentServing(state, deployment, target);
+  requireVersion(state, next, invocation.restateVersion);
+  const isReplaced = state.deployments.get(next)?.revisions[target.service] !== revision;
+  if (isReplaced || invocation.journal.length !== journalLength || status === "running")
+    return { unchanged: true };
+  if (status === "suspended" || status === "backing-off" || (status === "paused" && resumes))
+    return resume(state, { kind: "resume", id, deployment });
+  if (invocation.deployment === next) return { unchanged: true };
+  invocation.deployment = next;
+  return undefined;
+}
+
 /** The step of a paused invocation ends with this result. That counts as progress if the invocation goes on. */
 function completeStep(
   state: ModelState,
