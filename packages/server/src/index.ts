@@ -28,6 +28,7 @@ export {
   type LocalSendOptions,
   type LocalWorkflow,
 } from "./embedded/local-client.ts";
+export type { ConsoleOptions } from "./embedded/own-console.ts";
 export type { LimitRules } from "./embedded/limit-rules.ts";
 export { Engine, type EngineLimits, type EngineOptions } from "./engine/engine.ts";
 export { logTo } from "./logging/line-writer.ts";

@@ -59,7 +59,7 @@ export { readPath } from "./http/request-path.ts";
 export { headerFilter } from "./http/stored-headers.ts";
 export { decodeUtf8, excessOf, suspiciousKey } from "./base/strict-json.ts";
 export type { IngressSettings } from "./ingress/ingress-settings.ts";
-export { endpointsOf } from "./embedded/endpoints.ts";
+export { endpointsOf } from "./invoker/own-endpoints.ts";
 export { createIngress } from "./ingress/ingress.ts";
 export { checkInput } from "./ingress/input-check.ts";
 export { parseManifest, parseRestateManifest } from "./invoker/discovery.ts";

@@ -12,12 +12,12 @@ type Level = readonly [name: string, contents: string];
 /** By package, the top layer first. Files beside the folders that have no line here are entry points: they import every layer. */
 export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
   "packages/server": [
+    ["embedded", "`Holdfast.open` and `createTestEngine`: the engine inside a program"],
     ["server", "`startServer`: the settings, and the layers below combined behind two ports"],
     [
       "cluster",
       "several servers on one shared log: who leads, and how the others follow and pass requests on",
     ],
-    ["embedded", "`Holdfast.open` and `createTestEngine`: the engine inside a program, without HTTP"],
     ["admin", "the HTTP API for operators; `restate/` answers the tools of Restate"],
     ["backup", "backups of a running engine, on a schedule, in directories and S3-compatible stores"],
     ["query", "operators' SQL over documented views, in a process of its own"],

@@ -72,7 +72,7 @@ function versionFacts({ version, runtime, restateProtocol, ingressUrl }: Version
     ["Holdfast", version],
     ["Runtime", runtime],
     ["Restate's protocol", restateProtocol.join(", ")],
-    ["Address for callers", ingressUrl],
+    ["Address for callers", ingressUrl === "" ? "none: the engine runs inside a program" : ingressUrl],
   ];
 }
 

@@ -10,6 +10,7 @@ export type VersionInfo = {
   readonly nativeWire: readonly number[];
   readonly restateProtocol: readonly number[];
   readonly adminApi: number;
+  /** "" for an engine inside a program. */
   readonly ingressUrl: string;
   /** Public key for the signatures of requests to handlers: for `identityKeys` of `serve`. Absent if requests are not signed. */
   readonly identityKey?: string;

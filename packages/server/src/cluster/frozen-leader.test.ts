@@ -11,10 +11,10 @@ import { EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared"
 import { until } from "@holdfast/testkit";
 
 import { systemClock } from "../base/clock.ts";
-import { endpointsOf } from "../embedded/endpoints.ts";
 import { LocalClient } from "../embedded/local-client.ts";
 import { Engine } from "../engine/engine.ts";
 import { listen } from "../http/testing/loopback.ts";
+import { endpointsOf } from "../invoker/own-endpoints.ts";
 import { settle } from "../invoker/testing/session-harness.ts";
 import { registration } from "../partition/testing/partition-rig.ts";
 

@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 
 import { service } from "@holdfast/sdk";
 
-import { endpointsOf } from "./endpoints.ts";
+import { endpointsOf } from "../invoker/own-endpoints.ts";
 import { TestEngine } from "./test-engine.ts";
 import { request, rowOf, statusOf } from "./testing/semantics-rig.ts";
 

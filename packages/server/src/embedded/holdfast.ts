@@ -8,12 +8,14 @@ import { openDataDirectory, type DataDirectory } from "@holdfast/storage/data-di
 
 import { measureProblems, problemsOf } from "../admin/problems.ts";
 import { systemClock } from "../base/clock.ts";
+import { EXIT_SOFTWARE_ERROR, keepProcessAlive } from "../base/process-life.ts";
 import { Engine, type EngineLimits } from "../engine/engine.ts";
 import { identityKey, identityKeyPath } from "../invoker/identity-key.ts";
+import { embeddedFailures, endpointsOf } from "../invoker/own-endpoints.ts";
 import { writeMetrics, type MetricsFormat } from "../metrics/metrics-text.ts";
 import { ProcessMeter } from "../metrics/process-meter.ts";
-import { embeddedFailures, endpointsOf } from "./endpoints.ts";
 import { LocalClient } from "./local-client.ts";
+import { openConsole, type ConsoleOptions } from "./own-console.ts";
 
 export type HoldfastOptions = {
   /** Directory for log and checkpoints. Created if needed. Only one process can use it at a time. */
@@ -32,35 +34,33 @@ export type HoldfastOptions = {
   readonly onFailed?: (reason: Error) => void;
   /** Receives the log of handlers, and messages about failed attempts. Default: the console. */
   readonly log?: LogSink;
+  /** Serves the console and the admin API, e.g. `{ port: 9070 }`. Default: no port is opened. */
+  readonly console?: ConsoleOptions;
   /** Receives warnings of the engine. Default: console.warn. */
   readonly onWarning?: (message: string) => void;
 };
 
-/** Exit status after a failure of the engine. */
-export const EXIT_SOFTWARE_ERROR = 70;
-/** Longest interval that Node's timers can count. */
-const INTERVAL_MS_MAX = 2 ** 31 - 1;
+type Parts = {
+  /** Everything that is open, closed in reverse order. */
+  readonly running: AsyncDisposableStack;
+  readonly processMeter: ProcessMeter;
+  readonly consoleUrl: string | undefined;
+  readonly onWarning: (message: string) => void;
+};
 
 export class Holdfast extends LocalClient {
   /** The engine itself, for programs that serve its ingress and admin API. */
   readonly engine: Engine;
-  readonly #directory: DataDirectory;
-  readonly #letProcessEnd: () => void;
-  readonly #onWarning: (message: string) => void;
-  readonly #process = new ProcessMeter();
+  /** Address of the console and the admin API. Undefined without the option `console`. */
+  readonly consoleUrl: string | undefined;
+  readonly #parts: Parts;
   #closed: Promise<void> | undefined;
 
-  private constructor(
-    engine: Engine,
-    directory: DataDirectory,
-    letProcessEnd: () => void,
-    onWarning: (message: string) => void,
-  ) {
+  private constructor(engine: Engine, parts: Parts) {
     super(engine);
     this.engine = engine;
-    this.#directory = directory;
-    this.#letProcessEnd = letProcessEnd;
-    this.#onWarning = onWarning;
+    this.consoleUrl = parts.consoleUrl;
+    this.#parts = parts;
   }
 
   /**
@@ -75,15 +75,23 @@ export class Holdfast extends LocalClient {
     if (typeof options.dir !== "string")
       throw new TypeError('dir takes the path of the data directory, e.g. "./data".');
     await using opened = new AsyncDisposableStack();
-    const letProcessEnd = keepProcessAlive();
-    opened.defer(letProcessEnd);
+    opened.defer(keepProcessAlive());
     const onWarning =
       options.onWarning ?? ((message: string) => console.warn(`holdfast: ${shownLine(message)}`));
     const directory = await openDataDirectory(options.dir, { onWarning });
     opened.defer(() => directory.close());
+    const own =
+      options.console === undefined
+        ? undefined
+        : await openConsole(options.console, { dir: options.dir, onWarning }, opened);
+    const processMeter = opened.adopt(new ProcessMeter(), (part) => part.close());
     const engine = await Holdfast.#openEngine(options, directory, onWarning);
-    opened.move();
-    return new Holdfast(engine, directory, letProcessEnd, onWarning);
+    opened.defer(async () => {
+      await engine.close();
+      directory.noteEnd(engine.health());
+    });
+    await own?.serve(engine, { store: directory.store, processMeter }, opened);
+    return new Holdfast(engine, { running: opened.move(), processMeter, consoleUrl: own?.url, onWarning });
   }
 
   static #openEngine(
@@ -119,7 +127,10 @@ export class Holdfast extends LocalClient {
    */
   async metrics(format: MetricsFormat = "prometheus"): Promise<string> {
     const problems = measureProblems(problemsOf(this.engine));
-    return writeMetrics([...(await this.engine.measure()), ...problems, ...this.#process.measure()], format);
+    return writeMetrics(
+      [...(await this.engine.measure()), ...problems, ...this.#parts.processMeter.measure()],
+      format,
+    );
   }
 
   /**
@@ -132,15 +143,9 @@ export class Holdfast extends LocalClient {
   }
 
   async #close(): Promise<void> {
-    // Releases the directory and lets the process end, even if closing the engine fails.
-    await using opened = new AsyncDisposableStack();
-    opened.defer(this.#letProcessEnd);
-    opened.defer(() => this.#process.close());
-    opened.defer(() => this.#directory.close());
-    await this.engine.close();
-    this.#directory.noteEnd(this.engine.health());
+    await this.#parts.running.disposeAsync();
     if (this.waiting > 0)
-      this.#onWarning(
+      this.#parts.onWarning(
         `Results that are awaited while the engine closes, and do not come any more: ${this.waiting}. If an \`await\` is missing, ` +
           "add it: in a block with `await using`, write `return await`. The work goes on when the directory is opened again",
       );
@@ -158,19 +163,10 @@ function drainMsOf({ drainTimeout = "10s" }: HoldfastOptions): number {
 }
 
 /**
- * Keeps the process alive, which the engine's own timers and threads do not. Otherwise it would exit while it waits for one of
- * them.
- */
-export function keepProcessAlive(): () => void {
-  const interval = setInterval(() => {}, INTERVAL_MS_MAX);
-  return () => clearInterval(interval);
-}
-
-/**
  * Ends the process after a failure of the engine. The state in memory may be wrong, and the next start recovers from what is
  * durable.
  */
-export function exitWith(reason: Error): void {
+function exitWith(reason: Error): void {
   console.error(`holdfast: stopped: ${shownLine(reason.message)}`);
   process.exit(EXIT_SOFTWARE_ERROR);
 }

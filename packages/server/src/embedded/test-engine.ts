@@ -22,8 +22,8 @@ import { type PartitionLog, LogMemory, MemoryLog, MemoryStore, StoreMemory } fro
 
 import { VirtualClock } from "../base/virtual-clock.ts";
 import { Engine, type EngineLimits } from "../engine/engine.ts";
+import { embeddedFailures, endpointsOf } from "../invoker/own-endpoints.ts";
 import type { CheckpointThresholds } from "../partition/checkpointer.ts";
-import { embeddedFailures, endpointsOf } from "./endpoints.ts";
 import { LocalClient, type LocalHandle, type LocalSendOptions, type LocalWorkflow } from "./local-client.ts";
 import { StandstillWarning } from "./standstill.ts";
 

@@ -4,10 +4,10 @@ import { defaultFoldSettings, type FoldSettings } from "@holdfast/engine";
 import { eachDuration } from "@holdfast/protocol";
 
 import { systemClock } from "../base/clock.ts";
-import { endpointsOf } from "../embedded/endpoints.ts";
-import { EXIT_SOFTWARE_ERROR } from "../embedded/holdfast.ts";
+import { EXIT_SOFTWARE_ERROR } from "../base/process-life.ts";
 import type { EngineOptions } from "../engine/engine.ts";
 import { identityKey, identityKeyPath } from "../invoker/identity-key.ts";
+import { endpointsOf } from "../invoker/own-endpoints.ts";
 import type { ServerLog } from "../logging/server-log.ts";
 import { IdSecret } from "../partition/id-secret.ts";
 import type { SpanSink } from "../tracing/invocation-tracer.ts";

@@ -1,4 +1,4 @@
-/** The two ports of a server. They are open before its data is read and until its last request is answered. */
+/** The ports of a server. They are open before its data is read and until its last request is answered. */
 
 import { STREAMED_PATHS } from "../admin/admin.ts";
 import type { EngineHealth } from "../engine/engine-access.ts";
@@ -13,6 +13,8 @@ import type { ListenerTls } from "./tls-settings.ts";
 /** Time for answering requests under way when the server closes, ms. */
 const CLOSE_GRACE_MS = 1_000;
 
+type Source = "ingress" | "admin";
+
 export type Listener = { readonly server: HttpServer; readonly reception: Reception };
 
 export class Listeners implements ServerState {
@@ -22,7 +24,7 @@ export class Listeners implements ServerState {
   readonly #requests = new RequestMeter();
   readonly #onDefect: (error: unknown) => void;
   readonly #closing = new AbortController();
-  #open: readonly Listener[] = [];
+  readonly #open = new Map<Source, Listener>();
 
   private constructor(values: Config, onDefect: (error: unknown) => void) {
     this.#onDefect = onDefect;
@@ -34,11 +36,11 @@ export class Listeners implements ServerState {
     values: Config,
     tls: ListenerTls,
     onDefect: (error: unknown) => void,
+    sources: readonly Source[] = ["ingress", "admin"],
   ): Promise<Listeners> {
     const listeners = new Listeners(values, onDefect);
     try {
-      for (const source of ["ingress", "admin"] as const)
-        listeners.#open = [...listeners.#open, await listeners.#listen(source, values, tls)];
+      for (const source of sources) listeners.#open.set(source, await listeners.#listen(source, values, tls));
     } catch (error) {
       await listeners.close(0);
       throw error;
@@ -52,15 +54,24 @@ export class Listeners implements ServerState {
   }
 
   get ingress(): Listener {
-    return this.#at(0);
+    return this.#at("ingress");
   }
 
   get admin(): Listener {
-    return this.#at(1);
+    return this.#at("admin");
   }
 
-  #at(index: number): Listener {
-    const listener = this.#open[index];
+  get all(): readonly Listener[] {
+    return [...this.#open.values()];
+  }
+
+  /** "" without a port for callers. */
+  get ingressUrl(): string {
+    return this.#open.get("ingress")?.server.url ?? "";
+  }
+
+  #at(source: Source): Listener {
+    const listener = this.#open.get(source);
     if (listener === undefined) throw new Error("The server does not listen");
     return listener;
   }
@@ -75,7 +86,7 @@ export class Listeners implements ServerState {
     return this.engine === undefined ? "it reads its data" : this.engine.health().refusal;
   }
 
-  async #listen(source: "ingress" | "admin", values: Config, tls: ListenerTls): Promise<Listener> {
+  async #listen(source: Source, values: Config, tls: ListenerTls): Promise<Listener> {
     const reception = new Reception(source, this, this.#onDefect);
     const server = await HttpServer.listen({
       handler: reception.handle,
@@ -100,15 +111,15 @@ export class Listeners implements ServerState {
   }
 
   measure(): Sample[] {
-    const connections = this.#open[0]?.server.use.connections ?? 0;
+    const connections = this.#open.get("ingress")?.server.use.connections ?? 0;
     return [sample("holdfast_ingress_connections", connections), ...this.#requests.measure()];
   }
 
   /** Requests under way get some time. A second call does nothing. */
   async close(graceMs: number = CLOSE_GRACE_MS): Promise<void> {
     this.#closing.abort();
-    const open = this.#open;
-    this.#open = [];
+    const open = this.all;
+    this.#open.clear();
     await Promise.all(open.map(({ server }) => server.close(graceMs)));
   }
 }

@@ -43,14 +43,12 @@ export async function watchProblems(
 ): Promise<ProblemWatch> {
   const disk = await DiskWatch.start(values.data);
   opened.defer(() => disk.close());
-  const { ingress, admin } = listeners;
   // Every part that can say what is wrong has a line here.
   const problems = (): readonly Problem[] => [
     ...problemsOf(engine, tls.certificates),
     ...disk.problems(),
     ...budgetProblem(store.completedBytes(), values["retention.diskBudgetBytes"]),
-    ...connectionProblem(ingress.server.use),
-    ...connectionProblem(admin.server.use),
+    ...listeners.all.flatMap(({ server }) => connectionProblem(server.use)),
     ...waitingCallersProblem(engine.health().waitingCallers, values["ingress.waitingCallsMax"]),
     ...backups.problems(),
     ...(cluster?.problems() ?? []),

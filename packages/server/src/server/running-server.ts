@@ -2,7 +2,7 @@
 
 import type { Servable } from "@holdfast/protocol";
 
-import { keepProcessAlive } from "../embedded/holdfast.ts";
+import { keepProcessAlive } from "../base/process-life.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { Authenticate } from "../ingress/auth/authenticator.ts";
 import type { LogLine } from "../logging/log-line.ts";

@@ -43,9 +43,27 @@ export type Handlers = { readonly ingress: HttpHandler; readonly admin: HttpHand
 /** Everything is closed with `opened`. */
 export async function serveEngine(
   engine: Engine,
-  { config, store, listeners, tls, log, authenticate, processMeter, cluster }: ServedParts,
+  parts: ServedParts,
   opened: AsyncDisposableStack,
 ): Promise<Handlers> {
+  const { config, listeners, log, authenticate } = parts;
+  const admin = await serveOperators(engine, parts, opened);
+  const { budget } = listeners;
+  const ingress = createIngress(
+    engine,
+    { ...ingressSettings(config.values), authenticate, budget },
+    log.defect,
+  );
+  return { ingress, admin };
+}
+
+/** The admin API with what it needs. `shows` tells the settings that it lists. Everything is closed with `opened`. */
+export async function serveOperators(
+  engine: Engine,
+  { config, store, listeners, tls, log, processMeter, cluster }: Omit<ServedParts, "authenticate">,
+  opened: AsyncDisposableStack,
+  shows: (key: string) => boolean = () => true,
+): Promise<HttpHandler> {
   const { values } = config;
   const { budget } = listeners;
   const queries = opened.adopt(queryHost(values), (part) => part.close());
@@ -54,11 +72,12 @@ export async function serveEngine(
     { engine, listeners, store, tls, backups, cluster },
     { values, log, opened },
   );
-  const ingress = createIngress(engine, { ...ingressSettings(values), authenticate, budget }, log.defect);
-  const admin = createAdmin(
+  return createAdmin(
     engine,
     {
-      ...adminSettings(engine, config, listeners.ingress.server.url),
+      ...adminSettings(engine, config, listeners.ingressUrl),
+      limits: limitsOf(config).filter(({ configKey }) => shows(configKey)),
+      config: configEntries(config).filter(({ key }) => shows(key)),
       budget,
       queries,
       ...watch,
@@ -71,7 +90,6 @@ export async function serveEngine(
     },
     log.defect,
   );
-  return { ingress, admin };
 }
 
 /** What fails is tried again an hour later: the disk may be full. */
@@ -143,8 +161,6 @@ function adminSettings(engine: Engine, config: LoadedConfig, ingressUrl: string)
       ...(engine.identityKey === undefined ? {} : { identityKey: engine.identityKey }),
       ...(engine.restateIdentityKey === undefined ? {} : { restateIdentityKey: engine.restateIdentityKey }),
     },
-    limits: limitsOf(config),
-    config: configEntries(config),
   };
 }
 

@@ -125,7 +125,7 @@ function sinkOf({ onLog, onWarning, config }: ServerOptions): (line: LogLine) =>
 }
 
 /** A client of the admin API can register code and read every journal. */
-function checkOpenAdmin(values: Config, onWarning: (message: string) => void): void {
+export function checkOpenAdmin(values: Config, onWarning: (message: string) => void): void {
   const { "admin.host": host, "admin.port": port } = values;
   const hasToken = values["admin.token"] !== "" || values["admin.tokens"].length > 0;
   if (isLoopbackAddress(host) || hasToken) return;

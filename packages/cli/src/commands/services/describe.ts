@@ -40,7 +40,7 @@ function show(service: ServiceInfo, ingressUrl: string, out: Output): void {
     handlers.map(handlerRow),
   );
   const callable = handlers.filter((handler) => handler.public);
-  if (callable.length === 0) return;
+  if (callable.length === 0 || ingressUrl === "") return;
   out.heading("Call");
   for (const handler of callable) out.print(`  ${curlLine(ingressUrl, service, handler)}`);
 }

@@ -12,7 +12,6 @@ import { fetchHandler, serve, toNodeHandler, type NodeRequest, type NodeResponse
 import { LogMemory, MemoryStore, StoreMemory } from "@holdfast/storage";
 
 import { systemClock, type Clock } from "../../base/clock.ts";
-import { endpointsOf } from "../../embedded/endpoints.ts";
 import { LocalClient } from "../../embedded/local-client.ts";
 import { Engine, type EngineLimits } from "../../engine/engine.ts";
 import { listen } from "../../http/testing/loopback.ts";
@@ -20,6 +19,7 @@ import { registration, StagedLog, turns } from "../../partition/testing/partitio
 import type { SpanSink } from "../../tracing/invocation-tracer.ts";
 import { EndpointAddresses } from "../endpoint-address.ts";
 import { networkRules } from "../network-rules.ts";
+import { endpointsOf } from "../own-endpoints.ts";
 import { RequestSigner } from "../request-signer.ts";
 
 /** Address rules without any configuration. */

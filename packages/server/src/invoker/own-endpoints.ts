@@ -10,7 +10,7 @@ import {
   type Servable,
 } from "@holdfast/protocol";
 
-import type { FailureLogOptions } from "../invoker/failure-log.ts";
+import type { FailureLogOptions } from "./failure-log.ts";
 
 /** Name of the one endpoint with all definitions. It must not change, so that invocations find their handlers after a restart. */
 const EMBEDDED = "embedded";

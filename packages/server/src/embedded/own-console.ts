@@ -1,0 +1,99 @@
+/** The admin port of an engine inside a program: the same console and API as a server's, and no port for callers. */
+
+import { HoldfastError } from "@holdfast/protocol";
+import type { CheckpointStore } from "@holdfast/storage";
+
+import { readAdminTokens } from "../admin/operators.ts";
+import type { Engine } from "../engine/engine.ts";
+import { ServerLog } from "../logging/server-log.ts";
+import type { ProcessMeter } from "../metrics/process-meter.ts";
+import { loadConfig, type LoadedConfig } from "../server/config.ts";
+import { Listeners } from "../server/listeners.ts";
+import { requireSafeNode } from "../server/node-version.ts";
+import { serveOperators } from "../server/served-engine.ts";
+import { checkOpenAdmin } from "../server/server.ts";
+import type { SettingKey } from "../server/settings.ts";
+import { openTls } from "../server/tls-settings.ts";
+
+/** The groups of settings that concern what is served here. The engine has options of its own. */
+const GROUPS = ["admin", "audit", "backup", "query"] as const;
+
+type ConsoleSetting = Extract<SettingKey, `${(typeof GROUPS)[number]}.${string}`>;
+
+export type ConsoleOptions = {
+  /** Default 9070; 0 takes a free one. */
+  readonly port?: number;
+  /** Default "127.0.0.1". An address that others can reach needs a token. */
+  readonly host?: string;
+  /** Bearer token of the role admin. */
+  readonly token?: string;
+  /** More of a server's settings (docs/configuration.md), e.g. `"admin.tokens"` or `"backup.to"`. */
+  readonly settings?: { readonly [Key in ConsoleSetting]?: string | number | readonly string[] };
+};
+
+export type OwnConsole = {
+  readonly url: string;
+  /** Answers requests from now on. What it opens for that is closed with `opened`, and the port before all of it. */
+  serve(engine: Engine, parts: ServedWith, opened: AsyncDisposableStack): Promise<void>;
+};
+
+type ServedWith = { readonly store: CheckpointStore; readonly processMeter: ProcessMeter };
+
+/**
+ * Takes the port, until `opened` is disposed of. The caller does that before it opens the engine: so no step begins in a program that
+ * then fails because the port is taken. Rejects with `config-invalid`.
+ */
+export async function openConsole(
+  options: ConsoleOptions,
+  { dir, onWarning }: { readonly dir: string; readonly onWarning: (message: string) => void },
+  opened: AsyncDisposableStack,
+): Promise<OwnConsole> {
+  const config = configOf(options, dir);
+  const { values } = config;
+  requireSafeNode(process.versions.node);
+  readAdminTokens(values["admin.tokens"]);
+  checkOpenAdmin(values, onWarning);
+  for (const warning of config.warnings) onWarning(warning);
+  const log = new ServerLog("warn", ({ message }) => onWarning(message));
+  opened.defer(() => log.close());
+  const tls = await openTls(values, opened);
+  const listeners = await Listeners.open(values, tls, log.defect, ["admin"]);
+  opened.defer(() => listeners.close(0));
+  const { server, reception } = listeners.admin;
+  return {
+    url: server.url,
+    serve: async (engine, parts, serving) => {
+      listeners.engine = engine;
+      const served = { ...parts, config, listeners, tls, log };
+      reception.open(await serveOperators(engine, served, serving, isConsoleSetting));
+      serving.defer(() => listeners.close());
+    },
+  };
+}
+
+/** The environment is the program's own, and is not read. */
+function configOf(options: ConsoleOptions, dir: string): LoadedConfig {
+  if (typeof options !== "object" || options === null)
+    throw new TypeError("console takes options, e.g. { port: 9070 }.");
+  const { port, host, token, settings = {}, ...rest } = options;
+  const [unknown] = Object.keys(rest);
+  if (unknown !== undefined)
+    throw new TypeError(`console has no option "${unknown}". It takes port, host, token and settings.`);
+  const named = Object.entries({ "admin.port": port, "admin.host": host, "admin.token": token });
+  const given = Object.fromEntries(named.filter(([, value]) => value !== undefined));
+  const config = loadConfig({ arguments: { ...settings, ...given, data: dir } });
+  const foreign = Object.keys(settings).find((key) => !isConsoleSetting(key));
+  if (foreign === undefined) return config;
+  throw new HoldfastError(
+    "config-invalid",
+    {},
+    {
+      message: `console.settings has "${foreign}", which only a server reads`,
+      hint: `It takes the settings that begin with ${GROUPS.join(", ")}. The engine has the options settings and limits.`,
+    },
+  );
+}
+
+function isConsoleSetting(key: string): boolean {
+  return GROUPS.some((group) => key.startsWith(`${group}.`));
+}
