@@ -1,4 +1,4 @@
-import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
+import { createCipheriv, createDecipheriv, createHmac, randomBytes } from "node:crypto";
 import { closeSync, fsyncSync, openSync, readFileSync, writeSync } from "node:fs";
 
 import { TerminalError } from "@holdfast/sdk";
@@ -27,6 +27,11 @@ export class FileSecrets implements Secrets {
     throw new Error(
       `${path} is not a key: it has ${key.length} bytes instead of ${KEY_BYTES}. Restore it from a backup.`,
     );
+  }
+
+  /** A secret for another purpose that lasts as long as the key, and tells nothing of it. */
+  derive(purpose: string): string {
+    return createHmac("sha256", this.#key).update(purpose).digest("base64url");
   }
 
   seal(text: string, context: string): string {

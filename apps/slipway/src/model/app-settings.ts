@@ -2,6 +2,7 @@ import { closestName, parseDuration } from "@holdfast/protocol";
 import { TerminalError } from "@holdfast/sdk";
 import { findNodeAtLocation, parse, parseTree } from "jsonc-parser";
 
+import { readPatch, type PatchDocument } from "./cluster-patch.ts";
 import { jsonFault } from "./json-fault.ts";
 import { lineAt } from "./user-text.ts";
 import { WORKER_NAME } from "./workers.ts";
@@ -36,6 +37,8 @@ export interface AppSettings {
   readonly cpus?: number;
   /** Where the image listens in its container. Default: the port that it exposes. */
   readonly port?: number;
+  /** The documents of the patch file beside it. */
+  readonly kubernetes?: readonly PatchDocument[];
 }
 
 /** Settings that decide how an application is built and started. What is undefined is found out from its files. */
@@ -190,6 +193,7 @@ const APP_SETTINGS = {
         : undefined,
     expected: `a whole number from 1 to ${PORT_MAX}`,
   },
+  kubernetes: { read: readPatch, expected: "a list of patches" },
 } as const satisfies Readonly<Record<string, Setting<unknown>>>;
 
 const ALL_SETTINGS: Readonly<Record<string, Setting<unknown>>> = { ...BUILD_SETTINGS, ...APP_SETTINGS };
@@ -234,6 +238,7 @@ export function parseSettings(content: string | undefined): SettingsFile {
     memory,
     cpus,
     port,
+    kubernetes,
     ...build
   } = read as {
     readonly [Key in keyof typeof APP_SETTINGS]?: ReturnType<(typeof APP_SETTINGS)[Key]["read"]>;
@@ -252,6 +257,7 @@ export function parseSettings(content: string | undefined): SettingsFile {
     ...(memory === undefined ? {} : { memoryBytes: memory }),
     ...(cpus === undefined ? {} : { cpus }),
     ...(port === undefined ? {} : { port }),
+    ...(kubernetes === undefined ? {} : { kubernetes }),
   };
   return { app, build };
 }

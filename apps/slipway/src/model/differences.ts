@@ -1,5 +1,7 @@
 /** How one version differs from another: for people, who decide whether it may go live. */
 
+import { hash } from "node:crypto";
+
 import { ownCommand, type Plan } from "./plan.ts";
 
 export interface Version {
@@ -52,12 +54,15 @@ function settingsOf(plan: Plan): Readonly<Record<string, string>> {
   const { graceMs, memoryBytes, cpus, port } = settings;
   const grace = graceMs === undefined ? undefined : `${graceMs / 1_000}s`;
   const terms = { grace, memory: memoryBytes && `${Math.round(memoryBytes / 2 ** 20)}MB`, cpus, port };
+  // A patch is long, and may have values of variables.
+  const kubernetes =
+    settings.kubernetes && `patch ${hash("sha256", JSON.stringify(settings.kubernetes)).slice(0, 8)}`;
   const processes = Object.fromEntries(
     workers.map((each) => [`processes.${each.name}`, `${each.count} × ${ownCommand(each.start)}`]),
   );
   return Object.fromEntries(
-    Object.entries({ ...all, protocol, ...times, ...terms, ...processes }).flatMap(([name, value]) =>
-      value === undefined ? [] : [[name, String(value)]],
+    Object.entries({ ...all, protocol, ...times, ...terms, kubernetes, ...processes }).flatMap(
+      ([name, value]) => (value === undefined ? [] : [[name, String(value)]]),
     ),
   );
 }

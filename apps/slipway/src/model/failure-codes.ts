@@ -101,13 +101,28 @@ export const FAILURES = {
     isRetryable: true,
   },
   image_pull_failed: {
-    meaning: "The container engine did not get the image.",
+    meaning: "The container engine, or a node of the cluster, did not get the image.",
     hint: "The message has the reason. Look at the engine, the registry and its credentials, then deploy again.",
     isRetryable: true,
   },
   containers_unavailable: {
     meaning: "The image needs a container engine, and none answers.",
     hint: "Start Docker or podman, name it with --containers, and deploy again.",
+    isRetryable: true,
+  },
+  image_required: {
+    meaning: "It has no image, and one of its regions is in a cluster.",
+    hint: 'Give it a Dockerfile, deploy an image with --image, or name a region of this machine in "regions".',
+    isRetryable: false,
+  },
+  no_node: {
+    meaning: "No node of the cluster has taken its pods.",
+    hint: 'Ask for less "memory" or "cpus", look at the selectors of slipway.kubernetes.yaml, or add a node.',
+    isRetryable: true,
+  },
+  cluster_refused: {
+    meaning: "The cluster does not allow what the deployment asks for.",
+    hint: "The message has the reason. Change slipway.kubernetes.yaml, or ask the cluster's administrator.",
     isRetryable: true,
   },
   files_left_behind: {

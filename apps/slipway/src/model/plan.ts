@@ -1,8 +1,8 @@
 import { TerminalError } from "@holdfast/sdk";
 
 import { DEFAULT_SETTINGS, type AppSettings } from "./app-settings.ts";
-import type { Built } from "./interfaces/builder.ts";
-import type { InstanceSpec } from "./interfaces/region.ts";
+import type { Built, ImageConfig } from "./interfaces/builder.ts";
+import type { InstanceSpec, Region } from "./interfaces/region.ts";
 import { labelsOf, type Worker } from "./workers.ts";
 
 /** What the build has made of a source: all that is needed to run it, now or in a year. */
@@ -11,6 +11,7 @@ export interface Plan {
   readonly artifact: string;
   /** See `Built`. */
   readonly image?: string;
+  readonly imageConfig?: ImageConfig;
   readonly start: string;
   readonly folder?: string;
   /** Runs once before the deployment starts for the first time. */
@@ -22,10 +23,12 @@ export interface Plan {
   readonly regions: readonly string[];
 }
 
-/** `regions`: those that exist. The first one is for whoever asks for none. */
-export function planOf(built: Built, regions: readonly string[]): Plan {
-  const { artifact, image, settings, start, folder, release, workers } = built;
-  const wanted = settings.regions ?? regions.slice(0, 1);
+/** `regions`: those that exist. The first one that can run it is for whoever asks for none. */
+export function planOf(built: Built, all: readonly Pick<Region, "name" | "takes">[]): Plan {
+  const regions = all.map(({ name }) => name);
+  const { artifact, image, imageConfig, settings, start, folder, release, workers } = built;
+  const able = all.find(({ takes }) => takes !== (image === undefined ? "images" : "folders"));
+  const wanted = settings.regions ?? (able === undefined ? regions.slice(0, 1) : [able.name]);
   const unknown = wanted.find((name) => !regions.includes(name));
   if (unknown !== undefined) {
     throw new TerminalError(`There is no region "${unknown}". There are: ${regions.join(", ")}.`, {
@@ -33,16 +36,35 @@ export function planOf(built: Built, regions: readonly string[]): Plan {
       status: 422,
     });
   }
+  const cluster = all.find(({ name, takes }) => takes === "images" && wanted.includes(name));
+  if (image === undefined && cluster !== undefined) throw needsImage(cluster.name);
   return {
     artifact: artifact.digest,
     start,
     settings,
     regions: wanted,
     ...(image === undefined ? {} : { image }),
+    ...(imageConfig === undefined ? {} : { imageConfig }),
     ...(folder === undefined ? {} : { folder }),
     ...(release === undefined ? {} : { release }),
     ...(workers === undefined ? {} : { workers }),
   };
+}
+
+export function needsImage(region: string): TerminalError {
+  return new TerminalError(`The region "${region}" is in a cluster, which runs only images.`, {
+    code: "image_required",
+    status: 422,
+  });
+}
+
+/** What a cluster needs to know of it. */
+export function clusterTermsOf(
+  { image, imageConfig, settings: { kubernetes: patch } }: Plan,
+  { project, environment }: { readonly project: string; readonly environment: string },
+): Pick<InstanceSpec, "cluster"> {
+  if (image === undefined) return {};
+  return { cluster: { ...imageConfig, place: `${project}/${environment}`, ...(patch && { patch }) } };
 }
 
 /** What every program of it is given and held to. */

@@ -41,6 +41,8 @@ export class InstanceNews {
           `${before}${region.name} ${worker} ${index} ${status} ${restarts} ${trouble?.kind};`,
         );
       }
+      for (const [deployment, notes] of region.notes?.() ?? [])
+        found.set(deployment, `${found.get(deployment) ?? ""}${notes.join(" ")}`);
     }
     return found;
   }

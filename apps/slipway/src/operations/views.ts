@@ -113,6 +113,8 @@ export interface DeploymentDetail extends DeploymentView {
     readonly instances: readonly PlacedInstance[];
   })[];
   readonly regions: readonly string[];
+  /** From its regions, in whole sentences: what it waits for there, and what others have changed of it. */
+  readonly notes?: readonly string[];
   /** What it would change, if it went live. Undefined if it is live, or nothing is. */
   readonly againstLive?: readonly Difference[];
   /**
@@ -232,6 +234,10 @@ export class Views {
     return { all: instances.length, healthy, ...(trouble && { trouble }) };
   }
 
+  #notesOf(deployment: string): readonly string[] {
+    return this.#core.regions.flatMap((region) => region.notes?.().get(deployment) ?? []);
+  }
+
   #placed(deployment: string | undefined): readonly PlacedInstance[] {
     return this.#core.regions.flatMap((region) =>
       region
@@ -274,6 +280,7 @@ export class Views {
     const earlierProject = await this.#earlierProject(row);
     const plan = parsePlan(row.plan);
     const instances = this.#placed(id);
+    const notes = this.#notesOf(id);
     const workers = plan?.workers?.map(({ name, count }) => ({
       name,
       count,
@@ -288,6 +295,7 @@ export class Views {
         ...given("note", note === "" ? null : note),
       })),
       regions: plan?.regions ?? [],
+      ...(notes.length === 0 ? {} : { notes }),
       ...given("image", plan?.image ?? null),
       instances: instances.filter(({ worker }) => worker === undefined),
       ...(workers === undefined ? {} : { workers }),

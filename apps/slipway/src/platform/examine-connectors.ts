@@ -1,4 +1,4 @@
-/** Asks the bucket, the registry and the container engine of the settings whether they answer and let Slipway in. Changes nothing. */
+/** Asks the bucket, the registry, the container engine and the clusters of the settings whether they answer and let Slipway in. Changes nothing. */
 
 import { reasonOf } from "@holdfast/protocol";
 
@@ -35,6 +35,12 @@ export function examineConnectors(config: Config): Promise<readonly Finding[]> {
         const answer = await engine.call<{ Version: string }>("GET", "/version", { silenceMs: SILENCE_MS });
         return `${containers.socket} answers, version ${answer.Version}`;
       }),
+    ...config.kubernetes.map((cluster) =>
+      examine(`region ${cluster.name}`, async () => {
+        const { examineCluster } = await import("../machine/kubernetes/examine-cluster.ts");
+        return examineCluster(cluster, environment);
+      }),
+    ),
   ];
   return Promise.all(findings.filter((finding) => finding !== undefined));
 }

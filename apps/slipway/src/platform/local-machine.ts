@@ -9,10 +9,10 @@ import type { EdgeServer } from "../machine/edge/edge-server.ts";
 import { openEdge } from "../machine/edge/open-edge.ts";
 import { FileSecrets } from "../machine/file-secrets.ts";
 import { LocalImages } from "../machine/images/local-images.ts";
+import type { KubernetesRegion, KubernetesRegionOptions } from "../machine/kubernetes/kubernetes-region.ts";
 import { LocalSources } from "../machine/local-sources.ts";
 import type { AppFolders } from "../machine/region/app-folders.ts";
 import { openRegions } from "../machine/region/open-regions.ts";
-import type { ProcessRegion } from "../machine/region/process-region.ts";
 import { Repositories } from "../machine/repositories.ts";
 import { systemClock } from "../machine/system-clock.ts";
 import type { Images } from "../model/interfaces/images.ts";
@@ -33,7 +33,6 @@ export interface PlatformEvents extends Waiting {
 /** The real machine, with what the workflows do not need to know. */
 export interface LocalMachine extends Machine, Pick<Stores, "blobs" | "ownUploads" | "closeStore"> {
   readonly edge: EdgeServer;
-  readonly regions: readonly ProcessRegion[];
   readonly folders: AppFolders;
   readonly images: LocalImages;
   readonly uploads: LocalSources;
@@ -73,15 +72,17 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
   const secrets = FileSecrets.open(join(owner, "secrets.key"));
   const stores = await openStores(config, secrets, events.onWarning);
   const { store, objects } = stores;
-  const canRun = config.containers !== undefined;
+  const canRun = config.containers !== undefined || config.kubernetes.length > 0;
   const images = new LocalImages({ ...config, ...stores, database, workDirectory, canRun });
   const recorder = new DatabaseRecorder({ database, clock });
-  const { regions, folders } = openRegions({
+  const logPath = (name: string, deployment: string): string =>
+    join(deploymentsDirectory, deployment, `${name}.log`);
+  const { regions: local, folders } = openRegions({
     names: config.regions,
     clock,
     store,
     dataDirectory: owner,
-    logPath: (name, deployment) => join(deploymentsDirectory, deployment, `${name}.log`),
+    logPath,
     environment,
     healthTimeoutMs,
     lingerMs,
@@ -90,6 +91,8 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
   const caches = new FolderCaches(join(owner, "cache"));
   const builder = openBuilder(config, events, { store, workDirectory, caches, images });
   const { onWarning } = events;
+  const identity = secrets.derive("kubernetes");
+  const regions = [...local, ...(await openClusters(config, { identity, images, logPath, onWarning }))];
   const front = openEdge({ config: config.edge, clock, dataDirectory: owner, lingerMs, regions, onWarning });
   const { baseDomain, instancesMax } = config;
   const { edge } = front;
@@ -124,6 +127,20 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
     deploymentsDirectory,
     dataDirectory: owner,
   };
+}
+
+async function openClusters(
+  { kubernetes, dataDirectory, environment, healthTimeoutMs }: Config,
+  parts: Pick<KubernetesRegionOptions, "identity" | "images" | "logPath" | "onWarning">,
+): Promise<readonly KubernetesRegion[]> {
+  if (kubernetes.length === 0) return [];
+  const module = await import("../machine/kubernetes/kubernetes-region.ts");
+  const shared = { ...parts, environment, healthTimeoutMs, peers: () => regions };
+  const regions: readonly KubernetesRegion[] = kubernetes.map(({ name, ...settings }) => {
+    const memory = join(dataDirectory, "kubernetes", `${name}.json`);
+    return new module.KubernetesRegion(name, { ...shared, ...settings, memory });
+  });
+  return regions;
 }
 
 async function openContainers(config: Config, images: Images): Promise<Containers | undefined> {

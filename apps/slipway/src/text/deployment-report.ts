@@ -42,6 +42,7 @@ export function describeDeployment(
   const fields: readonly (readonly [string, string | undefined])[] = [
     ["status", statusText(detail, now)],
     ["reason", failure === undefined ? undefined : `${failure.message} ${failure.hint}`],
+    ...(detail.notes ?? []).map((note) => ["note", note] as const),
     ["address", detail.isLive ? url : undefined],
     ["workers", detail.workers === undefined ? undefined : workersText(detail)],
     ["from", sourceText(detail.source)],

@@ -5,8 +5,8 @@ import type { Reader } from "../database/database.ts";
 import { transition } from "../database/transition.ts";
 import { RUNNING } from "../model/deployment-status.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
-import type { Address } from "../model/interfaces/region.ts";
-import { ownCommand, parsePlan, termsOf, type Plan } from "../model/plan.ts";
+import type { Address, Region } from "../model/interfaces/region.ts";
+import { clusterTermsOf, ownCommand, parsePlan, termsOf, type Plan } from "../model/plan.ts";
 import { readVariables } from "./desired-state.ts";
 import { shownStep, type Machine } from "./machine.ts";
 import { regionNamed } from "./regions.ts";
@@ -77,18 +77,25 @@ function release(ctx: Context, machine: Machine, deployment: string, facts: Fact
     async ({ signal }) => {
       const row = await machine.database.read
         .selectFrom("deployment")
-        .select("variables")
-        .where("id", "=", deployment)
+        .innerJoin("environment", "environment.id", "deployment.environmentId")
+        .innerJoin("project", "project.id", "environment.projectId")
+        .select(["deployment.variables", "project.name as project", "environment.name as environment"])
+        .where("deployment.id", "=", deployment)
         .executeTakeFirstOrThrow();
       await unpack(machine, deployment, PULL_ATTEMPTS_MAX);
       const region = regionNamed(machine.regions, plan.regions[0] ?? "");
+      if (region.takes === "images") await machine.desired.apply(); // So that it keeps the outcome until it is recorded here.
       const own = readVariables(machine.secrets, row.variables, environment);
       // It may compile something, such as the migration itself.
       await machine.caches.use((caches) => {
         const variables = plan.image === undefined ? { ...caches, ...own } : own;
         const spec = { deployment, host, artifact, start: startCommand, variables, files: environment };
         const place = { ...(folder === undefined ? {} : { folder }), ...imageOf(plan) };
-        return region.runOnce({ ...spec, ...place, ...termsOf(plan) }, command, signal);
+        return region.runOnce(
+          { ...spec, ...place, ...termsOf(plan), ...clusterTermsOf(plan, row) },
+          command,
+          signal,
+        );
       });
     },
   );
@@ -189,12 +196,17 @@ async function untilHealthy(ctx: Context, machine: Machine, deployment: string, 
   const failuresMax = plan.settings.ready === "all but one" && plan.regions.length > 1 ? 1 : 0;
   let failures = 0;
   const waits = plan.regions.map(async (name) => {
+    const isDispensable = (): boolean =>
+      failuresMax > 0 &&
+      plan.regions.every(
+        (other) => other === name || isServedIn(regionNamed(machine.regions, other), deployment),
+      );
     try {
       await shownStep(
         ctx,
         machine,
         { deployment, name: `healthy ${name}`, describe: addressText },
-        ({ signal }) => regionNamed(machine.regions, name).whenHealthy(deployment, signal),
+        ({ signal }) => regionNamed(machine.regions, name).whenHealthy(deployment, signal, isDispensable),
       );
     } catch (error) {
       failures += 1;
@@ -202,6 +214,10 @@ async function untilHealthy(ctx: Context, machine: Machine, deployment: string, 
     }
   });
   await Promise.all(waits);
+}
+
+function isServedIn(region: Region, deployment: string): boolean {
+  return region.list().some((each) => each.deployment === deployment && each.status === "healthy");
 }
 
 function addressText({ host, port }: Address): string {

@@ -15,10 +15,7 @@ export async function notePlan(
   built: Built,
   beside: { readonly sourceDigest?: string } = {},
 ): Promise<void> {
-  const plan = planOf(
-    built,
-    regions.map(({ name }) => name),
-  );
+  const plan = planOf(built, regions);
   await database.change((change) =>
     change
       .updateTable("deployment")

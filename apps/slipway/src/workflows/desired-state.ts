@@ -5,7 +5,7 @@ import { RUNNING } from "../model/deployment-status.ts";
 import type { Edge, EdgeRoute } from "../model/interfaces/edge.ts";
 import type { InstanceSpec, Region } from "../model/interfaces/region.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";
-import { parsePlan, termsOf } from "../model/plan.ts";
+import { clusterTermsOf, parsePlan, termsOf } from "../model/plan.ts";
 
 /** All of the same moment have the same version. */
 type Route = Omit<EdgeRoute, "version">;
@@ -52,10 +52,14 @@ export class DesiredState {
   async #pass(): Promise<void> {
     const { regions, edge } = this.#parts;
     this.#generation += 1;
+    // Before what is wanted: a deployment that starts between the two is then in both, and not in neither.
+    const releasing = regions.some(({ takes }) => takes === "images")
+      ? { releasing: await this.#releasing() }
+      : {};
     const wanted = await this.#wanted();
     for (const region of regions) {
       const instances = wanted.filter(({ where }) => where.includes(region.name)).map(({ spec }) => spec);
-      region.apply({ generation: this.#generation, instances });
+      region.apply({ generation: this.#generation, instances, ...releasing });
     }
     const routes = await this.#routes(wanted.map(({ spec }) => spec));
     for (const host of this.#told) if (!routes.has(host)) routes.set(host, { deployment: undefined });
@@ -66,12 +70,24 @@ export class DesiredState {
     }
   }
 
+  async #releasing(): Promise<readonly string[]> {
+    const { read } = this.#parts.database;
+    const rows = await read
+      .selectFrom("deployment")
+      .select("id")
+      .where("status", "in", ["queued", "building"])
+      .execute();
+    return rows.map(({ id }) => id);
+  }
+
   /** The programs that have to run, and their regions. Of all deployments of an environment, only the live one has workers. */
   async #wanted(): Promise<readonly { readonly where: readonly string[]; readonly spec: InstanceSpec }[]> {
     const { database, secrets, baseDomain, onWarning } = this.#parts;
     const rows = await database.read
       .selectFrom("deployment")
       .innerJoin("environment", "environment.id", "deployment.environmentId")
+      .innerJoin("project", "project.id", "environment.projectId")
+      .select(["project.name as project", "environment.name as environment"])
       .select(["deployment.id", "deployment.plan", "deployment.variables", "deployment.environmentId"])
       .select(["environment.label", "environment.liveId", "environment.replacingId"])
       .select(["deployment.status", "environment.isHandingOver"])
@@ -98,6 +114,7 @@ export class DesiredState {
           variables,
           files: row.environmentId,
           ...termsOf(plan),
+          ...clusterTermsOf(plan, row),
           ...(image === undefined ? {} : { image }),
           ...(folder === undefined ? {} : { folder }),
           ...(settings.health === undefined ? {} : { health: settings.health }),

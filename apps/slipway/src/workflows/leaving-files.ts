@@ -7,7 +7,7 @@ const SHOWN_MAX = 3;
 
 /**
  * A container sees DATA_DIR, but not the folder in which the version before it ran. It would begin without that version's data and
- * look healthy. That may come unasked: a Dockerfile is ignored until Slipway has containers.
+ * look healthy. That may come unasked: a Dockerfile is ignored until Slipway has containers. A pod sees neither.
  *
  * @throws TerminalError "files_left_behind", unless this deployment of an image says that it needs no files.
  */
@@ -19,8 +19,23 @@ export async function refuseLeavingFiles({ database, regions }: Machine, deploym
     .select(["deployment.plan", "live.id as live", "live.plan as livePlan"])
     .where("deployment.id", "=", deployment)
     .executeTakeFirst();
-  if (row === undefined || parsePlan(row.livePlan)?.image !== undefined) return;
-  if (parsePlan(row.plan)?.settings.keepsFiles === false) return;
+  const plan = parsePlan(row?.plan ?? null);
+  if (row === undefined || plan?.settings.keepsFiles === false) return;
+  const local = regions.filter(({ takes }) => takes !== "images");
+  const cluster = plan?.regions.find((name) => !local.some((region) => region.name === name));
+  if (
+    cluster !== undefined &&
+    (await Promise.all(local.map((each) => each.keepsFiles(row.live)))).includes(true)
+  ) {
+    throw new TerminalError(
+      `${row.live} keeps files on this machine, in DATA_DIR or its folder. No pod in ${cluster} would see them.`,
+      {
+        code: "files_left_behind",
+        status: 409,
+      },
+    );
+  }
+  if (parsePlan(row.livePlan)?.image !== undefined) return;
   const found = await Promise.all(regions.map((region) => region.filesInFolder(row.live)));
   const paths = [...new Set(found.flat())];
   if (paths.length === 0) return;

@@ -29,7 +29,10 @@ export function addDeploy(program: Command, run: Runner): void {
     )
     .option("--project <name>", "default: what the application calls itself")
     .option("--env <name>", "another environment than production: a preview with an address of its own")
-    .option("--image <name>", "deploy this image, by digest or tag; of the folder, only slipway.json is read")
+    .option(
+      "--image <name>",
+      "deploy this image, by digest or tag; of the folder, only the settings are read",
+    )
     .option("--detach", "do not wait for the end")
     .action(
       run(async (context, folder: string, options: DeployOptions) => {
@@ -52,7 +55,7 @@ async function begin(
   };
   if (image !== undefined) {
     const { settingsOfFolder } = await import("../../machine/build/source.ts");
-    return send(context, { image, settings: settingsOfFolder(directory), ...place });
+    return send(context, { image, settings: await settingsOfFolder(directory), ...place });
   }
   if (isHere) return send(context, { directory, ...place });
   const { sendFolder } = await import("../send-folder.ts");

@@ -5,7 +5,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { SETTINGS_FILE, settingsIn } from "../../model/app-settings.ts";
 import { imageText, isLoopback, readImageName } from "../../model/image-name.ts";
 import type { BuildRequest, Built } from "../../model/interfaces/builder.ts";
 import { RegistryUnavailableError } from "../../model/interfaces/images.ts";
@@ -23,6 +22,7 @@ import { BuildahStorages } from "./buildah-storages.ts";
 import { basesOf, wishesOf } from "./dockerfile.ts";
 import { readProcfile } from "./procfile.ts";
 import { runStep } from "./run-step.ts";
+import { settingsOfImage } from "./settings-of-image.ts";
 import { quote } from "./site.ts";
 import { readText } from "./text-files.ts";
 
@@ -71,7 +71,7 @@ export class ImageBuilds {
     const { deployment, folder = "", projectName = deployment } = request;
     const { images } = this.#options;
     const directory = join(root, folder);
-    const settings = settingsIn(readText(join(directory, SETTINGS_FILE)));
+    const settings = settingsOfImage(directory);
     const procfile = readProcfile(directory, (warning) => log.write([`Warning: ${warning}`]));
     // Beside the source, where no COPY finds it.
     const aside = `${root}.image`;

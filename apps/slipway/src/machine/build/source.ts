@@ -3,7 +3,7 @@ import { basename, join, posix, relative, resolve } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { parseSettings, SETTINGS_FILE, settingsIn } from "../../model/app-settings.ts";
+import { parseSettings, SETTINGS_FILE } from "../../model/app-settings.ts";
 import type { LeaveOut } from "../../model/interfaces/tree-store.ts";
 import { findDockerfile } from "./dockerfile.ts";
 import { IgnoreRules, OWN_IGNORE_FILE } from "./ignore-rules.ts";
@@ -75,10 +75,11 @@ export function requirePlan(directory: string): void {
   planBuild({ root: directory, folder: "", settings: build });
 }
 
-/** What the slipway.json of a directory says, if it has one. */
-export function settingsOfFolder(directory: string): Readonly<Record<string, unknown>> {
+/** See `settingsOfImage`. */
+export async function settingsOfFolder(directory: string): Promise<Readonly<Record<string, unknown>>> {
   requireDirectory(directory);
-  return settingsIn(readText(join(directory, SETTINGS_FILE)));
+  const { settingsOfImage } = await import("./settings-of-image.ts");
+  return settingsOfImage(directory);
 }
 
 function requireDirectory(directory: string): void {

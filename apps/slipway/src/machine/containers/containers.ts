@@ -10,6 +10,7 @@ import { TerminalError } from "@holdfast/sdk";
 import { commandWords } from "../../model/command-words.ts";
 import type { Images } from "../../model/interfaces/images.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
+import { exposedPort } from "../images/exposed-port.ts";
 import { OWNER_VARIABLE } from "../process/leftovers.ts";
 import { COMMAND_HOLDER } from "./command-holder.ts";
 import { ContainerEngine, isMissing } from "./container-engine.ts";
@@ -25,8 +26,6 @@ const CONTAINER_MARK = "container";
 const PERIOD_US = 100_000;
 /** Most processes and threads in a container. */
 const PIDS_MAX = 4_096;
-/** Of several ports that an image exposes, the first of these is taken, or else the lowest. */
-const USUAL_PORTS = [8080, 80, 3000, 8000];
 /** Between attempts to remove what is left, while the engine is gone, ms. */
 const SWEEP_AGAIN_MS = 2_000;
 
@@ -91,7 +90,8 @@ export class Containers {
     await writeFile(join(home, CONTAINER_MARK), "");
     const image = await this.#images.get(spec.image ?? "");
     const gateway = network === "host" ? undefined : await this.#gateway();
-    const port = gateway === undefined ? wish.port : (spec.port ?? portOf(image.Config) ?? wish.port);
+    const port =
+      gateway === undefined ? wish.port : (spec.port ?? exposedPort(image.Config.ExposedPorts) ?? wish.port);
     const user = await this.#userOf(image, home);
     const variables = {
       HOST: gateway === undefined ? "127.0.0.1" : "0.0.0.0",
@@ -197,16 +197,6 @@ function noShell(): TerminalError {
     code: "settings_invalid",
     status: 422,
   });
-}
-
-/** An image that ignores PORT listens where it says, so PORT names that. */
-function portOf({ ExposedPorts }: ImageConfig): number | undefined {
-  const exposed = Object.keys(ExposedPorts ?? {})
-    .filter((port) => /^\d+(\/tcp)?$/.test(port))
-    .map((port) => Number.parseInt(port, 10));
-  return (
-    USUAL_PORTS.find((port) => exposed.includes(port)) ?? exposed.toSorted((one, other) => one - other)[0]
-  );
 }
 
 /** DATA_DIR and each VOLUME are folders among the files of the environment, so they are backed up and deleted with these. */

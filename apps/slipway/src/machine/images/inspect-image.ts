@@ -6,6 +6,7 @@ import type { Built } from "../../model/interfaces/builder.ts";
 import type { WantedImage } from "../../model/interfaces/images.ts";
 import type { Procfile } from "../build/procfile.ts";
 import { findWorkers } from "../build/workers.ts";
+import { exposedPort } from "./exposed-port.ts";
 import { imageInvalid, imageNotFound, jsonIn, type ImageReader, type Manifest } from "./manifests.ts";
 
 const ARCHITECTURES: Readonly<Record<string, string>> = { x64: "amd64", ia32: "386", ppc64: "ppc64le" };
@@ -17,11 +18,17 @@ const configuration = z.object({
   os: z.string().min(1),
   architecture: z.string().min(1),
   config: z
-    .object({ Entrypoint: words, Cmd: words, Labels: z.record(z.string(), z.string()).nullish() })
+    .object({
+      Entrypoint: words,
+      Cmd: words,
+      User: z.string().nullish(),
+      ExposedPorts: z.record(z.string(), z.unknown()).nullish(),
+      Labels: z.record(z.string(), z.string()).nullish(),
+    })
     .nullish(),
 });
 
-export type HowToRun = Pick<Built, "start" | "release" | "workers" | "settings">;
+export type HowToRun = Pick<Built, "start" | "release" | "workers" | "settings" | "imageConfig">;
 
 /**
  * Finds out how an image is to run. The given settings decide first, then its label, then its own command and the Procfile.
@@ -47,8 +54,11 @@ export async function inspectImage(
     );
   const release = build.release ?? procfile.get("release") ?? "";
   const workers = findWorkers(procfile, build.processes);
+  const [port, user] = [exposedPort(config?.ExposedPorts), config?.User];
+  const imageConfig = { ...(port !== undefined && { port }), ...(user && { user }) };
   return {
     start,
+    ...(Object.keys(imageConfig).length === 0 ? {} : { imageConfig }),
     settings: app,
     ...(release === "" ? {} : { release }),
     ...(workers.length === 0 ? {} : { workers }),

@@ -37,10 +37,13 @@ export interface ProbeTarget {
 }
 
 /** Asks once. Any answer from 200 to 499 counts, and up to 399 if the path was chosen for this. */
-export async function probe({ port, host: hostHeader, path, protocol }: ProbeTarget): Promise<ProbeResult> {
+export async function probe(
+  { port, host: hostHeader, path, protocol }: ProbeTarget,
+  hosts: readonly string[] = LOOPBACKS,
+): Promise<ProbeResult> {
   const tooHigh = path === undefined ? STATUS_SERVER_ERROR : STATUS_CLIENT_ERROR;
   let result: ProbeResult = { kind: "absent" };
-  for (const host of LOOPBACKS) {
+  for (const host of hosts) {
     const address = protocol === undefined ? { host, port } : { host, port, protocol };
     const status = await ask(address, hostHeader, path);
     if (typeof status === "number" && status >= STATUS_OK && status < tooHigh) {
@@ -51,7 +54,7 @@ export async function probe({ port, host: hostHeader, path, protocol }: ProbeTar
         kind: "unhealthy",
         reason: `it answers its health check${path === undefined ? "" : ` ${path}`} with ${status}${HOST_REFUSALS.includes(status) ? `. If it checks the host name, it has to allow ${hostHeader}` : ""}`,
       };
-    } else if (status !== "ECONNREFUSED" && host === LOOPBACKS[0]) {
+    } else if (status !== "ECONNREFUSED" && host === hosts[0]) {
       result = {
         kind: "silent",
         reason: `it does not answer its health check (${status})${HINTS[status] ?? ""}`,

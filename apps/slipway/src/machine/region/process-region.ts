@@ -44,6 +44,7 @@ interface Command extends Departure {
 /** A region on this machine. Each instance is a process with its own port, or a container if its deployment has an image. */
 export class ProcessRegion implements Region {
   readonly name: string;
+  readonly takes: "folders" | undefined;
   readonly #options: ProcessRegionOptions;
   /** By deployment and name. */
   readonly #running = new Map<string, SupervisedInstance>();
@@ -59,6 +60,7 @@ export class ProcessRegion implements Region {
 
   constructor(name: string, options: ProcessRegionOptions) {
     this.name = name;
+    this.takes = options.containers === undefined ? "folders" : undefined;
     this.#options = options;
     this.#sorted.promise.catch(() => undefined); // Callers that wait for it get the error.
   }

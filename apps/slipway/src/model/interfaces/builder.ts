@@ -28,10 +28,18 @@ export interface BuildRequest {
   readonly onBegin?: () => void | Promise<void>;
 }
 
+/** What an image says of itself. An engine on this machine can be asked for it, a cluster cannot. */
+export interface ImageConfig {
+  /** The one that it exposes. */
+  readonly port?: number;
+  readonly user?: string;
+}
+
 export interface Built {
   readonly artifact: Tree;
   /** With its digest, as `Images` names it. It runs in containers then, and the artifact has nothing that runs. */
   readonly image?: string;
+  readonly imageConfig?: ImageConfig;
   /** The command line that starts it, to be run in `folder` of the unpacked artifact with PORT set. Empty: the image's own command. */
   readonly start: string;
   /** Folder of the artifact that holds the application. Default: the root. */

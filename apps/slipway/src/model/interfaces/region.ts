@@ -1,5 +1,8 @@
 import type { Writable } from "node:stream";
 
+import type { PatchDocument } from "../cluster-patch.ts";
+import type { ImageConfig } from "./builder.ts";
+
 /** Instances of one program of a deployment for a region to run. It never changes: another version is another deployment. */
 export interface InstanceSpec {
   readonly deployment: string;
@@ -34,6 +37,12 @@ export interface InstanceSpec {
   readonly cpus?: number;
   /** Where the image listens in its container. Default: the port that it exposes, or any. */
   readonly port?: number;
+  /** What only a cluster needs to know. */
+  readonly cluster?: ImageConfig & {
+    /** Names of project and environment: "shop/production". */
+    readonly place: string;
+    readonly patch?: readonly PatchDocument[];
+  };
 }
 
 /** What the folder of a deployment is made of. */
@@ -43,6 +52,8 @@ export type VersionSpec = Pick<InstanceSpec, "deployment" | "artifact" | "image"
 export interface DesiredInstances {
   readonly generation: number;
   readonly instances: readonly InstanceSpec[];
+  /** Deployments whose release command may have run without a record of it. A region that knows how it ended keeps that. */
+  readonly releasing?: readonly string[];
 }
 
 export type InstanceStatus = "starting" | "healthy" | "restarting" | "stopping";
@@ -114,6 +125,8 @@ export interface CommandOutput {
  */
 export interface Region {
   readonly name: string;
+  /** Set if it runs only deployments with an image, or only those without. */
+  readonly takes?: "images" | "folders" | undefined;
   /** Starts missing instances and stops surplus ones, in the background. Ignores a lower generation than before. */
   apply(desired: DesiredInstances): void;
   /**
@@ -121,13 +134,16 @@ export interface Region {
    *
    * @throws TerminalError "region_unhealthy", with the last lines of the instance's log in `data`, when they do not within
    *   the region's time limit, when one keeps exiting, or when they are no longer wanted. Another error when the signal
-   *   aborts, or when the program that the region belongs to is about to end.
+   *   aborts, or when the program that the region belongs to is about to end. A region that cannot be reached is waited for,
+   *   unless `isDispensable` says that the deployment can do without it.
    */
-  whenHealthy(deployment: string, signal: AbortSignal): Promise<Address>;
+  whenHealthy(deployment: string, signal: AbortSignal, isDispensable?: () => boolean): Promise<Address>;
   /** Resolves when all processes of the deployment that are no longer wanted have ended. */
   whenStopped(deployment: string): Promise<void>;
   list(): readonly Instance[];
-  /** Calls the listener after each change of what `list` says. Returns a function that ends this. */
+  /** By deployment, in whole sentences: what it waits for here, and what others have changed of it. */
+  notes?(): ReadonlyMap<string, readonly string[]>;
+  /** Calls the listener after each change of what `list` or `notes` says. Returns a function that ends this. */
   onChange(listener: () => void): () => void;
   /**
    * Runs a command once, as an instance would run: the release command of a new version. Its output is in the instance's log.
@@ -155,6 +171,6 @@ export interface Region {
   keepsFiles(deployment: string): Promise<boolean>;
   /** Those of them that are in the folder that it runs in, as paths of files and folders. No container would see them. */
   filesInFolder(deployment: string): Promise<readonly string[]>;
-  /** Ends all instances, or with `keep` leaves them to the next Slipway. */
+  /** Ends all instances, or with `keep` leaves them to the next Slipway. A cluster always keeps them. */
   close(options?: { readonly keep?: boolean }): Promise<void>;
 }

@@ -118,7 +118,13 @@ function deploymentRow(
 ): Insertable<DeploymentTable> {
   const { deployment: id, number, createdAt, directory, folder, tree, built, reason = null } = known;
   const status = statusOf(domain, known);
-  const plan = built === undefined || status === "queued" ? undefined : planOf(built, regions);
+  const plan =
+    built === undefined || status === "queued"
+      ? undefined
+      : planOf(
+          built,
+          regions.map((name) => ({ name })),
+        );
   const wasLive = status === "ready" || status === "stopped";
   const replacedAt = domain.history.findLast(({ from }) => from === id)?.at;
   const lastAt = known.steps.at(-1)?.endedAt ?? known.steps.at(-1)?.begunAt ?? createdAt;

@@ -52,6 +52,11 @@ export function DeploymentPage({ id, query }: DeploymentPageProps): JSX.Element 
       <DeletionOf project={project} />
       <Failure deployment={deployment} />
       <Waiting deployment={deployment} />
+      {deployment.notes?.map((note) => (
+        <p key={note} class="notice">
+          <Name>{note}</Name>
+        </p>
+      ))}
       <DeploymentActions deployment={deployment} />
       <Steps deployment={deployment} />
       <Instances deployment={deployment} />

@@ -1,0 +1,46 @@
+import { AccessSource } from "./access.ts";
+import { ClusterApi } from "./cluster-api.ts";
+import type { ClusterSettings } from "./cluster-settings.ts";
+import { GRANTED_KINDS, KINDS } from "./kinds.ts";
+
+type Right = readonly [version: string, resource: string, verb: string];
+
+/** What a region needs in its namespace. */
+const RIGHTS: readonly Right[] = [
+  ...Object.values(KINDS).flatMap((kind) =>
+    ["list", "watch", "create", "patch", "delete"].map((verb): Right => [...kind, verb]),
+  ),
+  ...Object.values(GRANTED_KINDS).map((kind): Right => [...kind, "get"]),
+  ["v1", "pods/log", "get"],
+  ["v1", "pods/attach", "get"],
+  ["v1", "pods/attach", "create"],
+];
+
+/** Asks the API server whether Slipway has the rights that it needs. Changes nothing. Throws with those that are missing. */
+export async function examineCluster(
+  settings: ClusterSettings,
+  environment: Readonly<Record<string, string | undefined>>,
+): Promise<string> {
+  const { namespace } = settings;
+  const api = new ClusterApi(new AccessSource(settings, environment), new AbortController().signal);
+  const { gitVersion } = await api.call<{ readonly gitVersion: string }>("/version");
+  const missing = new Map<string, readonly string[]>();
+  for (const [version, name, verb] of RIGHTS) {
+    const [resource, subresource] = name.split("/");
+    const resourceAttributes = {
+      namespace,
+      verb,
+      group: version.replace(/\/?v\d+$/, ""),
+      resource,
+      subresource,
+    };
+    const { status } = await api.call<{ readonly status: { readonly allowed: boolean } }>(
+      "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews",
+      { method: "POST", body: { spec: { resourceAttributes } } },
+    );
+    if (!status.allowed) missing.set(name, [...(missing.get(name) ?? []), verb]);
+  }
+  if (missing.size === 0) return `Kubernetes ${gitVersion} gives Slipway what it needs in ${namespace}`;
+  const lacks = [...missing].map(([name, verbs]) => `${name} (${verbs.join(", ")})`);
+  throw new Error(`In ${namespace}, Slipway lacks rights on ${lacks.join(", ")}`);
+}

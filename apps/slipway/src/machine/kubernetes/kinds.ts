@@ -1,0 +1,130 @@
+/** The kinds of objects that Slipway keeps in a namespace, and the fields of them that it reads. */
+
+export type Fields = Readonly<Record<string, unknown>>;
+
+/** The group and the name of each in paths. Objects are applied in this order. */
+export const KINDS = {
+  Secret: ["v1", "secrets"],
+  Deployment: ["apps/v1", "deployments"],
+  HorizontalPodAutoscaler: ["autoscaling/v2", "horizontalpodautoscalers"],
+  PodDisruptionBudget: ["policy/v1", "poddisruptionbudgets"],
+  Job: ["batch/v1", "jobs"],
+  Pod: ["v1", "pods"],
+} as const;
+export type Kind = keyof typeof KINDS;
+export const ALL_KINDS = Object.keys(KINDS) as readonly Kind[];
+
+/** What a patch may refer to. Slipway only reads these, and the Secrets that are not its own. */
+export const GRANTED_KINDS = {
+  Secret: KINDS.Secret,
+  ConfigMap: ["v1", "configmaps"],
+  ServiceAccount: ["v1", "serviceaccounts"],
+  PersistentVolumeClaim: ["v1", "persistentvolumeclaims"],
+} as const;
+export type GrantedKind = keyof typeof GRANTED_KINDS;
+
+export const FIELD_MANAGER = "slipway";
+/** Name of the application's container in each pod. */
+export const CONTAINER = "app";
+
+export const LABELS = {
+  /** The Slipway and its region. Nothing without it is changed or deleted. */
+  owner: "slipway/owner",
+  deployment: "slipway/deployment",
+  /** Name of the Deployment, Job or single pod that it belongs to. */
+  program: "slipway/program",
+  /** "web", "worker", "release" or "run". */
+  role: "slipway/role",
+} as const;
+
+export const ANNOTATIONS = {
+  /** Of the object as Slipway has applied it. */
+  digest: "slipway/digest",
+  /** Of what a pod runs. */
+  version: "slipway/version",
+  worker: "slipway/worker",
+  environment: "slipway/environment",
+  /** By the cluster's administrator: the projects whose patches may refer to an object. */
+  grant: "slipway/for",
+} as const;
+
+export interface Condition {
+  readonly type: string;
+  readonly status: string;
+  readonly reason?: string;
+  readonly message?: string;
+}
+
+export interface Terminated {
+  readonly exitCode: number;
+  readonly reason?: string;
+  /** The end of its log, if it has failed. */
+  readonly message?: string;
+  readonly startedAt?: string;
+  readonly finishedAt?: string;
+}
+
+export interface ContainerStatus {
+  readonly name: string;
+  readonly ready?: boolean;
+  readonly restartCount: number;
+  readonly state?: {
+    readonly waiting?: { readonly reason?: string; readonly message?: string };
+    readonly running?: { readonly startedAt?: string };
+    readonly terminated?: Terminated;
+  };
+  readonly lastState?: { readonly terminated?: Terminated };
+}
+
+export interface ClusterObject {
+  readonly metadata: {
+    readonly name: string;
+    readonly uid?: string;
+    readonly resourceVersion?: string;
+    readonly labels?: Readonly<Record<string, string>>;
+    readonly annotations?: Readonly<Record<string, string>>;
+    /** When its time to end is over. */
+    readonly deletionTimestamp?: string;
+    readonly managedFields?: readonly {
+      readonly manager: string;
+      readonly operation?: string;
+      readonly subresource?: string;
+      readonly fieldsV1?: Fields;
+    }[];
+  };
+  readonly spec?: Fields;
+  readonly status?: {
+    readonly phase?: string;
+    readonly reason?: string;
+    readonly message?: string;
+    readonly podIP?: string;
+    readonly conditions?: readonly Condition[];
+    readonly containerStatuses?: readonly ContainerStatus[];
+    readonly initContainerStatuses?: readonly ContainerStatus[];
+  };
+}
+
+export function pathOf(namespace: string, kind: Kind | GrantedKind, name?: string): string {
+  const [version, plural] = { ...KINDS, ...GRANTED_KINDS }[kind];
+  const all = `/${version === "v1" ? "api" : "apis"}/${version}/namespaces/${namespace}/${plural}`;
+  return name === undefined ? all : `${all}/${encodeURIComponent(name)}`;
+}
+
+export function labelOf({ metadata }: ClusterObject, label: keyof typeof LABELS): string {
+  return metadata.labels?.[LABELS[label]] ?? "";
+}
+
+export function annotationOf(
+  { metadata }: ClusterObject,
+  name: keyof typeof ANNOTATIONS,
+): string | undefined {
+  return metadata.annotations?.[ANNOTATIONS[name]];
+}
+
+export function conditionOf(object: ClusterObject | undefined, type: string): Condition | undefined {
+  return object?.status?.conditions?.find((each) => each.type === type);
+}
+
+export function containerOf(pod: ClusterObject | undefined): ContainerStatus | undefined {
+  return pod?.status?.containerStatuses?.find(({ name }) => name === CONTAINER);
+}

@@ -1,0 +1,465 @@
+import { randomUUID } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { TerminalError } from "@holdfast/sdk";
+
+import type { Images } from "../../model/interfaces/images.ts";
+import type {
+  Address,
+  DesiredInstances,
+  Instance,
+  InstanceSpec,
+  Region,
+  RunningCommand,
+  VersionSpec,
+} from "../../model/interfaces/region.ts";
+import { needsImage } from "../../model/plan.ts";
+import { workerLabel, workerLog } from "../../model/workers.ts";
+import { lastWords } from "../region/last-words.ts";
+import { GRACE_MS } from "../region/open-regions.ts";
+import { AccessSource } from "./access.ts";
+import { ClusterApi } from "./cluster-api.ts";
+import type { ClusterSettings } from "./cluster-settings.ts";
+import { ALL_KINDS, annotationOf, conditionOf, containerOf, labelOf, type ClusterObject } from "./kinds.ts";
+import { MemoryFile } from "./memory.ts";
+import { hasEnded, Namespace } from "./namespace.ts";
+import { ownerOf, programOf, versionOf, type Program, type Site } from "./objects.ts";
+import { referencesOf } from "./patch.ts";
+import { podCommand } from "./pod-command.ts";
+import { addressOf, isOfVersion, PodInstances, viewOf } from "./pod-instances.ts";
+import { PodLogs } from "./pod-logs.ts";
+import { Patience, replicasOf, waitOfCommand, waitOfInstances, type Wait } from "./progress.ts";
+import { changesByHand, lastExitOf } from "./reasons.ts";
+import { Reconciler } from "./reconciler.ts";
+
+const ROLLOUT_S = 600;
+/** Between two looks at everything, ms. A change is looked at without delay. */
+const TICK_MS = 250;
+/** Between two passes of the reconciler while nothing changes, ms. */
+const IDLE_MS = 1_000;
+/** How long a deployment that can do without this region waits for its cluster, ms. */
+const DISPENSABLE_MS = 10_000;
+/** How long the last lines of a command that has ended are waited for, ms. */
+const LAST_LINES_MS = 5_000;
+
+export interface KubernetesRegionOptions extends Omit<ClusterSettings, "name"> {
+  /** See `Site`. */
+  readonly identity: string;
+  readonly images: Images;
+  /** File for its `Memory`. */
+  readonly memory: string;
+  readonly logPath: (name: string, deployment: string) => string;
+  /** Slipway's own, for the commands of a kubeconfig. */
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  readonly healthTimeoutMs: number;
+  /** The other regions in clusters. A worker waits for those of the version before in any of them. */
+  readonly peers?: () => readonly KubernetesRegion[];
+  readonly onWarning: (message: string) => void;
+}
+
+/** A region that is a namespace of a cluster. Each program of a deployment is a Deployment there, and each instance a pod. */
+export class KubernetesRegion implements Region {
+  readonly name: string;
+  readonly takes = "images";
+  readonly #options: KubernetesRegionOptions;
+  readonly #site: Site;
+  readonly #closing = new AbortController();
+  readonly #memory: MemoryFile;
+  readonly #namespace: Namespace;
+  readonly #reconciler: Reconciler;
+  readonly #instances: PodInstances;
+  readonly #logs: PodLogs;
+  readonly #listeners = new Set<() => void>();
+  /** Called after each change and each tick. */
+  readonly #waiters = new Set<() => void>();
+  /** Release commands and those of `slipway run`, with the ends of the latter. */
+  readonly #commands = new Map<Program, Promise<unknown> | undefined>();
+  #desired: DesiredInstances | undefined = undefined;
+  /** The web processes and workers of `#desired`. */
+  #programs: readonly Program[] = [];
+  /** When the last pass of the reconciler began, unless something has changed since. */
+  #passedAt = 0;
+  #isPassing = false;
+  #shown = "";
+  #warned: ReadonlySet<string> = new Set();
+
+  constructor(name: string, options: KubernetesRegionOptions) {
+    const { identity, images, environment, onWarning } = options;
+    this.name = name;
+    this.#options = options;
+    const site = (this.#site = { region: name, identity, graceMs: GRACE_MS });
+    this.#memory = new MemoryFile(options.memory);
+    const { pods, instances, logs, placed } = this.#memory.read();
+    const api = new ClusterApi(new AccessSource(options, environment), this.#closing.signal);
+    const onChange = (): void => this.#changed();
+    const namespace = new Namespace({ api, name: options.namespace, owner: ownerOf(site), pods, onChange });
+    this.#namespace = namespace;
+    this.#reconciler = new Reconciler({
+      namespace,
+      site,
+      images,
+      placed,
+      onWarning,
+      onPlaced: () => this.#remember(),
+    });
+    this.#instances = new PodInstances(namespace, instances, () => this.#look());
+    this.#logs = new PodLogs(namespace, logs);
+  }
+
+  apply(desired: DesiredInstances): void {
+    const { signal } = this.#closing;
+    if (desired.generation <= (this.#desired?.generation ?? -1) || signal.aborted) return;
+    // Neither of them fails.
+    if (this.#desired === undefined) void Promise.all([this.#namespace.run(signal), this.#tick(signal)]);
+    this.#desired = desired;
+    this.#programs = desired.instances.map((spec) =>
+      programOf(this.#site, spec, spec.worker === undefined ? "web" : "worker"),
+    );
+    for (const program of this.#commands.keys())
+      if (program.role === "run" && this.#webOf(program.spec.deployment) === undefined)
+        this.#commands.delete(program);
+    this.#changed();
+  }
+
+  whenHealthy(deployment: string, signal: AbortSignal, isDispensable?: () => boolean): Promise<Address> {
+    const patience = this.#patience();
+    return this.#until(() => {
+      const program = this.#webOf(deployment);
+      const failed = `${deployment} did not become healthy in ${this.name}`;
+      if (this.#desired === undefined) return undefined;
+      if (program === undefined) throw this.#failure(deployment, `${failed}: it is no longer wanted`);
+      const wait = this.#waitOf(program);
+      const serving = this.#currentOf(program).find(({ isServing }) => isServing);
+      if (wait === undefined) return serving && addressOf(serving);
+      const reason = patience.judge(wait, Date.now());
+      const isLeftOut =
+        wait.stage === "cluster" && patience.awayMs > DISPENSABLE_MS && isDispensable?.() === true;
+      if (reason === undefined && !isLeftOut) return undefined;
+      throw this.#failure(deployment, `${failed}: ${reason ?? wait.reason}`, wait);
+    }, signal);
+  }
+
+  /** It waits for a cluster that is away only if the deployment has been there. */
+  async whenStopped(deployment: string): Promise<void> {
+    await this.#until(() => (this.#desired === undefined || this.#isLeaving(deployment) ? undefined : true));
+  }
+
+  list(): readonly Instance[] {
+    return this.#programs.flatMap((program) => {
+      const views = this.#instances.of(program).map(viewOf);
+      const { deployment, worker } = program.spec;
+      const missing = {
+        deployment,
+        ...(worker !== undefined && { worker }),
+        status: "starting",
+        restarts: 0,
+      } as const;
+      for (let index = 0; views.length < replicasOf(this.#namespace, program); index++)
+        if (!views.some((view) => view.index === index))
+          views.push({ ...missing, index, address: undefined, startedAt: undefined, lastExit: undefined });
+      return views;
+    });
+  }
+
+  notes(): ReadonlyMap<string, readonly string[]> {
+    const notes = new Map<string, readonly string[]>();
+    const add = (deployment: string, note: string): void =>
+      void notes.set(deployment, [...new Set([...(notes.get(deployment) ?? []), `${this.name}: ${note}.`])]);
+    const away = this.#namespace.failure ?? this.#reconciler.failure;
+    for (const program of [...this.#programs, ...this.#commands.keys()]) {
+      const { deployment, worker } = program.spec;
+      const wait = this.#waitOf(program);
+      const whose = worker === undefined ? "" : `the worker "${worker}" `;
+      if (this.#isEarly(program))
+        add(deployment, `${whose}waits until those of the version before have ended`);
+      else if (wait?.stage === "cluster") add(deployment, `${whose}waits for the cluster: ${wait.reason}`);
+      else if (wait?.stage === "rollout") add(deployment, `${whose}waits: ${wait.reason}`);
+      else if (away !== undefined) add(deployment, `what runs goes on, but ${away}`);
+    }
+    for (const deployment of this.#reconciler.placed)
+      if (away !== undefined && !notes.has(deployment))
+        add(deployment, `its removal waits for the cluster: ${away}`);
+    for (const [deployment, change] of this.#changesByHand()) add(deployment, change);
+    return notes;
+  }
+
+  onChange(listener: () => void): () => void {
+    const own = (): void => listener(); // So that a listener may be added twice.
+    this.#listeners.add(own);
+    return () => this.#listeners.delete(own);
+  }
+
+  /** Its Job has the same name each time. So after a restart of Slipway this waits for the command that was begun, or finds its end. */
+  async runOnce(spec: InstanceSpec, command: string, signal: AbortSignal): Promise<void> {
+    const { deployment } = spec;
+    const program = programOf(this.#site, { ...spec, start: command }, "release", command);
+    const failed = `The release command "${command}" of ${deployment} failed`;
+    const patience = this.#patience();
+    this.#commands.set(program, undefined);
+    this.#changed();
+    try {
+      const pod = await this.#until(() => {
+        const [own] = this.#namespace.podsOf(program.name);
+        if (containerOf(own)?.state?.terminated !== undefined) return own;
+        const job = this.#namespace.get("Job", program.name);
+        if (conditionOf(job, "Complete")?.status === "True") return null; // The cluster has removed its pod since.
+        const ended = conditionOf(job, "Failed");
+        const wait = this.#waitOf(program);
+        const lost = this.#reconciler.hasLost(program)
+          ? "its Job was deleted, so nobody knows how far it came"
+          : undefined;
+        const reason =
+          patience.judge(wait, Date.now()) ?? lost ?? (ended && `its pod is gone: ${ended.message}`);
+        if (reason === undefined) return undefined;
+        throw this.#failure(
+          deployment,
+          `${failed}: ${reason}`,
+          (lost ?? ended) ? { code: "release_failed" } : wait,
+        );
+      }, signal);
+      if (pod === null) return;
+      const latest = Date.now() + LAST_LINES_MS;
+      await this.#until(() => this.#logs.isWhole(pod) || Date.now() > latest || undefined, signal);
+      if (containerOf(pod)?.state?.terminated?.exitCode === 0) return;
+      const exit = lastExitOf(pod, spec.memoryBytes);
+      throw this.#failure(deployment, `${failed}: ${exit?.reason}`, {
+        code: "release_failed",
+        lastLines: exit?.lastLines ?? [],
+      });
+    } finally {
+      this.#commands.delete(program);
+      this.#changed();
+    }
+  }
+
+  startCommand(deployment: string, commandLine: string): Promise<RunningCommand | undefined> {
+    const web = this.#webOf(deployment);
+    if (web === undefined) return Promise.resolve(undefined);
+    const program = programOf(this.#site, { ...web.spec, start: commandLine }, "run", randomUUID());
+    const { name } = program;
+    const namespace = this.#namespace;
+    const patience = this.#patience();
+    const until = async (isSo: (pod: ClusterObject) => boolean): Promise<ClusterObject | undefined> =>
+      (await this.#until(() => {
+        const pod = namespace.get("Pod", name);
+        if (pod !== undefined && isSo(pod)) return pod;
+        if (pod === undefined && (!this.#commands.has(program) || this.#reconciler.hasLost(program)))
+          return null;
+        const wait = this.#waitOf(program);
+        const reason = patience.judge(wait, Date.now());
+        // Somebody sits in front of it.
+        if (reason !== undefined || (pod === undefined && patience.awayMs > DISPENSABLE_MS))
+          throw new Error(reason ?? wait?.reason);
+        return undefined;
+      })) ?? undefined;
+    const dismiss = (): void => void (this.#commands.delete(program) && this.#changed());
+    this.#commands.set(program, undefined);
+    const command = podCommand({ namespace, name, until, dismiss });
+    this.#commands.set(program, command.exited);
+    this.#changed();
+    return Promise.resolve(command);
+  }
+
+  commandsOf(deployment: string): readonly Promise<unknown>[] {
+    return [...this.#commands].flatMap(([{ spec }, end]) =>
+      spec.deployment === deployment && end !== undefined ? [end] : [],
+    );
+  }
+
+  /** Each node gets the image when it gets a pod. */
+  prepare({ image }: VersionSpec): Promise<void> {
+    return image === undefined ? Promise.reject(needsImage(this.name)) : Promise.resolve();
+  }
+
+  /** Most volumes are for one node at a time, and most programs want their files for themselves. */
+  keepsFiles(deployment: string): Promise<boolean> {
+    const references = referencesOf(this.#webOf(deployment)?.spec.cluster?.patch ?? []);
+    return Promise.resolve(references.some(({ kind }) => kind === "PersistentVolumeClaim"));
+  }
+
+  filesInFolder(): Promise<readonly string[]> {
+    return Promise.resolve([]);
+  }
+
+  /** Pods go on in any case: they follow the rows, and not Slipway's process. The next Slipway ends those of `slipway run`. */
+  close(): Promise<void> {
+    if (this.#closing.signal.aborted) return Promise.resolve();
+    this.#remember();
+    this.#closing.abort();
+    this.#logs.keep([]);
+    for (const look of this.#waiters) look();
+    return Promise.resolve();
+  }
+
+  #webOf(deployment: string): Program | undefined {
+    return this.#programs.find(({ role, spec }) => role === "web" && spec.deployment === deployment);
+  }
+
+  #currentOf(program: Program) {
+    const version = versionOf(this.#site, program.spec);
+    return this.#instances.of(program).filter((instance) => isOfVersion(instance, version));
+  }
+
+  #waitOf(program: Program): Wait | undefined {
+    const refusal = this.#reconciler.refusals.get(program.name);
+    return program.role === "web" || program.role === "worker"
+      ? waitOfInstances(this.#namespace, program, this.#currentOf(program), refusal)
+      : waitOfCommand(this.#namespace, this.#namespace.podsOf(program.name)[0], refusal);
+  }
+
+  #patience(): Patience {
+    const { rolloutTimeout = ROLLOUT_S, healthTimeoutMs } = this.#options;
+    return new Patience({ rollout: 1_000 * rolloutTimeout, health: healthTimeoutMs });
+  }
+
+  #isLeaving(deployment: string): boolean {
+    const wanted = [...this.#programs, ...this.#commands.keys()].filter(
+      ({ spec }) => spec.deployment === deployment,
+    );
+    if (wanted.length === 0) return this.#reconciler.placed.has(deployment);
+    const isSurplus = (pod: ClusterObject): boolean =>
+      !wanted.some(({ name }) => name === labelOf(pod, "program"));
+    return this.#namespace
+      .all("Pod")
+      .some((pod) => labelOf(pod, "deployment") === deployment && !hasEnded(pod) && isSurplus(pod));
+  }
+
+  /** A worker of another version of the environment has not ended yet. */
+  #isEarly({ role, name, spec }: Program): boolean {
+    if (
+      role !== "worker" ||
+      spec.files === undefined ||
+      this.#namespace.get("Deployment", name) !== undefined
+    )
+      return false;
+    const isInTheWay = (pod: ClusterObject): boolean =>
+      labelOf(pod, "role") === "worker" &&
+      !hasEnded(pod) &&
+      annotationOf(pod, "environment") === spec.files &&
+      labelOf(pod, "deployment") !== spec.deployment;
+    return [this, ...(this.#options.peers?.() ?? [])].some((region) =>
+      region.#namespace.all("Pod").some(isInTheWay),
+    );
+  }
+
+  #changesByHand(): readonly (readonly [deployment: string, change: string])[] {
+    return ALL_KINDS.filter((kind) => kind !== "Pod").flatMap((kind) =>
+      this.#namespace
+        .all(kind)
+        .flatMap((object) =>
+          changesByHand(kind, object).map((change) => [labelOf(object, "deployment"), change] as const),
+        ),
+    );
+  }
+
+  #failure(
+    deployment: string,
+    message: string,
+    wait: Pick<Wait, "code" | "lastLines"> = { code: "region_unhealthy" },
+  ): TerminalError {
+    const lastLines = wait.lastLines?.length
+      ? wait.lastLines
+      : lastWords(this.#options.logPath(this.name, deployment));
+    return new TerminalError(`${message}.`, {
+      code: wait.code,
+      status: 422,
+      data: { region: this.name, lastLines },
+    });
+  }
+
+  /** Resolves with the first answer that is not undefined. `ask` sees every state of the namespace, also a pod's last one. */
+  #until<Answer>(ask: () => Answer | undefined, signal?: AbortSignal): Promise<Answer> {
+    return new Promise((resolve, reject) => {
+      const look = (): void => {
+        try {
+          signal?.throwIfAborted();
+          if (this.#closing.signal.aborted) throw new Error(`${this.name} has been closed.`);
+          const answer = ask();
+          if (answer === undefined) return;
+          resolve(answer);
+        } catch (error) {
+          reject(error as Error);
+        }
+        this.#waiters.delete(look);
+        signal?.removeEventListener("abort", look);
+      };
+      this.#waiters.add(look);
+      signal?.addEventListener("abort", look);
+      look();
+    });
+  }
+
+  async #tick(signal: AbortSignal): Promise<void> {
+    for (let ticks = 0; !signal.aborted; ticks++) {
+      this.#instances.check();
+      for (const look of this.#waiters) look();
+      if (Date.now() - this.#passedAt > IDLE_MS) void this.#pass();
+      if (ticks % 4 === 0) this.#remember();
+      await sleep(TICK_MS, undefined, { signal }).catch(() => undefined);
+    }
+  }
+
+  /** What is wanted has changed, or what is there. */
+  #changed(): void {
+    this.#look();
+    this.#passedAt = 0;
+  }
+
+  async #pass(): Promise<void> {
+    if (this.#isPassing) return;
+    this.#isPassing = true;
+    this.#passedAt = Date.now();
+    const programs = [...this.#programs, ...this.#commands.keys()];
+    const early = new Set(programs.filter((program) => this.#isEarly(program)).map(({ name }) => name));
+    await this.#reconciler.pass({ programs, early, releasing: new Set(this.#desired?.releasing) }); // It handles its errors.
+    this.#isPassing = false;
+    this.#look();
+  }
+
+  /** Brings instances and logs up to date, and tells those who wait or listen. */
+  #look(): void {
+    if (this.#closing.signal.aborted || this.#desired === undefined) return;
+    const { logPath } = this.#options;
+    this.#instances.follow(this.#programs);
+    for (const program of this.#programs) {
+      const { deployment, worker } = program.spec;
+      for (const { pod, index } of this.#instances.of(program))
+        this.#logs.copy(
+          pod,
+          logPath(worker === undefined ? this.name : workerLog(workerLabel(worker, index)), deployment),
+        );
+    }
+    for (const { role, name, spec } of this.#commands.keys())
+      if (role === "release")
+        for (const pod of this.#namespace.podsOf(name))
+          this.#logs.copy(pod, logPath(this.name, spec.deployment));
+    this.#logs.keep(this.#namespace.all("Pod"));
+    for (const look of this.#waiters) look();
+    const shown = JSON.stringify([this.list(), [...this.notes()], this.#namespace.failure]);
+    if (shown === this.#shown) return;
+    this.#shown = shown;
+    this.#remember();
+    this.#warn();
+    for (const listener of this.#listeners) listener();
+  }
+
+  #warn(): void {
+    const { failure } = this.#namespace;
+    const warnings = new Set(this.#changesByHand().map(([, change]) => change));
+    if (failure !== undefined) warnings.add(`${failure}. What runs there goes on, and changes wait`);
+    for (const warning of warnings)
+      if (!this.#warned.has(warning)) this.#options.onWarning(`${this.name}: ${warning}.`);
+    this.#warned = warnings;
+  }
+
+  #remember(): void {
+    if (this.#closing.signal.aborted) return;
+    const placed = [...this.#reconciler.placed];
+    this.#memory.write({
+      pods: this.#namespace.all("Pod"),
+      instances: this.#instances.memory,
+      logs: this.#logs.memory,
+      placed,
+    });
+  }
+}

@@ -1,0 +1,100 @@
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { reasonOf } from "@holdfast/protocol";
+
+import { ApiError, hasStatus, linesOf, type ClusterApi } from "./cluster-api.ts";
+import type { ClusterObject } from "./kinds.ts";
+
+/** The API server ends each watch after this time. One that outlasts it by far has lost its connection without a word. */
+const WATCH_MS = 20_000;
+const PAUSE_MS = 250;
+const PAUSE_MS_MAX = 5_000;
+const GONE = 410;
+
+export interface MirrorOptions {
+  readonly api: ClusterApi;
+  readonly path: string;
+  readonly labelSelector: string;
+  readonly onChange: () => void;
+  /** What an earlier Slipway saw last. */
+  readonly known?: readonly ClusterObject[];
+  readonly watchMs?: number;
+}
+
+export interface ObjectList {
+  readonly metadata: { readonly resourceVersion: string };
+  readonly items: readonly ClusterObject[];
+}
+
+type WatchEvent =
+  | { readonly type: "ADDED" | "MODIFIED" | "DELETED" | "BOOKMARK"; readonly object: ClusterObject }
+  | { readonly type: "ERROR"; readonly object: { readonly code: number; readonly message: string } };
+
+/** A copy of Slipway's objects of one kind. While the API server is away, it has what was seen last. */
+export class Mirror {
+  /** By their names. */
+  objects: Map<string, ClusterObject>;
+  /** It has been listed, and nothing has failed since. */
+  isCurrent = false;
+  /** Why the last list has failed. */
+  failure: string | undefined = undefined;
+  readonly #options: MirrorOptions;
+
+  constructor(options: MirrorOptions) {
+    this.#options = options;
+    this.objects = byName(options.known ?? []);
+  }
+
+  /** Resolves when the signal has aborted. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { api, path, labelSelector, onChange } = this.#options;
+    for (let pauseMs = PAUSE_MS; !signal.aborted; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+      try {
+        const list = await api.call<ObjectList>(path, { query: { labelSelector } });
+        this.objects = byName(list.items);
+        this.isCurrent = true;
+        this.failure = undefined;
+        onChange();
+        for (let version = list.metadata.resourceVersion; !signal.aborted; pauseMs = PAUSE_MS)
+          version = await this.#watch(version, signal);
+      } catch (error) {
+        // A watch that breaks off, or that the API server has forgotten, is no trouble if the next list succeeds.
+        if (!this.isCurrent || hasStatus(error, 403)) this.failure = reasonOf(error);
+        this.isCurrent = false;
+        if (!signal.aborted) onChange();
+        if (hasStatus(error, GONE)) pauseMs = PAUSE_MS;
+      }
+      await sleep(pauseMs, undefined, { signal }).catch(() => undefined);
+    }
+  }
+
+  /** Returns the version from which the next watch goes on. */
+  async #watch(from: string, signal: AbortSignal): Promise<string> {
+    const { api, path, labelSelector, onChange, watchMs = WATCH_MS } = this.#options;
+    const timeoutSeconds = Math.ceil(watchMs / 1_000);
+    const query = {
+      labelSelector,
+      watch: true,
+      allowWatchBookmarks: true,
+      resourceVersion: from,
+      timeoutSeconds,
+    };
+    const pause = sleep(PAUSE_MS); // For a proxy that ends each watch at once.
+    let version = from;
+    for await (const line of linesOf(await api.stream(path, { query, silenceMs: 1.5 * watchMs, signal }))) {
+      const { type, object } = JSON.parse(line.toString()) as WatchEvent;
+      if (type === "ERROR") throw new ApiError(object.code, object.message);
+      version = object.metadata.resourceVersion ?? version;
+      if (type === "BOOKMARK") continue;
+      if (type === "DELETED") this.objects.delete(object.metadata.name);
+      else this.objects.set(object.metadata.name, object);
+      onChange();
+    }
+    await pause;
+    return version;
+  }
+}
+
+function byName(objects: readonly ClusterObject[]): Map<string, ClusterObject> {
+  return new Map(objects.map((object) => [object.metadata.name, object]));
+}

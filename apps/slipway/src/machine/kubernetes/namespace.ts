@@ -1,0 +1,88 @@
+import type { ClusterApi } from "./cluster-api.ts";
+import {
+  ALL_KINDS,
+  labelOf,
+  LABELS,
+  pathOf,
+  type ClusterObject,
+  type GrantedKind,
+  type Kind,
+} from "./kinds.ts";
+import { Mirror } from "./mirror.ts";
+
+export interface NamespaceOptions {
+  readonly api: ClusterApi;
+  readonly name: string;
+  /** See `LABELS.owner`. */
+  readonly owner: string;
+  /** As an earlier Slipway saw them last. */
+  readonly pods: readonly ClusterObject[];
+  readonly onChange: () => void;
+}
+
+/** What a region has in its namespace, as far as it knows. */
+export class Namespace {
+  readonly api: ClusterApi;
+  readonly name: string;
+  readonly selector: string;
+  /** Pods whose Deployment Slipway has begun to delete. The cluster shows it a moment later. */
+  readonly doomed = new WeakSet<ClusterObject>();
+  readonly #mirrors: ReadonlyMap<Kind, Mirror>;
+
+  constructor({ api, name, owner, pods, onChange }: NamespaceOptions) {
+    this.api = api;
+    this.name = name;
+    this.selector = `${LABELS.owner}=${owner}`;
+    const shared = { api, labelSelector: this.selector, onChange };
+    this.#mirrors = new Map(
+      ALL_KINDS.map((kind) => [
+        kind,
+        new Mirror({ ...shared, path: this.pathOf(kind), known: kind === "Pod" ? pods : [] }),
+      ]),
+    );
+  }
+
+  /** Resolves when the signal has aborted. */
+  async run(signal: AbortSignal): Promise<void> {
+    await Promise.all([...this.#mirrors.values()].map((mirror) => mirror.run(signal)));
+  }
+
+  get isCurrent(): boolean {
+    return [...this.#mirrors.values()].every(({ isCurrent }) => isCurrent);
+  }
+
+  /** Why the cluster cannot be seen. */
+  get failure(): string | undefined {
+    return [...this.#mirrors.values()].find(({ failure }) => failure !== undefined)?.failure;
+  }
+
+  pathOf(kind: Kind | GrantedKind, name?: string): string {
+    return pathOf(this.name, kind, name);
+  }
+
+  get(kind: Kind, name: string): ClusterObject | undefined {
+    return this.#mirrors.get(kind)?.objects.get(name);
+  }
+
+  all(kind: Kind): readonly ClusterObject[] {
+    return [...(this.#mirrors.get(kind)?.objects.values() ?? [])];
+  }
+
+  podsOf(program: string): readonly ClusterObject[] {
+    return this.all("Pod").filter((pod) => labelOf(pod, "program") === program);
+  }
+
+  /** It has neither ended for good nor been asked to. */
+  isStaying(pod: ClusterObject): boolean {
+    const objects = [pod, this.get("Deployment", labelOf(pod, "program"))];
+    return (
+      !this.doomed.has(pod) &&
+      !hasEnded(pod) &&
+      objects.every((each) => each?.metadata.deletionTimestamp === undefined)
+    );
+  }
+}
+
+export function hasEnded({ status }: ClusterObject): boolean {
+  return status?.phase === "Failed" || status?.phase === "Succeeded";
+}

@@ -1,0 +1,287 @@
+/** What Slipway applies for a program of a deployment. Nothing here asks the cluster. */
+
+import { createHmac } from "node:crypto";
+
+import type { PatchDocument } from "../../model/cluster-patch.ts";
+import { commandWords } from "../../model/command-words.ts";
+import { storedImageName } from "../../model/image-name.ts";
+import type { Pull } from "../../model/interfaces/images.ts";
+import type { InstanceSpec } from "../../model/interfaces/region.ts";
+import {
+  ANNOTATIONS,
+  CONTAINER,
+  FIELD_MANAGER,
+  KINDS,
+  LABELS,
+  type ClusterObject,
+  type Fields,
+  type Kind,
+} from "./kinds.ts";
+import { documentsFor, merge } from "./patch.ts";
+
+/** For an image that names no user, or root. */
+const NOBODY = 65_532;
+/** After this time on a node that is gone, a pod is replaced. Kubernetes would wait five minutes. */
+const LOST_NODE_S = 30;
+/** A Job's name becomes a label, and its pods' names get a few letters more. */
+const NAME_LETTERS = 44;
+const PORTS = { from: 20_000, count: 10_000 };
+
+/** What all objects of a region have in common. */
+export interface Site {
+  readonly region: string;
+  /** A secret that stays the same for a Slipway. Digests are made with it, so that none tells anything of a variable. */
+  readonly identity: string;
+  readonly graceMs: number;
+}
+
+/** Something to run: the web process, a worker, the release command, or a command of `slipway run`. */
+export interface Program {
+  readonly name: string;
+  readonly role: "web" | "worker" | "release" | "run";
+  /** Its `start` is this program's command line. */
+  readonly spec: InstanceSpec;
+}
+
+export interface WantedObject extends ClusterObject {
+  readonly kind: Kind;
+}
+
+export function digestOf({ identity, region }: Site, ...parts: readonly unknown[]): string {
+  return createHmac("sha256", identity)
+    .update(JSON.stringify([region, ...parts]))
+    .digest("hex")
+    .slice(0, 16);
+}
+
+export function ownerOf(site: Site): string {
+  return digestOf(site);
+}
+
+/** `mark` tells it from other programs of the deployment with that role. */
+export function programOf(site: Site, spec: InstanceSpec, role: Program["role"], mark = ""): Program {
+  return { name: nameOf(site, spec.deployment, spec.worker ?? role, role, mark), role, spec };
+}
+
+/** The digest keeps apart what is cut or changed to fit, and the objects of two Slipways in one namespace. */
+function nameOf(site: Site, deployment: string, what: string, ...more: readonly unknown[]): string {
+  const words = `${deployment}-${what}`.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-");
+  const digest = digestOf(site, deployment, what, ...more).slice(0, 8);
+  return `${words.slice(0, NAME_LETTERS).replace(/-$/, "")}-${digest}`;
+}
+
+export function versionOf(site: Site, { image, start, variables }: InstanceSpec): string {
+  return digestOf(site, image, start, variables);
+}
+
+/** Where it is free to choose, each deployment has another one: an address that has gone to another pod then leads to no other application. */
+export function portOf({ port, cluster, deployment }: InstanceSpec): number {
+  const number = createHmac("sha256", "port").update(deployment).digest().readUInt32BE();
+  return port ?? cluster?.port ?? PORTS.from + (number % PORTS.count);
+}
+
+/** In the order in which they are applied. */
+export function objectsOf(site: Site, program: Program, pull: Pull): readonly WantedObject[] {
+  const secrets = secretsOf(site, program.spec, pull);
+  const template = templateOf(site, program, pull, secrets);
+  const all = [
+    secrets.variables,
+    ...(secrets.pull ? [secrets.pull] : []),
+    ...workloadOf(site, program, template),
+  ];
+  return all.map((object) => {
+    const annotations = { [ANNOTATIONS.digest]: digestOf(site, object) };
+    return merge(object, { metadata: { annotations } }) as WantedObject;
+  });
+}
+
+function labelsOf(site: Site, deployment: string): Readonly<Record<string, string>> {
+  return {
+    "app.kubernetes.io/managed-by": FIELD_MANAGER,
+    [LABELS.owner]: ownerOf(site),
+    [LABELS.deployment]: deployment,
+  };
+}
+
+function objectOf(kind: Kind, metadata: ClusterObject["metadata"], content: object): WantedObject {
+  return { apiVersion: KINDS[kind][0], kind, metadata, ...content } as WantedObject;
+}
+
+/** All programs of a deployment share them. */
+function secretsOf(
+  site: Site,
+  { deployment, variables = {} }: InstanceSpec,
+  { reference, credentials }: Pull,
+) {
+  const secret = (name: string, type: string, texts: Readonly<Record<string, string>>): WantedObject => {
+    const data = Object.fromEntries(Object.entries(texts).map(([key, text]) => [key, base64(text)]));
+    return objectOf("Secret", { name, labels: labelsOf(site, deployment) }, { type, data });
+  };
+  const auths = credentials && {
+    [storedImageName(reference).registry ?? ""]: {
+      auth: base64(`${credentials.username}:${credentials.password}`),
+    },
+  };
+  return {
+    variables: secret(nameOf(site, deployment, "variables", variables), "Opaque", {
+      PYTHONUNBUFFERED: "1",
+      HOST: "0.0.0.0",
+      ...variables,
+    }),
+    pull:
+      auths &&
+      secret(nameOf(site, deployment, "pull"), "kubernetes.io/dockerconfigjson", {
+        ".dockerconfigjson": JSON.stringify({ auths }),
+      }),
+  };
+}
+
+function base64(text: string): string {
+  return Buffer.from(text).toString("base64");
+}
+
+function templateOf(site: Site, program: Program, pull: Pull, secrets: ReturnType<typeof secretsOf>) {
+  const { name, role, spec } = program;
+  const { user = "" } = spec.cluster ?? {};
+  const isRoot = /^(root|0)?(:|$)/.test(user);
+  const isLasting = role === "web" || role === "worker";
+  const labels = { ...labelsOf(site, spec.deployment), [LABELS.program]: name, [LABELS.role]: role };
+  const annotations = {
+    [ANNOTATIONS.version]: versionOf(site, spec),
+    ...(spec.files !== undefined && { [ANNOTATIONS.environment]: spec.files }),
+    ...(spec.worker !== undefined && { [ANNOTATIONS.worker]: spec.worker }),
+  };
+  const hasAccount = patchesOfPod(program).some((each) => each.spec?.template?.spec?.serviceAccountName);
+  const pod = {
+    containers: [
+      {
+        ...containerOf(site, program),
+        image: pull.reference,
+        envFrom: [{ secretRef: { name: secrets.variables.metadata.name } }],
+      },
+    ],
+    ...(secrets.pull && { imagePullSecrets: [{ name: secrets.pull.metadata.name }] }),
+    restartPolicy: isLasting ? "Always" : "Never",
+    terminationGracePeriodSeconds: Math.max(1, Math.ceil((spec.graceMs ?? site.graceMs) / 1_000)),
+    // So the program is not process 1, which would ignore SIGTERM unless it handles it.
+    shareProcessNamespace: true,
+    enableServiceLinks: false,
+    ...(!hasAccount && { automountServiceAccountToken: false }),
+    securityContext: {
+      seccompProfile: { type: "RuntimeDefault" },
+      ...(isRoot && { runAsUser: NOBODY, runAsGroup: NOBODY }),
+      // The kubelet cannot tell of a name whether it is root's, and would start nothing.
+      ...((isRoot || /^\d+(:|$)/.test(user)) && { runAsNonRoot: true }),
+      ...(portOf(spec) < 1_024 && { sysctls: [{ name: "net.ipv4.ip_unprivileged_port_start", value: "0" }] }),
+    },
+    ...(isLasting && {
+      tolerations: ["not-ready", "unreachable"].map((state) => ({
+        key: `node.kubernetes.io/${state}`,
+        operator: "Exists",
+        effect: "NoExecute",
+        tolerationSeconds: LOST_NODE_S,
+      })),
+    }),
+  };
+  const patched = patchesOfPod(program).reduce(
+    (template, each) => merge(template, isLasting ? each.spec?.template : forOneRun(each)) as typeof template,
+    { metadata: { labels, annotations }, spec: pod },
+  );
+  return { ...patched, spec: withoutRights(patched.spec) };
+}
+
+/** For every container, also those that a patch has added. */
+function withoutRights(pod: Fields): Fields {
+  const securityContext = { allowPrivilegeEscalation: false, capabilities: { drop: ["ALL"] } };
+  const lists = ["containers", "initContainers"].flatMap((field) => {
+    const containers = pod[field] as readonly unknown[] | undefined;
+    return containers === undefined
+      ? []
+      : [[field, containers.map((each) => merge(each, { securityContext }))] as const];
+  });
+  return { ...pod, ...Object.fromEntries(lists) };
+}
+
+/** Commands need what the application needs, such as its service account. So they get the patch that is for all processes. */
+function patchesOfPod({ role, spec }: Program): readonly PatchDocument[] {
+  const patch = spec.cluster?.patch ?? [];
+  if (role === "web" || role === "worker") return documentsFor(patch, "Deployment", spec.worker ?? "web");
+  return [...documentsFor(patch, "Deployment", undefined), ...documentsFor(patch, "Job", undefined)];
+}
+
+/** A command does not listen, so the application's probes would kill it. */
+function forOneRun({ spec }: PatchDocument): unknown {
+  const containers = spec?.template?.spec?.containers?.map((each) =>
+    Object.fromEntries(
+      Object.entries(each).filter(([field]) => each.name !== CONTAINER || !field.endsWith("Probe")),
+    ),
+  );
+  return containers ? { ...spec?.template, spec: { ...spec?.template?.spec, containers } } : spec?.template;
+}
+
+function containerOf({ region }: Site, { role, spec }: Program): object {
+  const { deployment, start, memoryBytes, cpus, health, protocol, host } = spec;
+  const port = portOf(spec);
+  // Kubernetes would put variables in the place of $(NAME), and makes one $ of two.
+  const command = commandWords(start).map((word) => word.split("$").join("$$"));
+  const limits = {
+    ...(memoryBytes !== undefined && { memory: String(memoryBytes) }),
+    ...(cpus !== undefined && { cpu: `${Math.round(cpus * 1_000)}m` }),
+  };
+  const variables = { PORT: String(port), REGION: region, DEPLOYMENT: deployment };
+  const question =
+    health === undefined || protocol === "h2c"
+      ? { tcpSocket: { port } }
+      : { httpGet: { port, path: health, httpHeaders: [{ name: "Host", value: host }] } };
+  return {
+    name: CONTAINER,
+    ...(command.length > 0 && { command }),
+    env: Object.entries(variables).map(([name, value]) => ({ name, value })),
+    ...(Object.keys(limits).length > 0 && { resources: { limits } }),
+    terminationMessagePolicy: "FallbackToLogsOnError",
+    ...(role === "web" && {
+      ports: [{ name: "web", containerPort: port }],
+      readinessProbe: { ...question, periodSeconds: 2, timeoutSeconds: 2 },
+    }),
+    ...(role === "run" && { stdin: true, stdinOnce: true }),
+  };
+}
+
+function workloadOf(
+  site: Site,
+  program: Program,
+  template: ReturnType<typeof templateOf>,
+): readonly WantedObject[] {
+  const { name, role, spec } = program;
+  const { count = 1, cluster, worker } = spec;
+  if (role === "run") return [objectOf("Pod", { ...template.metadata, name }, { spec: template.spec })];
+  const metadata = {
+    name,
+    labels: { ...labelsOf(site, spec.deployment), [LABELS.program]: name, [LABELS.role]: role },
+  };
+  const documents = (kind: PatchDocument["kind"]): readonly PatchDocument[] =>
+    documentsFor(cluster?.patch ?? [], kind, role === "release" ? undefined : (worker ?? "web"));
+  const patched = (kind: PatchDocument["kind"], content: object): WantedObject =>
+    documents(kind).reduce(
+      (object, each) =>
+        merge(object, {
+          metadata: { ...each.metadata, name },
+          spec: { ...each.spec, template: undefined },
+        }) as WantedObject,
+      objectOf(kind, metadata, { spec: content }),
+    );
+  // A pod that has failed is not replaced: the command may have done half of its work.
+  if (role === "release") return [patched("Job", { backoffLimit: 0, template })];
+  const selector = { matchLabels: { [LABELS.program]: name } };
+  const ifWanted = (kind: PatchDocument["kind"], content: object): readonly WantedObject[] =>
+    documents(kind).length > 0 && count > 0 ? [patched(kind, content)] : [];
+  const strategy = role === "worker" ? { type: "Recreate" } : { rollingUpdate: { maxUnavailable: 0 } };
+  return [
+    patched("Deployment", { replicas: count, selector, strategy, revisionHistoryLimit: 0, template }),
+    ...ifWanted("HorizontalPodAutoscaler", {
+      scaleTargetRef: { apiVersion: KINDS.Deployment[0], kind: "Deployment", name },
+      minReplicas: count,
+    }),
+    ...ifWanted("PodDisruptionBudget", { selector }),
+  ];
+}

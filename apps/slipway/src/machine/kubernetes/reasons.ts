@@ -1,0 +1,141 @@
+/** Says in words what the cluster reports of pods and objects. */
+
+import { PATCH_FILE } from "../../model/cluster-patch.ts";
+import type { FailureCode } from "../../model/failure-codes.ts";
+import type { InstanceExit } from "../../model/interfaces/region.ts";
+import {
+  conditionOf,
+  containerOf,
+  FIELD_MANAGER,
+  type ClusterObject,
+  type Fields,
+  type Terminated,
+} from "./kinds.ts";
+
+const LINES_MAX = 20;
+const FIELDS_SHOWN = 4;
+const PULLING = new Set(["ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"]);
+/** What a registry or a runtime says of an image that no further try will get. */
+const NEVER_PULLED =
+  /not ?found|manifest unknown|unauthorized|denied|authoriz|no basic auth|no match for platform|HTTP response to HTTPS|couldn't parse image/i;
+const ON_ITS_WAY = new Set(["ContainerCreating", "PodInitializing", "CrashLoopBackOff"]);
+/** Kubernetes' own controllers, the autoscaler among them. */
+const CONTROLLERS = new Set([FIELD_MANAGER, "kube-controller-manager", "k3s"]);
+
+/** Why a program does not run. */
+export interface Obstacle {
+  readonly code: FailureCode;
+  /** A sentence without its end. */
+  readonly reason: string;
+  /** Waiting does not help. */
+  readonly isFinal?: boolean;
+}
+
+/** Undefined once the application's container has been started. */
+export function obstacleOf(pod: ClusterObject): Obstacle | undefined {
+  const scheduled = conditionOf(pod, "PodScheduled");
+  if (scheduled?.status === "False")
+    return {
+      code: "no_node",
+      reason: `it fits on no node: ${trimmed(scheduled.message?.replace(/\.? (no new claims|preemption:).*/s, ""))}`,
+    };
+  const { containerStatuses = [], initContainerStatuses = [], phase, message } = pod.status ?? {};
+  for (const { name, state, lastState, restartCount } of [...initContainerStatuses, ...containerStatuses]) {
+    const { reason = "", message: said = reason } = state?.waiting ?? {};
+    if (PULLING.has(reason)) {
+      const isLocal = /"(localhost|127\.[\d.]+|\[::1\])[:/]/.test(said);
+      const hint = isLocal
+        ? ". A node cannot reach a registry on Slipway's loopback: name another with --registry"
+        : "";
+      return {
+        code: "image_pull_failed",
+        reason: `its image cannot be pulled: ${trimmed(said)}${hint}`,
+        isFinal: NEVER_PULLED.test(said),
+      };
+    }
+    const ended = state?.terminated ?? (state?.waiting && lastState?.terminated);
+    if (name !== containerOf(pod)?.name && ended !== undefined && ended.exitCode !== 0)
+      return {
+        code: "region_unhealthy",
+        reason: `in its container "${name}", ${exitReason(ended)}`,
+        isFinal: restartCount >= 2 || phase === "Failed",
+      };
+    if (reason !== "" && !ON_ITS_WAY.has(reason) && lastState?.terminated === undefined)
+      return { code: "region_unhealthy", reason: `its container "${name}" cannot be made: ${trimmed(said)}` };
+  }
+  const own = containerOf(pod);
+  if ((own?.state?.running ?? own?.state?.terminated ?? own?.lastState?.terminated) !== undefined)
+    return undefined;
+  if (phase === "Failed") return { code: "no_node", reason: `its node has given it up: ${trimmed(message)}` };
+  const reason =
+    scheduled === undefined ? "it has no node yet" : "its node is getting its image and its volumes";
+  return { code: "region_unhealthy", reason };
+}
+
+/** Why a Deployment has too few pods: a quota, or a policy of the cluster. */
+export function obstacleOfDeployment(deployment: ClusterObject | undefined): Obstacle | undefined {
+  const { status, message = "" } = conditionOf(deployment, "ReplicaFailure") ?? {};
+  if (status !== "True") return undefined;
+  const isFinal = /violates PodSecurity|denied the request|must specify/.test(message);
+  return { code: "cluster_refused", reason: `the cluster refuses its pods: ${trimmed(message)}`, isFinal };
+}
+
+export function exitReason({ exitCode, reason, message }: Terminated, memoryBytes?: number): string {
+  if (reason === "OOMKilled") {
+    const limit = memoryBytes === undefined ? "" : `: its limit is ${Math.round(memoryBytes / 2 ** 20)} MB`;
+    return `it was killed for memory${limit}. Raise "memory" in slipway.json`;
+  }
+  if (reason === "StartError" || reason === "ContainerCannotRun") {
+    const hint = message?.includes('"/bin/sh"')
+      ? ". A command with variables, && or | needs a shell in the image"
+      : "";
+    return `its command could not be started: ${trimmed(message)}${hint}`;
+  }
+  if (reason === "ContainerStatusUnknown") return "its node has lost it";
+  return `its process ended with exit code ${exitCode}`;
+}
+
+/** How the application's container has last ended. */
+export function lastExitOf(pod: ClusterObject, memoryBytes?: number): InstanceExit | undefined {
+  const { state, lastState } = containerOf(pod) ?? {};
+  const ended = state?.terminated ?? lastState?.terminated;
+  if (ended === undefined) return undefined;
+  const log = ended.reason === "StartError" ? "" : (ended.message ?? "").trimEnd();
+  return {
+    at: Date.parse(ended.finishedAt ?? "") || 0,
+    reason: exitReason(ended, memoryBytes),
+    lastLines: log === "" ? [] : log.split("\n").slice(-LINES_MAX),
+  };
+}
+
+/** One sentence for each manager other than Slipway and the cluster's own that has set fields of an object. It has no values. */
+export function changesByHand(kind: string, { metadata }: ClusterObject): readonly string[] {
+  return (metadata.managedFields ?? []).flatMap(({ manager, subresource, fieldsV1 = {} }) => {
+    if (CONTROLLERS.has(manager) || subresource === "status") return [];
+    const fields = pathsIn({ "f:spec": fieldsV1["f:spec"], "f:data": fieldsV1["f:data"] }, "");
+    if (fields.length === 0) return [];
+    const shown = [...fields.slice(0, FIELDS_SHOWN), ...(fields.length > FIELDS_SHOWN ? ["…"] : [])].join(
+      ", ",
+    );
+    const home = kind === "Secret" ? "its variables" : `slipway.json or ${PATCH_FILE}`;
+    return `${manager} has changed ${shown} of the ${kind} ${metadata.name}. That stays until this version stops; the next one has only what ${home} say`;
+  });
+}
+
+/** The format has "f:NAME" for a field, and "k:{…}" for the item of a list with these fields. */
+function pathsIn(fields: Fields, above: string): readonly string[] {
+  return Object.entries(fields).flatMap(([key, inner]) => {
+    if (inner === undefined || key === ".") return [];
+    const item = key.startsWith("k:")
+      ? Object.values(JSON.parse(key.slice(2)) as object).join(" ")
+      : undefined;
+    const path = item === undefined ? `${above}${above && "."}${key.slice(2)}` : `${above}[${item}]`;
+    const below =
+      Object.hasOwn(inner as Fields, ".") && item !== undefined ? [] : pathsIn(inner as Fields, path);
+    return below.length === 0 ? [path] : below;
+  });
+}
+
+function trimmed(message: string | undefined): string {
+  return (message ?? "no reason is given").replaceAll(/\s+/g, " ").replace(/[. ]+$/, "");
+}

@@ -1,0 +1,270 @@
+import { reasonOf } from "@holdfast/protocol";
+
+import { PATCH_FILE } from "../../model/cluster-patch.ts";
+import type { Images, Pull } from "../../model/interfaces/images.ts";
+import { ApiError, hasStatus } from "./cluster-api.ts";
+import { ALL_KINDS, annotationOf, ANNOTATIONS, labelOf, type ClusterObject, type Kind } from "./kinds.ts";
+import type { ObjectList } from "./mirror.ts";
+import type { Namespace } from "./namespace.ts";
+import { objectsOf, type Program, type Site, type WantedObject } from "./objects.ts";
+import { isGranted, referencesOf } from "./patch.ts";
+import type { Obstacle } from "./reasons.ts";
+
+/** Before a request is repeated that has failed, or whose effect has not been seen, ms. */
+const AGAIN_MS = 3_000;
+/** How long the answer of `pullOf` is used, ms. A registry's password may last for minutes only. */
+const PULL_MS = 60_000;
+/** A pod that is there this long after its time to end is on a node that does not answer, ms. */
+const OVERDUE_MS = 60_000;
+/** A 403 with these words is about the object, and not about Slipway's rights or the namespace. */
+const OF_THE_OBJECT = /quota|denied the request|denied request|violates PodSecurity|must specify/;
+
+export interface Wishes {
+  readonly programs: readonly Program[];
+  /** Deployments whose release command's Job has to stay, because it is the only record that the command has run. */
+  readonly releasing: ReadonlySet<string>;
+  /** Names of those programs that are not to be made yet. */
+  readonly early: ReadonlySet<string>;
+}
+
+/** Why a program's objects are not in the cluster. */
+export interface Refusal extends Obstacle {
+  /** It says nothing about the deployment, which waits for as long as it takes. */
+  readonly isOfCluster?: boolean;
+  readonly at: number;
+}
+
+export interface ReconcilerOptions {
+  readonly namespace: Namespace;
+  readonly site: Site;
+  readonly images: Images;
+  readonly placed: readonly string[];
+  /** Called when `placed` has grown, before anything is made. */
+  readonly onPlaced: () => void;
+  readonly onWarning: (message: string) => void;
+}
+
+class NotGranted extends Error {}
+
+/** Makes what is wanted and missing, and deletes what is Slipway's and not wanted. What is there and was changed by others stays. */
+export class Reconciler {
+  /** By the names of programs. */
+  readonly refusals = new Map<string, Refusal>();
+  /** Deployments of which something may be in the namespace. */
+  readonly placed: Set<string>;
+  /** Why the last deletion has failed. */
+  failure: string | undefined = undefined;
+  readonly #options: ReconcilerOptions;
+  readonly #pulls = new Map<string, { readonly pull: Promise<Pull>; readonly at: number }>();
+  /** When each wanted object was last applied, and whether it has been there. */
+  readonly #applied = new Map<string, { readonly at: number; readonly wasThere: boolean }>();
+  readonly #deleted = new WeakMap<ClusterObject, number>();
+
+  constructor(options: ReconcilerOptions) {
+    this.#options = options;
+    this.placed = new Set(options.placed);
+  }
+
+  /** A command's Job or pod was made, and is no longer there. It is never made again. */
+  hasLost({ name, role }: Program): boolean {
+    const kind = role === "release" ? "Job" : "Pod";
+    const { namespace } = this.#options;
+    const { at = Number.POSITIVE_INFINITY, wasThere = false } = this.#applied.get(`${kind} ${name}`) ?? {};
+    return (
+      namespace.isCurrent &&
+      namespace.get(kind, name) === undefined &&
+      (wasThere || Date.now() - at > OVERDUE_MS)
+    );
+  }
+
+  /** One at a time. It does nothing on old knowledge. */
+  async pass({ programs, releasing, early }: Wishes): Promise<void> {
+    const { namespace } = this.#options;
+    if (!namespace.isCurrent) return;
+    const keys = new Set<string>();
+    // Without its pull, nobody knows which Secrets are a deployment's.
+    const unknown = new Set<string>();
+    for (const program of programs) {
+      const objects = await this.#make(program, early.has(program.name));
+      if (objects === undefined) unknown.add(program.spec.deployment);
+      for (const { kind, metadata } of objects ?? []) keys.add(`${kind} ${metadata.name}`);
+    }
+    const names = new Set(programs.map(({ name }) => name));
+    const isKept = (kind: Kind, object: ClusterObject): boolean => {
+      const deployment = labelOf(object, "deployment");
+      if (releasing.has(deployment) && (kind === "Secret" || labelOf(object, "role") === "release"))
+        return true;
+      if (kind === "Secret") return unknown.has(deployment) || keys.has(`${kind} ${object.metadata.name}`);
+      return names.has(labelOf(object, "program"));
+    };
+    if (unknown.size === 0)
+      for (const key of this.#applied.keys()) if (!keys.has(key)) this.#applied.delete(key);
+    for (const name of this.refusals.keys()) if (!names.has(name)) this.refusals.delete(name);
+    for (const [image, { at }] of this.#pulls) if (Date.now() - at > PULL_MS) this.#pulls.delete(image);
+    try {
+      await this.#sweep(isKept, new Set([...releasing, ...programs.map(({ spec }) => spec.deployment)]));
+      this.failure = undefined;
+    } catch (error) {
+      this.failure = reasonOf(error);
+    }
+  }
+
+  /** Returns its objects, unless they are unknown. */
+  async #make(program: Program, isEarly: boolean): Promise<readonly WantedObject[] | undefined> {
+    const { site, onPlaced, namespace } = this.#options;
+    const { name, spec } = program;
+    let objects: readonly WantedObject[] | undefined;
+    try {
+      objects = objectsOf(site, program, await this.#pullOf(spec.image ?? ""));
+      const due = objects.filter((object) => this.#isDue(object));
+      if (due.length === 0) this.refusals.delete(name);
+      const isPausing = Date.now() - (this.refusals.get(name)?.at ?? 0) < AGAIN_MS;
+      if (due.length === 0 || isEarly || isPausing || !namespace.isCurrent) return objects;
+      if (due.some(({ kind }) => kind === "Deployment" || kind === "Job" || kind === "Pod"))
+        await this.#requireGrants(program);
+      this.placed.add(spec.deployment);
+      onPlaced();
+      for (const object of due) await this.#apply(object);
+      this.refusals.delete(name);
+    } catch (error) {
+      const refusal =
+        objects === undefined
+          ? ({ code: "image_pull_failed", reason: reasonOf(error) } as const)
+          : refusalOf(error);
+      this.refusals.set(name, { ...refusal, at: Date.now() });
+    }
+    return objects;
+  }
+
+  #pullOf(image: string): Promise<Pull> {
+    const known = this.#pulls.get(image) ?? { pull: this.#options.images.pullOf(image), at: Date.now() };
+    this.#pulls.set(image, known);
+    return known.pull;
+  }
+
+  #isDue(wanted: WantedObject): boolean {
+    const { kind, metadata } = wanted;
+    const key = `${kind} ${metadata.name}`;
+    const there = this.#options.namespace.get(kind, metadata.name);
+    const applied = this.#applied.get(key);
+    if (there !== undefined) this.#applied.set(key, { at: applied?.at ?? 0, wasThere: true });
+    if (kind === "Job" || kind === "Pod") return there === undefined && applied === undefined;
+    if (Date.now() - (applied?.at ?? 0) < AGAIN_MS || there?.metadata.deletionTimestamp !== undefined)
+      return false;
+    return there === undefined || annotationOf(there, "digest") !== annotationOf(wanted, "digest");
+  }
+
+  async #apply(wanted: WantedObject): Promise<void> {
+    const { namespace, site, onWarning } = this.#options;
+    const { kind, metadata } = wanted;
+    const key = `${kind} ${metadata.name}`;
+    const there = namespace.get(kind, metadata.name);
+    // The number of a deployment's instances never changes in Slipway. So another one is an autoscaler's, or somebody's.
+    const replicas = there?.spec?.["replicas"];
+    const object = replicas === undefined ? wanted : { ...wanted, spec: { ...wanted.spec, replicas } };
+    const send = (): Promise<unknown> => namespace.api.apply(namespace.pathOf(kind, metadata.name), object);
+    await send().catch(async (error: unknown) => {
+      if (hasStatus(error, 409) && there !== undefined) return; // `changesByHand` names it.
+      if (!hasStatus(error, 404)) throw error;
+      const body = { apiVersion: "v1", kind: "Namespace", metadata: { name: namespace.name } };
+      await namespace.api
+        .call("/api/v1/namespaces", { method: "POST", body })
+        .catch(() => Promise.reject(error));
+      onWarning(`${site.region}: the namespace ${namespace.name} was not there, so Slipway has made it.`);
+      await send();
+    });
+    if (
+      there === undefined &&
+      this.#applied.get(key)?.wasThere === true &&
+      this.placed.has(labelOf(wanted, "deployment"))
+    )
+      onWarning(
+        `${site.region}: somebody has deleted the ${key}. Slipway has made it again, because it has to run.`,
+      );
+    this.#applied.set(key, { at: Date.now(), wasThere: false });
+  }
+
+  async #requireGrants({ spec }: Program): Promise<void> {
+    const { namespace } = this.#options;
+    const { patch = [], place = "" } = spec.cluster ?? {};
+    for (const { kind, name } of referencesOf(patch)) {
+      const object = /^[a-z0-9][a-z0-9.-]*$/.test(name)
+        ? await namespace.api
+            .call<ClusterObject>(namespace.pathOf(kind, name))
+            .catch((error: unknown) => (hasStatus(error, 404) ? undefined : Promise.reject(error)))
+        : undefined;
+      if (object !== undefined && isGranted(annotationOf(object, "grant"), place)) continue;
+      const command = `kubectl -n ${namespace.name} annotate ${kind.toLowerCase()} ${name} ${ANNOTATIONS.grant}=${place.split("/")[0]}`;
+      throw new NotGranted(
+        `${PATCH_FILE} names the ${kind} ${name}, which is missing or not meant for ${place}. The cluster's administrator allows it with: ${command}`,
+      );
+    }
+  }
+
+  async #sweep(
+    isKept: (kind: Kind, object: ClusterObject) => boolean,
+    wanted: ReadonlySet<string>,
+  ): Promise<void> {
+    const { namespace } = this.#options;
+    const there = new Set<string>();
+    // Pods first and Secrets last.
+    for (const kind of ALL_KINDS.toReversed()) {
+      for (const object of namespace.all(kind)) {
+        there.add(labelOf(object, "deployment"));
+        if (namespace.isCurrent && !isKept(kind, object)) await this.#delete(kind, object);
+      }
+    }
+    for (const deployment of there) this.placed.add(deployment);
+    const gone = [...this.placed].filter((deployment) => !there.has(deployment) && !wanted.has(deployment));
+    if (gone.length === 0) return;
+    // A watch may not have shown yet what was made a moment ago.
+    const query = { labelSelector: namespace.selector };
+    for (const kind of ALL_KINDS) {
+      const { items } = await namespace.api.call<ObjectList>(namespace.pathOf(kind), { query });
+      for (const object of items) there.add(labelOf(object, "deployment"));
+    }
+    for (const deployment of gone) if (!there.has(deployment)) this.placed.delete(deployment);
+  }
+
+  async #delete(kind: Kind, object: ClusterObject): Promise<void> {
+    const { namespace } = this.#options;
+    const { name, uid, deletionTimestamp } = object.metadata;
+    const isOverdue = kind === "Pod" && Date.now() - Date.parse(deletionTimestamp ?? "") > OVERDUE_MS;
+    if (deletionTimestamp !== undefined && !isOverdue) return;
+    if (Date.now() - (this.#deleted.get(object) ?? 0) < AGAIN_MS) return;
+    const program = labelOf(object, "program");
+    // Its Deployment would make another one.
+    if (
+      kind === "Pod" &&
+      !isOverdue &&
+      (namespace.get("Deployment", program) ?? namespace.get("Job", program)) !== undefined
+    )
+      return;
+    if (kind === "Deployment") for (const pod of namespace.podsOf(program)) namespace.doomed.add(pod);
+    const body = {
+      preconditions: { uid },
+      propagationPolicy: "Background",
+      ...(isOverdue && { gracePeriodSeconds: 0 }),
+    };
+    await namespace.api
+      .call(namespace.pathOf(kind, name), { method: "DELETE", body })
+      .catch((error: unknown) => {
+        if (!hasStatus(error, 404, 409)) throw error;
+      });
+    this.#deleted.set(object, Date.now());
+  }
+}
+
+function refusalOf(error: unknown): Omit<Refusal, "at"> {
+  const reason = reasonOf(error);
+  if (error instanceof NotGranted) return { code: "cluster_refused", reason, isFinal: true };
+  // A patch with a field that the cluster does not know is answered with 500.
+  const isInvalid = hasStatus(error, 400, 413, 422) || (hasStatus(error, 500) && /typed patch/.test(reason));
+  if (!isInvalid && !(error instanceof ApiError && OF_THE_OBJECT.test(reason)))
+    return { code: "cluster_refused", reason, isOfCluster: true };
+  return {
+    code: "cluster_refused",
+    reason: `the cluster refuses it: ${reason}`,
+    isFinal: !/exceeded quota/.test(reason),
+  };
+}
