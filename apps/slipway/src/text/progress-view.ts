@@ -103,7 +103,9 @@ export class ProgressView {
     shown.active = activeSteps(detail);
     this.#wait(
       shown,
-      shown.active.length > 0 ? detail.notes?.join(" ") : waitingReason(detail, this.#options.now()),
+      shown.active.length > 0
+        ? detail.notes && shownLine(detail.notes.join(" "))
+        : waitingReason(detail, this.#options.now()),
       whose,
     );
     this.#breakSilence(shown, whose);
