@@ -25,9 +25,10 @@ export { fingerprintOf, heirOf, keptKeysOf, restartOf } from "./rules/identity.t
 export { NEXT_RUN_PROMISE, reservationOf } from "./rules/next-run.ts";
 export { hashBytes, hashText, randomSeedOf } from "./hash.ts";
 export { hashJson, isHashOf } from "./json-hash.ts";
-export { defaultFoldSettings, LIMIT_RULES_MAX, type FoldSettings } from "./limits.ts";
+export { defaultFoldSettings, EVENTS_MAX, LIMIT_RULES_MAX, type FoldSettings } from "./limits.ts";
 export { Partition, type Applied } from "./apply.ts";
 export { holdsCancel, isCancel } from "./rules/cancel-signal.ts";
+export { failuresIn } from "./rules/step-cause.ts";
 export { openSteps } from "./rules/journal-limits.ts";
 export { ENGINE_CRASHED, ENGINE_RESTARTED } from "./rules/attempt-end.ts";
 export { declaredPromises } from "./records/complete-promise.ts";

@@ -41,7 +41,7 @@ export type JournalEntry = {
   /** Deployment that issued the command; "" for notifications and the input. */
   readonly deployment: string;
   /**
-   * Origin of a notification: "timer", "handler", "ingress", "admin", or an invocation id. For the input, the stamp of
+   * Origin of a notification: "timer", "ingress", "admin", an invocation id, or one of `step-cause.ts`. For the input, the stamp of
    * `schema-stamp.ts`; "" for other commands.
    */
   readonly cause: string;

@@ -1,5 +1,6 @@
 /** What separately deployed programs must agree on. */
 
+export { executedTimes } from "./execution-words.ts";
 export { ALL_STEPS, stepKey, StepKeys, type KeptKeys } from "./step-keys.ts";
 export {
   awakeableSchemaSubject,

@@ -1,16 +1,17 @@
 /** The journal of an invocation, which is its timeline as well. Callees open in place, on the same scale. */
 import type { InvocationDetail, JournalEntryInfo } from "@holdfast/client";
-import { attemptsOf, shownLine } from "@holdfast/protocol";
+import { attemptsOf, executedTimes, shownLine } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { linkTo } from "../frame/place.ts";
 import { errorText, useMay, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
+import { CopyButton } from "../parts/copy-button.tsx";
 import { FailureText } from "../parts/failure-text.tsx";
 import { Moment, Name, shownCount } from "../parts/names.tsx";
 import { shownDuration } from "../parts/shown-time.ts";
-import { StoredValue } from "../parts/stored-value.tsx";
+import { EntryValue } from "./entry-value.tsx";
 import { journalRows, type JournalRow } from "./journal-rows.ts";
 import type { Restart } from "./run-again.tsx";
 import { useEntries } from "./use-entries.ts";
@@ -130,7 +131,7 @@ function Rows({ detail, entries, scale, now, ...rest }: RowsProps): JSX.Element 
     <ol class="journal" style={{ "--tick": `${(tickOf(scale) / (scale.to - scale.from)) * PERCENT}%` }}>
       {journalRows(detail, entries).map((row) => (
         <li key={row.key}>
-          <Row row={row} scale={scale} now={now} {...rest} />
+          <Row id={detail.id} row={row} scale={scale} now={now} {...rest} />
         </li>
       ))}
     </ol>
@@ -138,6 +139,8 @@ function Rows({ detail, entries, scale, now, ...rest }: RowsProps): JSX.Element 
 }
 
 type RowProps = {
+  /** Of the invocation. */
+  readonly id: string;
   readonly row: JournalRow;
   readonly scale: Scale;
   readonly now: number;
@@ -148,12 +151,15 @@ function Row({ row, scale, now, ...rest }: RowProps): JSX.Element {
   const [isOpen, setIsOpen] = useState(false);
   const { index, what, name, hasFailed, from, to, attempt, command } = row;
   const failures = command?.stepFailures;
+  const isRepeated =
+    command?.completed === true && (command.executions ?? 0) + (command.executionsUnknown ?? 0) > 1;
   const line = (
     <>
       <span class="index">{index}</span>
       <span class="what">
         {what} {name !== undefined && <code title={shownLine(name)}>{<Name>{name}</Name>}</code>}
         {failures !== undefined && failures > 0 && <em class="retry">failed {failures} times</em>}
+        {isRepeated && <em class="retry">executed {executedTimes(command)}</em>}
         {hasFailed === true && <em class="stop">failed</em>}
         {row.wasLeft === true && <em>no result</em>}
         {attempt !== undefined && <em>attempt {attempt}</em>}
@@ -173,7 +179,7 @@ function Row({ row, scale, now, ...rest }: RowProps): JSX.Element {
   );
 }
 
-function Bar({ row, scale, now }: RowProps): JSX.Element {
+function Bar({ row, scale, now }: Omit<RowProps, "id">): JSX.Element {
   const { fill, from, to } = row;
   return (
     <span class="track" aria-hidden="true">
@@ -189,7 +195,7 @@ function placeOn(scale: Scale, from: number, to: number): { readonly left: strin
 }
 
 /** What a row shows when it is opened. */
-function Inside({ row, scale, now, onRestart }: RowProps): JSX.Element {
+function Inside({ id, row, scale, now, onRestart }: RowProps): JSX.Element {
   const { command, outcome, event, from } = row;
   const failure = outcome?.failure ?? command?.failure ?? event?.failure ?? command?.lastStepFailure;
   const callee = command?.invocationId;
@@ -203,18 +209,40 @@ function Inside({ row, scale, now, onRestart }: RowProps): JSX.Element {
         {command?.detail !== undefined && <Name>{command.detail}</Name>}
         {command?.cause !== undefined && <span>by {shownLine(command.cause)}</span>}
       </p>
+      {command?.executions !== undefined && <Executions step={command} />}
       {failure === undefined ? (
         event !== undefined && <p>{shownLine(event.detail)}</p>
       ) : (
         <FailureText failure={failure} />
       )}
       {command?.value !== undefined && (
-        <StoredValue label={isInput ? "Input" : "Result"} value={command.value} />
+        <EntryValue
+          label={isInput ? "Input" : "Result"}
+          value={command.value}
+          entry={{ id, index: command.index }}
+        />
       )}
-      {outcome?.value !== undefined && <StoredValue label="Result" value={outcome.value} />}
+      {outcome?.value !== undefined && (
+        <EntryValue label="Result" value={outcome.value} entry={{ id, index: outcome.index }} />
+      )}
       {onRestart !== undefined && <Restarts row={row} onRestart={onRestart} />}
       {callee !== undefined && <Callee id={callee} scale={scale} now={now} />}
     </div>
+  );
+}
+
+function Executions({ step }: { readonly step: JournalEntryInfo }): JSX.Element {
+  const { idempotencyKey, executionsUnknown } = step;
+  return (
+    <p class="executions">
+      Executed {executedTimes(step)}
+      {idempotencyKey !== undefined && (
+        <>
+          , with the idempotency key <code>{idempotencyKey}</code> <CopyButton text={idempotencyKey} />
+        </>
+      )}
+      {executionsUnknown !== undefined && <span> An attempt broke off while it may have been running.</span>}
+    </p>
   );
 }
 

@@ -15,6 +15,7 @@ import type { AwaitingSet, Invocation, JournalEntry, OpenOperation } from "../ro
 import type { Tables } from "../tables/tables.ts";
 import { startAttempt } from "./attempt-start.ts";
 import type { Fold } from "./fold.ts";
+import { stepCause } from "./step-cause.ts";
 
 /** Approximate size of an entry without its body, in bytes. */
 const ENTRY_OVERHEAD = 16;
@@ -108,8 +109,9 @@ export function recordRunResult(
   result: Result,
   drains: boolean,
 ): void {
+  const cause = stepCause(row.open.get(completionId)?.failures ?? 0);
   row.open.delete(completionId);
-  const entry = record(fold, row, { type: MessageType.RunCompletion, completionId, result }, "handler");
+  const entry = record(fold, row, { type: MessageType.RunCompletion, completionId, result }, cause);
   const ack = { kind: "ack-run", id: row.id, attempt: row.attempt, completionId, entry } as const;
   fold.effects.push(drains ? { ...ack, drains } : ack);
 }

@@ -153,6 +153,12 @@ export type JournalEntryInfo = {
   /** The invocation that was called, sent, or signalled. */
   readonly invocationId?: string;
   readonly inputHash?: number;
+  /** For a step: what its function gets. Absent with Restate's SDKs. */
+  readonly idempotencyKey?: string;
+  /** For a step: how often this invocation is known to have executed it. 0 if a restart has kept its result. */
+  readonly executions?: number;
+  /** For a step: attempts that broke off while it may have been running. Each can have executed it once more. */
+  readonly executionsUnknown?: number;
   /** Number of failed executions of a run so far, and the last failure. */
   readonly stepFailures?: number;
   readonly lastStepFailure?: FailureInfo;

@@ -1,6 +1,6 @@
 /** Converts a journal for display: decodes every entry, and links every command to its completion. */
 
-import type { Invocation, JournalEntry } from "@holdfast/engine";
+import { failuresIn, type Invocation, type JournalEntry } from "@holdfast/engine";
 import {
   CANCEL_SIGNAL,
   completionIdsOf,
@@ -17,12 +17,15 @@ import {
   type Notification,
   type NotificationResult,
   type SchemaNote,
+  type RunCommand,
+  type StepKeys,
   type ValuePreview,
 } from "@holdfast/protocol";
 
 import { listed } from "../base/shown-length.ts";
 import { iso } from "../base/shown-time.ts";
 import { failureInfo } from "../engine/failure-view.ts";
+import { executionsOf, stepKeysOf, type Placed } from "./step-executions.ts";
 import { previewOf } from "./value-preview.ts";
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
@@ -30,6 +33,13 @@ type Entry = Mutable<JournalEntryInfo>;
 type Shown = Pick<Entry, "name" | "detail" | "value" | "failure" | "invocationId" | "completionId">;
 
 type Completion = Extract<Notification, { readonly completionId: number }>;
+
+type Step = {
+  readonly command: RunCommand;
+  readonly issued: Placed;
+  readonly after: Placed | undefined;
+  result: Placed | undefined;
+};
 
 /** `entries`: the whole journal. */
 export function journalView(
@@ -49,10 +59,16 @@ export class JournalView {
   readonly #waiting = new Map<number, Entry>();
   /** Completions of commands before the first entry. */
   readonly #orphans = new Map<number, Entry>();
+  readonly #steps = new Map<Entry, Step>();
+  readonly #keys: StepKeys | undefined;
+  /** The newest result of a step among these entries, and among those before them. */
+  #lastResult: Placed | undefined;
+  #resultBefore: Placed | undefined;
   #commandsBefore = 0;
 
   constructor(row: Readonly<Invocation>) {
     this.#row = row;
+    this.#keys = stepKeysOf(row);
   }
 
   /** True if a later entry may complete one of the commands. */
@@ -69,26 +85,36 @@ export class JournalView {
       at: iso(entry.at),
       attempt: entry.attempt,
       ...(entry.deployment === "" ? {} : { deployment: entry.deployment }),
-      ...(entry.cause === "" || isCommandType(entry.type) ? {} : { cause: entry.cause }),
+      ...(entry.cause === "" || isCommandType(entry.type) ? {} : { cause: causeOf(entry) }),
     };
     this.#views.push(view);
     const message = decodeEntry(entry);
     if (message === undefined) view.detail = `${entry.body.length} bytes that cannot be decoded`;
     else if (message.type === MessageType.Signal) showSignal(this.#row, view, message);
     else if (view.kind === "command") this.#showCommand(view, message as Command);
-    else this.#showCompletion(view, message as Completion, entry.at);
+    else this.#showCompletion(view, message as Completion, entry);
+    if (message?.type === MessageType.Run) {
+      const issued = { entry, index };
+      this.#steps.set(view, { command: message, issued, after: this.#lastResult, result: undefined });
+    }
+    if (entry.type === MessageType.RunCompletion) this.#lastResult = { entry, index };
     if (view.name !== undefined) view.name = listed(view.name);
     if (view.detail !== undefined) view.detail = listed(view.detail);
     if (view.invocationId !== undefined) view.invocationId = listed(view.invocationId);
     return view;
   }
 
-  /** Call for every entry before the first, after `add`. */
+  /** Call for every entry before the first, backwards, after `add`. */
   seeEarlier(entry: JournalEntry, index: number): void {
+    if (entry.type === MessageType.RunCompletion) this.#resultBefore ??= { entry, index };
     if (!isCommandType(entry.type)) return;
     this.#commandsBefore += 1;
-    const command = this.#orphans.size === 0 ? undefined : (decodeEntry(entry) as Command | undefined);
+    // A key that a restart has kept belongs to the n-th step of a name.
+    const countsNames = entry.type === MessageType.Run && this.#row.inherited !== undefined;
+    if (this.#orphans.size === 0 && !countsNames) return;
+    const command = decodeEntry(entry) as Command | undefined;
     if (command === undefined) return;
+    if (countsNames) this.#keys?.next(command.name ?? "", 0);
     for (const id of completionIdsOf(command)) {
       const completion = this.#orphans.get(id);
       if (completion === undefined) continue;
@@ -101,12 +127,19 @@ export class JournalView {
   seeLater(entry: JournalEntry, index: number): void {
     const message = isCommandType(entry.type) ? undefined : decodeEntry(entry);
     if (message !== undefined && "completionId" in message)
-      this.#complete(message as Completion, index, entry.at);
+      this.#complete(message as Completion, { entry, index });
   }
 
+  /** Call once, at the end. */
   entries(): readonly JournalEntryInfo[] {
     let commandIndex = this.#commandsBefore;
     for (const view of this.#views) if (view.kind === "command") view.commandIndex = commandIndex++;
+    for (const [view, step] of this.#steps) {
+      const { command, after = this.#resultBefore } = step;
+      const key = this.#keys?.next(command.name ?? "", command.completionId);
+      if (key !== undefined) view.idempotencyKey = key;
+      Object.assign(view, executionsOf(this.#row, { ...step, after, commandIndex: view.commandIndex ?? 0 }));
+    }
     return this.#views;
   }
 
@@ -125,24 +158,26 @@ export class JournalView {
     view.lastStepFailure = failureInfo({ code: 500, message: open.lastFailure });
   }
 
-  #showCompletion(view: Entry, message: Completion, at: number): void {
+  #showCompletion(view: Entry, message: Completion, entry: JournalEntry): void {
     Object.assign(view, showResult(message.result));
     view.completionId = message.completionId;
-    const command = this.#complete(message, view.index, at);
+    const command = this.#complete(message, { entry, index: view.index });
     if (command === undefined) this.#orphans.set(message.completionId, view);
     else view.detail = completes(command.index, command.name);
   }
 
   /** Returns the command, if it is one of these entries. */
-  #complete({ completionId, result }: Completion, index: number, at: number): Entry | undefined {
+  #complete({ completionId, result }: Completion, placed: Placed): Entry | undefined {
     const command = this.#waiting.get(completionId);
     if (command === undefined) return undefined;
     this.#waiting.delete(completionId);
     if (result.kind === "invocation-id") command.invocationId = result.id;
     else {
       command.completed = true;
-      command.completedBy = index;
-      command.completedAt = iso(at);
+      command.completedBy = placed.index;
+      command.completedAt = iso(placed.entry.at);
+      const step = this.#steps.get(command);
+      if (step !== undefined) step.result = placed;
     }
     return command;
   }
@@ -154,6 +189,10 @@ export function decodeEntry(entry: JournalEntry): JournalMessage | undefined {
   } catch {
     return undefined; // Shown as undecodable. One bad entry must not hide the others.
   }
+}
+
+function causeOf({ cause }: JournalEntry): string {
+  return failuresIn(cause) === undefined ? cause : "handler";
 }
 
 function completes(index: number, name: string | undefined): string {

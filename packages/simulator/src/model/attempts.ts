@@ -120,7 +120,9 @@ function proposeResult(
   const open = openOf(invocation).get(completionId);
   const message = { type: MessageType.RunCompletion, completionId, result } as const;
   if (open?.type === MessageType.Run) {
-    invocation.journal.push(entryOf(message, invocation.attempt, { cause: "handler" }));
+    const failures = invocation.stepFailures.get(completionId)?.failures ?? 0;
+    const cause = failures > 0 ? `handler:${failures}` : "handler";
+    invocation.journal.push(entryOf(message, invocation.attempt, { cause }));
     madeProgress(invocation);
   } else if (
     open !== undefined ||

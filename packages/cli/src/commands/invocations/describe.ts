@@ -2,6 +2,7 @@ import { isUtf8 } from "node:buffer";
 
 import { HoldfastClientError, type Client } from "@holdfast/client";
 import {
+  executedTimes,
   formatDuration,
   shownLine,
   shownLines,
@@ -78,6 +79,7 @@ export const describe: Command = defineCommand({
         show(detail, audit, out);
         if (detail.blockedBy !== undefined) showBlockers(detail.blockedBy, out);
         showJournal(detail, entries, out);
+        showSteps(entries, out);
         showEvents(detail.events, out);
       });
     });
@@ -274,6 +276,26 @@ function resultCell(entry: JournalEntryInfo, hasEnded: boolean): Cell {
   }
   if (value !== undefined) return previewText(value);
   return completedBy === undefined ? "" : `see ${completedBy}`;
+}
+
+/** What the called systems were asked, so that their books can be compared. */
+function showSteps(entries: readonly JournalEntryInfo[], out: Output): void {
+  const rows = entries.flatMap((entry) => {
+    const { index, name = "", idempotencyKey = "" } = entry;
+    const times = executedTimes(entry);
+    return times === undefined ? [] : [[String(index), name, times, idempotencyKey]];
+  });
+  if (rows.length === 0) return;
+  out.heading("Steps");
+  out.table(
+    [
+      { title: "#", align: "right" },
+      { title: "STEP", shrinks: true },
+      { title: "EXECUTED" },
+      { title: "IDEMPOTENCY KEY" },
+    ],
+    rows,
+  );
 }
 
 function showEvents(events: readonly InvocationEvent[], out: Output): void {

@@ -1,0 +1,55 @@
+/** A value of the journal. The server sends the beginning of a large one, and the whole of it on request. */
+import type { ValuePreview } from "@holdfast/protocol";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import { useSession } from "../frame/session.ts";
+import { StoredValue } from "../parts/stored-value.tsx";
+import { Problem, useWork } from "../parts/use-work.tsx";
+
+/** A browser takes seconds to lay out more. */
+const READ_BYTES_MAX = 4 * 1024 * 1024;
+
+type EntryValueProps = {
+  readonly label: string;
+  readonly value: ValuePreview;
+  readonly entry: { readonly id: string; readonly index: number };
+};
+
+export function EntryValue({ label, value, entry: { id, index } }: EntryValueProps): JSX.Element {
+  const { admin } = useSession();
+  const { isBusy, problem, perform } = useWork();
+  const [whole, setWhole] = useState<ValuePreview>();
+  const isText = value.base64 === undefined;
+  const read = async (): Promise<void> => {
+    const bytes = await admin.invocations.payload(id, index);
+    // Not parsed, because that would round whole numbers above 2^53.
+    setWhole({ bytes: bytes.length, text: new TextDecoder().decode(bytes) });
+  };
+  const save = async (): Promise<void> => {
+    const bytes = (await admin.invocations.payload(id, index)) as Uint8Array<ArrayBuffer>;
+    const link = document.createElement("a");
+    link.href = URL.createObjectURL(new Blob([bytes], { type: "application/octet-stream" }));
+    link.download = `${id}-${index}.${isText ? "txt" : "bin"}`;
+    link.click();
+    URL.revokeObjectURL(link.href);
+  };
+  return (
+    <>
+      <StoredValue label={label} value={whole ?? value} />
+      {value.truncated === true && (
+        <div class="actions">
+          {whole === undefined && isText && value.bytes <= READ_BYTES_MAX && (
+            <button disabled={isBusy} onClick={() => void perform(read)}>
+              Show all of it
+            </button>
+          )}
+          <button disabled={isBusy} onClick={() => void perform(save)}>
+            Save as a file
+          </button>
+          <Problem text={problem} />
+        </div>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,39 @@
+/** What the page of an invocation says of a step: its key, its executions, and the whole of a large result. */
+import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
+import { describe, test } from "node:test";
+
+import { service } from "@holdfast/sdk";
+
+import { IN_BROWSER } from "../testing/browser.ts";
+import { ConsoleRig } from "../testing/console-rig.ts";
+import { press } from "../testing/tabs.ts";
+
+const STATEMENT = `${"ä ".repeat(50_000)}the last line`;
+const keys: string[] = [];
+const bills = service("bills", {
+  pay: async (ctx) => {
+    const charge = ({ idempotencyKey }) => {
+      if (keys.push(idempotencyKey) === 1) throw new Error("the bank is down");
+      return STATEMENT;
+    };
+    await ctx.run("charge", charge, { retry: { attempts: 2, initialInterval: "1ms" } });
+  },
+});
+
+describe("a step in the console", IN_BROWSER, () => {
+  const rig = new ConsoleRig([bills]);
+
+  test("has its key and executions, and its result can be read and saved whole", async () => {
+    const id = await rig.send(["bills", "pay"]);
+    await rig.reaches("bills", "pay", ({ result }) => result === "success");
+    const page = await rig.open(`/invocations/${id}`);
+    await page.locator("summary", { hasText: "executed 2 times" }).click();
+    await page.getByText(`Executed 2 times, with the idempotency key ${keys[0]}`).waitFor();
+    assert.equal(await page.getByText("the last line").count(), 0);
+    await press(page, "Show all of it");
+    await page.getByText("the last line").waitFor();
+    const [download] = await Promise.all([page.waitForEvent("download"), press(page, "Save as a file")]);
+    assert.equal(await readFile(await download.path(), "utf8"), JSON.stringify(STATEMENT));
+  });
+});

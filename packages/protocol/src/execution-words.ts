@@ -1,0 +1,11 @@
+import type { JournalEntryInfo } from "./admin/invocations.ts";
+
+/** How often a step was executed: "once", "3 times", "1 or 2 times". Undefined for other entries. */
+export function executedTimes(entry: JournalEntryInfo): string | undefined {
+  const { executions, executionsUnknown = 0 } = entry;
+  if (executions === undefined) return undefined;
+  if (executionsUnknown > 0)
+    return `${executions} ${executionsUnknown === 1 ? "or" : "to"} ${executions + executionsUnknown} times`;
+  if (executions === 0) return "in an earlier run";
+  return executions === 1 ? "once" : `${executions} times`;
+}

@@ -1,0 +1,57 @@
+/**
+ * The idempotency key of each step, and how often it was executed.
+ *
+ * No record says that an execution begins, because a step does not wait for the disk. So executions are known by their ends: a
+ * result, a failure that the step's own policy has retried, or one that has ended the attempt. An attempt that ended in any other
+ * way may have begun one more.
+ */
+
+import { EVENTS_MAX, failuresIn, keptKeysOf, type Invocation, type JournalEntry } from "@holdfast/engine";
+import { StepKeys, type JournalEntryInfo, type RunCommand } from "@holdfast/protocol";
+
+/** An entry with its position in the journal. */
+export type Placed = { readonly entry: JournalEntry; readonly index: number };
+
+export type ExecutedStep = {
+  readonly command: RunCommand;
+  /** Number of its command. */
+  readonly commandIndex: number;
+  readonly issued: Placed;
+  /** The last result of a step before its command. The step cannot have begun before that was recorded. */
+  readonly after: Placed | undefined;
+  readonly result: Placed | undefined;
+};
+
+type Executions = Pick<JournalEntryInfo, "executions" | "executionsUnknown">;
+
+/** Codes of attempts that never reached the handler. */
+const UNREACHED: ReadonlySet<string> = new Set(["deployment-unavailable", "deployment-not-found"]);
+
+/** Undefined for Restate's SDKs, which give their steps no keys. */
+export function stepKeysOf(row: Readonly<Invocation>): StepKeys | undefined {
+  if (row.restateVersion > 0) return undefined;
+  return new StepKeys(row.id, keptKeysOf(row) ?? { bases: [], steps: [] });
+}
+
+export function executionsOf(row: Readonly<Invocation>, step: ExecutedStep): Executions {
+  const { command, commandIndex, issued, after, result } = step;
+  // What a restart has copied is of attempt 0.
+  if (result?.entry.attempt === 0) return { executions: 0 };
+  const from = after?.index ?? 0;
+  const events = row.events.filter(({ kind, afterEntry }) => kind === "attempt-failed" && afterEntry > from);
+  let [own, others] = [0, 0];
+  for (const { code, relatedCommandIndex, afterEntry, count } of events) {
+    const isBeforeResult = result === undefined || afterEntry <= result.index;
+    if (code === "handler-error" && relatedCommandIndex === commandIndex && isBeforeResult) own += count;
+    // An event that was repeated has the place of its last time only.
+    else if (!UNREACHED.has(code) && (isBeforeResult || count > 1)) others += count;
+  }
+  const byHandler = result === undefined ? undefined : failuresIn(result.entry.cause);
+  const retried = byHandler ?? row.open.get(command.completionId)?.failures ?? 0;
+  const ended = own + retried + (byHandler === undefined ? 0 : 1);
+  const executions = Math.max(ended, issued.entry.attempt > 0 ? 1 : 0);
+  const attemptsBefore = (result?.entry.attempt ?? row.attempt) - Math.max(1, after?.entry.attempt ?? 1);
+  const areForgotten = row.events.length >= EVENTS_MAX && (row.events[0]?.afterEntry ?? 0) > from;
+  const unknown = Math.min(attemptsBefore - own, areForgotten ? Infinity : others);
+  return unknown > 0 ? { executions, executionsUnknown: unknown } : { executions };
+}
