@@ -116,6 +116,14 @@ const jobs: readonly CommandEntry[] = [
   },
 ];
 
+const journals: readonly CommandEntry[] = [
+  {
+    name: "export",
+    summary: "write the journals of the open invocations to a file",
+    load: async () => (await import("./commands/journals/export.ts")).exportJournals,
+  },
+];
+
 const log: readonly CommandEntry[] = [
   {
     name: "copy",
@@ -233,6 +241,17 @@ export const commandGroups: readonly CommandGroup[] = [
         load: async () => (await import("./commands/dev-services.ts")).devServices,
       },
       {
+        name: "check",
+        summary: "tell whether the open invocations would go on with your services file",
+        load: async () => (await import("./commands/check.ts")).check,
+      },
+      {
+        name: "check-services",
+        summary: "the process in which check runs the services file",
+        isHidden: true,
+        load: async () => (await import("./commands/check-services.ts")).checkServices,
+      },
+      {
         name: "query-process",
         summary: "the process in which a server runs queries",
         isHidden: true,
@@ -282,6 +301,11 @@ export const commandGroups: readonly CommandGroup[] = [
       { name: "deployments", summary: "versions of your code that serve handlers", subcommands: deployments },
       { name: "services", summary: "services and their handlers", subcommands: services },
       { name: "invocations", summary: "running and completed calls", subcommands: invocations },
+      {
+        name: "journals",
+        summary: "journals of open invocations, for holdfast check",
+        subcommands: journals,
+      },
       { name: "jobs", summary: "actions on many invocations", subcommands: jobs },
       { name: "state", summary: "state of objects and workflows", subcommands: state },
       { name: "promises", summary: "durable promises of workflows", subcommands: promises },

@@ -383,6 +383,7 @@ export {
   type CheckGroup,
   type CheckReport,
   type CheckRequest,
+  type JournalLine,
 } from "./admin/check.ts";
 export {
   GOES_ON,

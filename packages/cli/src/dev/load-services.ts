@@ -54,10 +54,7 @@ export class UsedSdk {
  * among them.
  */
 export async function loadServices(file: string): Promise<readonly Servable[]> {
-  const { load } = (await import(IMPORTER)) as {
-    load(url: string): Promise<Readonly<Record<string, unknown>>>;
-  };
-  const exports = await load(pathToFileURL(file).href);
+  const exports = await exportsOf(file);
   const candidates: unknown[] = Object.values(exports).flatMap((value: unknown) => value);
   const services = new Set(candidates.filter(isServable));
   if (services.size > 0) return [...services];
@@ -66,6 +63,13 @@ export async function loadServices(file: string): Promise<readonly Servable[]> {
     `${basename(file)} exports no services: ${names.length === 0 ? "it exports nothing" : `it exports ${names.join(", ")}`}. ` +
       "Export what service(), object() or workflow() returns",
   );
+}
+
+export async function exportsOf(file: string): Promise<Readonly<Record<string, unknown>>> {
+  const { load } = (await import(IMPORTER)) as {
+    load(url: string): Promise<Readonly<Record<string, unknown>>>;
+  };
+  return await load(pathToFileURL(file).href);
 }
 
 /** Has no stack, because it concerns the whole file. */

@@ -250,6 +250,13 @@ export class InvocationAdmin implements ActionMethods {
   stopBulk(bulkId: string): Promise<BulkProgress> {
     return this.#transport.json(["invocations", "bulk", bulkId], { method: "DELETE" });
   }
+
+  /** The open invocations with their journals, as `holdfast check` reads them: lines of JSON, of which the last is `{"end":true}`. */
+  async journals(filter: InvocationFilter = {}): Promise<ReadableStream<Uint8Array>> {
+    const { body } = await this.#transport.send(["journals"], { query: queryOf(filter) });
+    if (body === null) throw new TypeError("This runtime has no streams");
+    return body;
+  }
 }
 
 function queryOf(options: ListOptions): NonNullable<RequestOptions["query"]> {

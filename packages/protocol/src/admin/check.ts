@@ -1,7 +1,7 @@
 /** Bodies of the admin API about checks of new code, and how verdicts become a report. */
 
 import type { InvocationFilter } from "../invocation-filter.ts";
-import type { Objection, Verdict } from "../verdict.ts";
+import type { Objection, TrialSubject, Verdict } from "../verdict.ts";
 
 /** `POST /check`. Exactly one of `deployment` and `url`. */
 export type CheckRequest = {
@@ -46,6 +46,13 @@ export type CheckedInvocation = {
   readonly key?: string;
   readonly tags?: Readonly<Record<string, string>>;
 };
+
+/** A line of `GET /journals`: an open invocation with all that a trial needs. The last line is `{"end":true}`. */
+export type JournalLine = CheckedInvocation &
+  TrialSubject & {
+    /** Frames of the Start and of the journal's entries, in base64. */
+    readonly frames: string;
+  };
 
 const LISTED_MAX = 1_000;
 

@@ -1,7 +1,9 @@
 /** The words for what a trial has found, and for the edit that would save the invocation. */
 import {
   ErrorBehavior,
+  FIRST_AWAKEABLE_SIGNAL,
   MessageType,
+  type AwaitingSet,
   type Command,
   type ErrorMessage,
   type Objection,
@@ -24,50 +26,90 @@ export const LOOPS: Objection = {
   reason: "the handler issues commands in a loop that never waits",
 };
 
-export function mismatchObjection({ recorded, later, now, callSite }: Mismatch): Objection {
-  const was = shown(recorded);
-  const common = { kind: "stops", at: was, ...placed(callSite) } as const;
-  const keep = `Keep it for the runs that have it: ${unlessSince(`no-${nameOf(recorded)}`)}`;
+/** `source`: the text of the handler's function. */
+export function mismatchObjection({ recorded, later, now, callSite }: Mismatch, source: string): Objection {
+  const stop = (cause: Objection["cause"], reason: string, edit: string): Objection => ({
+    kind: "stops",
+    cause,
+    at: shown(recorded),
+    ...placed(callSite),
+    reason,
+    edit,
+  });
+  const keep = `Keep it for the runs that have it: if (!${since(`no-${nameOf(recorded)}`)}) { … }`;
   if (!("command" in now))
     return {
-      ...common,
-      cause: "removed",
-      reason: "the new code waits before it gets there",
-      edit: keep,
+      ...stop(
+        "removed",
+        "the new code waits before it gets there",
+        `${keep}. Put a new wait into if (ctx.since("…"))`,
+      ),
       detail: `it waits for ${now.waitsFor}`,
     };
   const { command, difference } = now;
   const is = shown(command);
-  if (isSameStep(recorded, command)) {
-    const edit = `Compute them as before for the runs that are past it: ${ifSince(`new-${nameOf(recorded)}`)} else { … }`;
+  if (is === shown(recorded)) {
+    const edit = `Compute them as before for the runs that are past it: ${newOrOld(`new-${nameOf(recorded)}`)}`;
     const detail = `${difference?.field}: ${difference?.recorded} was recorded, and is ${difference?.now} now`;
-    return {
-      ...common,
-      cause: "other-arguments",
-      reason: "the new code gives it other arguments",
-      edit,
-      detail,
-    };
+    return { ...stop("other-arguments", "the new code gives it other arguments", edit), detail };
   }
-  if (command.type === MessageType.Output)
-    return { ...common, cause: "removed", reason: "the new code ends before it", edit: keep };
-  if (later.some((other) => isSameStep(other, command)))
-    return {
-      ...common,
-      cause: "removed",
-      reason: `the new code leaves it out, and goes on with ${is}`,
-      edit: keep,
-    };
-  const edit = `Let only runs that are not past this place do it: ${ifSince(nameOf(command))}`;
-  return { ...common, cause: "inserted", reason: `the new code calls ${is} first`, edit };
+  if (command.type === MessageType.Output) return stop("removed", "the new code ends before it", keep);
+  // The journal does not say what the code would do after the difference, but its text often does.
+  const isKept = isNamedIn(source, recorded);
+  if (later.some((other) => isSameStep(other, command))) {
+    return isKept
+      ? stop(
+          "moved",
+          `the new code calls ${is} first`,
+          `Keep the order for the runs that have it: ${newOrOld(`${nameOf(command)}-first`)}`,
+        )
+      : stop("removed", `the new code leaves it out, and goes on with ${is}`, keep);
+  }
+  const oldName = `If only the name has changed, keep ${shown(recorded)}`;
+  if (!isKept && recorded.type === command.type && isNamedIn(source, command))
+    return stop(
+      "replaced",
+      `the new code calls ${is} in its place`,
+      `${oldName}. Otherwise: ${newOrOld(nameOf(command))}`,
+    );
+  const guard = `Leave it out for the runs that are past this place: if (${since(nameOf(command))}) { … }`;
+  const mayBeRenamed = !isKept && recorded.type === command.type;
+  return stop("inserted", `the new code calls ${is} first`, mayBeRenamed ? `${guard}. ${oldName}` : guard);
 }
 
-function ifSince(name: string): string {
-  return `if (ctx.since(${JSON.stringify(name)})) { … }`;
+function isNamedIn(source: string, { name }: Command): boolean {
+  return name !== undefined && ['"', "'", "`"].some((quote) => source.includes(quote + name + quote));
 }
 
-function unlessSince(name: string): string {
-  return `if (!ctx.since(${JSON.stringify(name)})) { … }`;
+/** Waits for signals and awakeables are no commands, so a change of them shows only in what the handler waits for. */
+export function otherWait(before: AwaitingSet, now: AwaitingSet): Objection | undefined {
+  const [old, fresh] = [waitsOf(before), waitsOf(now)];
+  const lost = old.find((wait) => !fresh.includes(wait));
+  const gained = fresh.find((wait) => !old.includes(wait));
+  if (lost === undefined || gained === undefined) return undefined;
+  const words = (wait: string | number, article: string): string =>
+    typeof wait === "string" ? `the signal ${JSON.stringify(wait)}` : `${article} awakeable`;
+  return {
+    kind: "cannot-tell",
+    cause: "other-wait",
+    reason: `the run waits for ${words(lost, "an")}, and the new code for ${words(gained, typeof lost === "string" ? "an" : "another")}, which may never come`,
+    edit: 'Keep the names of signals and the order of awakeables, and put a new wait into if (ctx.since("…"))',
+  };
+}
+
+function waitsOf({ signals, namedSignals }: AwaitingSet): ReadonlyArray<string | number> {
+  return [
+    ...signals.filter((index) => index >= FIRST_AWAKEABLE_SIGNAL),
+    ...namedSignals.map(([name]) => name),
+  ];
+}
+
+function since(name: string): string {
+  return `ctx.since(${JSON.stringify(name)})`;
+}
+
+function newOrOld(name: string): string {
+  return `if (${since(name)}) { new } else { old }`;
 }
 
 /** A step by its name, anything else with its verb. The key of a call and the target of a signal differ from run to run. */

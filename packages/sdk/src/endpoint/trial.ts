@@ -4,6 +4,7 @@
  */
 import {
   GOES_ON,
+  isCommandType,
   MessageType,
   verdictMessage,
   type EngineEnd,
@@ -19,7 +20,7 @@ import { LeftExecutions } from "../replay/executions.ts";
 import { JOURNAL_MISMATCH, type Mismatch } from "../replay/mismatch.ts";
 import { Session, type Program } from "../replay/session.ts";
 import { queueMicrotask } from "../replay/turns.ts";
-import { failureObjection, HANGS, LOOPS, mismatchObjection, unreadable } from "./objections.ts";
+import { failureObjection, HANGS, LOOPS, mismatchObjection, otherWait, unreadable } from "./objections.ts";
 
 /** How long a handler may wait for something of its own, ms. */
 const PATIENCE_MS = 2_000;
@@ -64,6 +65,7 @@ class Replay implements EngineEnd {
   readonly since: Map<string, boolean> = new Map();
   decodeError: unknown = undefined;
   readonly #session: Session;
+  readonly #program: Program;
   readonly #stopTimer: () => void;
   #resolve!: (verdict: Verdict) => void;
   #mismatch: Mismatch | undefined = undefined;
@@ -73,6 +75,7 @@ class Replay implements EngineEnd {
     this.verdict = new Promise((resolve) => {
       this.#resolve = resolve;
     });
+    this.#program = program;
     const { trialTimers: timers, elapsed, codec } = environment;
     // Real attempts of the same invocation may be under way in this process, so the trial shares no state with them.
     const apart: Environment = {
@@ -98,7 +101,10 @@ class Replay implements EngineEnd {
       ...codec,
       decode: (bytes, place) => {
         try {
-          return codec.decode(bytes, place);
+          const value = codec.decode(bytes, place);
+          // Without its codec, such a value reads as a list.
+          if (Array.isArray(value) && value[0] === "$encrypted") this.decodeError ??= "it is encrypted";
+          return value;
         } catch (error) {
           this.decodeError ??= error;
           throw error;
@@ -108,15 +114,18 @@ class Replay implements EngineEnd {
   }
 
   receive(message: SdkMessage): void {
-    if (message.type === MessageType.Suspension || message.type === MessageType.End) this.#end(GOES_ON);
-    else if (message.type === MessageType.Error) {
+    if (message.type === MessageType.End) this.#end(GOES_ON);
+    else if (message.type === MessageType.Suspension) {
+      const before = this.#newCommands === 0 ? this.#session.start.awaitedBefore : undefined;
+      this.#end((before && otherWait(before, message)) ?? GOES_ON);
+    } else if (message.type === MessageType.Error) {
       const mismatch = message.code === JOURNAL_MISMATCH ? this.#mismatch : undefined;
       this.#end(
         mismatch === undefined
           ? failureObjection(message, this.#session.isReplaying)
-          : mismatchObjection(mismatch),
+          : mismatchObjection(mismatch, this.#program.source?.() ?? ""),
       );
-    } else if ((this.#newCommands += 1) > NEW_COMMANDS_MAX) {
+    } else if (isCommandType(message.type) && (this.#newCommands += 1) > NEW_COMMANDS_MAX) {
       this.#cutOff(LOOPS);
       // Only an exception leaves a loop without `await`.
       throw new Error("the trial is over");

@@ -90,6 +90,8 @@ export interface Program {
   readonly output: StandardSchema | undefined;
   /** True for exclusive handlers of an object: only one runs for each key. */
   readonly isExclusive: boolean;
+  /** The text of its function. */
+  source?(): string;
   /** Calls the handler, and then `session.handlerStarted` at once. May throw, or return a promise. */
   invoke(session: Session, input: InputCommand): unknown;
 }

@@ -27,6 +27,7 @@ import type { AdminExchange, AdminRoute, AdminScope } from "./exchange.ts";
 import { getFailures } from "./failures.ts";
 import { getInvocationCounts } from "./invocation-counts.ts";
 import { getInvocation, getJournal, getPayload, listInvocations } from "./invocations.ts";
+import { getJournals } from "./journals-route.ts";
 import { deleteLimitRule, listLimitRules } from "./limit-rules.ts";
 import { getMetrics } from "./metrics-route.ts";
 import { getQueue, listObjects } from "./objects.ts";
@@ -47,7 +48,7 @@ import { getService, listServices } from "./services.ts";
 import { clearState, getState, listState, patchState, putState } from "./state.ts";
 
 /** Responses to requests for paths that begin so may be streams, which only Node's server can send. */
-export const STREAMED_PATHS: readonly string[] = ["/backup", "/changes", "/services/"];
+export const STREAMED_PATHS: readonly string[] = ["/backup", "/changes", "/journals", "/services/"];
 
 export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("GET", "/health", getHealth)
@@ -75,6 +76,7 @@ export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("PATCH", "/deployments/:id", updateInEitherForm)
   .on("DELETE", "/deployments/:id", removeDeployment)
   .on("POST", "/check", checkCode)
+  .on("GET", "/journals", getJournals)
   .on("GET", "/services", listServices)
   .on("GET", "/services/:service", getService)
   .on("POST", "/services/:service/handlers/:handler/send", sendToHandler)

@@ -6,9 +6,8 @@ import { pipeline } from "node:stream/promises";
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import { auditDocument } from "../engine/audit-entry.ts";
 import { readQuery, type AdminExchange } from "./exchange.ts";
-import { changeAction } from "./operator-actions.ts";
+import { noteReading } from "./noted-reading.ts";
 
 /** Until a backup is read, no other can be made, and pages of the store that change take up space. */
 const READER_MS_MAX = 10 * 60_000;
@@ -20,7 +19,7 @@ export async function getBackup(exchange: AdminExchange): Promise<undefined> {
     throw new HoldfastError("backup-unavailable", { reason: "this server makes none" });
   }
   await using backup = await settings.backup();
-  noteBackup(exchange);
+  noteReading(exchange, "make backup", "all data");
   if (res.destroyed) return;
   res.writeHead(200, {
     "content-type": "application/x-tar",
@@ -36,13 +35,6 @@ export async function getBackup(exchange: AdminExchange): Promise<undefined> {
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "ERR_STREAM_PREMATURE_CLOSE") throw error;
   }
-}
-
-/** It changes nothing, but it holds everything. A full disk, where none can be noted, must not keep anybody from making one. */
-function noteBackup({ engine, audit, operator, settings }: AdminExchange): void {
-  const entry = audit.entryOf(operator, { action: "make backup", target: "all data" });
-  engine.propose({ kind: "keep-documents" }, [auditDocument(entry)]).catch(() => undefined);
-  settings.onAction?.(changeAction(entry));
 }
 
 /** Calls `onStalled` if the next piece is not asked for in time. */

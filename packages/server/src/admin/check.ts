@@ -22,7 +22,9 @@ import { invalid, readFields, record, text } from "../http/json-request.ts";
 import { requireDeployment } from "./deployment-lookup.ts";
 import { readUrl, requireHeaders } from "./deployments.ts";
 import { jsonOf, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
+import { withWholeIds } from "./invocation-lookup.ts";
 import { eachMatch, readFilter, type ReadFilter } from "./invocation-search.ts";
+import { noteReading } from "./noted-reading.ts";
 
 /** Most trials under way, and most bytes of their journals. Many, because the SDK waits a moment before some verdicts. */
 const TRIALS_MAX = 500;
@@ -139,7 +141,8 @@ export async function checkCode(exchange: AdminExchange): Promise<AdminAnswer> {
     given.url === undefined
       ? requireDeployment(engine.tables, given.deployment ?? "")
       : await codeAt(engine, readUrl(given.url), given.additionalHeaders);
-  const options = { filter: given.filter ?? {}, isStopped: () => res.destroyed };
+  if (engine.tables.deployments.get(code.id) === undefined) noteReading(exchange, "check journals", code.url);
+  const options = { filter: withWholeIds(engine, given.filter ?? {}), isStopped: () => res.destroyed };
   return { body: await checkInvocations(engine, code, options) };
 }
 

@@ -55,6 +55,7 @@ const OPERATOR = [
   "POST /limits/rules/bulk-delete",
   // It sends journals to an address.
   "POST /check",
+  "GET /journals",
   "POST /deployments",
   "PATCH /deployments/{id}",
   "DELETE /deployments/{id}",

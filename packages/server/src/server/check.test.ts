@@ -92,11 +92,12 @@ describe("POST /check", () => {
   });
   after(() => opened.disposeAsync());
 
-  it("asks handlers on the native wire that are not registered, and changes nothing", async () => {
-    const position = server.engine.progress;
+  it("asks handlers on the native wire that are not registered", async () => {
     const identityKeys = [server.engine.identityKey];
     assertReport(await post("/check", { url: await served([version(true)], { identityKeys }) }));
-    assert.equal(server.engine.progress, position);
+    const audit = async () =>
+      ((await (await fetch(`${server.adminUrl}/audit`)).json()) as any).items[0].action;
+    await until(async () => (await audit()) === "check journals");
   });
 
   it("waits for handlers that take few attempts at a time", async () => {

@@ -1,0 +1,119 @@
+/** Judges journals against a services file. */
+import {
+  CheckTally,
+  verdictOfManifest,
+  type CheckReport,
+  type JournalLine,
+  type Verdict,
+} from "@holdfast/protocol";
+
+import type { Environment } from "../environment.ts";
+import { JudgeProcess } from "./judge-process.ts";
+
+/** Most journals without a verdict, and most characters of them. Many, because the SDK waits a moment before some verdicts. */
+const OPEN_MAX = 500;
+const OPEN_LENGTH_MAX: number = 64 * 1024 * 1024;
+
+export class FileCheck {
+  readonly #file: string;
+  readonly #environment: Environment;
+  readonly #tally = new CheckTally();
+  readonly #open = new Map<string, JournalLine>();
+  #openLength = 0;
+  /** Handlers that have cost a process. Each further invocation of them would cost another. */
+  readonly #fatal = new Set<string>();
+  #process: JudgeProcess;
+  /** Invocations that a lost process had, for the next one. */
+  #orphans: JournalLine[] | undefined;
+  #wake: () => void = () => {};
+
+  constructor(file: string, environment: Environment) {
+    this.#file = file;
+    this.#environment = environment;
+    this.#process = this.#start();
+  }
+
+  async run(journals: AsyncIterable<JournalLine>, onProgress: (count: number) => void): Promise<CheckReport> {
+    try {
+      const manifest = await this.#process.manifest;
+      const services = new Set(manifest.services.map(({ name }) => name));
+      let count = 0;
+      for await (const line of journals) {
+        const verdict = verdictOfManifest(manifest, line);
+        if (!services.has(line.service)) this.#tally.addOther(line.service);
+        else if (verdict === undefined) this.#judge(line);
+        else this.#count(line, verdict);
+        onProgress((count += 1));
+        await this.#waitUntil(() => this.#open.size < OPEN_MAX && this.#openLength < OPEN_LENGTH_MAX);
+      }
+      await this.#waitUntil(() => this.#open.size === 0);
+      return this.#tally.report();
+    } finally {
+      this.#process.stop();
+    }
+  }
+
+  #start(): JudgeProcess {
+    return new JudgeProcess(this.#file, this.#environment, {
+      onVerdict: (id, verdict) => {
+        const line = this.#open.get(id);
+        this.#open.delete(id);
+        this.#openLength -= line?.frames.length ?? 0;
+        if (line !== undefined) this.#count(line, verdict);
+        this.#wake();
+      },
+      onLost: (id, how) => {
+        // A timer of an earlier handler may have ended the process. One handler is always blamed, so that the check ends.
+        const [first] = this.#open.values();
+        const culprit = this.#open.get(id ?? "") ?? first;
+        this.#orphans = [...this.#open.values()].filter((line) => line !== culprit);
+        if (culprit !== undefined) {
+          this.#count(culprit, { kind: "stops", cause: "hangs", reason: `the new code ${how}` });
+          this.#fatal.add(handlerOf(culprit));
+        }
+        this.#wake();
+      },
+    });
+  }
+
+  #judge(line: JournalLine): void {
+    if (this.#fatal.has(handlerOf(line))) {
+      const reason = "the handler has brought its process down once, and was not tried again";
+      this.#count(line, { kind: "cannot-tell", cause: "hangs", reason });
+      return;
+    }
+    this.#open.set(line.id, line);
+    this.#openLength += line.frames.length;
+    if (this.#orphans === undefined) this.#process.judge(line);
+    else this.#orphans.push(line);
+  }
+
+  async #waitUntil(isDone: () => boolean): Promise<void> {
+    while (!isDone()) {
+      if (this.#orphans === undefined) await new Promise<void>((resolve) => (this.#wake = resolve));
+      else await this.#restart(this.#orphans);
+    }
+  }
+
+  async #restart(orphans: readonly JournalLine[]): Promise<void> {
+    this.#process = this.#start();
+    this.#orphans = undefined;
+    this.#open.clear();
+    this.#openLength = 0;
+    await this.#process.manifest;
+    for (const line of orphans) this.#judge(line);
+  }
+
+  #count(line: JournalLine, verdict: Verdict): void {
+    const { id, key, tags } = line;
+    this.#tally.add(
+      line,
+      { id, ...(key === undefined ? {} : { key }), ...(tags === undefined ? {} : { tags }) },
+      verdict,
+    );
+  }
+}
+
+function handlerOf({ service, handler }: JournalLine): string {
+  return `${service}/${handler}`;
+}

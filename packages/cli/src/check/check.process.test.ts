@@ -1,0 +1,152 @@
+/** A team renames a step, inserts one and changes a schema while runs sleep, and asks `holdfast check` first. */
+import assert from "node:assert/strict";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { before, describe, it } from "node:test";
+import { pathToFileURL } from "node:url";
+
+import { serve } from "@holdfast/sdk";
+import { TemporaryDirectory, until } from "@holdfast/testkit";
+
+import { CommandRig } from "../testing/command-rig.ts";
+
+const files = new TemporaryDirectory();
+process.on("exit", () => files[Symbol.dispose]());
+const EXECUTED = files.file("executed");
+
+const OLD = `
+import { appendFileSync } from "node:fs";
+import { aesGcmCodec, handler, service } from ${JSON.stringify(import.meta.resolve("@holdfast/sdk"))};
+import { z } from ${JSON.stringify(import.meta.resolve("zod"))};
+const work = () => process.send && appendFileSync(${JSON.stringify(EXECUTED)}, "x");
+const tags = (input) => ({ customer: input.customer });
+export const apps = service("apps", {
+  deploy: handler({ tags }, async (ctx, app) => {
+    // before
+    await ctx.run("migrate", work);
+    await ctx.sleep("3d");
+  }),
+  bill: handler({ tags, input: z.object({ customer: z.string(), cents: z.number() }) }, async (ctx) => {
+    await ctx.run("charge", work);
+    await ctx.sleep("3d");
+  }),
+});
+`;
+const INSERTED = ["// before", 'if (app.isLarge) await ctx.run("backup", work);'];
+const KEYS =
+  'export const codec = aesGcmCodec({ keys: { a: new Uint8Array(32) }, current: "a", acceptPlain: ["input"] });';
+
+let versions = 0;
+function version(...edits: string[][]): string {
+  const file = files.file(`services-${(versions += 1)}.mjs`);
+  writeFileSync(
+    file,
+    edits.reduce((text, [from, to]) => text.replaceAll(from, to), OLD),
+  );
+  return file;
+}
+
+const { apps } = await import(pathToFileURL(version()).href);
+const rig = await CommandRig.open([apps]);
+const { run, text, json, refused } = rig.commands;
+const asleep = (count: number) =>
+  until(
+    async () => (await rig.client.admin.invocations.list({ status: ["suspended"] })).items.length === count,
+  );
+
+describe("holdfast check", { concurrency: 2 }, () => {
+  before(async () => {
+    for (const [customer, isLarge] of [
+      ["acme", true],
+      ["acme", true],
+      ["bolt", true],
+      ["cogs", false],
+    ])
+      await rig.client.send(apps.deploy, { customer, isLarge, owner: { email: "ada@example.com" } });
+    await rig.client.send(apps.bill, { customer: "dyna", cents: 5 });
+    await asleep(5);
+  });
+
+  it("says who stops, where and why, and executes no step", async () => {
+    const file = version(INSERTED, ["cents: z.number()", "cents: z.number(), currency: z.string()"]);
+    const { code, stdout } = await run("check", file, "--against", rig.server.adminUrl);
+    assert.equal(code, 1, stdout);
+    assert.match(
+      stdout,
+      /^1 of 5 goes on\.\n\n3 stop at `migrate` \(services-\d+\.mjs:9\): the new code calls `backup` first\./,
+    );
+    assert.match(stdout, /customer +acme \(2\), bolt\n/);
+    assert.match(stdout, /if \(ctx\.since\("backup"\)\)/);
+    assert.match(
+      stdout,
+      /1 stops: the input of apps\/bill does not fit the new schema\.\n.*\n +customer +dyna\n.*\n +detail +currency/,
+    );
+    assert.match(stdout, /No replay can know/);
+    assert.ok(!existsSync(EXECUTED));
+  });
+
+  it("passes after the edits that it has named", async () => {
+    const guarded = ["// before", 'if (ctx.since("backup")) await ctx.run("backup", work);'];
+    const file = version(guarded, [
+      "cents: z.number()",
+      "cents: z.number(), currency: z.string().optional()",
+    ]);
+    assert.match(await text("check", file), /^5 of 5 go on\./);
+  });
+
+  it("reads an export, and cannot tell for runs that need a field which it has left out", async () => {
+    const exported = files.file("journals.jsonl");
+    const written = await json("journals", "export", exported, "--omit", "email,e-mail");
+    assert.deepEqual([written.invocations, written.omitted, written.notFound], [5, ["email"], ["e-mail"]]);
+    const contents = readFileSync(exported, "utf8");
+    assert.ok(contents.includes("isLarge") && !contents.includes("ada@"));
+    const file = version(
+      ["// before", "if (app.isLarge && app.owner.email) await ctx.sleep(1);"],
+      ['"charge"', '"collect"'],
+    );
+    const { stdout } = await run("check", file, "--against", exported, "--json");
+    const groups = JSON.parse(stdout).groups.map(({ kind, cause, count }) => [kind, cause, count]);
+    assert.deepEqual(groups, [
+      ["stops", "replaced", 1],
+      ["cannot-tell", "left-out", 3],
+    ]);
+
+    writeFileSync(exported, contents.slice(0, contents.lastIndexOf('{"end"')));
+    await refused(12, "export-invalid", "check", file, "--against", exported);
+    await refused(3, "file-not-found", "check", file, "--against", "localhost:9070");
+    await refused(4, "target-exists", "journals", "export", file);
+  });
+
+  it("survives a handler that ends its process, and a file that cannot be loaded", async () => {
+    const { stdout } = await run("check", version(["// before", "process.exit(3);"]), "--json");
+    const { goOn, stop, cannotTell, groups } = JSON.parse(stdout);
+    assert.deepEqual(
+      [goOn, stop, cannotTell, groups[0].reason],
+      [1, 1, 3, "the new code ends its process (exit code 3)"],
+    );
+    const { message } = await refused(
+      1,
+      "services-file-failed",
+      "check",
+      version(["const work", "nothing(); const work"]),
+    );
+    assert.match(message, /nothing is not defined/);
+  });
+});
+
+it("needs the codec for encrypted values", async () => {
+  const edits = [['service("apps"', 'service("vault"']];
+  const withKeys = version(...edits, ["const tags", `${KEYS} const tags`]);
+  const { apps: vault, codec } = await import(pathToFileURL(withKeys).href);
+  const endpoint = await serve({ services: [vault], codec, port: 0 });
+  try {
+    await text("deployments", "register", endpoint.url);
+    await rig.client.send(vault.deploy, { customer: "acme" });
+    await asleep(6);
+  } finally {
+    await endpoint.close();
+  }
+  assert.match(await text("check", withKeys), /^1 of 1 goes on\.\n\nNot checked, .*: apps \(5\)\./);
+  const { code, stdout } = await run("check", version(...edits), "--strict");
+  assert.equal(code, 1);
+  assert.match(stdout, /Cannot tell for 1: their values are encrypted\./);
+});

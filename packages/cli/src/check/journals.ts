@@ -1,0 +1,125 @@
+/**
+ * Reads the journals of open invocations from a server or from an export. An export is lines of JSON in which people can read what it
+ * holds: a head, one line for each invocation, and an end.
+ */
+import { createReadStream, statSync } from "node:fs";
+import { createInterface } from "node:readline";
+import { Readable } from "node:stream";
+
+import type { Client } from "@holdfast/client";
+import {
+  decodeMessage,
+  FrameDecoder,
+  FrameWriter,
+  type InvocationFilter,
+  type JournalLine,
+  type Message,
+} from "@holdfast/protocol";
+
+import { CliError } from "../cli-error.ts";
+import { ExitCode } from "../exit-code.ts";
+
+export const EXPORT_HEAD = { format: "holdfast-journals", version: 1 } as const;
+export const EXPORT_END = '{"end":true}';
+
+const ANY_SIZE = { maxBodyBytes: 2 ** 31 - 1 };
+const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
+export async function* journalsAt(
+  client: Client,
+  filter: InvocationFilter,
+): AsyncGenerator<JournalLine, void, void> {
+  const input = Readable.from(await client.admin.invocations.journals(filter));
+  let cause: unknown;
+  try {
+    for await (const line of createInterface({ input })) {
+      if (line === EXPORT_END) return;
+      yield JSON.parse(line) as JournalLine;
+    }
+  } catch (error) {
+    cause = error;
+  } finally {
+    input.destroy();
+  }
+  throw new CliError("journals-cut", "The server ended the connection before it had sent all journals", {
+    exitCode: ExitCode.unreachable,
+    hint: "Try again. Its log says why.",
+    cause,
+  });
+}
+
+/** Throws at once if there is no such file. */
+export function journalsIn(path: string): AsyncGenerator<JournalLine, void, void> {
+  if (statSync(path, { throwIfNoEntry: false })?.isDirectory() === false) return readExport(path);
+  throw new CliError("file-not-found", `There is no file ${path}`, {
+    exitCode: ExitCode.notFound,
+    hint: "--against takes a file of holdfast journals export, or the address of an admin API, with http:// or https://.",
+  });
+}
+
+async function* readExport(path: string): AsyncGenerator<JournalLine, void, void> {
+  const invalid = (why: string): CliError =>
+    new CliError("export-invalid", `${path} ${why}`, {
+      exitCode: ExitCode.dataDamaged,
+      hint: "Write it again with holdfast journals export.",
+    });
+  const head = JSON.stringify(EXPORT_HEAD).slice(0, -1);
+  let number = 0;
+  for await (const text of createInterface({ input: createReadStream(path), crlfDelay: Infinity })) {
+    number += 1;
+    if (number === 1 && !text.startsWith(`${head},`))
+      throw invalid("is no export of journals that this version reads");
+    if (number === 1) continue;
+    if (text === EXPORT_END) return;
+    let line: JournalLine;
+    try {
+      const { messages, ...invocation } = JSON.parse(text, revived) as JournalLine & { messages: Message[] };
+      const writer = new FrameWriter(ANY_SIZE);
+      for (const message of messages) writer.appendMessage(1, message);
+      line = { ...invocation, frames: Buffer.from(writer.take()).toString("base64") };
+    } catch {
+      throw invalid(`is damaged in line ${number}`);
+    }
+    yield line;
+  }
+  throw invalid("is incomplete");
+}
+
+/** The Start, and the journal. */
+export function messagesOf({ frames }: JournalLine): Message[] {
+  const bytes = new Uint8Array(Buffer.from(frames, "base64"));
+  return new FrameDecoder(ANY_SIZE).push(bytes).map(({ type, body }) => decodeMessage(type, body));
+}
+
+export function exportLine(
+  { frames: _frames, ...invocation }: JournalLine,
+  messages: readonly Message[],
+): string {
+  return JSON.stringify(
+    { ...invocation, messages },
+    function (this: Record<string, unknown>, name, value: unknown) {
+      if (typeof value === "bigint") return { $bigint: String(value) };
+      // A Buffer has been converted by now.
+      const bytes = this[name];
+      if (!(bytes instanceof Uint8Array)) return value;
+      const text = textOf(bytes);
+      return text === undefined ? { $base64: Buffer.from(bytes).toString("base64") } : { $text: text };
+    },
+  );
+}
+
+function revived(_name: string, value: unknown): unknown {
+  const { $text, $base64, $bigint } = (value ?? {}) as Readonly<Record<string, string | undefined>>;
+  if ($text !== undefined) return Buffer.from($text);
+  if ($base64 !== undefined) return Buffer.from($base64, "base64");
+  return $bigint === undefined ? value : BigInt($bigint);
+}
+
+/** Undefined if the bytes are not UTF-8. */
+export function textOf(bytes: Uint8Array): string | undefined {
+  try {
+    return utf8.decode(bytes);
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,108 @@
+/** The process in which `check` runs the user's services file. It may print, crash or never give its thread back. */
+import { spawn, type ChildProcess } from "node:child_process";
+
+import type { EndpointManifest, JournalLine, Verdict } from "@holdfast/protocol";
+
+import { CliError } from "../cli-error.ts";
+import type { FileError } from "../dev/messages.ts";
+import { selfCommand } from "../dev/self-command.ts";
+import type { Environment } from "../environment.ts";
+import { ExitCode } from "../exit-code.ts";
+
+export type FromJudge =
+  | { readonly kind: "ready"; readonly manifest: EndpointManifest }
+  | { readonly kind: "failed"; readonly error: FileError }
+  /** Sent before the handler is called. */
+  | { readonly kind: "begins"; readonly id: string }
+  | { readonly kind: "verdict"; readonly id: string; readonly verdict: Verdict };
+
+/** Silence after which a handler counts as keeping the thread, ms. The SDK answers much earlier for one that only waits. */
+const SILENCE_MS_MAX = 10_000;
+/** How long the file may take to load, ms. */
+const LOAD_MS_MAX = 60_000;
+
+export type JudgeListener = {
+  readonly onVerdict: (id: string, verdict: Verdict) => void;
+  /** The process has ended, or was ended. `id`: the invocation that it began last. */
+  readonly onLost: (id: string | undefined, how: string) => void;
+};
+
+export class JudgeProcess {
+  /** Rejects with a CliError if the file cannot be loaded. */
+  readonly manifest: Promise<EndpointManifest>;
+  readonly #child: ChildProcess;
+  #timer: NodeJS.Timeout;
+  #open = 0;
+  #isReady = false;
+  #isStopped = false;
+  #isSilent = false;
+
+  constructor(file: string, environment: Environment, { onVerdict, onLost }: JudgeListener) {
+    const { file: program, args } = selfCommand();
+    const child = spawn(program, [...args, "check-services", file], {
+      cwd: environment.directory,
+      env: environment.variables,
+      // What handlers print in a replay would bury the report.
+      stdio: ["ignore", "ignore", "ignore", "ipc"],
+    });
+    this.#child = child;
+    this.#timer = setTimeout(() => this.#endIfSilent(), LOAD_MS_MAX);
+    let begun: string | undefined;
+    this.manifest = new Promise((resolve, reject) => {
+      child.on("message", (message: FromJudge) => {
+        this.#timer.refresh();
+        if (message.kind === "begins") begun = message.id;
+        else if (message.kind === "failed") reject(loadError(message.error));
+        else if (message.kind === "ready") {
+          this.#isReady = true;
+          clearTimeout(this.#timer);
+          this.#timer = setTimeout(() => this.#endIfSilent(), SILENCE_MS_MAX);
+          resolve(message.manifest);
+        } else if (message.kind === "verdict") {
+          this.#open -= 1;
+          onVerdict(message.id, message.verdict);
+        }
+      });
+      child.once("error", reject);
+      child.once("close", (code, signal) => {
+        clearTimeout(this.#timer);
+        const how = this.#isSilent
+          ? "does not give the thread back"
+          : `ends its process (${signal ?? `exit code ${code}`})`;
+        if (!this.#isReady)
+          reject(
+            loadError({
+              message: `While it is imported, ${file} ${this.#isSilent ? "waits for more than a minute" : how}`,
+              places: [],
+            }),
+          );
+        else if (!this.#isStopped) onLost(begun, how);
+      });
+    });
+  }
+
+  judge(line: JournalLine): void {
+    if (this.#open === 0) this.#timer.refresh();
+    this.#open += 1;
+    // If the process has gone, "close" follows.
+    this.#child.send(line, () => {});
+  }
+
+  #endIfSilent(): void {
+    if (this.#isReady && this.#open === 0) return;
+    this.#isSilent = true;
+    this.#child.kill("SIGKILL");
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#child.kill("SIGKILL");
+  }
+}
+
+function loadError({ message, places, hint }: FileError): CliError {
+  return new CliError("services-file-failed", [message, ...places.map((place) => `  ${place}`)].join("\n"), {
+    exitCode: ExitCode.failed,
+    hint: hint ?? "The check imports the file as holdfast dev does, with the variables of this shell.",
+  });
+}

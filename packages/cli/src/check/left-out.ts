@@ -1,0 +1,130 @@
+/** Fields that an export leaves out: a mark takes the place of each, and a check notices when the code reads one. */
+import type { Message } from "@holdfast/protocol";
+
+import { textOf } from "./journals.ts";
+
+const MARK_NAME = "$leftOut";
+const MARK = { [MARK_NAME]: true };
+const MARK_TEXT = JSON.stringify(MARK);
+/** In the metadata of a failure, this stands before the name of an error's own field. */
+const ERROR_FIELD = "holdfast.field.";
+
+type Fields = Record<string, unknown>;
+type Pairs = ReadonlyArray<readonly [string, string]>;
+
+/** Leaves the fields with these names out of messages: of values at any depth, of errors and of headers. */
+export class Omission {
+  /** The names that something has had. */
+  readonly found: Set<string> = new Set();
+  readonly #names: readonly string[];
+  #count = 0;
+
+  constructor(names: readonly string[]) {
+    this.#names = names;
+  }
+
+  has(name: string): boolean {
+    if (!this.#names.includes(name)) return false;
+    this.found.add(name);
+    this.#count += 1;
+    return true;
+  }
+
+  from(message: Message): Message {
+    // A short value could be guessed from its hash.
+    const { inputHash: _hash, ...rest } = message as Message & { inputHash?: number };
+    return this.#fromPart(rest) as Message;
+  }
+
+  #fromPart(part: unknown, name = ""): unknown {
+    if (part instanceof Uint8Array) {
+      const text = textOf(part);
+      return text === undefined ? part : Buffer.from(this.#fromJson(text));
+    }
+    if (name === "headers")
+      return (part as Pairs).map(([key, text]) => [key, this.#hasHeader(key) ? MARK_TEXT : text]);
+    if (name === "metadata")
+      return (part as Pairs).map(([key, text]) => [
+        key,
+        this.has(key.replace(ERROR_FIELD, "")) ? MARK_TEXT : this.#fromJson(text),
+      ]);
+    if (!isRecord(part) || Array.isArray(part)) return part;
+    return Object.fromEntries(Object.entries(part).map(([key, value]) => [key, this.#fromPart(value, key)]));
+  }
+
+  #hasHeader(key: string): boolean {
+    return this.#names.some((name) => name.toLowerCase() === key.toLowerCase() && this.has(name));
+  }
+
+  #fromJson(text: string): string {
+    const before = this.#count;
+    try {
+      const value: unknown = JSON.parse(text, (name, inner: unknown) => {
+        if (this.has(name)) return MARK;
+        if (name !== "$map" || !Array.isArray(inner)) return inner;
+        return inner.map((entry: unknown) =>
+          Array.isArray(entry) && this.has(String(entry[0])) ? [entry[0], MARK] : entry,
+        );
+      });
+      return this.#count === before ? text : JSON.stringify(value);
+    } catch {
+      return text;
+    }
+  }
+}
+
+/** For each stored value with a mark: what to call when the code reads one. */
+const listeners = new WeakMap<Uint8Array, () => void>();
+
+/** Calls `onRead` when a replay of these messages reads what was left out. Its codec has to call `guardMarks`. */
+export function watchMarks(part: object, onRead: () => void): void {
+  for (const [name, value] of Object.entries(part) as Array<[string, unknown]>) {
+    if (value instanceof Uint8Array) {
+      if (marksIn(value) > 0) listeners.set(value, onRead);
+    } else if (name === "headers" || name === "metadata") {
+      if ((value as Pairs).some(([, text]) => text.includes(MARK_TEXT))) guard(part, name, value, onRead);
+    } else if (isRecord(value)) watchMarks(value, onRead);
+  }
+}
+
+/** Returns `value`, which was decoded from `bytes`, with a getter in the place of each mark. */
+export function guardMarks(value: unknown, bytes: Uint8Array): unknown {
+  const onRead = listeners.get(bytes);
+  if (onRead === undefined) return value;
+  let guarded = 0;
+  const visit = (part: unknown): void => {
+    if (!isRecord(part)) return;
+    for (const [name, inner] of Object.entries(part)) {
+      if (isRecord(inner) && inner[MARK_NAME] === true) {
+        guard(part, name, undefined, onRead);
+        guarded += 1;
+      } else visit(inner);
+    }
+  };
+  visit(value);
+  // No getter can stand for the entry of a Map.
+  if (guarded < marksIn(bytes)) onRead();
+  return value;
+}
+
+/** True if the text quotes a mark: as the difference of two payloads does, if the mark is where they differ. */
+export function quotesMark(text: string | Buffer | undefined): boolean {
+  return text?.includes(MARK_NAME) === true;
+}
+
+function guard(owner: object, name: string, value: unknown, onRead: () => void): void {
+  const get = (): unknown => {
+    onRead();
+    return value;
+  };
+  Object.defineProperty(owner, name, { get, set: onRead, enumerable: true, configurable: true });
+}
+
+function marksIn({ buffer, byteOffset, length }: Uint8Array): number {
+  const bytes = Buffer.from(buffer, byteOffset, length);
+  return bytes.includes(MARK_TEXT) ? bytes.toString().split(MARK_TEXT).length - 1 : 0;
+}
+
+function isRecord(value: unknown): value is Fields {
+  return typeof value === "object" && value !== null && !ArrayBuffer.isView(value);
+}

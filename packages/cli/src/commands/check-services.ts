@@ -1,0 +1,92 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+
+import {
+  decodeValue,
+  encodeValue,
+  judge,
+  type HandlerEndpoint,
+  type JournalLine,
+  type JournalMessage,
+  type StartMessage,
+  type Verdict,
+} from "@holdfast/protocol";
+import type { ValueCodec } from "@holdfast/sdk";
+
+import { messagesOf } from "../check/journals.ts";
+import type { FromJudge } from "../check/judge-process.ts";
+import { guardMarks, quotesMark, watchMarks } from "../check/left-out.ts";
+import { defineCommand, type Command } from "../command.ts";
+import { fileError } from "../dev/file-error.ts";
+import { exportsOf, loadServices, UsedSdk } from "../dev/load-services.ts";
+
+const NO_KEY = {
+  kind: "cannot-tell",
+  cause: "unreadable",
+  edit: "Export the codec with its keys from the file as `codec`, or ask a running version: holdfast deployments register URL --dry-run",
+} as const;
+
+const LEFT_OUT: Verdict = {
+  kind: "cannot-tell",
+  cause: "left-out",
+  reason: "the replay needs a field that the export has left out",
+  edit: "Check against the server, or read the field only inside of steps",
+};
+
+/** Started by `check`, with an IPC channel. Ends when `check` ends. */
+export const checkServices: Command = defineCommand({
+  args: [{ name: "file", help: "the services file" }],
+  options: {},
+  examples: [],
+  async run({ args: [file = ""], environment }) {
+    process.on("disconnect", () => process.exit());
+    try {
+      const sdk = new UsedSdk();
+      const services = await loadServices(file);
+      const { codec: own } = (await exportsOf(file)) as { readonly codec?: ValueCodec };
+      const { inProcessEndpoint } = await sdk.load();
+      const endpoint = inProcessEndpoint(services, {
+        codec: guarded(own ?? { encode: encodeValue, decode: decodeValue }),
+      });
+      let queue: Promise<unknown> = Promise.resolve();
+      process.on("message", (line: JournalLine) => {
+        // One after the other, so that `check` knows which one keeps the thread.
+        queue = queue.then(() => {
+          tell({ kind: "begins", id: line.id });
+          void verdictOf(endpoint, line, own !== undefined).then((verdict) =>
+            tell({ kind: "verdict", id: line.id, verdict }),
+          );
+          return nextTurn();
+        });
+      });
+      tell({ kind: "ready", manifest: endpoint.manifest });
+    } catch (error) {
+      tell({ kind: "failed", error: fileError(error, environment.directory) });
+    }
+    return await new Promise<never>(() => undefined);
+  },
+});
+
+function guarded(codec: ValueCodec): ValueCodec {
+  return {
+    encode: (value, root, place) => codec.encode(value, root, place),
+    decode: (bytes, place) => guardMarks(codec.decode(bytes, place), bytes),
+    isRandomized: codec.isRandomized === true,
+  };
+}
+
+async function verdictOf(endpoint: HandlerEndpoint, line: JournalLine, hasCodec: boolean): Promise<Verdict> {
+  const bytes = Buffer.from(line.frames, "base64");
+  if (!hasCodec && bytes.includes('["$encrypted",'))
+    return { ...NO_KEY, reason: "their values are encrypted" };
+  const [start, ...journal] = messagesOf(line);
+  const seen = { mark: false };
+  if (quotesMark(bytes)) for (const message of journal) watchMarks(message, () => (seen.mark = true));
+  const verdict = await judge(endpoint, start as StartMessage, journal as JournalMessage[]);
+  if (seen.mark || (verdict.kind === "stops" && quotesMark(verdict.detail))) return LEFT_OUT;
+  // Where the code will run, it may have other keys than here.
+  return verdict.kind !== "goes-on" && verdict.cause === "unreadable" ? { ...verdict, ...NO_KEY } : verdict;
+}
+
+function tell(message: FromJudge): void {
+  process.send?.(message);
+}

@@ -1,0 +1,90 @@
+import { createWriteStream, existsSync } from "node:fs";
+import { open, rename, rm } from "node:fs/promises";
+import { dirname, resolve } from "node:path";
+import { pipeline } from "node:stream/promises";
+
+import { shownLine, type JournalLine } from "@holdfast/protocol";
+
+import { EXPORT_END, EXPORT_HEAD, exportLine, journalsAt, messagesOf } from "../../check/journals.ts";
+import { Omission } from "../../check/left-out.ts";
+import { CliError } from "../../cli-error.ts";
+import { changeOptions, defineCommand, type Command } from "../../command.ts";
+import { ExitCode } from "../../exit-code.ts";
+import { filterOf, filterOptions } from "../../invocations/filter-options.ts";
+import { connectTo } from "../../shared/connect-to.ts";
+
+export const exportJournals: Command = defineCommand({
+  description:
+    "For holdfast check where the server cannot be reached. The file holds inputs and results, as text in which you can search. " +
+    'Invocations whose replay reads a field that was left out count as "cannot tell".',
+  args: [{ name: "file", help: "the file to write; an earlier export there is replaced" }],
+  options: {
+    omit: {
+      type: "string",
+      value: "FIELD",
+      multiple: true,
+      help: "leave out the fields, headers and tags of this name, at any depth; several with commas",
+    },
+    ...filterOptions,
+    ...changeOptions,
+  },
+  examples: [
+    {
+      line: "holdfast journals export journals.jsonl --omit email,card",
+      help: "all open invocations, without two fields",
+    },
+  ],
+  async run({ args, options, out, environment }) {
+    const file = resolve(environment.directory, args[0] ?? "");
+    await requireReplaceable(file);
+    const names = options.omit.flatMap((list) => list.split(",").map((name) => name.trim())).filter(Boolean);
+    const omission = new Omission(names);
+    const journals = journalsAt(connectTo(options, environment), filterOf(options, environment.now()));
+    let count = 0;
+    async function* lines(): AsyncGenerator<string, void, void> {
+      yield `${JSON.stringify({ ...EXPORT_HEAD, time: new Date(environment.now()), omitted: names })}\n`;
+      for await (const line of journals) {
+        count += 1;
+        yield `${names.length === 0 ? exportLine(line, messagesOf(line)) : lineWithout(omission, line)}\n`;
+      }
+      yield `${EXPORT_END}\n`;
+    }
+    const partial = `${file}.${process.pid}.partial`;
+    try {
+      await pipeline(lines, createWriteStream(partial, { mode: 0o600, flags: "wx" }));
+      await rename(partial, file);
+    } finally {
+      await rm(partial, { force: true });
+    }
+    const notFound = names.filter((name) => !omission.found.has(name));
+    out.result({ file, invocations: count, omitted: [...omission.found], notFound }, () =>
+      out.print(`${shownLine(file)}: ${count} open ${count === 1 ? "invocation" : "invocations"}`),
+    );
+    for (const name of notFound)
+      out.note(`No journal has a field "${shownLine(name)}". Give its name alone, without a path.`);
+  },
+});
+
+function lineWithout(omission: Omission, line: JournalLine): string {
+  const tags = Object.entries(line.tags ?? {}).filter(([name]) => !omission.has(name));
+  const messages = messagesOf(line).map((message) => omission.from(message));
+  return exportLine(line.tags === undefined ? line : { ...line, tags: Object.fromEntries(tags) }, messages);
+}
+
+/** `holdfast journals export services.ts` is one slip away from `holdfast check services.ts`. */
+async function requireReplaceable(file: string): Promise<void> {
+  if (!existsSync(dirname(file))) {
+    const options = { exitCode: ExitCode.notFound, hint: "Create it first." };
+    throw new CliError("target-not-found", `There is no directory ${dirname(file)}`, options);
+  }
+  if (!existsSync(file) || (await isExport(file))) return;
+  const options = { exitCode: ExitCode.conflict, hint: "Choose another name." };
+  throw new CliError("target-exists", `${file} exists already, and is no export of journals`, options);
+}
+
+async function isExport(file: string): Promise<boolean> {
+  await using handle = await open(file);
+  if (!(await handle.stat()).isFile()) return false;
+  const { buffer, bytesRead } = await handle.read(Buffer.alloc(64));
+  return bytesRead === 0 || buffer.includes(EXPORT_HEAD.format);
+}

@@ -1,0 +1,148 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { encodeValue, judge, MessageType } from "@holdfast/protocol";
+
+import { service } from "../services/service.ts";
+import { inProcessEndpoint } from "./in-process.ts";
+
+const never = () => assert.fail("a step was executed");
+const step = (completionId: number, name: string, value?: unknown) => [
+  { type: MessageType.Run, completionId, name },
+  { type: MessageType.RunCompletion, completionId, result: { kind: "value", value: encodeValue(value) } },
+];
+/** Of a run that has done `a` and `b`. */
+const DONE = [...step(1, "a", { id: 1 }), ...step(2, "b")];
+
+/** The waits of a trial are short here, and keep their order. */
+const timers = {
+  set(ms: number, callback: () => void) {
+    const timer = setTimeout(callback, ms > 1_000 && isHanging ? 10 : ms);
+    return () => clearTimeout(timer);
+  },
+};
+let isHanging = false;
+
+function verdict(go, entries: readonly object[] = DONE, more = {}): Promise<any> {
+  const journal = [{ type: MessageType.Input, headers: [], value: encodeValue(1) }, ...entries];
+  const start = {
+    type: MessageType.Start,
+    invocationId: `inv_1${"0".repeat(33)}`,
+    knownEntries: journal.length,
+    state: [],
+    partialState: true,
+    key: "",
+    retryCount: 0,
+    sinceLastEntryMs: 0,
+    randomSeed: 0n,
+    service: "s",
+    handler: "go",
+    attempt: 2,
+    stepFailures: [],
+    recordedOn: "",
+    deployment: "",
+    takesSchemaNotes: true,
+    ...more,
+  };
+  const endpoint = inProcessEndpoint([service("s", { go })], { log: never }, { timers, replayGraceMs: 1 });
+  return judge(endpoint, start as never, journal as never);
+}
+
+it("a trial executes neither an open step nor a new one, and logs nothing", async () => {
+  let executed = 0;
+  const go = async (ctx) => {
+    await ctx.run("a", never);
+    ctx.log.info("here");
+    await Promise.all([ctx.run("b", () => (executed += 1)), ctx.run("c", () => (executed += 1))]);
+  };
+  assert.deepEqual(await verdict(go, DONE.slice(0, 3)), { kind: "goes-on" });
+  assert.equal(executed, 0);
+});
+
+it("tells the kinds of change apart, and each edit that it names saves the run", async () => {
+  const run = (ctx, name: string) => ctx.run(name, never);
+  const cases = {
+    inserted: [
+      async (ctx) => void [await run(ctx, "a"), await run(ctx, "x"), await run(ctx, "b")],
+      'if (ctx.since("x")) { … }',
+      async (ctx) => void [await run(ctx, "a"), ctx.since("x") && (await run(ctx, "x")), await run(ctx, "b")],
+    ],
+    removed: [
+      async (ctx) => void [await run(ctx, "b")],
+      'if (!ctx.since("no-a")) { … }',
+      async (ctx) => void [!ctx.since("no-a") && (await run(ctx, "a")), await run(ctx, "b")],
+    ],
+    moved: [
+      async (ctx) => void [await run(ctx, "b"), await run(ctx, "a")],
+      'if (ctx.since("b-first")) { new } else { old }',
+      async (ctx) => {
+        for (const name of ctx.since("b-first") ? ["b", "a"] : ["a", "b"]) await run(ctx, name);
+      },
+    ],
+    replaced: [
+      async (ctx) => void [await run(ctx, "a"), await run(ctx, "x")],
+      'if (ctx.since("x")) { new } else { old }',
+      async (ctx) => void [await run(ctx, "a"), await run(ctx, ctx.since("x") ? "x" : "b")],
+    ],
+  };
+  for (const [cause, [changed, edit, saved]] of Object.entries(cases)) {
+    const found = await verdict(changed);
+    assert.deepEqual([found.kind, found.cause], ["stops", cause]);
+    assert.ok(found.edit.includes(edit), found.edit);
+    assert.equal((await verdict(saved)).kind, "goes-on", cause);
+  }
+});
+
+it("finds code that waits in front of a recorded command, and other arguments", async () => {
+  const waits = await verdict((ctx) => ctx.signal("approved"));
+  assert.deepEqual(
+    [waits.kind, waits.at, waits.reason],
+    ["stops", "`a`", "the new code waits before it gets there"],
+  );
+  const set = [{ type: MessageType.SetState, key: "plan", value: encodeValue("free") }];
+  const other = await verdict(async (ctx) => ctx.state.set("plan", "paid"), set);
+  assert.deepEqual(
+    [other.cause, other.detail],
+    ["other-arguments", 'value: "free" was recorded, and is "paid" now'],
+  );
+});
+
+it("finds code that needs what a recorded result lacks, and leaves a deliberate retry open", async () => {
+  const first = DONE.slice(0, 2);
+  const lacks = await verdict(async (ctx) => (await ctx.run("a", never)).owner.name, first);
+  assert.deepEqual([lacks.kind, lacks.reason], ["stops", "the new code throws TypeError"]);
+  assert.match(lacks.place, /^trial\.test\.ts:\d+$/);
+  const retries = async (ctx) => {
+    await ctx.run("a", never);
+    throw new Error("not yet");
+  };
+  assert.equal((await verdict(retries, first)).kind, "cannot-tell");
+  assert.equal((await verdict(retries)).kind, "stops");
+});
+
+it("notices a renamed signal and a shifted awakeable, which are no commands", async () => {
+  const awaited = (signals: number[], namedSignals: unknown[]) => ({
+    awaitedBefore: { completions: [], signals: [1, ...signals], namedSignals },
+  });
+  const paid = awaited([], [["paid", 0]]);
+  assert.equal((await verdict((ctx) => ctx.signal("paid"), [], paid)).kind, "goes-on");
+  assert.equal((await verdict((ctx) => ctx.signal("settled"), [], paid)).cause, "other-wait");
+  const second = (ctx) => [ctx.awakeable(), ctx.awakeable()][1].promise;
+  assert.equal((await verdict(second, [], awaited([17], []))).cause, "other-wait");
+});
+
+it("ends for a handler that hangs, and for one that loops", async () => {
+  const loops = await verdict((ctx) => {
+    for (;;) ctx.state.clear("x");
+  }, []);
+  assert.deepEqual([loops.kind, loops.cause], ["stops", "hangs"]);
+  isHanging = true;
+  const hangs = await verdict(() => new Promise(() => {}));
+  isHanging = false;
+  assert.deepEqual([hangs.kind, hangs.cause], ["cannot-tell", "hangs"]);
+});
+
+it("cannot tell with an encrypted value and no codec", async () => {
+  const found = await verdict((ctx) => ctx.run("a", never), step(1, "a", ["$encrypted", "v1", "k", ""]));
+  assert.deepEqual([found.kind, found.cause], ["cannot-tell", "unreadable"]);
+});
