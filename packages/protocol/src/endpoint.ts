@@ -32,6 +32,8 @@ export interface HandlerEndpoint {
   readonly manifest: EndpointManifest;
   /** Opens a session for one attempt. `start` is delivered by this call; journal messages follow through `receive`. */
   open(start: StartMessage, engine: EngineEnd): SdkEnd;
+  /** In the same process: the attempt whose handler the calling code belongs to. Undefined inside of a step. */
+  callingAttempt?(): StartMessage | undefined;
 }
 
 export interface EndpointClock {
@@ -65,6 +67,8 @@ export interface EndpointHost {
   readonly log?: LogSink;
   /** The endpoint keeps the answers here that it awaits from asynchronous schemas, so that a virtual clock can wait for them. */
   readonly awaitedSchemas?: Set<unknown>;
+  /** With `clock`: the host asks `callingAttempt`, which is then undefined inside of a schema too. */
+  readonly isWatched?: boolean;
 }
 
 /**

@@ -99,6 +99,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
   "packages/cli": [
     ["commands", "a file for each command"],
     ["init", "`init`: writes a project, and installs what it needs"],
+    ["check", "`check`: reads journals, and judges them in a process with the services of a file"],
     ["dev", "`dev`: runs a server and the services of a file, and starts them again when it changes"],
     ["invocations", "selects invocations, and acts on many of them"],
     [

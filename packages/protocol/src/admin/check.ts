@@ -153,5 +153,5 @@ export function checkSentence({ kind, count, at, place, reason }: CheckGroup): s
 }
 
 function numberText(count: number): string {
-  return count.toLocaleString("en-US");
+  return String(count).replace(/\B(?=(?:\d{3})+$)/g, ",");
 }

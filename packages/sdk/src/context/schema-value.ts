@@ -13,7 +13,7 @@ import { NoAnswer, type Noted } from "../replay/schema-notes.ts";
 import type { Session } from "../replay/session.ts";
 import {
   describeIssues,
-  validate,
+  type validate,
   type StandardIssue,
   type StandardResult,
   type StandardSchema,
@@ -129,7 +129,7 @@ class Reading {
     this.#session.notes.hasJudged = true;
     let checked: ReturnType<typeof validate>;
     try {
-      checked = validate(this.#stored.schema, value);
+      checked = this.#session.notes.validate(this.#stored.schema, value);
     } catch (error) {
       return threw(error);
     }

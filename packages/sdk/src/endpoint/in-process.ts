@@ -10,6 +10,7 @@ import type {
 
 import { definitionsIn } from "../definition/definition.ts";
 import { systemEnvironment, type Environment, type SessionOptions } from "../replay/environment.ts";
+import { Session } from "../replay/session.ts";
 import { endpointManifest } from "./manifest.ts";
 import { ProgramTable } from "./program-table.ts";
 
@@ -33,5 +34,10 @@ export function inProcessEndpoint(
   return {
     manifest,
     open: (start: StartMessage, engine: EngineEnd): SdkEnd => programs.open(start, engine, environment),
+    callingAttempt(): StartMessage | undefined {
+      const { contexts } = environment;
+      const owner = contexts?.step() === undefined ? contexts?.handler() : undefined;
+      return owner instanceof Session && owner.environment === environment ? owner.start : undefined;
+    },
   };
 }

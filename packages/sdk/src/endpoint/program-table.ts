@@ -20,10 +20,10 @@ import { Session, type Program } from "../replay/session.ts";
 import { scopeOf } from "../replay/stored-values.ts";
 import { describeIssues, type StandardIssue, type StandardSchema } from "../standard-schema.ts";
 import { reportTags } from "./report-tags.ts";
-import { openTrial, verdictOf } from "./trial.ts";
+import { openTrial, verdictOf, type Trial } from "./trial.ts";
 
 export class ProgramTable {
-  readonly #programs = new Map<string, Map<string, Program>>();
+  readonly #programs = new Map<string, Map<string, Trial["program"]>>();
 
   constructor(definitions: readonly Definition[]) {
     guardRejections();
@@ -62,7 +62,7 @@ const CANNOT_TELL =
   " It may also never have fitted: the handlers were started again or registered anew while the call waited, and a schema without " +
   "`~standard.jsonSchema` does not show whether it changed. In that case cancel the call, which also frees its key.";
 
-function programOf(handler: DefinedHandler): Program {
+function programOf(handler: DefinedHandler): Trial["program"] {
   return {
     callSites: new CallSites(),
     output: handler.output,

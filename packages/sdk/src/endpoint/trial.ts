@@ -49,7 +49,8 @@ export function openTrial(
 
 export interface Trial {
   readonly start: StartMessage;
-  readonly program: Program;
+  /** `source` returns the text of the handler's function. */
+  readonly program: Program & { readonly source: () => string };
   readonly environment: Environment;
 }
 
@@ -65,7 +66,7 @@ class Replay implements EngineEnd {
   readonly since: Map<string, boolean> = new Map();
   decodeError: unknown = undefined;
   readonly #session: Session;
-  readonly #program: Program;
+  readonly #program: Trial["program"];
   readonly #stopTimer: () => void;
   #resolve!: (verdict: Verdict) => void;
   #mismatch: Mismatch | undefined = undefined;
@@ -123,7 +124,7 @@ class Replay implements EngineEnd {
       this.#end(
         mismatch === undefined
           ? failureObjection(message, this.#session.isReplaying)
-          : mismatchObjection(mismatch, this.#program.source?.() ?? ""),
+          : mismatchObjection(mismatch, this.#program.source()),
       );
     } else if (isCommandType(message.type) && (this.#newCommands += 1) > NEW_COMMANDS_MAX) {
       this.#cutOff(LOOPS);

@@ -48,6 +48,8 @@ export interface Environment {
   readonly left: LeftExecutions;
   /** See `EndpointHost.awaitedSchemas`. */
   readonly awaitedSchemas?: Set<unknown> | undefined;
+  /** See `EndpointHost.isWatched`. */
+  readonly isWatched?: boolean | undefined;
   /** Tells a trial what differs from the journal. */
   readonly onMismatch?: (mismatch: Mismatch) => void;
 }

@@ -18,6 +18,7 @@ import {
 } from "@holdfast/protocol";
 
 import { PauseError } from "../errors.ts";
+import { validate, type StandardSchema } from "../standard-schema.ts";
 import type { Commands } from "./commands.ts";
 import type { Environment } from "./environment.ts";
 import { handlerError } from "./failure.ts";
@@ -89,6 +90,13 @@ export class SchemaNotes {
   /** Tells this endpoint from the one before a restart, without a random number: the fence of its first attempt with a schema. */
   get process(): number {
     return (this.#environment.process.firstFence ??= this.#start.fence ?? 0);
+  }
+
+  /** Runs a schema. It may read the clock or chance as a step may, so for a test that watches for that it counts as one. */
+  validate(schema: StandardSchema, value: unknown): ReturnType<typeof validate> {
+    const { isWatched, contexts } = this.#environment;
+    if (isWatched !== true || contexts === undefined) return validate(schema, value);
+    return contexts.runStep(this, () => validate(schema, value), undefined);
   }
 
   /** Rejects with NoAnswer if the schema takes too long, or when `yieldsToCancel` says that it keeps a cancel waiting. */

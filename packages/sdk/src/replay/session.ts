@@ -51,7 +51,7 @@ import {
   UnawaitedOperationError,
   type TerminalError,
 } from "../errors.ts";
-import { describeIssues, validate, type StandardSchema } from "../standard-schema.ts";
+import { describeIssues, type validate, type StandardSchema } from "../standard-schema.ts";
 import { Commands, type CallSites, type Entry, type IssuedCommand } from "./commands.ts";
 import type { Environment } from "./environment.ts";
 import { groupOf } from "./executions.ts";
@@ -90,8 +90,6 @@ export interface Program {
   readonly output: StandardSchema | undefined;
   /** True for exclusive handlers of an object: only one runs for each key. */
   readonly isExclusive: boolean;
-  /** The text of its function. */
-  source?(): string;
   /** Calls the handler, and then `session.handlerStarted` at once. May throw, or return a promise. */
   invoke(session: Session, input: InputCommand): unknown;
 }
@@ -719,7 +717,7 @@ export class Session implements SdkEnd {
   }
 
   #checkResult(output: StandardSchema, value: unknown): ReturnType<typeof validate> {
-    const answer = validate(output, value);
+    const answer = this.notes.validate(output, value);
     return answer instanceof Promise ? this.notes.inTime(answer, "the result") : answer;
   }
 

@@ -20,14 +20,14 @@ export function servable<Parts extends object>(parts: Parts): Parts & Servable {
 
 function endpointIn(
   definitions: readonly Servable[],
-  { clock, log, awaitedSchemas }: EndpointHost = {},
+  { clock, log, awaitedSchemas, isWatched }: EndpointHost = {},
 ): HandlerEndpoint {
   return inProcessEndpoint(
     definitions,
     log === undefined ? {} : { log },
     // With a simulated clock, the end of the process is simulated too: a restarted engine must not find executions of the one
     // before.
-    clock === undefined ? {} : { ...timeOf(clock), left: new LeftExecutions(), awaitedSchemas },
+    clock === undefined ? {} : { ...timeOf(clock), left: new LeftExecutions(), awaitedSchemas, isWatched },
   );
 }
 

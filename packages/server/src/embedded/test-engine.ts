@@ -25,6 +25,7 @@ import { Engine, type EngineLimits } from "../engine/engine.ts";
 import { embeddedFailures, endpointsOf } from "../invoker/own-endpoints.ts";
 import type { CheckpointThresholds } from "../partition/checkpointer.ts";
 import { LocalClient, type LocalHandle, type LocalSendOptions, type LocalWorkflow } from "./local-client.ts";
+import { ReplayAlways } from "./replay-always.ts";
 import { StandstillWarning } from "./standstill.ts";
 
 /** 2030-01-01T00:00:00Z, which differs clearly from the present time. */
@@ -46,6 +47,11 @@ export type TestEngineOptions = {
   readonly checkpoints?: Partial<CheckpointThresholds>;
   /** Receives the log of handlers, and messages about failed attempts. Default: the console. */
   readonly log?: LogSink;
+  /**
+   * "always": after every step, sleep and call the handler is replayed from its beginning, as after a crash. If it reads the clock or
+   * chance outside of a step, or if two replays differ, what the test awaits throws a ReplayError that names the place.
+   */
+  readonly replay?: "always";
 };
 
 /**
@@ -78,13 +84,20 @@ export class TestEngine extends LocalClient {
   readonly clock: VirtualClock;
   readonly #parts: Parts;
   readonly #standstill: StandstillWarning;
+  readonly #replays: ReplayAlways | undefined;
   readonly #awaitedSchemas: ReadonlySet<unknown>;
   /** Value of `progress` when waiting for steps was given up, because they wait for the test. */
   #gaveUpAt = -1;
   #hasCrashed = false;
 
-  private constructor(engine: Engine, parts: Parts, awaitedSchemas: ReadonlySet<unknown>) {
+  private constructor(
+    engine: Engine,
+    parts: Parts,
+    awaitedSchemas: ReadonlySet<unknown>,
+    replays: ReplayAlways | undefined,
+  ) {
     super(engine);
+    this.#replays = replays;
     this.#awaitedSchemas = awaitedSchemas;
     this.engine = engine;
     this.clock = parts.clock;
@@ -105,16 +118,19 @@ export class TestEngine extends LocalClient {
   }
 
   static async #start(parts: Parts): Promise<TestEngine> {
-    const { services, settings, limits, checkpoints, log } = parts.options;
+    const { settings, limits, checkpoints, log } = parts.options;
     const { openLog, endpoints } = parts.internals;
     const awaitedSchemas = new Set<unknown>();
+    const replays = replaysOf(parts.options);
+    const served = endpoints ?? endpointsFor(parts, awaitedSchemas, replays);
+    using untilOpen = new DisposableStack();
+    untilOpen.defer(() => replays?.stop());
+    replays?.listen();
     const engine = await Engine.open({
       clock: parts.clock,
       log: await (openLog?.(parts.memory) ?? MemoryLog.open({ memory: parts.memory })),
       store: await MemoryStore.open({ memory: parts.store }),
-      endpoints:
-        endpoints ??
-        endpointsOf(services, { clock: parts.clock, awaitedSchemas, ...(log === undefined ? {} : { log }) }),
+      endpoints: served,
       failures: embeddedFailures(log),
       retentionIntervalMs: RETENTION_INTERVAL_MS,
       settings: { ...defaultFoldSettings, ...settings },
@@ -127,7 +143,8 @@ export class TestEngine extends LocalClient {
         throw new Error(message);
       },
     });
-    return new TestEngine(engine, parts, awaitedSchemas);
+    untilOpen.move();
+    return new TestEngine(engine, parts, awaitedSchemas, replays);
   }
 
   /** The handle keeps its result, however far the clock is moved beyond the retention. */
@@ -172,7 +189,7 @@ export class TestEngine extends LocalClient {
       ...handle,
       attach: async () => {
         using _ = this.#standstill.watch(invocationId);
-        return await handle.attach();
+        return await (this.#replays?.guard(handle.attach()) ?? handle.attach());
       },
     };
   }
@@ -184,6 +201,7 @@ export class TestEngine extends LocalClient {
   async settle(): Promise<void> {
     await this.#whenIdle();
     while (this.clock.step(this.clock.elapsed())) await this.#whenIdle();
+    this.#replays?.requireTold();
   }
 
   async #whenIdle(): Promise<void> {
@@ -217,6 +235,7 @@ export class TestEngine extends LocalClient {
     const until = this.clock.now() + ms;
     await this.#whenIdle();
     while (this.clock.step(until)) await this.#whenIdle();
+    this.#replays?.requireTold();
   }
 
   /** Simulates a crash, and starts the engine again from what was durable, with the same or with new code. */
@@ -224,6 +243,8 @@ export class TestEngine extends LocalClient {
     this.#standstill.stop();
     this.#hasCrashed = true;
     this.engine.abandon();
+    this.#replays?.stop();
+    this.#replays?.requireTold();
     return TestEngine.#start({ ...this.#parts, options: { ...this.#parts.options, services } });
   }
 
@@ -231,12 +252,39 @@ export class TestEngine extends LocalClient {
   async close(): Promise<void> {
     if (this.#hasCrashed) return;
     this.#standstill.stop();
+    this.#replays?.stop();
     await this.engine.close();
+    this.#replays?.requireTold();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
   }
+}
+
+function replaysOf({ replay }: { readonly replay?: unknown }): ReplayAlways | undefined {
+  if (replay === undefined) return undefined;
+  if (replay === "always") return new ReplayAlways();
+  throw new TypeError('replay takes "always", or is left out.');
+}
+
+function endpointsFor(
+  { clock, options }: Parts,
+  awaitedSchemas: Set<unknown>,
+  replays: ReplayAlways | undefined,
+): ReadonlyMap<string, HandlerEndpoint> {
+  const { services, log } = options;
+  if (replays === undefined)
+    return endpointsOf(services, { clock, awaitedSchemas, ...(log === undefined ? {} : { log }) });
+  const host = {
+    clock,
+    awaitedSchemas,
+    isWatched: true,
+    ...(log === undefined ? {} : { log: replays.apart(log) }),
+  };
+  return new Map(
+    Array.from(endpointsOf(services, host), ([name, endpoint]) => [name, replays.wrap(endpoint)]),
+  );
 }
 
 /** Returns the result of an invocation that the engine has forgotten, and undefined while the engine has it. */

@@ -1,0 +1,82 @@
+/** Tells who reads the clock or chance in this process. The functions are replaced only while somebody listens. */
+
+import crypto from "node:crypto";
+import { syncBuiltinESMExports } from "node:module";
+
+/** `callers` returns the frames of the stack, the one that reads first. It takes time, and works only during the call. */
+export type ReadListener = (read: OutsideRead, callers: () => readonly string[]) => void;
+
+export type OutsideRead = { readonly name: string; readonly of: "the clock" | "chance" };
+
+type AnyFunction = (...args: never[]) => unknown;
+
+const FRAMES_MAX = 30;
+
+const listeners = new Set<ReadListener>();
+let restore: Array<() => void> = [];
+
+/** Returns the function that ends the listening. */
+export function listenToReads(listener: ReadListener): () => void {
+  if (listeners.size === 0) replaceAll();
+  listeners.add(listener);
+  return () => {
+    if (!listeners.delete(listener) || listeners.size > 0) return;
+    for (const undo of restore.toReversed()) undo();
+    restore = [];
+    syncBuiltinESMExports();
+  };
+}
+
+function replaceAll(): void {
+  watchCalls(Date, "now", { name: "Date.now()", of: "the clock" });
+  watchCalls(performance, "now", { name: "performance.now()", of: "the clock" });
+  watchCalls(Math, "random", { name: "Math.random()", of: "chance" });
+  for (const name of ["randomUUID", "getRandomValues"])
+    watchCalls(globalThis.crypto, name, { name: `crypto.${name}()`, of: "chance" });
+  for (const name of ["randomUUID", "randomBytes", "randomInt"])
+    watchCalls(crypto, name, { name: `${name}()`, of: "chance" });
+  syncBuiltinESMExports();
+  const construct = (target: DateConstructor, args: unknown[], newTarget: AnyFunction): object => {
+    if (args.length === 0) tell({ name: "new Date()", of: "the clock" }, construct);
+    return Reflect.construct(target, args, newTarget) as object;
+  };
+  const watched = new Proxy(Date, { construct });
+  replace(Date.prototype, "constructor", watched);
+  replace(globalThis, "Date", watched);
+}
+
+function watchCalls(owner: object, name: string, read: OutsideRead): void {
+  const apply = (target: AnyFunction, self: unknown, args: unknown[]): unknown => {
+    tell(read, apply);
+    return Reflect.apply(target, self, args);
+  };
+  replace(owner, name, new Proxy(Reflect.get(owner, name) as AnyFunction, { apply }));
+}
+
+function replace(owner: object, name: string, value: unknown): void {
+  const before = Object.getOwnPropertyDescriptor(owner, name);
+  Object.defineProperty(owner, name, {
+    value,
+    writable: true,
+    configurable: true,
+    enumerable: before?.enumerable === true,
+  });
+  restore.push(() => {
+    // The test may have put a fake there since.
+    if (Reflect.get(owner, name) !== value) return;
+    if (before === undefined) Reflect.deleteProperty(owner, name);
+    else Object.defineProperty(owner, name, before);
+  });
+}
+
+function tell(read: OutsideRead, entry: AnyFunction): void {
+  const callers = (): readonly string[] => {
+    const holder = { stack: "" };
+    const limit = Error.stackTraceLimit;
+    Error.stackTraceLimit = FRAMES_MAX;
+    Error.captureStackTrace(holder, entry);
+    Error.stackTraceLimit = limit;
+    return holder.stack.split("\n").slice(1);
+  };
+  for (const listener of listeners) listener(read, callers);
+}

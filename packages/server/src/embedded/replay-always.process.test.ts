@@ -1,0 +1,122 @@
+/** In a process of its own, because the engine replaces the functions of the clock and of chance while it is open. */
+import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { it } from "node:test";
+import { pathToFileURL } from "node:url";
+
+import { handler, service, TerminalError, type Context } from "@holdfast/sdk";
+import { TemporaryDirectory } from "@holdfast/testkit";
+import { z } from "zod";
+
+import { createTestEngine } from "./test-engine.ts";
+
+async function outcome(go, input?: unknown) {
+  const shop = service("shop", { go });
+  await using engine = await createTestEngine({
+    services: [shop],
+    replay: "always",
+    log: () => void Date.now(),
+  });
+  return await engine.call(shop.go, input);
+}
+
+it("replays after every step, sleep and call, and executes each step once", async () => {
+  const executed: string[] = [];
+  let begun = 0;
+  const slow = Promise.withResolvers<void>();
+  const mail = service("mail", { send: async () => "sent" });
+  const shop = service("shop", {
+    go: async (ctx: Context) => {
+      begun += 1;
+      const step = (name: string, work = (): unknown => Date.now() + Math.random()) =>
+        ctx.run(name, () => (executed.push(name), work()), {
+          undo: () => void executed.push(`undo ${name}`),
+        });
+      const beside = step("slow", () => slow.promise);
+      await step("a");
+      await step("b", slow.resolve);
+      await beside;
+      await ctx.sleep("1s");
+      throw new TerminalError(await ctx.call(mail.send));
+    },
+  });
+  await using engine = await createTestEngine({ services: [shop, mail], replay: "always" });
+  const handle = await engine.send(shop.go);
+  await engine.advance("1s");
+  await assert.rejects(handle.attach(), /sent/);
+  assert.deepEqual(executed, ["slow", "a", "b", "undo b", "undo a", "undo slow"]);
+  assert.ok(begun >= 8, `${begun} attempts`);
+});
+
+it("names a read of the clock or of chance, and its line", async () => {
+  const reads = {
+    "the clock outside of a step: Date.now()": () => Date.now(),
+    "the clock outside of a step: new Date()": () => new Date(),
+    "the clock outside of a step: performance.now()": () => performance.now(),
+    "chance outside of a step: Math.random()": () => Math.random(),
+    "chance outside of a step: crypto.randomUUID()": () => crypto.randomUUID(),
+    "chance outside of a step: randomUUID()": () => randomUUID(),
+  };
+  const originals = () => [Date, Date.now, performance.now, Math.random, crypto.randomUUID, randomUUID];
+  const before = originals();
+  for (const [words, read] of Object.entries(reads)) {
+    const go = async (ctx: Context) => {
+      await ctx.run("first", () => {});
+      read();
+    };
+    await assert.rejects(outcome(go), ({ name, message }: Error) => {
+      assert.equal(name, "ReplayError");
+      assert.ok(message.startsWith(`shop/go reads ${words} at replay-always.process.test.ts:`), message);
+      return true;
+    });
+  }
+  assert.deepEqual(originals(), before);
+});
+
+it("lets schemas, the log and ctx read them", async () => {
+  const at = z.number().default(() => Date.now());
+  const input = z.object({ at }).refine(async () => (await Promise.resolve(1)) + Math.random() > 0);
+  const go = handler({ input, output: z.object({ at }) }, async (ctx: Context) => {
+    ctx.log.info("begun");
+    const day = new Date(await ctx.date.now());
+    assert.ok(day instanceof Date && day.constructor === Date);
+    await ctx.run(ctx.uuid(), () => day);
+    return {};
+  });
+  assert.ok((await outcome(go, {})).at > 0);
+});
+
+it("names the first call that differs, and a package that has read the clock", async () => {
+  const counts = async (ctx: Context) => {
+    await ctx.run("first", () => {});
+    await ctx.run(`attempt ${ctx.attempt}`, () => {});
+  };
+  await assert.rejects(
+    outcome(counts),
+    /differs between two replays, first in call 2 of ctx:\n +recorded: run "attempt 2".*\n +now: +run "attempt 3".*\nIt depends on/,
+  );
+
+  using directory = new TemporaryDirectory();
+  mkdirSync(directory.file("node_modules"));
+  const file = directory.file("node_modules/ids.mjs");
+  writeFileSync(file, "export const id = () => String(Math.random());");
+  const { id } = await import(pathToFileURL(file).href);
+  assert.equal(await outcome((ctx: Context) => ctx.run("same", () => 1).finally(id)), 1);
+  await assert.rejects(
+    outcome((ctx: Context) => ctx.run(id(), () => {})),
+    /\nIt reads chance outside of a step: Math\.random\(\) in a package at replay-always\.process\.test\.ts:\d+\./,
+  );
+});
+
+it("tells a test that awaits no result when it lets the engine work, and takes no other value", async () => {
+  const shop = service("shop", { go: async () => Date.now() });
+  const engine = await createTestEngine({ services: [shop], replay: "always" });
+  await engine.send(shop.go);
+  await assert.rejects(engine.settle(), /reads the clock/);
+  await engine.close();
+  await assert.rejects(
+    createTestEngine({ services: [shop], replay: true as never }),
+    /replay takes "always"/,
+  );
+});
