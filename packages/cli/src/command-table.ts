@@ -202,6 +202,54 @@ const cluster: readonly CommandEntry[] = [
   },
 ];
 
+const schedules: readonly CommandEntry[] = [
+  {
+    name: "list",
+    summary: "list schedules, with the next time and the last outcome",
+    load: async () => (await import("./commands/schedules/list.ts")).list,
+  },
+  {
+    name: "describe",
+    summary: "show a schedule, its next times, and what became of past ones",
+    load: async () => (await import("./commands/schedules/describe.ts")).describe,
+  },
+  {
+    name: "create",
+    summary: "call a handler by a cron expression or at an interval",
+    load: async () => (await import("./commands/schedules/create.ts")).create,
+  },
+  {
+    name: "update",
+    summary: "change options of a schedule",
+    load: async () => (await import("./commands/schedules/update.ts")).update,
+  },
+  {
+    name: "pause",
+    summary: "skip its times until it is resumed",
+    load: async () => (await import("./commands/schedules/controls.ts")).pause,
+  },
+  {
+    name: "resume",
+    summary: "end a pause",
+    load: async () => (await import("./commands/schedules/controls.ts")).resume,
+  },
+  {
+    name: "run",
+    summary: "run it now",
+    load: async () => (await import("./commands/schedules/controls.ts")).run,
+  },
+  {
+    name: "backfill",
+    summary: "run past times",
+    load: async () => (await import("./commands/schedules/backfill.ts")).backfill,
+  },
+  {
+    name: "delete",
+    summary: "remove a schedule",
+    load: async () => (await import("./commands/schedules/controls.ts")).deleteSchedule,
+  },
+];
+
 const rules: readonly CommandEntry[] = [
   {
     name: "list",
@@ -314,6 +362,7 @@ export const commandGroups: readonly CommandGroup[] = [
         summary: "limits on how many invocations of a scope run at the same time",
         subcommands: rules,
       },
+      { name: "schedules", summary: "calls at regular times", subcommands: schedules },
       { name: "cluster", summary: "servers that share a log", subcommands: cluster },
       {
         name: "sql",

@@ -9,6 +9,7 @@ import { applyAction } from "./records/actions.ts";
 import { loseAttempt } from "./records/attempt-lost.ts";
 import { applyAttemptMessages } from "./records/attempt-messages/attempt-messages.ts";
 import { changeLimitRules } from "./records/change-limit-rules.ts";
+import { changeSchedule } from "./records/change-schedule.ts";
 import { completePromiseFromOutside } from "./records/complete-promise.ts";
 import { configureService } from "./records/configure-service.ts";
 import { startEngine } from "./records/engine-started.ts";
@@ -20,9 +21,11 @@ import { patchState } from "./records/patch-state.ts";
 import { registerDeployment } from "./records/register-deployment.ts";
 import { removeDeployment } from "./records/remove-deployment.ts";
 import { setTagPaths } from "./records/set-tag-paths.ts";
+import { fireSchedules } from "./records/schedules-due.ts";
 import { sendSignal } from "./records/signal.ts";
 import { fireTimers } from "./records/timers-fired.ts";
 import { updateDeployment } from "./records/update-deployment.ts";
+import { followDeclaredSchedules } from "./rules/declared-schedules.ts";
 import type { Fold, FoldWatcher } from "./rules/fold.ts";
 import type { Tables } from "./tables/tables.ts";
 
@@ -47,7 +50,9 @@ export class Partition {
     fold.effects = [];
     if (fold.at > this.tables.meta.now) this.tables.editMeta().now = fold.at;
     this.tables.begin();
+    const { services } = this.tables;
     const outcome = applyBody(fold, record.body);
+    if (this.tables.services !== services) followDeclaredSchedules(fold);
     if (record.documents !== undefined && outcome.ok && outcome.detail?.unchanged !== true)
       keepDocuments(this.tables, record.documents);
     this.tables.end();
@@ -91,6 +96,11 @@ function applyBody(fold: Fold, body: RecordBody): Outcome {
       return updateDeployment(fold, body);
     case "move":
       return moveInvocation(fold, body);
+    case "change-schedule":
+      return changeSchedule(fold, body);
+    case "schedules-due":
+      fireSchedules(fold, body.ticks);
+      return OK;
     case "keep-documents":
       return OK;
     default:

@@ -108,3 +108,16 @@ export { tellOfPassed } from "./rules/passed-entries.ts";
 export { trialStart } from "./rules/attempt-start.ts";
 export { tellOfSchemas } from "./rules/schema-stamp.ts";
 export { isInputRefusal } from "./rules/refused-input.ts";
+export { SCHEDULE_RUNS_MAX } from "./limits.ts";
+export { updatedSet } from "./records/change-schedule.ts";
+export { keyOfRun } from "./records/schedules-due.ts";
+export { settingsOfSchedule } from "./rules/schedules.ts";
+export type {
+  DueTime,
+  NotRun,
+  PlannedTime,
+  ScheduleChange,
+  ScheduleEntryRow,
+  ScheduleRow,
+  ScheduleTick,
+} from "./schedule-rows.ts";

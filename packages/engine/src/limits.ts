@@ -123,3 +123,8 @@ export const LIMIT_RULES_MAX = 10_000;
 export const DEADLOCK_SEARCH_MAX = 10_000;
 /** Most invocations that the message of a deadlock names. */
 export const DEADLOCK_NAMES_MAX = 8;
+
+/** Entries in the history of a schedule. The keys of their rows depend on it. */
+export const SCHEDULE_ENTRIES_MAX = 100;
+/** Most runs of one schedule that are under way, and most times that wait for them. The schedule's row lists both. */
+export const SCHEDULE_RUNS_MAX = 1_000;

@@ -13,6 +13,7 @@ import type {
   ServiceOverrides,
   Target,
 } from "./rows.ts";
+import type { ScheduleChange, ScheduleTick } from "./schedule-rows.ts";
 
 /**
  * A message of a session, as it is stored in a record. `message` is the decoded `body`, and is filled by the first code that
@@ -288,6 +289,15 @@ export type MoveRecord = {
 /** Changes nothing by itself: for documents that go with no other record. */
 export type KeepDocumentsRecord = { readonly kind: "keep-documents" };
 
+export type ChangeScheduleRecord = {
+  readonly kind: "change-schedule";
+  readonly name: string;
+  readonly change: ScheduleChange;
+};
+
+/** The timers of these schedules are due. */
+export type SchedulesDueRecord = { readonly kind: "schedules-due"; readonly ticks: readonly ScheduleTick[] };
+
 export type RecordBody = ActionRecord | OtherRecord;
 
 type OtherRecord =
@@ -307,6 +317,8 @@ type OtherRecord =
   | ChangeLimitRulesRecord
   | UpdateDeploymentRecord
   | MoveRecord
+  | ChangeScheduleRecord
+  | SchedulesDueRecord
   | KeepDocumentsRecord;
 
 /** A small text that the engine keeps for the server around it, by its key. `undefined` removes it. */

@@ -69,8 +69,8 @@ export type Waiter = {
 };
 
 export type InvocationSource = {
-  readonly kind: "ingress" | "invocation" | "restart";
-  /** The calling invocation, or the one that was restarted. For the ingress, the principal; "" without authentication. */
+  readonly kind: "ingress" | "invocation" | "restart" | "schedule";
+  /** The calling invocation, the one that was restarted, or the schedule. For the ingress, the principal; "" without authentication. */
   readonly id: string;
 };
 
@@ -312,8 +312,8 @@ export type DocumentRow = { text: string };
 
 export type TimerRow = {
   /** `promises`: the time at which promises of a workflow that has not started expire. */
-  readonly kind: "sleep" | "start" | "retry" | "promises";
-  /** Id of the invocation; for `promises`, the key of the workflow's row. */
+  readonly kind: "sleep" | "start" | "retry" | "promises" | "schedule";
+  /** Id of the invocation; for `promises`, the key of the workflow's row; for `schedule`, its name. */
   readonly id: string;
   /** Completion id of a sleep; 0 otherwise. */
   readonly completionId: number;

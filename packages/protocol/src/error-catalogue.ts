@@ -440,6 +440,30 @@ export const errorCatalogue = {
     message: 'There is no rule "{pattern}"',
     hint: "holdfast rules list shows all rules.",
   },
+  "schedule-declared": {
+    status: 409,
+    source: "admin",
+    message: 'The schedule "{name}" is declared in code',
+    hint: "Pause it, or take it out of the code. It can be deleted once the newest code no longer declares it.",
+  },
+  "schedule-exists": {
+    status: 409,
+    source: "admin",
+    message: 'There is a schedule "{name}" with other settings',
+    hint: "Choose another name, update that schedule, or create this one with replace.",
+  },
+  "schedule-invalid": {
+    status: 400,
+    source: "admin",
+    message: "The schedule is invalid: {reason}",
+    hint: 'A schedule has a cron expression such as "0 2 * * *", or an interval such as "15m". docs/schedules.md has all options.',
+  },
+  "schedule-not-found": {
+    status: 404,
+    source: "admin",
+    message: 'There is no schedule "{name}"',
+    hint: "holdfast schedules list shows all schedules.",
+  },
   "state-version-conflict": {
     status: 409,
     source: "admin",

@@ -397,3 +397,28 @@ export {
   type TrialSubject,
   type Verdict,
 } from "./verdict.ts";
+export {
+  SCHEDULE_STATUSES,
+  type BackfillRequest,
+  type BackfillResponse,
+  type ScheduleCreation,
+  type ScheduleFilter,
+  type ScheduleInfo,
+  type Schedules,
+  type ScheduleTarget,
+  type ScheduleTime,
+} from "./admin/schedules.ts";
+export {
+  declaredScheduleName,
+  OVERLAPS,
+  SCHEDULE_DUE_HEADER,
+  SCHEDULE_HEADER,
+  scheduleJson,
+  type DeclaredSchedule,
+  type Overlap,
+  type ScheduleChanges,
+  type ScheduleFields,
+  type ScheduleOptions,
+  type ScheduleSettings,
+} from "./schedules.ts";
+export { scheduleOutcomeText, scheduleTargetText, scheduleTimingText } from "./schedule-words.ts";

@@ -2,6 +2,7 @@
 
 import type { HandlerOptions } from "./handler-options.ts";
 import type { SchemaFingerprints } from "./message.ts";
+import type { DeclaredSchedule } from "./schedules.ts";
 
 /** Media type of the manifest. Versioned by the number in it. */
 export const MANIFEST_MEDIA_TYPE = "application/vnd.holdfast.manifest.v1+json";
@@ -86,6 +87,7 @@ export type HandlerManifest = HandlerOptions & {
   readonly since?: readonly string[];
   /** Present if the handler has a function for tags. By name, the JSON path of each in the input; null if the function computes it. */
   readonly tags?: Readonly<Record<string, string | null>>;
+  readonly schedules?: readonly DeclaredSchedule[];
   readonly inputRule?: InputRule;
   readonly outputRule?: OutputRule;
   /** Workflows: names of the declared durable promises with the JSON Schema of their payload (`true`: anything). */

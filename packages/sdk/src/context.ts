@@ -25,6 +25,8 @@ export interface Context {
   readonly key: string;
   /** Headers that the caller sent, by name in lower case. */
   readonly headers: ReadonlyMap<string, string>;
+  /** If a schedule has started this invocation: its name, and the time that the run is for, however late it began. */
+  readonly schedule: { readonly name: string; readonly due: Date } | undefined;
   /** Idempotency key of this call, if the caller sent one. */
   readonly idempotencyKey: string | undefined;
   /**

@@ -106,3 +106,4 @@ export declare function serve(options: ServeOptions): Promise<ServedEndpoint>;
 export declare function aesGcmCodec(options: AesGcmCodecOptions): ValueCodec;
 /** Turns a fetch handler into a request listener of Node's HTTP servers, for Express and Fastify. On Node only. */
 export declare function toNodeHandler(handle: (request: Request) => Promise<Response>): NodeHandler;
+export type { HandlerSchedule } from "./definition/handler.ts";

@@ -24,6 +24,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["ingress", "the HTTP API for callers; `auth/` checks their tokens"],
     ["engine", "`Engine`: log, partition and invoker combined, and the interface that the APIs use"],
     ["invoker", "attempts: discovery, and the connections to handlers; `restate/` serves Restate's SDKs"],
+    ["schedules", "the calendar, the check of a schedule's settings, and the times that its records carry"],
     ["tracing", "spans for an OpenTelemetry collector"],
     [
       "partition",
@@ -50,6 +51,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["effect.ts", "the fold's output"],
     ["record.ts", "the fold's input"],
     ["rows.ts", "the stored rows"],
+    ["schedule-rows.ts", "those of schedules, and what their records carry"],
     ["limits.ts", "settings and limits of the fold"],
     ["json-hash.ts", "the hash by which an idempotency key recognizes its input"],
     ["hash.ts", "hashes that are the same on every machine"],

@@ -22,6 +22,7 @@ import {
   type QueryResponse,
   type RegisterDeploymentRequest,
   type RegisterDeploymentResponse,
+  type Schedules,
   type SendResponse,
   type ServiceInfo,
   type VersionInfo,
@@ -35,6 +36,7 @@ import { handOver } from "./hand-over.ts";
 import { InvocationAdmin } from "./invocation-admin.ts";
 import { LimitRuleAdmin } from "./limit-rule-admin.ts";
 import { itemsOf, type Listed } from "./listed.ts";
+import { scheduleAdmin } from "./schedule-admin.ts";
 import { StateAdmin } from "./state-admin.ts";
 
 /** Response format with the names of the columns, and an array for each row. */
@@ -60,6 +62,7 @@ export class AdminClient {
   readonly invocations: InvocationAdmin;
   readonly state: StateAdmin;
   readonly limitRules: LimitRuleAdmin;
+  readonly schedules: Schedules;
   readonly #transport: Transport;
 
   constructor(transport: Transport) {
@@ -69,6 +72,7 @@ export class AdminClient {
     this.invocations = new InvocationAdmin(transport);
     this.state = new StateAdmin(transport);
     this.limitRules = new LimitRuleAdmin(transport);
+    this.schedules = scheduleAdmin(transport);
   }
 
   /**

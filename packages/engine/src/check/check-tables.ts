@@ -7,6 +7,7 @@ import { isThirdEdition } from "../limits.ts";
 import type { Invocation, ObjectRow, OpenOperation, TimerRow } from "../rows.ts";
 import { isInBucket, hasFreeSlot } from "../rules/limit-buckets.ts";
 import { isUnclaimed } from "../rules/unclaimed-promises.ts";
+import type { ScheduleRow } from "../schedule-rows.ts";
 import { inboxKey, objectKeyOf, splitObjectKey, type Tables } from "../tables/tables.ts";
 import { BucketCounts } from "./bucket-counts.ts";
 
@@ -60,6 +61,7 @@ export function checkTables(tables: Tables): TableReport {
     report(`timer ${key}`, checkTimer(tables, key, timer));
     if (timer.kind === "promises") unclaimed.delete(timer.id);
   }
+  for (const row of tables.schedules.all()) report(`schedule ${row.name}`, checkSchedule(tables, row));
   for (const key of unclaimed)
     report(
       describeObject(key),
@@ -183,9 +185,22 @@ function checkObject(tables: Tables, key: string, object: Readonly<ObjectRow>): 
     : `its inbox contains ${waiting} invocations, but its count is ${object.inboxLength}`;
 }
 
+function checkSchedule(tables: Tables, row: Readonly<ScheduleRow>): string | undefined {
+  const hasWork = row.ended === undefined || (row.waiting.length > 0 && row.running.length === 0);
+  if (hasWork && tables.timers.get(row.timer) === undefined) return "has no timer, so it would never fire";
+  const gone = row.running.find(
+    ({ id }) => (tables.invocations.get(id)?.status ?? "completed") === "completed",
+  );
+  return gone === undefined ? undefined : `waits for its run ${gone.id}, which has ended`;
+}
+
 function checkTimer(tables: Tables, key: string, timer: Readonly<TimerRow>): string | undefined {
   // The workflow may have started, or been removed, since the timer was set.
   if (timer.kind === "promises") return undefined;
+  if (timer.kind === "schedule")
+    return tables.schedules.get(timer.id)?.timer === key
+      ? undefined
+      : `is not that of the schedule ${timer.id}`;
   const row = tables.invocations.get(timer.id);
   if (row === undefined) return `belongs to ${timer.id}, which does not exist`;
   if (timer.kind === "sleep") {

@@ -333,6 +333,24 @@ const documents = [
   { key: "jobs/1", text: undefined },
 ];
 
+const OF_SCHEDULES: readonly RecordBody[] = [
+  {
+    kind: "change-schedule",
+    name: "nightly",
+    change: {
+      op: "create",
+      settings: { service: "a", handler: "b", cron: "0 2 * * *" },
+      replace: false,
+      paused: false,
+    },
+  },
+  {
+    kind: "schedules-due",
+    ticks: [{ timer: "5-1", times: [{ due: 5, id: "inv_1" }], next: { due: 9, at: 11 } }],
+  },
+];
+const ofSchedule = { kind: "schedule", id: "nightly", completionId: 0 } as const;
+
 type Sample = {
   readonly name: string;
   /** `undefined`: this is only read, and written in a later form. */
@@ -427,6 +445,8 @@ const SAMPLES: readonly Sample[] = [
     { kind: "move", id: "inv_1", deployment: "dp_2", revision: 3, journalLength: 7, resumes: true },
     0,
   ),
+  ...OF_SCHEDULES.map((body) => recordSample(body, 0)),
+  { name: "timer of a schedule", bytes: encodeTimer(ofSchedule), value: ofSchedule, decode: decodeTimer },
 ];
 
 test("there is a sample of every kind of record", () => {

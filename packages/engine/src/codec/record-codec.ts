@@ -26,6 +26,7 @@ import {
   type SessionMessage,
 } from "../record.ts";
 import type { CallExtras, ServiceOverrides } from "../rows.ts";
+import type { ScheduleChange, ScheduleTick } from "../schedule-rows.ts";
 import { BinaryReader, type BinaryWriter, DecodeError } from "./binary.ts";
 import { readMove, writeMove } from "./move-codec.ts";
 import { readResult, writeResult } from "./result-codec.ts";
@@ -58,6 +59,8 @@ const OTHER_CODES = {
   "keep-documents": 21,
   "set-tag-paths": 23,
   move: 24,
+  "change-schedule": 25,
+  "schedules-due": 26,
 } as const satisfies Readonly<Record<Exclude<RecordBody, ActionRecord>["kind"], number>>;
 
 export const KIND_CODES = {
@@ -249,6 +252,13 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
       return;
     case "move":
       writeMove(writer, body);
+      return;
+    case "change-schedule":
+      writer.string(body.name);
+      writer.string(JSON.stringify(body.change));
+      return;
+    case "schedules-due":
+      writer.string(JSON.stringify(body.ticks));
       return;
     case "keep-documents":
       return;
@@ -486,6 +496,10 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
       };
     case "move":
       return readMove(reader);
+    case "change-schedule":
+      return { kind, name: reader.string(), change: reader.json() as ScheduleChange };
+    case "schedules-due":
+      return { kind, ticks: reader.json() as ScheduleTick[] };
     case "keep-documents":
       return { kind };
     default:

@@ -23,7 +23,7 @@ import { readWord, writeWord } from "./target-codec.ts";
 
 const VERSION = 1;
 const DEPLOYMENT_VERSION = 2;
-const TIMER_KINDS: ReadonlyArray<TimerRow["kind"]> = ["sleep", "start", "retry", "promises"];
+const TIMER_KINDS: ReadonlyArray<TimerRow["kind"]> = ["sleep", "start", "retry", "promises", "schedule"];
 
 const writer = new BinaryWriter();
 
@@ -234,6 +234,17 @@ export function encodeTagPaths(row: TagPathsRow): Uint8Array {
 
 export function decodeTagPaths(value: Uint8Array): TagPathsRow {
   return { paths: open(value, "The paths of tags").json() as TagPathsRow["paths"] };
+}
+
+/** For the rows of schedules. */
+export function encodeJsonRow(row: object): Uint8Array {
+  begin();
+  writer.string(JSON.stringify(row));
+  return writer.takeShared();
+}
+
+export function decodeJsonRow(value: Uint8Array): unknown {
+  return open(value, "A schedule").json();
 }
 
 export function encodeMeta(row: MetaRow): Uint8Array {

@@ -7,7 +7,12 @@ import { DecodeError, type BinaryReader, type BinaryWriter } from "./binary.ts";
 
 /** Positions are codes on disk: append only. */
 const HANDLER_KINDS: readonly HandlerKind[] = ["plain", "exclusive", "shared", "run"];
-const SOURCE_KINDS: ReadonlyArray<InvocationSource["kind"]> = ["ingress", "invocation", "restart"];
+const SOURCE_KINDS: ReadonlyArray<InvocationSource["kind"]> = [
+  "ingress",
+  "invocation",
+  "restart",
+  "schedule",
+];
 
 /** Writes a word as its position in a fixed, append-only list. */
 export function writeWord<T extends string>(writer: BinaryWriter, words: readonly T[], word: T): void {

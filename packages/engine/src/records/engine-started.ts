@@ -1,6 +1,7 @@
 /** Applies the settings with which the engine has started. They are valid for all later records. */
-import { isThirdEdition } from "../limits.ts";
+import { isFifthEdition, isThirdEdition } from "../limits.ts";
 import type { EngineStartedRecord } from "../record.ts";
+import { followDeclaredSchedules } from "../rules/declared-schedules.ts";
 import type { Fold } from "../rules/fold.ts";
 import { limitAllUnclaimed } from "../rules/unclaimed-promises.ts";
 
@@ -10,4 +11,5 @@ export function startEngine(fold: Fold, { epoch, settings }: EngineStartedRecord
   tables.editMeta().epoch = epoch;
   tables.setSettings(settings);
   if (!isThirdEdition(before) && isThirdEdition(settings)) limitAllUnclaimed(fold);
+  if (!isFifthEdition(before)) followDeclaredSchedules(fold);
 }

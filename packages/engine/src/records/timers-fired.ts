@@ -13,7 +13,8 @@ import { timerDue } from "../tables/tables.ts";
 export function fireTimers(fold: Fold, keys: readonly string[]): void {
   for (const key of keys) {
     const timer = fold.tables.timers.get(key);
-    if (timer === undefined) continue;
+    // That of a schedule fires with `schedules-due`, which brings the times.
+    if (timer === undefined || timer.kind === "schedule") continue;
     if (timerDue(key) > fold.at) {
       // The timer service has forgotten the timer, but its clock was ahead of the record's time.
       fold.effects.push({ kind: "set-timer", key, due: timerDue(key) });
@@ -52,6 +53,8 @@ function fireTimer(fold: Fold, key: string, timer: TimerRow): void {
     }
     case "promises":
       forgetUnclaimed(fold, timer.id);
+      return;
+    case "schedule":
       return;
     default:
       unreachable(timer.kind, "timer kind");

@@ -11,6 +11,7 @@ import { completeOperation } from "./journal.ts";
 import { leaveBucket } from "./limit-buckets.ts";
 import { dropEmptyObject, leaveInbox, releaseLock } from "./locks.ts";
 import { closePromises } from "./promises.ts";
+import { endScheduledRun } from "./schedules.ts";
 import { clearTimer, timeAfter } from "./timers.ts";
 import { forgetWorkflow } from "./unclaimed-promises.ts";
 
@@ -43,6 +44,7 @@ export function completeInvocation(fold: Fold, row: Invocation, outcome: Result)
     completeOperation(fold, { ...waiter, source: row.id }, { type, result, cause: row.id });
   }
   row.waiters.length = 0;
+  if (row.source.kind === "schedule") endScheduledRun(fold, row);
   retain(fold, row);
 }
 

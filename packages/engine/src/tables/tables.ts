@@ -52,6 +52,7 @@ import type {
   TimerRow,
 } from "../rows.ts";
 import { PackedWrites, type CheckpointWrite, type InvocationColumns } from "./packed-writes.ts";
+import { ScheduleTables } from "./schedule-tables.ts";
 import { Table, type RowSource } from "./table.ts";
 import { tagSourcesOf, type TagSources } from "./tag-sources.ts";
 import { reasonOf } from "./wait-reason.ts";
@@ -141,6 +142,7 @@ export class Tables {
   readonly buckets: Table<BucketRow>;
   /** By `documentKey`. */
   readonly documents: Table<DocumentRow>;
+  readonly schedules: ScheduleTables;
   readonly #limitRules: Table<LimitRulesRow>;
   readonly #tagPaths: Table<TagPathsRow>;
   readonly #meta: Table<MetaRow>;
@@ -165,6 +167,7 @@ export class Tables {
     this.deployments = simpleTable(source, "deployments", encodeDeployment, decodeDeployment, () => true);
     this.buckets = simpleTable(source, "meta", encodeBucket, decodeBucket);
     this.documents = simpleTable(source, "meta", encodeDocument, decodeDocument);
+    this.schedules = new ScheduleTables(source);
     this.#limitRules = simpleTable(source, "meta", encodeLimitRules, decodeLimitRules, () => true);
     this.#tagPaths = simpleTable(source, "meta", encodeTagPaths, decodeTagPaths, () => true);
     this.#meta = simpleTable(source, "meta", encodeMeta, decodeMeta, () => true);
@@ -350,7 +353,11 @@ export class Tables {
 
   get dirtyCount(): number {
     return (
-      this.invocations.dirtyCount + this.objects.dirtyCount + this.timers.dirtyCount + this.inbox.dirtyCount
+      this.invocations.dirtyCount +
+      this.objects.dirtyCount +
+      this.timers.dirtyCount +
+      this.inbox.dirtyCount +
+      this.schedules.dirtyCount
     );
   }
 
@@ -364,6 +371,7 @@ export class Tables {
       this.deployments,
       this.buckets,
       this.documents,
+      ...this.schedules.tables,
       this.#limitRules,
       this.#tagPaths,
       this.#meta,

@@ -293,6 +293,16 @@ export const anyBody: fc.Arbitrary<RecordBody> = fc.oneof(
     journalLength: number,
     resumes: fc.boolean(),
   }),
+  body("change-schedule", {
+    name: anyText,
+    change: fc.record({ op: fc.constant("pause" as const), reason: anyText }, PLAIN),
+  }),
+  body("schedules-due", {
+    ticks: fc.array(
+      fc.record({ timer: anyText, times: fc.array(fc.record({ due: number, id: anyText }, PLAIN)) }, PLAIN),
+      { maxLength: 3 },
+    ),
+  }),
   body("keep-documents", {}),
 );
 

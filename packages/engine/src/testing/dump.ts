@@ -31,6 +31,9 @@ export function dumpTables(tables: Tables): Dump {
   if (tables.tagPaths.length > 0) dump.set("tag paths", flatten({ paths: tables.tagPaths }));
   for (const [pattern, rule] of sorted(tables.limitRules)) dump.set(`limit rule ${pattern}`, flatten(rule));
   for (const [key, row] of documentRows(tables)) dump.set(key, flatten(row));
+  for (const row of tables.schedules.all())
+    dump.set(`schedule ${row.name}`, flatten({ ...row, history: tables.schedules.history(row) }));
+  if (tables.schedules.totals.schedules > 0) dump.set("schedules", flatten(tables.schedules.totals));
   return dump;
 }
 

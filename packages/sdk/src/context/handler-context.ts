@@ -4,6 +4,8 @@ import {
   formatAwakeableId,
   MessageType,
   reasonText,
+  SCHEDULE_DUE_HEADER,
+  SCHEDULE_HEADER,
   type AnyHandlerRef,
   type Duration,
   type InputCommand,
@@ -119,6 +121,11 @@ export class HandlerContext implements Context {
   get headers(): ReadonlyMap<string, string> {
     this.#headers ??= new Map(this.#input.headers.map(([name, value]) => [name.toLowerCase(), value]));
     return this.#headers;
+  }
+
+  get schedule(): { readonly name: string; readonly due: Date } | undefined {
+    const [name, due] = [this.headers.get(SCHEDULE_HEADER), this.headers.get(SCHEDULE_DUE_HEADER)];
+    return name === undefined || due === undefined ? undefined : { name, due: new Date(due) };
   }
 
   get abortSignal(): AbortSignal {

@@ -2,9 +2,11 @@
 import {
   HANDLER_NAME,
   isReservedName,
+  scheduleJson,
   SERVICE_NAME,
   type AnyHandlerRef,
   type CertainSchemas,
+  type DeclaredSchedule,
   type HandlerKind,
   type HandlerManifest,
   type Servable,
@@ -15,7 +17,7 @@ import {
 import { shown } from "../errors.ts";
 import type { SchemaRecord, StandardSchema } from "../standard-schema.ts";
 import { certainSchemaOf } from "./certain-schema.ts";
-import type { AnyHandler, AnySharedHandler } from "./handler.ts";
+import type { AnyHandler, AnySharedHandler, HandlerSchedule } from "./handler.ts";
 import { jsonSchemaOf } from "./json-schema.ts";
 import { manifestOptions, type ExecutionOptions } from "./options.ts";
 import { fingerprintOf, traitsOf } from "./schema-traits.ts";
@@ -36,7 +38,7 @@ export interface DefinedHandler {
   readonly service: string;
   readonly name: string;
   readonly kind: HandlerKind;
-  readonly options: ExecutionOptions;
+  readonly options: ExecutionOptions & { readonly schedule?: HandlerSchedule | readonly HandlerSchedule[] };
   readonly input: StandardSchema | undefined;
   readonly output: StandardSchema | undefined;
   readonly tags: TagsFunction | undefined;
@@ -190,6 +192,10 @@ export function definitionsIn(servables: readonly Servable[]): readonly Definiti
 
 export function serviceManifest(definition: Definition): ServiceManifest {
   const { documentation, metadata } = definition.options;
+  if ("schedule" in definition.options)
+    throw new TypeError(
+      `"${definition.name}" has a schedule, which is an option of a handler: handler({ schedule }, …).`,
+    );
   return {
     ...manifestOptions(definition.options),
     name: definition.name,
@@ -205,6 +211,7 @@ function handlerManifest(handler: DefinedHandler): HandlerManifest {
   const inputSchema = jsonSchemaOf(handler.input, "input");
   const outputSchema = jsonSchemaOf(handler.output, "output");
   const certain = certainSchemas(handler);
+  const schedules = [handler.options.schedule ?? []].flat().map(declaredSchedule);
   return {
     ...manifestOptions(handler.options),
     name: handler.name,
@@ -214,12 +221,22 @@ function handlerManifest(handler: DefinedHandler): HandlerManifest {
     ...(inputSchema === undefined ? {} : { inputSchema }),
     ...(outputSchema === undefined ? {} : { outputSchema }),
     ...(certain === undefined ? {} : { certain }),
+    ...(schedules.length === 0 ? {} : { schedules }),
     ...(handler.since.length === 0 ? {} : { since: handler.since }),
     ...(handler.tags === undefined
       ? {}
       : { tags: tagPathsOf(handler.tags, `"${handler.service}/${handler.name}"`) }),
     ...(handler.kind === "run" ? { promises: promiseSchemas(handler.promises ?? {}) } : {}),
   };
+}
+
+/** The server checks it when the code is registered, because the calendar is there. */
+function declaredSchedule(schedule: HandlerSchedule): DeclaredSchedule {
+  if (typeof schedule !== "object")
+    throw new TypeError(
+      `schedule takes an object, e.g. { cron: "0 2 * * *" }, and was given ${shown(schedule)}.`,
+    );
+  return JSON.parse(JSON.stringify(scheduleJson(schedule))) as DeclaredSchedule;
 }
 
 function certainSchemas({ kind, input, promises = {} }: DefinedHandler): CertainSchemas | undefined {

@@ -1,4 +1,6 @@
 /** Handlers with options: schemas, retries, time limits. A handler without options is a plain function. */
+import type { ScheduleOptions } from "@holdfast/protocol";
+
 import type { StandardSchema } from "../standard-schema.ts";
 import type { ExecutionOptions } from "./options.ts";
 
@@ -23,7 +25,18 @@ export interface HandlerSpec<CallerInput, Input, Output, CallerOutput> extends E
   readonly tags?: (
     input: Input,
   ) => Readonly<Record<string, string | number | boolean | bigint | Date | null | undefined>>;
+  /**
+   * Calls the handler at these times, for as long as the newest code says so.
+   *
+   * @example schedule: { cron: "0 2 * * *", zone: "Europe/Berlin" }
+   */
+  readonly schedule?:
+    | HandlerSchedule<NoInfer<CallerInput>>
+    | ReadonlyArray<HandlerSchedule<NoInfer<CallerInput>>>;
 }
+
+/** Operators know it as "service/handler". Several of one handler need a `name`, and are "service/handler/name". */
+export type HandlerSchedule<Input = unknown> = ScheduleOptions<Input> & { readonly name?: string };
 
 /** A function that can be a handler, by the context it needs. */
 // oxlint-disable-next-line typescript/no-explicit-any -- anything narrower would refuse functions or lose their inputs

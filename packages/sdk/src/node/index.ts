@@ -25,6 +25,7 @@ export {
   type AnySharedHandler,
   type Handler,
   type HandlerFunction,
+  type HandlerSchedule,
   type HandlerSpec,
   type SharedHandler,
 } from "../definition/handler.ts";

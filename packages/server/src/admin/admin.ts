@@ -43,6 +43,7 @@ import { putRulesInEitherForm } from "./restate/limit-rules.ts";
 import { RestateRefusal, sendRefusal } from "./restate/refusal.ts";
 import { restateRoutes } from "./restate/routes.ts";
 import { requireRole, roleFor } from "./route-roles.ts";
+import { scheduleRoutes } from "./schedule-routes.ts";
 import { getConfig, getHealth, getIdentity, getLimits, getVersion } from "./server-info.ts";
 import { getService, listServices } from "./services.ts";
 import { clearState, getState, listState, patchState, putState } from "./state.ts";
@@ -80,6 +81,15 @@ export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("GET", "/services", listServices)
   .on("GET", "/services/:service", getService)
   .on("POST", "/services/:service/handlers/:handler/send", sendToHandler)
+  .on("GET", "/schedules", scheduleRoutes.list)
+  .on("POST", "/schedules", scheduleRoutes.create)
+  .on("GET", "/schedules/:name", scheduleRoutes.get)
+  .on("PATCH", "/schedules/:name", scheduleRoutes.update)
+  .on("DELETE", "/schedules/:name", scheduleRoutes.delete)
+  .on("POST", "/schedules/:name/pause", scheduleRoutes.pause)
+  .on("POST", "/schedules/:name/resume", scheduleRoutes.resume)
+  .on("POST", "/schedules/:name/run", scheduleRoutes.run)
+  .on("POST", "/schedules/:name/backfill", scheduleRoutes.backfill)
   .on("GET", "/objects", listObjects)
   .on("GET", "/decisions", listDecisions)
   .on("POST", "/awakeables/:id/:verb", settleAwakeable)

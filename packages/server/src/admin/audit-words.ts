@@ -65,6 +65,9 @@ export function entryTextOf(tables: Tables, body: RecordBody): AuditEntryText | 
         ...ofInvocation(tables, "move", body.id),
         ...detail(movedTo(tables, body.id, body.deployment)),
       };
+    case "change-schedule":
+      return ofSchedule(body);
+    case "schedules-due":
     case "engine-started":
     case "attempt-messages":
     case "attempt-lost":
@@ -220,6 +223,29 @@ function ruleText({
 }: Pick<LimitRule, "concurrency" | "description" | "disabled">): string {
   const limit = concurrency === undefined ? "no limit" : `concurrency ${concurrency}`;
   return `${limit}${disabled ? " (disabled)" : ""}${description === "" ? "" : ` "${description}"`}`;
+}
+
+function ofSchedule({ name, change }: Of<"change-schedule">): AuditEntryText {
+  const told = { action: `${change.op} schedule`, target: name };
+  switch (change.op) {
+    case "create":
+    case "update": {
+      const { input, ...rest } = change.op === "create" ? change.settings : change.set;
+      const unset = change.op === "update" && change.unset.length > 0 && `unset ${change.unset.join(", ")}`;
+      const value = input === undefined ? {} : { value: beginningOf(Buffer.from(JSON.stringify(input))) };
+      return { ...told, ...detail(...pairs(rest), unset), ...value };
+    }
+    case "pause":
+      return { ...told, ...detail(change.reason) };
+    case "backfill": {
+      const [first = 0, last = 0] = [change.times[0]?.due, change.times.at(-1)?.due];
+      return { ...told, ...detail(`${change.times.length} times from ${iso(first)} to ${iso(last)}`) };
+    }
+    case "run":
+    case "resume":
+    case "delete":
+      return told;
+  }
 }
 
 function verbOf({ kind }: Result): string {

@@ -137,6 +137,8 @@ function invokedBy({ source }: Readonly<Invocation>): InvokedBy {
       return { kind: "invocation", id: source.id };
     case "restart":
       return { kind: "restart", id: source.id };
+    case "schedule":
+      return { kind: "schedule", name: source.id };
   }
 }
 

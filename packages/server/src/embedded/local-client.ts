@@ -33,6 +33,7 @@ import {
   type PayloadOf,
   type PromiseNames,
   type Result,
+  type Schedules,
   type SendResponse,
   type SubmitArgs,
 } from "@holdfast/protocol";
@@ -48,6 +49,7 @@ import { schemaOfPromise } from "../ingress/promises.ts";
 import { requireFlow, requireScope } from "../ingress/scopes.ts";
 import { workflowNotStarted } from "../ingress/targets.ts";
 import { changesOf, type LimitRules } from "./limit-rules.ts";
+import { localSchedules } from "./local-schedules.ts";
 
 export type LocalCallOptions = FlowControl & {
   /** Calls of the same handler and key with the same idempotency key run once. */
@@ -163,11 +165,14 @@ function requireKey({ service }: AnyHandlerRef, key: unknown): string {
 }
 
 export class LocalClient {
+  /** Creates, reads and changes schedules. Those in the definitions need nothing of this. */
+  readonly schedules: Schedules;
   readonly #engine: Engine;
   #waiting = 0;
 
   constructor(engine: Engine) {
     this.#engine = engine;
+    this.schedules = localSchedules(engine);
   }
 
   /** How many results are being waited for. */

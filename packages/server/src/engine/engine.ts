@@ -49,9 +49,10 @@ import type { IdSecret } from "../partition/id-secret.ts";
 import { type InvocationAddress, InvocationIds } from "../partition/invocation-ids.ts";
 import { PartitionProcessor, type Recovery } from "../partition/processor.ts";
 import { Retention } from "../partition/retention.ts";
+import { recordsOfTimers } from "../schedules/ticks.ts";
 import { InvocationTracer, type SpanSink } from "../tracing/invocation-tracer.ts";
 import type { Code, EngineAccess, EngineHealth } from "./engine-access.ts";
-import { measureDeployments, measureDisk, measureWaiting } from "./measure.ts";
+import { measureDeployments, measureDisk, measureSchedules, measureWaiting } from "./measure.ts";
 import { SpareTime } from "./spare-time.ts";
 
 export const RETENTION_INTERVAL_MS = 5_000;
@@ -249,7 +250,7 @@ export class Engine implements EngineAccess {
       if (note !== undefined) await this.#processor.propose({ kind: "keep-documents" }, [note]);
       // Registered before the processor starts, so that no attempt runs with the manifest of the previous process.
       for (const [name, endpoint] of this.#endpoints) await this.#registerInProcess(name, endpoint);
-      await this.#processor.start(this.#invoker, wasCrash);
+      await this.#processor.start(this.#invoker, wasCrash, (keys) => recordsOfTimers(this, keys));
     } catch (error) {
       this.abandon();
       throw error;
@@ -457,6 +458,7 @@ export class Engine implements EngineAccess {
       ...meters.measure(),
       ...(await measureWaiting({ tables, store, meters }, clock, this.#invoker.waitingCount)),
       sample("holdfast_running_attempts", this.#invoker.runningCount),
+      ...measureSchedules(tables),
       ...measureDeployments(tables, new Set(deploymentsUnreachable)),
       sample("holdfast_handler_connections", connections),
       ...this.#processor.measure(),

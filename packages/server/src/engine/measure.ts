@@ -72,6 +72,17 @@ async function oldestIn(
   return oldest;
 }
 
+/** The counts are in the tables, so a time that was missed before the first look at a new process is seen too. */
+export function measureSchedules({ schedules: { totals } }: Tables): Sample[] {
+  return [
+    sample("holdfast_schedules", totals.schedules),
+    ...(["ran", "skipped", "missed"] as const).map((outcome) =>
+      sample("holdfast_schedule_times_total", totals[outcome], outcome),
+    ),
+    sample("holdfast_schedule_missed_time_seconds", totals.lastMissedAt / 1_000),
+  ];
+}
+
 /** Only deployments that new or unfinished invocations need: old ones may have been switched off. */
 export function measureDeployments(tables: Tables, unreachable: ReadonlySet<string>): Sample[] {
   const newest = new Set([...tables.services.values()].map(({ deployment }) => deployment));

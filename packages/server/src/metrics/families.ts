@@ -246,6 +246,27 @@ const storage = {
   },
 } as const satisfies Readonly<Record<string, Family>>;
 
+const schedules = {
+  holdfast_schedules: {
+    kind: "gauge",
+    meaning: "Schedules, with those that are paused or have ended",
+    advice: "`holdfast schedules list` shows them",
+  },
+  holdfast_schedule_times_total: {
+    kind: "counter",
+    labels: ["outcome"],
+    meaning:
+      "Due times of all schedules that `ran`, were `skipped` or were `missed`. It goes on over restarts",
+    advice: "`skipped` grows: a schedule is paused, or a run has not ended when the next one is due",
+  },
+  holdfast_schedule_missed_time_seconds: {
+    kind: "gauge",
+    meaning: "When a schedule last noted a missed time, in seconds since 1970; 0 if none has",
+    advice:
+      "`holdfast schedules list --missed` shows which, `describe` why, and `backfill` runs what was missed",
+  },
+} as const satisfies Readonly<Record<string, Family>>;
+
 const process = {
   holdfast_problems: {
     kind: "gauge",
@@ -311,6 +332,7 @@ const process = {
 export const FAMILY_GROUPS = {
   Invocations: invocations,
   "Attempts and steps": attempts,
+  Schedules: schedules,
   "Handlers' processes": handlers,
   Callers: callers,
   "Log, checkpoints, disk": storage,
@@ -318,7 +340,16 @@ export const FAMILY_GROUPS = {
   Process: process,
 } as const satisfies Readonly<Record<string, Readonly<Record<string, Family>>>>;
 
-const all = { ...invocations, ...attempts, ...handlers, ...callers, ...storage, ...cluster, ...process };
+const all = {
+  ...invocations,
+  ...attempts,
+  ...schedules,
+  ...handlers,
+  ...callers,
+  ...storage,
+  ...cluster,
+  ...process,
+};
 
 export type FamilyName = keyof typeof all;
 

@@ -50,6 +50,9 @@ export interface AttemptEffects {
   send(): void;
 }
 
+/** Makes the records for timers that are due. Those of schedules need a calendar. */
+type RecordsOfTimers = (keys: readonly string[]) => readonly RecordBody[];
+
 export type ProcessorOptions = {
   readonly clock: Clock;
   readonly log: PartitionLog;
@@ -103,6 +106,7 @@ export class PartitionProcessor {
   readonly #unanswered = new Set<(reason: Error) => void>();
   #recovery: Recovery = { records: 0, continued: 0 };
   #attempts: AttemptEffects | undefined;
+  #recordsOfTimers: RecordsOfTimers = (keys) => [{ kind: "timers-fired", keys }];
   #failure: Error | undefined;
   #closing = false;
 
@@ -152,7 +156,9 @@ export class PartitionProcessor {
     this.#timers = new TimerService({
       clock: this.clock,
       timers: tables.timers,
-      fire: (keys) => this.#record({ kind: "timers-fired", keys }),
+      fire: (keys) => {
+        for (const body of this.#recordsOfTimers(keys)) this.#record(body);
+      },
       // A million timers due at once must not pile up in memory any more than proposals from outside.
       mustWait: () => this.#checkpointer.isBehind,
       ...(options.timerWindow === undefined ? {} : { window: options.timerWindow }),
@@ -195,8 +201,9 @@ export class PartitionProcessor {
    * Starts the partition. Every invocation that was running when the last process ended gets a new attempt, whose higher number
    * fences off messages of the old one. Rejects if the partition fails before that. `wasCrash`: the last process did not stop cleanly.
    */
-  async start(attempts: AttemptEffects, wasCrash: boolean): Promise<void> {
+  async start(attempts: AttemptEffects, wasCrash: boolean, recordsOfTimers?: RecordsOfTimers): Promise<void> {
     this.#attempts = attempts;
+    this.#recordsOfTimers = recordsOfTimers ?? this.#recordsOfTimers;
     this.meters.start();
     // Earlier damage has already made recovery fail.
     this.#options.store.onDamaged?.((reason) => this.#fail(reason));

@@ -24,6 +24,7 @@ import { objectName } from "../object-name.ts";
 import { answerType, entryOf, openOf, recordedOn, signalsNamed } from "./journal.ts";
 import { findsSlot, haveTurn, nextOf, takesSlot } from "./limit-buckets.ts";
 import { latest, type ModelInvocation, type ModelState } from "./model-state.ts";
+import { endRun } from "./schedule-state.ts";
 import {
   durationFor,
   handlerOf,
@@ -185,6 +186,7 @@ export function complete(state: ModelState, invocation: ModelInvocation, result:
     if (waiting?.targets.get(waiter.completionId) === id)
       answer(state, waiting, waiter.completionId, result, id);
   }
+  endRun(state, invocation);
   retain(state, invocation);
 }
 

@@ -11,6 +11,8 @@ import {
   type InvocationSource,
   type InvocationStatus,
   type LimitRule,
+  type NotRun,
+  type PlannedTime,
   type Target,
 } from "@holdfast/engine";
 import type {
@@ -19,6 +21,7 @@ import type {
   JournalMessage,
   Result,
   RunAttemptFailedMessage,
+  ScheduleSettings,
 } from "@holdfast/protocol";
 
 import { objectName, type ObjectAddress } from "../object-name.ts";
@@ -100,11 +103,29 @@ export type ModelObject = {
 
 /** `due` is a window: how a retry is spread within the third that is added to its wait is the product's own business. */
 export type ModelTimer = {
-  readonly kind: "sleep" | "start" | "retry" | "promises";
-  /** An invocation, or of promises the name of their workflow. */
+  readonly kind: "sleep" | "start" | "retry" | "promises" | "schedule";
+  /** An invocation, a schedule, or of promises the name of their workflow. */
   readonly id: string;
   readonly completionId: number;
   readonly due: Window;
+};
+
+export type ModelSchedule = {
+  readonly name: string;
+  code: ScheduleSettings | undefined;
+  operator: Partial<ScheduleSettings>;
+  /** Without a reason after a failure: the wording is the product's. */
+  pause: { readonly reason: string | undefined } | undefined;
+  ended: "over" | "undeclared" | "unreadable" | undefined;
+  since: number;
+  next: PlannedTime | undefined;
+  readonly times: ModelTime[];
+};
+
+export type ModelTime = {
+  readonly due: number;
+  readonly id?: string;
+  state: "waiting" | "running" | "succeeded" | "failed" | "cancelled" | NotRun;
 };
 
 /** From and to, both included. */
@@ -163,6 +184,7 @@ export class ModelState {
   /** By the number that their keys end with: timers are numbered as they are set, from 1. */
   readonly timers = new Map<number, ModelTimer>();
   timersSet = 0;
+  readonly schedules = new Map<string, ModelSchedule>();
   /** By pattern. */
   readonly limitRules = new Map<string, LimitRule>();
   limitChanges = 0;

@@ -17,6 +17,7 @@ import { ModelState, Refused, type ModelEffect } from "./model-state.ts";
 import { patchState } from "./object-state.ts";
 import { act, expireAll, move } from "./operators.ts";
 import { completePromise } from "./promises.ts";
+import { changeSchedule, followCode, tick } from "./schedules.ts";
 import { configure, register, remove, update } from "./services.ts";
 import { signal } from "./signals.ts";
 import { invoke } from "./submit.ts";
@@ -39,6 +40,7 @@ export class Model {
     state.effects = [];
     try {
       const detail = applyBody(state, body) ?? undefined;
+      if (body.kind.endsWith("-deployment")) followCode(state);
       if (detail?.unchanged !== true) keep(state, documents);
       return { outcome: { ok: true, detail }, effects: state.effects };
     } catch (error) {
@@ -83,6 +85,11 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
       return move(state, body);
     case "change-limit-rules":
       return startingReady(state, changeLimitRules(state, body));
+    case "change-schedule":
+      return changeSchedule(state, body);
+    case "schedules-due":
+      for (const each of body.ticks) tick(state, each);
+      return;
     case "set-tag-paths":
     case "keep-documents":
       return;
@@ -118,7 +125,7 @@ function fire(state: ModelState, key: string): void {
   const [, due, number] = /^(\d+)-(\d+)$/.exec(key) ?? [];
   const timer = state.timers.get(Number(number));
   if (timer === undefined || Number(due) < timer.due[0] || Number(due) > timer.due[1]) return;
-  if (Number(due) > state.now) return;
+  if (Number(due) > state.now || timer.kind === "schedule") return;
   state.timers.delete(Number(number));
   if (timer.kind === "promises") return forgetUnclaimed(state, timer.id);
   const invocation = state.invocations.get(timer.id);

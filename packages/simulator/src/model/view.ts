@@ -30,6 +30,7 @@ import {
   type ModelTimer,
   type Window,
 } from "./model-state.ts";
+import { modelScheduleParts, scheduleRowParts } from "./schedule-view.ts";
 import { liveOn } from "./services.ts";
 import { messageText, resultText, textOf } from "./texts.ts";
 
@@ -229,6 +230,8 @@ export function viewModel(state: ModelState): View {
   for (const { id, url, revisions, overrides } of state.deployments.values())
     view.set(`deployment ${id}`, deploymentView(url, revisions, overrides, liveOn(state, id)));
   for (const [pattern, rule] of state.limitRules) view.set(`limit rule ${pattern}`, ruleView(rule));
+  for (const [name, schedule] of state.schedules)
+    view.set(`schedule ${name}`, fields(modelScheduleParts(schedule)));
   view.set("documents", fields(Object.fromEntries(state.documents)));
   for (const bucket of bucketsUnder(state.invocations.values()))
     view.set(
@@ -253,6 +256,8 @@ export function viewTables(tables: Tables): View {
   for (const [id, { url, revisions, overrides, live }] of tables.deployments.all())
     view.set(`deployment ${id}`, deploymentView(url, revisions, new Map(Object.entries(overrides)), live));
   for (const [pattern, rule] of tables.limitRules) view.set(`limit rule ${pattern}`, ruleView(rule));
+  for (const row of tables.schedules.all())
+    view.set(`schedule ${row.name}`, fields(scheduleRowParts(tables, row)));
   view.set("documents", fields(documentsIn(tables)));
   const rows = [...tables.invocations.all()].map(([, row]) => row);
   for (const bucket of bucketsUnder(rows))

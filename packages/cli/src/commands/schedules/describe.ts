@@ -1,0 +1,16 @@
+import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { connectTo } from "../../shared/connect-to.ts";
+import { NAME_ARGUMENT } from "./schedule-options.ts";
+import { showSchedule } from "./schedule-view.ts";
+
+export const describe: Command = defineCommand({
+  args: [NAME_ARGUMENT],
+  options: connectionOptions,
+  examples: [
+    { line: "holdfast schedules describe nightly", help: "did it run last night, and if not, why?" },
+  ],
+  async run({ args, options, out, environment }) {
+    const info = await connectTo(options, environment).admin.schedules.get(args[0] ?? "");
+    out.result(info, () => showSchedule(out, info));
+  },
+});

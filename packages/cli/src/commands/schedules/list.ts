@@ -1,0 +1,78 @@
+import {
+  SCHEDULE_STATUSES,
+  scheduleOutcomeText,
+  scheduleTargetText,
+  scheduleTimingText,
+  type ScheduleInfo,
+} from "@holdfast/protocol";
+
+import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import type { ItemColumn } from "../../output/output.ts";
+import { relativeTime } from "../../output/time.ts";
+import { connectTo } from "../../shared/connect-to.ts";
+import { choiceOf, readCount } from "../../shared/read-option.ts";
+import { statusText } from "./schedule-view.ts";
+
+const LIMIT_DEFAULT = 100;
+const PAGE_MAX = 1_000;
+
+export const list: Command = defineCommand({
+  description: "First those that code declares, then the others, by name.",
+  args: [{ name: "prefix", help: "how the name begins", optional: true }],
+  options: {
+    service: { type: "string", value: "NAME", help: "only those that call this service" },
+    scope: { type: "string", value: "SCOPE", help: "only those with this scope" },
+    status: { type: "string", value: "STATUS", help: SCHEDULE_STATUSES.join(", ") },
+    missed: { type: "boolean", help: "only those that have missed a time" },
+    limit: { type: "string", short: "n", value: "N", help: `show at most N; default ${LIMIT_DEFAULT}` },
+    ...connectionOptions,
+  },
+  examples: [
+    { line: "holdfast schedules list", help: "with the next time and the last outcome of each" },
+    { line: "holdfast schedules list --missed --json", help: "for scripts: one JSON object per line" },
+  ],
+  async run({ args: [prefix], options, out, environment }) {
+    const { schedules } = connectTo(options, environment).admin;
+    const { service, scope, status, missed } = options;
+    const limit = readCount(options.limit, "--limit", LIMIT_DEFAULT);
+    const filter = {
+      ...(prefix === undefined ? {} : { prefix }),
+      ...(service === undefined ? {} : { service }),
+      ...(scope === undefined ? {} : { scope }),
+      ...(status === undefined ? {} : { status: choiceOf(SCHEDULE_STATUSES, status, "--status") }),
+      ...(missed ? { missed } : {}),
+    };
+    const items: ScheduleInfo[] = [];
+    let cursor: string | undefined;
+    do {
+      const place = cursor === undefined ? {} : { cursor };
+      const page = await schedules.list({
+        ...filter,
+        ...place,
+        limit: Math.min(limit - items.length, PAGE_MAX),
+      });
+      items.push(...page.items);
+      cursor = page.nextCursor;
+    } while (cursor !== undefined && items.length < limit);
+    if (out.isJson) return items.forEach((info) => out.jsonLine(info));
+    const columns: ReadonlyArray<ItemColumn<ScheduleInfo>> = [
+      ["NAME", ({ name }) => name],
+      ["CALLS", scheduleTargetText, "shrinks"],
+      ["WHEN", scheduleTimingText, "shrinks"],
+      ["STATUS", statusText, "shrinks"],
+      ["NEXT", (info) => (info.status === "active" ? relativeTime(info.next[0], out.now) : undefined)],
+      ["MISSED", ({ counts }) => counts.missed, "right"],
+      [
+        "LAST",
+        ({ times: [last] }) => (last === undefined ? undefined : scheduleOutcomeText(last)),
+        "shrinks",
+      ],
+    ];
+    out.list(
+      items,
+      columns,
+      Object.keys(filter).length > 0 ? "No schedule matches." : "There are no schedules.",
+    );
+    if (cursor !== undefined) out.note("There are more: --limit N shows more.");
+  },
+});

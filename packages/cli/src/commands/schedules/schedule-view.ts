@@ -1,0 +1,80 @@
+/** Prints a schedule. */
+import {
+  scheduleOutcomeText,
+  scheduleTargetText,
+  scheduleTimingText,
+  shownLine,
+  type ScheduleInfo,
+  type ScheduleTime,
+} from "@holdfast/protocol";
+
+import type { Output } from "../../output/output.ts";
+import { fullTime, relativeTime } from "../../output/time.ts";
+
+/** One line, after a change. */
+export function showChanged(out: Output, info: ScheduleInfo): void {
+  const state =
+    info.status === "active" ? `next ${fullTime(info.next[0], out.now) ?? "never"}` : statusText(info);
+  out.result(info, () =>
+    out.print(shownLine(`${info.name}: ${scheduleTargetText(info)}, ${scheduleTimingText(info)}, ${state}`)),
+  );
+}
+
+export function statusText({ status, reason }: ScheduleInfo): string {
+  return reason === undefined ? status : `${status}: ${reason}`;
+}
+
+export function showSchedule(out: Output, info: ScheduleInfo): void {
+  const { ran, skipped, missed } = info.counts;
+  const overridden =
+    info.overridden.length === 0 ? "" : `; an operator has set ${info.overridden.join(", ")}`;
+  out.fields([
+    ["Name", info.name],
+    ["Description", info.description],
+    ["Status", statusText(info)],
+    ["Declared", info.declared ? `in code${overridden}` : undefined],
+    ["Calls", scheduleTargetText(info)],
+    ["Input", info.input === undefined ? undefined : JSON.stringify(info.input)],
+    ["Scope", info.scope],
+    ["Limit key", info.limitKey],
+    ["When", scheduleTimingText(info)],
+    ["Start", info.start],
+    ["End", info.end],
+    ["Jitter", info.jitter],
+    ["Overlap", info.overlap ?? "skip"],
+    ["Catch-up", info.catchUp ?? "a minute, and the newest time"],
+    ["On failure", info.pauseOnFailure === true ? "pause" : undefined],
+    ["So far", `${ran} ran, ${skipped} skipped, ${missed} missed`],
+    ["Running", info.running.length === 0 ? undefined : info.running.join(", ")],
+    ["Waiting", info.waiting === 0 ? undefined : String(info.waiting)],
+  ]);
+  if (info.next.length > 0) {
+    out.heading(info.status === "paused" ? "Next times, if it is resumed" : "Next times");
+    out.list(info.next, [
+      ["DUE", (due) => due],
+      ["IN ITS ZONE", (due) => wallTime(due, info.zone)],
+      ["WHEN", (due) => relativeTime(due, out.now)],
+    ]);
+  }
+  if (info.times.length === 0) return;
+  out.heading("Outcomes, newest first");
+  out.list(info.times, [
+    ["DUE", dueText],
+    ["BY", ({ by }) => by ?? "schedule"],
+    ["INVOCATION", ({ invocationId }) => invocationId],
+    ["OUTCOME", scheduleOutcomeText],
+  ]);
+}
+
+function dueText({ due, lastDue }: ScheduleTime): string {
+  return lastDue === undefined ? due : `${due} to ${lastDue}`;
+}
+
+/** Undefined if this machine does not know the zone, which the server does. */
+function wallTime(iso: string, timeZone = "UTC"): string | undefined {
+  try {
+    return new Date(iso).toLocaleString("en-GB", { timeZone, dateStyle: "full", timeStyle: "medium" });
+  } catch {
+    return undefined;
+  }
+}

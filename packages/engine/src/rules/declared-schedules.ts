@@ -1,0 +1,58 @@
+/** Keeps the declared schedules in step with the code that serves new calls, in the record that changes that code. */
+import { declaredScheduleName, type ScheduleSettings } from "@holdfast/protocol";
+
+import { isFifthEdition } from "../limits.ts";
+import { byCodeUnit } from "../tables/key-order.ts";
+import type { Tables } from "../tables/tables.ts";
+import type { Fold } from "./fold.ts";
+import {
+  armSchedule,
+  changeSettings,
+  dropWaiting,
+  insertSchedule,
+  noteNotRun,
+  planAnew,
+} from "./schedules.ts";
+
+/** A schedule that is dropped keeps its row, so that a roll back finds history, pause and overrides as they were. */
+export function followDeclaredSchedules(fold: Fold): void {
+  const { schedules, settings } = fold.tables;
+  // An older server stored the manifests of newer SDKs as they came, and set no timers for them.
+  if (!isFifthEdition(settings)) return;
+  const wanted = declaredIn(fold.tables);
+  // The order of the services depends on whether the tables were loaded from a checkpoint.
+  for (const [name, declared] of [...wanted].sort(([a], [b]) => byCodeUnit(a, b))) {
+    const known = schedules.get(name);
+    if (known === undefined) insertSchedule(fold, name, { declared, set: {} });
+    else if (
+      known.ended?.why === "undeclared" ||
+      JSON.stringify(known.declared) !== JSON.stringify(declared)
+    ) {
+      const row = schedules.edit(name);
+      changeSettings(fold, row, { declared });
+      if (row.ended?.why === "undeclared") planAnew(fold, row);
+    }
+  }
+  const dropped = [...schedules.declared()].filter(
+    ({ name, ended }) => !wanted.has(name) && ended?.why !== "undeclared",
+  );
+  for (const { name } of dropped) {
+    const row = schedules.edit(name);
+    row.ended = { why: "undeclared" };
+    row.modifiedAt = fold.at;
+    dropWaiting(fold, row, "undeclared");
+    if (row.next !== undefined && row.next.due <= fold.at)
+      noteNotRun(fold, row, { due: row.next.due, why: "undeclared" });
+    delete row.next;
+    armSchedule(fold, row);
+  }
+}
+
+function declaredIn(tables: Tables): ReadonlyMap<string, ScheduleSettings> {
+  const declared = new Map<string, ScheduleSettings>();
+  for (const [service, { handlers }] of tables.services)
+    for (const [handler, { schedules = [] }] of handlers)
+      for (const { name, ...fields } of schedules)
+        declared.set(declaredScheduleName(service, handler, name), { ...fields, service, handler });
+  return declared;
+}

@@ -1,0 +1,169 @@
+/**
+ * What the records of schedules share: settings, timer, history, pause, and the end of a run.
+ *
+ * The fold knows no calendar. When a schedule's timer is due, the server works out its times, and one record both starts them and
+ * replaces the timer. A crash leaves that record whole or not at all, and a record for a timer that is gone does nothing. So no time
+ * fires twice, and none is without an outcome.
+ */
+import { shortText, type ScheduleSettings } from "@holdfast/protocol";
+
+import type { Invocation } from "../rows.ts";
+import type { NotRun, ScheduleEntryRow, ScheduleRow } from "../schedule-rows.ts";
+import { timerDue } from "../tables/tables.ts";
+import { endedByRequest } from "./failures.ts";
+import type { Fold } from "./fold.ts";
+import { clearTimer, setTimer } from "./timers.ts";
+
+const MESSAGE_LENGTH_MAX = 200;
+/** Nobody asked for these: someone should look. */
+const MISSED: ReadonlySet<NotRun> = new Set(["late", "backlog", "refused", "unreadable"]);
+
+/** What holds: the code's settings, with those of an operator in their place. */
+export function settingsOfSchedule({
+  declared,
+  set,
+}: Pick<ScheduleRow, "declared" | "set">): ScheduleSettings {
+  if (declared === undefined) return set as ScheduleSettings;
+  return { ...withoutReplaced(declared, set), ...set } as ScheduleSettings;
+}
+
+/** `before` without what `cron` or `every` in `set` takes the place of. */
+export function withoutReplaced(
+  before: Partial<ScheduleSettings>,
+  set: Partial<ScheduleSettings>,
+): Partial<ScheduleSettings> {
+  const replaced = set.cron !== undefined ? ["every"] : set.every !== undefined ? ["cron", "zone"] : [];
+  return Object.fromEntries(Object.entries(before).filter(([name]) => !replaced.includes(name)));
+}
+
+/** The same for two schedules with the same times. */
+function timingOf({ cron, every, zone, start, end, jitter }: Partial<ScheduleSettings>): string {
+  return JSON.stringify([cron, every, zone, start, end, jitter]);
+}
+
+export function insertSchedule(
+  fold: Fold,
+  name: string,
+  given: Pick<ScheduleRow, "declared" | "set" | "paused">,
+): void {
+  const { at } = fold;
+  const counts = { ran: 0, skipped: 0, missed: 0, lastMissedAt: 0 };
+  const times = { createdAt: at, modifiedAt: at, since: at };
+  const row: ScheduleRow = {
+    name,
+    ...given,
+    ...times,
+    timer: "",
+    running: [],
+    waiting: [],
+    entries: 0,
+    counts,
+  };
+  fold.tables.schedules.insert(row);
+  armSchedule(fold, row);
+}
+
+/** Changes the settings. New times hold from now on. */
+export function changeSettings(
+  fold: Fold,
+  row: ScheduleRow,
+  changed: Partial<Pick<ScheduleRow, "declared" | "set">>,
+): void {
+  const before = timingOf(settingsOfSchedule(row));
+  Object.assign(row, changed);
+  row.modifiedAt = fold.at;
+  if (timingOf(settingsOfSchedule(row)) !== before && row.ended?.why !== "undeclared") planAnew(fold, row);
+}
+
+/** Has the server work out the next time again. A time that is due already keeps its claim to an outcome. */
+export function planAnew(fold: Fold, row: ScheduleRow): void {
+  row.since = fold.at;
+  delete row.ended;
+  if (row.next !== undefined && row.next.due > fold.at) delete row.next;
+  armSchedule(fold, row);
+}
+
+/** Sets the timer for what the schedule has to do next. Call after each change of `next`, `ended`, `running` or `waiting`. */
+export function armSchedule(fold: Fold, row: ScheduleRow): void {
+  const canGoOn = row.waiting.length > 0 && row.running.length === 0;
+  const isUnplanned = row.next === undefined && row.ended === undefined;
+  const due = canGoOn || isUnplanned ? fold.at : row.next?.at;
+  if (row.timer !== "") {
+    if (timerDue(row.timer) === due) return;
+    clearTimer(fold, row.timer);
+  }
+  row.timer =
+    due === undefined ? "" : setTimer(fold, due, { kind: "schedule", id: row.name, completionId: 0 });
+}
+
+export function countTimes(
+  fold: Fold,
+  row: ScheduleRow,
+  outcome: "ran" | "skipped" | "missed",
+  count = 1,
+): void {
+  for (const counts of [row.counts, fold.tables.schedules.editTotals()]) {
+    counts[outcome] += count;
+    if (outcome === "missed") counts.lastMissedAt = fold.at;
+  }
+}
+
+/** Notes times that did not run. They join the newest entry if that has the same reason, so a long pause does not push out all others. */
+export function noteNotRun(
+  fold: Fold,
+  row: ScheduleRow,
+  times: Pick<ScheduleEntryRow, "due" | "by" | "several" | "detail"> & { readonly why: NotRun },
+): void {
+  const { schedules } = fold.tables;
+  const outcome = MISSED.has(times.why) ? "missed" : "skipped";
+  const { last, count, isMore } = times.several ?? { last: times.due, count: 1, isMore: false };
+  countTimes(fold, row, outcome, count);
+  const newest = schedules.editEntry(row, row.entries - 1);
+  if (newest?.why !== times.why || newest.detail !== times.detail || (newest.by ?? times.by) !== undefined) {
+    schedules.addEntry(row, { ...times, at: fold.at, outcome });
+    return;
+  }
+  newest.at = fold.at;
+  newest.several = {
+    last,
+    count: count + (newest.several?.count ?? 1),
+    isMore: isMore || newest.several?.isMore === true,
+  };
+}
+
+/** Gives a time that has an entry already the outcome that it did not run. */
+export function giveUp(fold: Fold, row: ScheduleRow, n: number, why: NotRun, detail?: string): void {
+  const outcome = MISSED.has(why) ? "missed" : "skipped";
+  countTimes(fold, row, outcome);
+  const entry = fold.tables.schedules.editEntry(row, n);
+  if (entry !== undefined)
+    Object.assign(entry, { at: fold.at, outcome, why }, detail === undefined ? {} : { detail });
+}
+
+export function dropWaiting(fold: Fold, row: ScheduleRow, why: NotRun): void {
+  for (const { entry } of row.waiting.splice(0)) giveUp(fold, row, entry, why);
+}
+
+/** Its timer goes on, so that the times of the pause have an outcome too. */
+export function pauseSchedule(fold: Fold, row: ScheduleRow, reason: string): void {
+  row.paused = reason;
+  row.modifiedAt = fold.at;
+  dropWaiting(fold, row, "paused");
+}
+
+/** Call when an invocation that a schedule started has its outcome. A time that waits for it starts with the timer, in a record of its own. */
+export function endScheduledRun(fold: Fold, run: Readonly<Invocation>): void {
+  const { schedules } = fold.tables;
+  // The schedule may have been deleted, and its name may belong to a new one.
+  const known = schedules.get(run.source.id)?.running.find(({ id }) => id === run.id);
+  if (known === undefined) return;
+  const row = schedules.edit(run.source.id);
+  row.running = row.running.filter(({ id }) => id !== run.id);
+  const failure = run.result?.kind === "failure" ? run.result.failure : undefined;
+  const result = failure === undefined ? "succeeded" : endedByRequest(run) ? "cancelled" : "failed";
+  const entry = schedules.editEntry(row, known.entry);
+  if (entry !== undefined) entry.result = result;
+  if (result === "failed" && settingsOfSchedule(row).pauseOnFailure === true && row.paused === undefined)
+    pauseSchedule(fold, row, `${run.id} failed: ${shortText(failure?.message ?? "", MESSAGE_LENGTH_MAX)}`);
+  armSchedule(fold, row);
+}

@@ -1,0 +1,105 @@
+/**
+ * The stored rows of schedules. Each schedule has a row of its own, one timer, and a ring of rows for its history, so firing one
+ * reads and writes the same however many there are.
+ */
+import type { Overlap, ScheduleSettings } from "@holdfast/protocol";
+
+/** A time of a schedule. `at` is when it fires: `due` with its jitter. */
+export type PlannedTime = { readonly due: number; readonly at: number };
+
+export type ScheduleCounts = { ran: number; skipped: number; missed: number; lastMissedAt: number };
+
+export type ScheduleRow = {
+  readonly name: string;
+  /** What the code says, or said last. Absent for a schedule that was created at run time. */
+  declared?: ScheduleSettings;
+  /** What was set at run time. It comes before what the code says. */
+  set: Partial<ScheduleSettings>;
+  readonly createdAt: number;
+  modifiedAt: number;
+  /** When its times were last changed. The calendar is asked only for later ones. */
+  since: number;
+  /** Absent if it has ended, or until the server has worked it out: then its timer is due at once. */
+  next?: PlannedTime;
+  /** Key of its timer; "" without one. */
+  timer: string;
+  /** The reason of a pause, which may be "". */
+  paused?: string;
+  /** `over`: it has no further time. `unreadable`: the server cannot work out its times, and `detail` says why. */
+  ended?: { readonly why: "over" | "undeclared" | "unreadable"; readonly detail?: string };
+  /** Its runs that have not ended, and the times that wait for them, oldest first. */
+  running: ScheduleRun[];
+  waiting: ScheduleRun[];
+  /** Number of entries that its history has ever had. */
+  entries: number;
+  readonly counts: ScheduleCounts;
+};
+
+/** `entry`: its number in the history. */
+export type ScheduleRun = { readonly id: string; readonly due: number; readonly entry: number };
+
+export type NotRun =
+  | "overlap"
+  | "replaced"
+  | "paused"
+  | "undeclared"
+  | "exists"
+  | "late"
+  | "backlog"
+  | "refused"
+  | "unreadable";
+
+/** An entry of a history: one time, or several in a row that did not run for the same reason. */
+export type ScheduleEntryRow = {
+  readonly due: number;
+  at: number;
+  outcome: "ran" | "waiting" | "skipped" | "missed";
+  why?: NotRun;
+  /** The invocation that was in the way, or the message of a refusal. */
+  detail?: string;
+  readonly by?: "run" | "backfill";
+  id?: string;
+  result?: "succeeded" | "failed" | "cancelled";
+  /** For several times. `isMore`: there were more than `count`. */
+  several?: { readonly last: number; readonly count: number; readonly isMore: boolean };
+};
+
+/** Of all schedules of the partition, also of those that were deleted. `schedules` is how many there are now. */
+export type ScheduleTotalsRow = ScheduleCounts & { schedules: number };
+
+/** A time to run, with the id for its invocation. */
+export type DueTime = { readonly due: number; readonly id: string };
+
+export type ScheduleChange =
+  | {
+      readonly op: "create";
+      readonly settings: ScheduleSettings;
+      readonly replace: boolean;
+      readonly paused: boolean;
+    }
+  | {
+      readonly op: "update";
+      readonly set: Partial<ScheduleSettings>;
+      readonly unset: ReadonlyArray<keyof ScheduleSettings>;
+    }
+  | { readonly op: "pause"; readonly reason: string }
+  | { readonly op: "resume" }
+  | { readonly op: "delete" }
+  | { readonly op: "run" | "backfill"; readonly times: readonly DueTime[]; readonly overlap?: Overlap };
+
+/** What the server has worked out for a schedule whose timer is due. */
+export type ScheduleTick = {
+  readonly timer: string;
+  /** Times that are too late to run. They come before `times`. */
+  readonly late?: {
+    readonly first: number;
+    readonly last: number;
+    readonly count: number;
+    readonly isMore: boolean;
+  };
+  readonly times: readonly DueTime[];
+  /** Absent: there is none. */
+  readonly next?: PlannedTime;
+  /** Why the times cannot be worked out, such as a zone that this machine does not know. */
+  readonly problem?: string;
+};

@@ -1,0 +1,136 @@
+/** The tables of schedules and their keys. They are stored in the table `meta`. */
+import { decodeJsonRow, encodeJsonRow } from "../codec/row-codec.ts";
+import { SCHEDULE_ENTRIES_MAX } from "../limits.ts";
+import type { ScheduleEntryRow, ScheduleRow, ScheduleTotalsRow } from "../schedule-rows.ts";
+import { Table, type RowSource } from "./table.ts";
+
+/** Declared schedules lie apart, so that a deploy does not read the others. */
+const DECLARED = "schedules/code/";
+const CREATED = "schedules/made/";
+const TOTALS_KEY = "schedule-totals";
+/** Sorts after every character of a name. */
+const AFTER_NAMES = "\u007f";
+const PAGE_ROWS = 500;
+const NO_TOTALS: Readonly<ScheduleTotalsRow> = {
+  schedules: 0,
+  ran: 0,
+  skipped: 0,
+  missed: 0,
+  lastMissedAt: 0,
+};
+
+export class ScheduleTables {
+  readonly #rows: Table<ScheduleRow>;
+  readonly #entries: Table<ScheduleEntryRow>;
+  readonly #totals: Table<ScheduleTotalsRow>;
+
+  constructor(source: RowSource) {
+    this.#rows = jsonTable(source);
+    this.#entries = jsonTable(source);
+    this.#totals = jsonTable(source);
+  }
+
+  /** For checkpoints. */
+  get tables(): readonly unknown[] {
+    return [this.#rows, this.#entries, this.#totals];
+  }
+
+  get dirtyCount(): number {
+    return this.#rows.dirtyCount + this.#entries.dirtyCount;
+  }
+
+  get(name: string): Readonly<ScheduleRow> | undefined {
+    return this.#rows.get(rowKey(name));
+  }
+
+  edit(name: string): ScheduleRow {
+    return this.#rows.edit(rowKey(name));
+  }
+
+  insert(row: ScheduleRow): void {
+    this.#rows.insert(rowKey(row.name), row);
+    this.editTotals().schedules += 1;
+  }
+
+  delete({ name, entries }: Readonly<ScheduleRow>): void {
+    for (let n = 0; n < Math.min(entries, SCHEDULE_ENTRIES_MAX); n++) this.#entries.delete(entryKey(name, n));
+    this.#rows.delete(rowKey(name));
+    this.editTotals().schedules -= 1;
+  }
+
+  declared(): Iterable<Readonly<ScheduleRow>> {
+    return this.#between(DECLARED, DECLARED + AFTER_NAMES);
+  }
+
+  /** Those whose names begin with `prefix`, from behind the name `after` on: first the declared ones, then the others, by name. */
+  *all(prefix = "", after?: string): Iterable<Readonly<ScheduleRow>> {
+    const behind = after === undefined ? "" : `${rowKey(after)}\u0000`;
+    for (const from of [DECLARED + prefix, CREATED + prefix])
+      yield* this.#between(behind > from ? behind : from, from + AFTER_NAMES);
+  }
+
+  *#between(first: string, to: string): Iterable<Readonly<ScheduleRow>> {
+    for (let from = first; from < to;) {
+      const page = this.#rows.scan(from, to, PAGE_ROWS);
+      for (const [, row] of page) yield row;
+      from = page.length < PAGE_ROWS ? to : `${page.at(-1)?.[0]}\u0000`;
+    }
+  }
+
+  /** Undefined if the entry with this number has been pushed out. */
+  entry(row: Readonly<ScheduleRow>, n: number): Readonly<ScheduleEntryRow> | undefined {
+    return isKept(row, n) ? this.#entries.get(entryKey(row.name, n)) : undefined;
+  }
+
+  editEntry(row: Readonly<ScheduleRow>, n: number): ScheduleEntryRow | undefined {
+    return isKept(row, n) ? this.#entries.edit(entryKey(row.name, n)) : undefined;
+  }
+
+  /** Returns the entry's number. It takes the place of the oldest one if the history is full. */
+  addEntry(row: ScheduleRow, entry: ScheduleEntryRow): number {
+    const key = entryKey(row.name, row.entries);
+    // The store may have the row, of this schedule or of a deleted one with its name.
+    this.#entries.delete(key);
+    this.#entries.insert(key, entry, true);
+    return row.entries++;
+  }
+
+  /** The newest entries, newest first. */
+  history(
+    row: Readonly<ScheduleRow>,
+    limit: number = SCHEDULE_ENTRIES_MAX,
+  ): Array<Readonly<ScheduleEntryRow>> {
+    const length = Math.min(limit, row.entries);
+    return Array.from({ length }, (_, back) => this.entry(row, row.entries - 1 - back) ?? []).flat();
+  }
+
+  get totals(): Readonly<ScheduleTotalsRow> {
+    return this.#totals.get(TOTALS_KEY) ?? NO_TOTALS;
+  }
+
+  editTotals(): ScheduleTotalsRow {
+    if (this.#totals.get(TOTALS_KEY) === undefined) this.#totals.insert(TOTALS_KEY, { ...NO_TOTALS });
+    return this.#totals.edit(TOTALS_KEY);
+  }
+}
+
+function rowKey(name: string): string {
+  return (name.includes("/") ? DECLARED : CREATED) + name;
+}
+
+function entryKey(name: string, n: number): string {
+  return `schedule-times/${name} ${n % SCHEDULE_ENTRIES_MAX}`;
+}
+
+function isKept({ entries }: Readonly<ScheduleRow>, n: number): boolean {
+  return n >= 0 && n < entries && n >= entries - SCHEDULE_ENTRIES_MAX;
+}
+
+function jsonTable<Row extends object>(source: RowSource): Table<Row> {
+  return new Table<Row>(source, {
+    name: "meta",
+    decode: (value) => decodeJsonRow(value) as Row,
+    encode: (key, row, writes) => writes.push({ table: "meta", key, value: encodeJsonRow(row) }),
+    encodeDelete: (key, writes) => writes.push({ table: "meta", key, value: undefined }),
+  });
+}

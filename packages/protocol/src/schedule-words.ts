@@ -1,0 +1,27 @@
+/** Schedules in words, for the command line and the console. */
+
+import type { ScheduleTime } from "./admin/schedules.ts";
+import type { ScheduleFields, ScheduleSettings } from "./schedules.ts";
+
+/** E.g. "0 2 * * * Europe/Berlin" or "every 15m". */
+export function scheduleTimingText({ cron = [], every, zone = "UTC" }: ScheduleFields): string {
+  return every === undefined ? `${[cron].flat().join(" and ")} ${zone}` : `every ${every}`;
+}
+
+export function scheduleTargetText({ service, key, handler }: ScheduleSettings): string {
+  return key === undefined ? `${service}/${handler}` : `${service}/${key}/${handler}`;
+}
+
+/** E.g. "ran, failed" or "skipped 3 times because the schedule was paused". */
+export function scheduleOutcomeText({
+  outcome,
+  result,
+  reason,
+  count,
+  countIsMinimum,
+}: ScheduleTime): string {
+  if (outcome === "ran") return result === undefined ? "running" : `ran, ${result}`;
+  if (outcome === "waiting") return "waits for an earlier run";
+  const times = count === undefined ? "" : ` ${countIsMinimum === true ? "over " : ""}${count} times`;
+  return `${outcome}${times}${reason === undefined ? "" : ` because ${reason}`}`;
+}

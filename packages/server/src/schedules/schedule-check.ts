@@ -1,0 +1,159 @@
+/** Checks the settings of schedules, from manifests and from requests alike. */
+
+import {
+  declaredScheduleName,
+  flowProblem,
+  HoldfastError,
+  OVERLAPS,
+  parseDuration,
+  parseInstant,
+  shortText,
+  type HandlerKind,
+  type ScheduleFields,
+} from "@holdfast/protocol";
+
+import { boolean, list, oneOf, readFields, storable, text, type Field } from "../http/json-request.ts";
+import { Calendar } from "./calendar.ts";
+import { Zone } from "./zone.ts";
+
+const NAME = /^[a-zA-Z0-9][\w.:@-]{0,199}$/;
+/** A time without a zone would mean something else on each machine. */
+const WITH_ZONE = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)? ?(?:Z|[+-]\d\d:?\d\d))?$/i;
+const EXPRESSIONS_MAX = 20;
+const TEXT_LENGTH_MAX = 1_000;
+/** The schedule's row holds it, and is written with each run. */
+const INPUT_BYTES_MAX = 256 * 1024;
+const SHORTEST_MS = 1_000;
+const SHOWN_LENGTH = 100;
+
+export function scheduleInvalid(reason: string, field?: string): HoldfastError {
+  return new HoldfastError("schedule-invalid", { reason, ...(field === undefined ? {} : { field }) });
+}
+
+export const scheduleName: Field<string> = (value, path) => {
+  if (NAME.test(text(value, path))) return value as string;
+  const reason =
+    'its name takes a letter or digit, then up to 199 of those and of "_", ".", ":", "@" and "-"';
+  throw scheduleInvalid(reason, path);
+};
+
+export const shortField: Field<string> = (value, path) => {
+  if (text(value, path).length <= TEXT_LENGTH_MAX) return value as string;
+  throw scheduleInvalid(`"${path}" has more than ${TEXT_LENGTH_MAX} characters`, path);
+};
+
+/** As an ISO date in UTC. */
+export const moment: Field<string> = (value, path) => {
+  const given = shortField(value, path);
+  const at = WITH_ZONE.test(given) ? parseInstant(given) : undefined;
+  if (at !== undefined && at >= 0) return new Date(at).toISOString();
+  throw scheduleInvalid(`"${path}" takes a day or a time with its zone, such as 2030-01-31T08:00:00Z`, path);
+};
+
+const duration: Field<string> = (value, path) => {
+  if ((parseDuration(text(value, path)) ?? 0) >= SHORTEST_MS) return value as string;
+  throw scheduleInvalid(
+    `"${path}" takes a duration of at least a second, such as "90s", "15m" or "1d"`,
+    path,
+  );
+};
+
+const expression: Field<string> = (value, path) => {
+  const cron = shortField(value, path);
+  let reason = "no day has such a time";
+  try {
+    if (new Calendar({ cron }).next(0) !== undefined) return cron;
+  } catch (error) {
+    reason = (error as Error).message.replace(/^CronPattern: /, "").replace(/\.$/, "");
+  }
+  throw scheduleInvalid(
+    `the cron expression "${shortText(cron, SHOWN_LENGTH)}" cannot be used: ${shortText(reason, 2 * SHOWN_LENGTH)}`,
+    path,
+  );
+};
+
+const cron: Field<string | readonly string[]> = (value, path) => {
+  if (!Array.isArray(value)) return expression(value, path);
+  if (value.length >= 1 && value.length <= EXPRESSIONS_MAX) return list(expression)(value, path);
+  throw scheduleInvalid(`"${path}" takes 1 to ${EXPRESSIONS_MAX} expressions`, path);
+};
+
+const zone: Field<string> = (value, path) => {
+  const name = text(value, path);
+  try {
+    new Zone(name).offsetAt(0);
+    return name;
+  } catch {
+    throw scheduleInvalid(
+      `"${shortText(name, SHOWN_LENGTH)}" is not a time zone, such as Europe/Berlin or UTC`,
+      path,
+    );
+  }
+};
+
+const input: Field<unknown> = (value, path) => {
+  if (Buffer.byteLength(JSON.stringify(storable(value, path))) <= INPUT_BYTES_MAX) return value;
+  throw scheduleInvalid(`its input has more than ${INPUT_BYTES_MAX} bytes`, path);
+};
+
+export const SCHEDULE_FIELDS = {
+  cron,
+  every: duration,
+  zone,
+  start: moment,
+  end: moment,
+  jitter: duration,
+  overlap: oneOf(...OVERLAPS),
+  catchUp: duration,
+  pauseOnFailure: boolean,
+  input,
+  key: shortField,
+  scope: text,
+  limitKey: text,
+  description: shortField,
+} as const satisfies Record<keyof ScheduleFields, Field<unknown>>;
+
+/** Checks that the options fit each other, and a handler of this kind. */
+export function checkTogether(fields: ScheduleFields, kind: HandlerKind): void {
+  const { every, start, end, key = "" } = fields;
+  if ((fields.cron === undefined) === (every === undefined))
+    throw scheduleInvalid('it needs either "cron" or "every"');
+  if (every !== undefined && fields.zone !== undefined)
+    throw scheduleInvalid('an interval has no "zone". For the same time of each day, use "cron"', "zone");
+  if (start !== undefined && end !== undefined && end < start)
+    throw scheduleInvalid("its end is before its start", "end");
+  const problem = flowProblem(fields);
+  if (problem !== undefined) throw scheduleInvalid(problem, "scope");
+  if (kind === "plain" && fields.key !== undefined)
+    throw scheduleInvalid('a plain service takes no "key"', "key");
+  if (kind !== "plain" && kind !== "run" && key === "")
+    throw scheduleInvalid('its handler needs a "key"', "key");
+}
+
+/** What is wrong with the schedules in a handler's manifest, if anything. */
+export function declaredProblem(
+  service: string,
+  handler: string,
+  kind: HandlerKind,
+  given: unknown,
+): string | undefined {
+  if (given === undefined) return undefined;
+  const names = new Set<string>();
+  const declared: Field<void> = (value) => {
+    const { name, ...fields } = readFields(value, { name: scheduleName, ...SCHEDULE_FIELDS });
+    // The fold takes the manifest as it is, where `readFields` would leave these out.
+    if (Object.values(value ?? {}).includes(null)) throw scheduleInvalid("an option is null");
+    checkTogether(fields, kind);
+    const whole = declaredScheduleName(service, handler, name);
+    if (names.has(whole))
+      throw scheduleInvalid(`two have the name "${whole}". Give each a "name" of its own`);
+    names.add(whole);
+  };
+  try {
+    list(declared)(given, "schedules");
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof HoldfastError)) throw error;
+    return `a schedule of "${service}/${handler}" is invalid: ${String(error.details["reason"])}`;
+  }
+}

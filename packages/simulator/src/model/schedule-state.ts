@@ -1,0 +1,74 @@
+/**
+ * Schedules in the model (docs/schedules.md). A schedule keeps every time that it was ever given, one by one. What runs and waits,
+ * and its counts, follow from that list.
+ */
+
+import type { ScheduleSettings } from "@holdfast/protocol";
+
+import type { ModelInvocation, ModelSchedule, ModelState, ModelTime } from "./model-state.ts";
+
+const MISSED = new Set(["late", "backlog", "refused", "unreadable"]);
+
+export function settingsOf({ code, operator }: ModelSchedule): ScheduleSettings {
+  const settings: Record<string, unknown> = { ...code };
+  overlay(settings, operator);
+  return settings as ScheduleSettings;
+}
+
+/** An interval takes the place of a cron expression and its zone, and the other way round. */
+export function overlay(settings: Record<string, unknown>, set: Partial<ScheduleSettings>): void {
+  if (set.cron !== undefined) delete settings["every"];
+  else if (set.every !== undefined) {
+    delete settings["cron"];
+    delete settings["zone"];
+  }
+  Object.assign(settings, set);
+}
+
+export function timesThat({ times }: ModelSchedule, state: ModelTime["state"]): ModelTime[] {
+  return times.filter((time) => time.state === state);
+}
+
+export function outcomeOf({ state }: ModelTime): "ran" | "waiting" | "skipped" | "missed" {
+  if (state === "waiting") return state;
+  if (["running", "succeeded", "failed", "cancelled"].includes(state)) return "ran";
+  return MISSED.has(state) ? "missed" : "skipped";
+}
+
+export function dropWaiting(schedule: ModelSchedule, why: ModelTime["state"]): void {
+  for (const time of timesThat(schedule, "waiting")) time.state = why;
+}
+
+/** A schedule has one timer: at once if a time can stop waiting or if its next time is unknown, and otherwise at that time. */
+export function arm(state: ModelState, schedule: ModelSchedule): void {
+  const { name, next, ended } = schedule;
+  const isFree = timesThat(schedule, "waiting").length > 0 && timesThat(schedule, "running").length === 0;
+  const due = isFree || (next === undefined && ended === undefined) ? state.now : next?.at;
+  const timer = [...state.timers.values()].find(({ kind, id }) => kind === "schedule" && id === name);
+  if (timer?.due[0] === due) return;
+  state.clearTimers((each) => each === timer);
+  if (due !== undefined) state.setTimer({ kind: "schedule", id: name, completionId: 0, due: [due, due] });
+}
+
+/** An invocation has ended. Only a failure of its own pauses the schedule: a cancel or a kill does not. */
+export function endRun(state: ModelState, { id, source, result, cancel }: ModelInvocation): void {
+  const schedule = source.kind === "schedule" ? state.schedules.get(source.id) : undefined;
+  const time = schedule?.times.find((each) => each.id === id && each.state === "running");
+  if (schedule === undefined || time === undefined) return;
+  time.state = "succeeded";
+  if (result?.kind === "failure") {
+    const { code, message } = result.failure;
+    const wasAsked = cancel !== "none" && (code === 409 || /cancel/i.test(message));
+    time.state =
+      wasAsked || (code === 409 && /^(cancell?ed|killed)$/i.test(message)) ? "cancelled" : "failed";
+  }
+  if (
+    time.state === "failed" &&
+    settingsOf(schedule).pauseOnFailure === true &&
+    schedule.pause === undefined
+  ) {
+    schedule.pause = { reason: undefined };
+    dropWaiting(schedule, "paused");
+  }
+  arm(state, schedule);
+}

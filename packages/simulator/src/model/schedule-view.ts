@@ -1,0 +1,67 @@
+/** Schedules as names and values, of the model and of the product's tables. */
+
+import { settingsOfSchedule, type ScheduleRow, type Tables } from "@holdfast/engine";
+
+import type { ModelSchedule } from "./model-state.ts";
+import { outcomeOf, settingsOf, timesThat } from "./schedule-state.ts";
+
+type Parts = Readonly<Record<string, string | number | undefined>>;
+
+export function modelScheduleParts(schedule: ModelSchedule): Parts {
+  const count = (outcome: string): number =>
+    schedule.times.filter((time) => outcomeOf(time) === outcome).length;
+  const states = schedule.times.map(({ state }) => state);
+  return {
+    settings: sortedText(settingsOf(schedule)),
+    since: schedule.since,
+    next: schedule.next?.at,
+    ended: schedule.ended,
+    paused: String(schedule.pause !== undefined),
+    running: timesThat(schedule, "running")
+      .map(({ id = "" }) => id)
+      .toSorted()
+      .join(),
+    waiting: timesThat(schedule, "waiting")
+      .map(({ id }) => id)
+      .join(),
+    counts: `${count("ran")} ${count("skipped")} ${count("missed")}`,
+    history: states.slice(-TIMES_COMPARED).join(),
+  };
+}
+
+/** The history keeps at least so many. */
+const TIMES_COMPARED = 100;
+
+export function scheduleRowParts({ schedules }: Tables, row: Readonly<ScheduleRow>): Parts {
+  const { ran, skipped, missed } = row.counts;
+  const states = schedules
+    .history(row)
+    .toReversed()
+    .flatMap(({ outcome, why, result, several }) =>
+      Array.from(
+        { length: several?.count ?? 1 },
+        () => why ?? result ?? (outcome === "ran" ? "running" : outcome),
+      ),
+    );
+  return {
+    settings: sortedText(settingsOfSchedule(row)),
+    since: row.since,
+    next: row.next?.at,
+    ended: row.ended?.why,
+    paused: String(row.paused !== undefined),
+    running: row.running
+      .map(({ id }) => id)
+      .toSorted()
+      .join(),
+    waiting: row.waiting.map(({ id }) => id).join(),
+    counts: `${ran} ${skipped} ${missed}`,
+    history: states.slice(-TIMES_COMPARED).join(),
+  };
+}
+
+function sortedText(settings: object): string {
+  return Object.entries(settings)
+    .map((pair) => JSON.stringify(pair))
+    .toSorted()
+    .join();
+}
