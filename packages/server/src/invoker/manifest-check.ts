@@ -129,7 +129,11 @@ function handlerProblem(service: string, kind: ServiceKind, handler: unknown): s
   if (!Array.isArray(since) || since.some((each) => typeof each !== "string"))
     return `handler "${service}/${name}" has a "since" that is not a list of names`;
   const owner = `handler "${service}/${name}"`;
-  return tagsProblem(owner, handler["tags"]) ?? optionsProblem(owner, handler) ?? declaredProblem(service, name, handler["kind"] as HandlerKind, handler["schedules"]);
+  return (
+    tagsProblem(owner, handler["tags"]) ??
+    optionsProblem(owner, handler) ??
+    declaredProblem(service, name, handler["kind"] as HandlerKind, handler["schedules"])
+  );
 }
 
 function tagsProblem(owner: string, tags: unknown): string | undefined {

@@ -1,0 +1,276 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { checkTables } from "@holdfast/engine";
+import { scheduleOutcomeText } from "@holdfast/protocol";
+import { handler, object, service, TerminalError, workflow } from "@holdfast/sdk";
+
+import { createTestEngine } from "./test-engine.ts";
+
+const HOUR = 3_600_000;
+
+/** `runs` has the day and hour of each run's time. A run takes as long as its input says, or fails. */
+function jobs(schedule) {
+  const runs: string[] = [];
+  const definition = service("jobs", {
+    work: handler(schedule === undefined ? {} : { schedule }, async (ctx, input) => {
+      await ctx.run("note", () => void runs.push(ctx.schedule.due.toISOString().slice(8, 16)));
+      if (input === "fail") throw new TerminalError("no disk");
+      if (input !== undefined) await ctx.sleep(input);
+    }),
+  });
+  return { runs, definition, work: definition.work };
+}
+
+async function started(options, { runs, definition, work } = jobs(undefined)) {
+  const engine = await createTestEngine({ services: [definition], log: () => {} });
+  if (options !== undefined) await engine.schedules.create("job", work, options);
+  return Object.assign(engine, { runs, work });
+}
+
+async function outcomes(engine, name = "job"): Promise<string[]> {
+  assert.deepEqual(checkTables(engine.engine.tables).problems, []);
+  const { times } = await engine.schedules.get(name);
+  return times.toReversed().map((time) => scheduleOutcomeText(time).replace(/inv_\w+/, "ID"));
+}
+
+/** The engine dies, and starts again so much later. */
+async function outage(engine, ms: number, services?) {
+  await engine.settle();
+  engine.engine.abandon();
+  while (engine.clock.step(engine.clock.now())) {}
+  const until = engine.clock.now() + ms;
+  while (engine.clock.step(until)) {}
+  const again = await engine.restart(services);
+  await again.settle();
+  return again;
+}
+
+test("a declared schedule runs at its times, each once, whenever the engine is started again", async () => {
+  const code = jobs({ cron: "0 2 * * *", zone: "Europe/Berlin" });
+  let engine = await started(undefined, code);
+  for (let hour = 0; hour < 50; hour++) {
+    await engine.advance("1h");
+    if (hour % 24 < 2) await engine.engine.checkpoint();
+    engine = await engine.restart();
+  }
+  assert.deepEqual(code.runs, ["01T01:00", "02T01:00", "03T01:00"]);
+  const { next, times, counts } = await engine.schedules.get("jobs/work");
+  assert.deepEqual(
+    [next.length, next[0], counts],
+    [10, "2030-01-04T01:00:00.000Z", { ran: 3, skipped: 0, missed: 0 }],
+  );
+  assert.deepEqual(engine.engine.tables.invocations.get(times[0].invocationId).source, {
+    kind: "schedule",
+    id: "jobs/work",
+  });
+  await engine.close();
+});
+
+test("code that drops a schedule ends it, a roll back brings it back, and what an operator has set stays", async () => {
+  const [first, second] = [jobs({ every: "1h" }), jobs({ every: "2h", description: "new" })];
+  let engine = await started(undefined, first);
+  await engine.schedules.update("jobs/work", { cron: "30 * * * *" });
+  await engine.schedules.pause("jobs/work", "moving");
+  await assert.rejects(engine.schedules.delete("jobs/work"), { code: "schedule-declared" });
+  engine = await engine.restart([jobs(undefined).definition]);
+  await engine.advance("3h");
+  const ended = await engine.schedules.get("jobs/work");
+  assert.deepEqual(
+    [ended.status, ended.reason, ended.next],
+    ["ended", "the newest code no longer declares it", []],
+  );
+  engine = await engine.restart([second.definition]);
+  const back = await engine.schedules.get("jobs/work");
+  assert.deepEqual(
+    [back.status, back.reason, back.description, back.overridden],
+    ["paused", "moving", "new", ["cron"]],
+  );
+  await engine.schedules.resume("jobs/work");
+  await engine.advance("1h");
+  await engine.schedules.update("jobs/work", { cron: null });
+  await engine.advance("2h");
+  assert.deepEqual(second.runs, ["01T03:30", "01T06:00"]);
+  await engine.close();
+});
+
+const SKIPPED = "skipped because the run ID had not ended";
+const WAITS = "waits for an earlier run";
+
+for (const [overlap, expected] of Object.entries({
+  skip: ["ran, succeeded", "skipped 2 times because the run ID had not ended", "running"],
+  "queue-one": ["ran, succeeded", "running", SKIPPED, WAITS],
+  queue: ["ran, succeeded", "running", WAITS, WAITS],
+  cancel: ["ran, cancelled", "ran, cancelled", "ran, cancelled", "running"],
+  kill: ["ran, cancelled", "ran, cancelled", "ran, cancelled", "running"],
+  allow: ["ran, succeeded", "running", "running", "running"],
+})) {
+  test(`overlap ${overlap}: runs of two and a half hours, every hour`, async () => {
+    await using engine = await started({ every: "1h", overlap, input: "150m" });
+    await engine.advance("4h");
+    assert.deepEqual(await outcomes(engine), expected);
+  });
+}
+
+test("after an outage the newest time runs, and the others are missed and counted", async () => {
+  const before = await started({ cron: "@hourly" });
+  await using engine = await outage(before, 5.5 * HOUR);
+  assert.deepEqual(before.runs, ["01T05:00"]);
+  const [, late] = (await engine.schedules.get("job")).times;
+  assert.deepEqual(
+    [late.outcome, late.count, late.due, late.lastDue],
+    ["missed", 4, "2030-01-01T01:00:00.000Z", "2030-01-01T04:00:00.000Z"],
+  );
+  const metrics = (await engine.engine.measure()).filter(({ name }) => name.startsWith("holdfast_schedule"));
+  assert.deepEqual(
+    metrics.map(({ value }) => value),
+    [1, 1, 0, 4, engine.clock.now() / 1_000],
+  );
+  assert.deepEqual(
+    (await engine.schedules.backfill("job", { from: "2030-01-01T01:00Z", to: "2031-01-01" })).leftOut,
+    1,
+  );
+  await engine.settle();
+  assert.deepEqual(before.runs, ["01T05:00", "01T01:00", "01T02:00", "01T03:00", "01T04:00"]);
+});
+
+test("catchUp says how late a time may run, and a month of seconds is passed over at once", async () => {
+  const before = await started({ every: "1h", catchUp: "3h", overlap: "queue" });
+  await before.schedules.create("strict", before.work, { every: "1d", catchUp: "10m" });
+  await before.schedules.create("busy", before.work, {
+    cron: "* * * * * *",
+    catchUp: "1s",
+    end: "2030-01-30",
+  });
+  await using engine = await outage(before, 720.5 * HOUR);
+  assert.deepEqual(before.runs, ["30T22:00", "30T23:00", "31T00:00"]);
+  assert.match(
+    (await outcomes(engine, "strict")).join(),
+    /^missed 30 times because the engine was down[^,]*$/,
+  );
+  assert.match((await outcomes(engine, "busy")).join(), /^missed over 100 times/);
+});
+
+test("jitter spreads the runs of schedules with the same times, and keeps each before its next time", async () => {
+  await using engine = await started(undefined);
+  const names = Array.from({ length: 20 }, (_, index) => `job-${index}`);
+  for (const name of names)
+    await engine.schedules.create(name, engine.work, {
+      every: "10m",
+      jitter: "1h",
+      end: "2030-01-01T00:20Z",
+    });
+  await engine.advance("2h");
+  const firsts = await Promise.all(names.map(async (name) => (await engine.schedules.get(name)).times[1]));
+  const delays = firsts.map(({ at, due }) => Date.parse(at) - Date.parse(due));
+  assert.ok(new Set(delays).size === 20 && delays.every((ms) => ms >= 0 && ms < 600_000), String(delays));
+  assert.equal(engine.runs.length, 40);
+  assert.equal((await engine.schedules.get("job-0")).reason, "it has no further time");
+});
+
+test("a failure pauses it if it asks for that; the times of a pause are skipped, and it can still be run", async () => {
+  await using engine = await started({ every: "1h", input: "fail", pauseOnFailure: true });
+  await engine.advance("4h");
+  assert.match((await engine.schedules.get("job")).reason, /^inv_\w+ failed: no disk$/);
+  await engine.schedules.update("job", { input: "1d" });
+  assert.equal((await engine.schedules.run("job")).outcome, "ran");
+  assert.equal((await engine.schedules.run("job")).outcome, "skipped");
+  const paused = "skipped 3 times because the schedule was paused";
+  assert.deepEqual(await outcomes(engine), ["ran, failed", paused, "running", SKIPPED]);
+});
+
+test("objects get the key and the scope, and each run of a workflow a key of its own", async () => {
+  const seen: unknown[] = [];
+  const note = (ctx, input) =>
+    ctx.run("note", () => void seen.push([ctx.key, ctx.scope, ctx.limitKey, input]));
+  const [account, report] = [
+    object("account", { bill: note }),
+    workflow("report", { schedule: { cron: "@daily" } }, note),
+  ];
+  await using engine = await createTestEngine({ services: [account, report] });
+  const input = { since: new Date(5), cents: 7n };
+  await engine.schedules.create("bill.acme", account.bill, {
+    every: "16h",
+    key: "ada",
+    scope: "acme",
+    limitKey: "eu",
+    input,
+  });
+  await engine.advance("1d");
+  assert.deepEqual(seen.at(0), ["ada", "acme", "eu", input]);
+  assert.ok(seen.some(([key]) => key === "report/run@2030-01-02T00:00:00Z"));
+  await engine.schedules.backfill("report/run", { from: "2030-01-02", to: "2030-01-02", again: true });
+  assert.equal(
+    (await outcomes(engine, "report/run")).at(-1),
+    "skipped because the workflow has the run ID for this time",
+  );
+});
+
+test("a time whose handler is gone is missed, and says so", async () => {
+  const before = await started({ every: "1h" });
+  await using engine = await before.restart([service("other", { work: async () => {} })]);
+  await engine.advance("1h");
+  assert.deepEqual(await outcomes(engine), [
+    'missed because the call was refused: Service "jobs" is not registered',
+  ]);
+  assert.equal((await engine.schedules.list({ missed: true })).items.length, 1);
+});
+
+test("the history keeps a hundred entries, and goes with its schedule", async () => {
+  await using engine = await started({ every: "1m" });
+  await engine.advance("130m");
+  await engine.engine.checkpoint();
+  const { times } = await engine.schedules.get("job");
+  assert.deepEqual([times.length, times.at(-1).due], [100, "2030-01-01T00:31:00.000Z"]);
+  await engine.schedules.delete("job");
+  await engine.advance("5m");
+  await engine.engine.checkpoint();
+  assert.equal(engine.runs.length, 130);
+  assert.deepEqual(engine.engine.store.scan("meta", "schedule-times/", "schedule-times0", 5), []);
+});
+
+test("lists come in pages, the declared schedules first", async () => {
+  await using engine = await started(undefined, jobs([{ every: "1h" }, { name: "b", every: "1h" }]));
+  for (const name of ["b", "a.1", "a.2"]) await engine.schedules.create(name, engine.work, { every: "1h" });
+  const names: string[] = [];
+  let cursor;
+  do {
+    const page = await engine.schedules.list({ limit: 2, cursor });
+    names.push(page.items.map(({ name }) => name).join());
+    cursor = page.nextCursor;
+  } while (cursor !== undefined);
+  assert.deepEqual(names, ["jobs/work,jobs/work/b", "a.1,a.2", "b"]);
+  assert.equal((await engine.schedules.list({ prefix: "a." })).items.length, 2);
+});
+
+test("what cannot work is refused with the reason, at run time and in code", async () => {
+  await using engine = await started({ every: "1h" });
+  for (const [options, message] of [
+    [{}, /either "cron" or "every"/],
+    [{ cron: "0 25 * * *" }, /Invalid value for hour: 25/],
+    [{ cron: "0 0 30 2 *" }, /no day has such a time/],
+    [{ cron: "2030-05-01T00:00:00" }, /five, six, or seven/],
+    [{ cron: "@daily", zone: "Berlin" }, /"Berlin" is not a time zone/],
+    [{ every: "10ms" }, /at least a second/],
+    [{ every: "1d", zone: "UTC" }, /interval has no "zone"/],
+    [{ every: "1d", end: "2031-01-01T08:00" }, /a time with its zone/],
+    [{ every: "1d", key: "a" }, /takes no "key"/],
+    [{ every: "1d", overlapp: "skip" }, /did you mean "overlap"/],
+  ]) {
+    await assert.rejects(engine.schedules.create("other", engine.work, options), { message });
+    await assert.rejects(createTestEngine({ services: [jobs(options).definition] }), { message });
+  }
+  await assert.rejects(
+    engine.schedules.create("other", engine.work, { every: "1h", end: "2020-01-01" }),
+    /have passed/,
+  );
+  await assert.rejects(engine.schedules.create("job", engine.work, { every: "2h" }), {
+    code: "schedule-exists",
+  });
+  await assert.rejects(engine.schedules.update("job", { every: null }), { code: "schedule-invalid" });
+  await assert.rejects(
+    engine.schedules.backfill("job", { from: "2020-01-01", to: "2030-01-01" }),
+    /more than 1000 times/,
+  );
+  await engine.schedules.create("job", engine.work, { every: "1h" });
+});
