@@ -107,6 +107,20 @@ tests:
           - { labels: '{alertname="HoldfastProblem", instance="a"}', value: 1 }
           - { labels: '{alertname="HoldfastAlone", instance="a"}', value: 1 }
 
+  - name: a time that a new server has missed before its first scrape raises an alert for an hour
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_schedule_missed_time_seconds{instance="new"}', values: "_x10 590x80" }
+      - { series: 'holdfast_schedule_missed_time_seconds{instance="never"}', values: "0x90" }
+    promql_expr_test:
+      - expr: sum by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="HoldfastScheduleMissed", instance="new"}', value: 1 }
+      - expr: ALERTS
+        eval_time: 80m
+        exp_samples: []
+
   - name: the rest of what needs a person at once
     interval: 1m
     input_series:

@@ -144,6 +144,14 @@ groups:
           summary: "No server of {{ $labels.job }} leads, so nothing is accepted"
           action: "The end of each server's log says why it does not: the shared log cannot be reached, for example."
 
+      # By the time, not by the counter: times are missed when a server starts, before Prometheus has seen its counter.
+      - alert: HoldfastScheduleMissed
+        expr: holdfast_schedule_missed_time_seconds > 0 and time() - holdfast_schedule_missed_time_seconds < 3600
+        labels: { severity: ticket }
+        annotations:
+          summary: "A schedule of {{ $labels.instance }} has missed a time within the last hour"
+          action: "holdfast schedules list --missed shows which, describe says why, and backfill runs what was missed."
+
       - alert: HoldfastAlone
         expr: holdfast_cluster_servers == 1
         for: 5m

@@ -46,3 +46,10 @@ export function compile({ tenant }: { readonly tenant: string }): Promise<void> 
     compiling.push({ tenant, finish: resolve });
   });
 }
+
+/** The reports that were built, each as its time and customer. */
+export const builtReports: string[] = [];
+
+export function buildReport(due: Date | undefined, customer = "all"): void {
+  builtReports.push(`${due?.toISOString()} ${customer}`);
+}

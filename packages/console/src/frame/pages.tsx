@@ -14,6 +14,8 @@ import { LimitsPage } from "../limits/limits-page.tsx";
 import { ObjectPage } from "../objects/object-page.tsx";
 import { ObjectsPage } from "../objects/objects-page.tsx";
 import { Overview } from "../overview/overview.tsx";
+import { SchedulePage } from "../schedules/schedule-page.tsx";
+import { SchedulesPage } from "../schedules/schedules-page.tsx";
 import { ServicePage } from "../services/service-page.tsx";
 import { ServicesPage } from "../services/services-page.tsx";
 import { SqlPage } from "../sql/sql-page.tsx";
@@ -68,6 +70,14 @@ export const PAGES: readonly PageInfo[] = [
     show: ([name, ...rest]) => {
       if (rest.length > 0) return undefined;
       return name === undefined ? <ServicesPage /> : <ServicePage name={name} />;
+    },
+  },
+  {
+    name: "Schedules",
+    section: "schedules",
+    show: ([name, ...rest], query) => {
+      if (rest.length > 0) return undefined;
+      return name === undefined ? <SchedulesPage query={query} /> : <SchedulePage name={name} />;
     },
   },
   {

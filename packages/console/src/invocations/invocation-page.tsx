@@ -140,6 +140,12 @@ function factsOf(detail: InvocationDetail, now: number): readonly Fact[] {
     ["Ended", time(completedAt)],
     ["Attempts", attempt > 0 ? shownCount(attempt) : undefined],
     ["Called by", invokedBy?.kind === "invocation" ? <Link id={invokedBy.id} /> : undefined],
+    [
+      "Schedule",
+      invokedBy?.kind === "schedule" ? (
+        <a href={linkTo(["schedules", invokedBy.name])}>{invokedBy.name}</a>
+      ) : undefined,
+    ],
     ["Restarted from", restartedFrom === undefined ? undefined : <Link id={restartedFrom} />],
     ["Restarted as", detail.restartedAs === undefined ? undefined : <Link id={detail.restartedAs} />],
     ["Has called", callees.length === 0 ? undefined : <Called by={detail} />],

@@ -97,18 +97,14 @@ const DAYS = {
     text: "* MONTH 5-7",
     has: (date) => [5, 6, 0].includes(date.getUTCDay()),
   }),
-  "a day or a weekday": fc
-    .tuple(ofMonth, ofWeek())
-    .map(([a, b]): Days => ({
-      text: `${a.text} MONTH ${b.text}`,
-      has: (date) => a.has(date) || b.has(date),
-    })),
-  "a day and a weekday": fc
-    .tuple(ofMonth, ofWeek())
-    .map(([a, b]): Days => ({
-      text: `${a.text} MONTH +${b.text}`,
-      has: (date) => a.has(date) && b.has(date),
-    })),
+  "a day or a weekday": fc.tuple(ofMonth, ofWeek()).map(([a, b]): Days => ({
+    text: `${a.text} MONTH ${b.text}`,
+    has: (date) => a.has(date) || b.has(date),
+  })),
+  "a day and a weekday": fc.tuple(ofMonth, ofWeek()).map(([a, b]): Days => ({
+    text: `${a.text} MONTH +${b.text}`,
+    has: (date) => a.has(date) && b.has(date),
+  })),
   "the last day": fc.constant<Days>({ text: "L MONTH *", has: (date) => !isInSameMonth(date, 1) }),
   "the last workday": fc.constant<Days>({
     text: "LW MONTH *",

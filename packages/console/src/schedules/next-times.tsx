@@ -1,0 +1,27 @@
+import type { JSX } from "preact";
+
+import { Moment } from "../parts/names.tsx";
+
+export function NextTimes({
+  times,
+  now,
+}: {
+  readonly times: readonly string[];
+  readonly now: number;
+}): JSX.Element | null {
+  if (times.length === 0) return null;
+  return (
+    <>
+      <h2>
+        Next times <span>in the zone of your browser</span>
+      </h2>
+      <ol class="next-times">
+        {times.map((at) => (
+          <li key={at}>
+            <Moment at={at} now={now} />
+          </li>
+        ))}
+      </ol>
+    </>
+  );
+}

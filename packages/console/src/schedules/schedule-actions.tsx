@@ -1,0 +1,155 @@
+/** What an operator can do with one schedule. */
+import type { ScheduleInfo } from "@holdfast/client";
+import { scheduleOutcomeText } from "@holdfast/protocol";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import { goTo } from "../frame/place.ts";
+import { useSession } from "../frame/session.ts";
+import { fieldOf } from "../parts/form-field.ts";
+import { shownCount } from "../parts/names.tsx";
+import { Question } from "../parts/question.tsx";
+import { withReason } from "../parts/reason-field.tsx";
+import { Problem, useWork } from "../parts/use-work.tsx";
+
+export function ScheduleActions({
+  info: { name, status, declared },
+  onDone,
+}: {
+  readonly info: ScheduleInfo;
+  readonly onDone: () => void;
+}): JSX.Element {
+  const { admin } = useSession();
+  const { isBusy, problem, perform } = useWork();
+  const [open, setOpen] = useState<"pause" | "backfill" | "delete">();
+  const [said, setSaid] = useState("");
+  const act = (work: () => Promise<string>): void =>
+    void perform(async () => {
+      setSaid(await work());
+      onDone();
+    });
+  const close = (): void => setOpen(undefined);
+  const run = async (): Promise<string> => {
+    const time = await admin.schedules.run(name);
+    return time.outcome === "ran" ? "It was started." : `Not started: ${scheduleOutcomeText(time)}.`;
+  };
+  const resume = (): Promise<string> => admin.schedules.resume(name).then(() => "");
+  const pause = (reason = ""): void =>
+    act(() =>
+      withReason(admin, reason)
+        .schedules.pause(name)
+        .then(() => ""),
+    );
+  const remove = (reason = ""): void =>
+    void perform(() =>
+      withReason(admin, reason)
+        .schedules.delete(name)
+        .then(() => goTo(["schedules"])),
+    );
+  return (
+    <>
+      <div class="actions">
+        <button disabled={isBusy} onClick={() => act(run)}>
+          Run now
+        </button>
+        {status === "active" && <button onClick={() => setOpen("pause")}>Pause…</button>}
+        {status === "paused" && (
+          <button disabled={isBusy} onClick={() => act(resume)}>
+            Resume
+          </button>
+        )}
+        <button onClick={() => setOpen("backfill")}>Backfill…</button>
+        {(!declared || status === "ended") && (
+          <button class="final" onClick={() => setOpen("delete")}>
+            Delete…
+          </button>
+        )}
+        <span role="status">{said}</span>
+      </div>
+      <Problem text={problem} />
+      {open === "backfill" && <BackfillForm name={name} onLeave={close} />}
+      {open === "pause" && (
+        <Question
+          title="Pause this schedule?"
+          yes="Pause it"
+          no="Leave it"
+          takesReason
+          onYes={pause}
+          onEnd={close}
+        >
+          <p>Its times are skipped until it is resumed. Runs that have begun go on.</p>
+        </Question>
+      )}
+      {open === "delete" && (
+        <Question
+          title="Delete this schedule?"
+          yes="Delete it"
+          no="Leave it"
+          isFinal
+          takesReason
+          onYes={remove}
+          onEnd={close}
+        >
+          <p>Its history goes with it. Runs that have begun go on.</p>
+        </Question>
+      )}
+    </>
+  );
+}
+
+function BackfillForm({
+  name,
+  onLeave,
+}: {
+  readonly name: string;
+  readonly onLeave: () => void;
+}): JSX.Element {
+  const { admin } = useSession();
+  const { isBusy, problem, submitting } = useWork();
+  const [said, setSaid] = useState("");
+  const submit = submitting(async (event) => {
+    const dryRun = event.submitter?.getAttribute("value") === "count";
+    const [from, to] = [new Date(fieldOf(event, "from")), new Date(fieldOf(event, "to") || Date.now())];
+    setSaid("");
+    const { times, leftOut } = await admin.schedules.backfill(name, {
+      from,
+      to,
+      again: fieldOf(event, "again") !== "",
+      dryRun,
+    });
+    const count = `${shownCount(times.length)} ${times.length === 1 ? "time" : "times"}`;
+    setSaid(
+      `${count} ${dryRun ? "would run" : "handed to the schedule"}; ${shownCount(leftOut)} left out that ran or wait.`,
+    );
+  });
+  return (
+    <form class="panel" aria-label="Backfill" onSubmit={submit}>
+      <div class="schedule-fields">
+        <label>
+          From <span>included</span>
+          <input type="datetime-local" name="from" required />
+        </label>
+        <label>
+          Until <span>included; now if it is empty</span>
+          <input type="datetime-local" name="to" />
+        </label>
+        <label class="check">
+          <input type="checkbox" name="again" value="yes" /> Also times that ran
+        </label>
+      </div>
+      <div class="actions">
+        <button value="count" disabled={isBusy}>
+          Count them
+        </button>
+        <button class="main" disabled={isBusy}>
+          Run them, one after the other
+        </button>
+        <button type="button" onClick={onLeave}>
+          Close
+        </button>
+        <span role="status">{said}</span>
+      </div>
+      <Problem text={problem} />
+    </form>
+  );
+}

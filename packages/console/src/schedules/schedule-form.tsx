@@ -1,0 +1,127 @@
+/** Creates a schedule, or shows when it would run. */
+import type { ScheduleOptions } from "@holdfast/client";
+import { decodeValue, OVERLAPS } from "@holdfast/protocol";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import { goTo } from "../frame/place.ts";
+import { useSession } from "../frame/session.ts";
+import { useAnswer } from "../frame/use-answer.ts";
+import { fieldOf } from "../parts/form-field.ts";
+import { Problem, useWork } from "../parts/use-work.tsx";
+import { NextTimes } from "./next-times.tsx";
+
+/** Each option that is a text, with its label and what to type. */
+const FIELDS = [
+  ["cron", "Cron expression", "0 2 * * MON-FRI"],
+  ["zone", "Time zone", "Europe/Berlin; UTC if it is empty"],
+  ["every", "Or an interval", "15m"],
+  ["key", "Key", "for an object"],
+  ["scope", "Scope", "such as a customer"],
+  ["limitKey", "Limit key", "within the scope"],
+  ["start", "Start", "2030-01-31T08:00Z"],
+  ["end", "End", "2030-12-31"],
+  ["jitter", "Jitter", "5m"],
+  ["catchUp", "Catch up", "6h; the newest time if it is empty"],
+  ["description", "What it is for", "may be left out"],
+] as const;
+
+export function ScheduleForm({ onLeave }: { readonly onLeave: () => void }): JSX.Element {
+  const { admin } = useSession();
+  const { isBusy, problem, submitting } = useWork();
+  const [next, setNext] = useState<readonly string[]>([]);
+  const submit = submitting(async (event) => {
+    const dryRun = event.submitter?.getAttribute("value") === "try";
+    const [service = "", handler = ""] = fieldOf(event, "handler").split("/");
+    setNext([]);
+    const info = await admin.schedules.create(
+      fieldOf(event, "name"),
+      { service, handler },
+      { ...optionsIn(event), dryRun },
+    );
+    if (dryRun) setNext(info.next);
+    else goTo(["schedules", info.name]);
+  });
+  return (
+    <form class="panel" aria-label="Add a schedule" onSubmit={submit}>
+      <Fields />
+      <div class="actions">
+        <button class="main" disabled={isBusy}>
+          Create it
+        </button>
+        <button value="try" disabled={isBusy}>
+          When would it run?
+        </button>
+        <button type="button" onClick={onLeave}>
+          Leave it
+        </button>
+      </div>
+      <Problem text={problem} />
+      <NextTimes times={next} now={Date.now()} />
+    </form>
+  );
+}
+
+function Fields(): JSX.Element {
+  const { admin } = useSession();
+  const { value: services = [] } = useAnswer(() => admin.services.list(), []);
+  return (
+    <div class="schedule-fields">
+      <label>
+        Name <span>report.acme</span>
+        <input name="name" required spellcheck={false} autocomplete="off" />
+      </label>
+      <label>
+        Handler
+        <select name="handler" required>
+          {services.flatMap(({ name, handlers }) =>
+            handlers.map((handler) => (
+              <option key={`${name}/${handler.name}`}>{`${name}/${handler.name}`}</option>
+            )),
+          )}
+        </select>
+      </label>
+      <label>
+        Input <span>as JSON</span>
+        <input name="input" spellcheck={false} autocomplete="off" />
+      </label>
+      {FIELDS.map(([name, label, hint]) => (
+        <label key={name}>
+          {label} <span>{hint}</span>
+          <input name={name} spellcheck={false} autocomplete="off" />
+        </label>
+      ))}
+      <label>
+        If an earlier run has not ended
+        <select name="overlap">
+          {OVERLAPS.map((overlap) => (
+            <option key={overlap}>{overlap}</option>
+          ))}
+        </select>
+      </label>
+      <label class="check">
+        <input type="checkbox" name="pauseOnFailure" value="yes" /> Pause it when a run fails
+      </label>
+    </div>
+  );
+}
+
+/** The server checks them. */
+function optionsIn(event: SubmitEvent): ScheduleOptions {
+  const texts = [...FIELDS.map(([name]) => name), "overlap"].map(
+    (name) => [name, fieldOf(event, name)] as const,
+  );
+  return {
+    ...Object.fromEntries(texts.filter(([, text]) => text !== "")),
+    ...(fieldOf(event, "pauseOnFailure") === "" ? {} : { pauseOnFailure: true }),
+    input: inputOf(fieldOf(event, "input")),
+  };
+}
+
+function inputOf(text: string): unknown {
+  try {
+    return decodeValue(new TextEncoder().encode(text));
+  } catch (error) {
+    throw new Error('The input is not JSON, such as {"full": true} or "text".', { cause: error });
+  }
+}

@@ -1,0 +1,96 @@
+/** One schedule: its settings, its next times, and what became of the past ones. */
+import type { ScheduleInfo, ScheduleTime } from "@holdfast/client";
+import { scheduleTargetText, scheduleTimingText } from "@holdfast/protocol";
+import type { JSX } from "preact";
+
+import { Page, unanswered } from "../frame/page.tsx";
+import { linkTo } from "../frame/place.ts";
+import { useMay, useSession } from "../frame/session.ts";
+import { useAnswer } from "../frame/use-answer.ts";
+import { Facts, type Fact } from "../parts/facts.tsx";
+import { Moment, Name, shownCount } from "../parts/names.tsx";
+import { NextTimes } from "./next-times.tsx";
+import { Outcome } from "./outcome.tsx";
+import { ScheduleActions } from "./schedule-actions.tsx";
+
+const EVERY_MS = 1_000;
+const INPUT_SHOWN = 300;
+const STATES = { active: "is active", paused: "is paused", ended: "has ended" } as const;
+
+export function SchedulePage({ name }: { readonly name: string }): JSX.Element {
+  const { admin } = useSession();
+  const answer = useAnswer(() => admin.schedules.get(name), [name], EVERY_MS);
+  const mayAct = useMay("operator");
+  const { value: info, at = 0, askAgain } = answer;
+  if (info === undefined)
+    return unanswered(answer, { title: "Schedule", failed: "This schedule cannot be shown" });
+  const { ran, skipped, missed } = info.counts;
+  return (
+    <Page
+      title={name}
+      heading={<Name>{`${name} ${STATES[info.status]}`}</Name>}
+      same={{ cli: ["schedules", "describe", name], path: `/schedules/${encodeURIComponent(name)}` }}
+    >
+      {info.reason !== undefined && (
+        <p class="lead">
+          Why: <Name>{info.reason}</Name>
+        </p>
+      )}
+      {mayAct && <ScheduleActions info={info} onDone={askAgain} />}
+      <Facts facts={factsOf(info, mayAct)} />
+      <NextTimes times={info.status === "active" ? info.next : []} now={at} />
+      <h2>
+        Outcomes{" "}
+        <span>{`${shownCount(ran)} ran, ${shownCount(skipped)} skipped, ${shownCount(missed)} missed`}</span>
+      </h2>
+      <ul class="lines">
+        {info.times.map((time, index) => (
+          <Time key={index} time={time} now={at} />
+        ))}
+      </ul>
+    </Page>
+  );
+}
+
+function factsOf(info: ScheduleInfo, seesInput: boolean): readonly Fact[] {
+  const overridden =
+    info.overridden.length === 0 ? "" : `; an operator has set ${info.overridden.join(", ")}`;
+  const input = seesInput && info.input !== undefined ? JSON.stringify(info.input) : undefined;
+  const texts = [
+    ["What for", info.description],
+    ["Calls", scheduleTargetText(info)],
+    ["When", scheduleTimingText(info)],
+    ["Input", input !== undefined && input.length > INPUT_SHOWN ? `${input.slice(0, INPUT_SHOWN)}…` : input],
+    ["Scope", info.scope],
+    ["Limit key", info.limitKey],
+    ["Start", info.start],
+    ["End", info.end],
+    ["Jitter", info.jitter],
+    ["Overlap", info.overlap ?? "skip"],
+    ["Catch up", info.catchUp ?? "a minute, and the newest time"],
+    ["On failure", info.pauseOnFailure === true ? "pause" : undefined],
+    ["Declared", info.declared ? `in code${overridden}` : undefined],
+    ["Waiting", info.waiting === 0 ? undefined : shownCount(info.waiting)],
+  ] as const;
+  return texts.map(([name, text]) => [name, text === undefined ? undefined : <Name>{text}</Name>]);
+}
+
+function Time({ time, now }: { readonly time: ScheduleTime; readonly now: number }): JSX.Element {
+  const { due, lastDue, by, invocationId } = time;
+  return (
+    <li class="due-time">
+      <span>
+        <Moment at={due} now={now} />
+        {lastDue !== undefined && (
+          <>
+            {" to "}
+            <Moment at={lastDue} now={now} />
+          </>
+        )}
+        {by !== undefined && (by === "run" ? ", by hand" : ", backfill")}
+      </span>
+      <Outcome time={time} />
+      {invocationId !== undefined && <a href={linkTo(["invocations", invocationId])}>Invocation</a>}
+    </li>
+  );
+}

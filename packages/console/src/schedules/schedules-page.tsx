@@ -1,0 +1,155 @@
+/** All schedules, each with its next time and its last outcome. */
+import type { ScheduleInfo } from "@holdfast/client";
+import { scheduleTargetText, scheduleTimingText } from "@holdfast/protocol";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import { Page, unanswered } from "../frame/page.tsx";
+import { goTo, linkTo, queryText, type Place } from "../frame/place.ts";
+import { useMay, useSession } from "../frame/session.ts";
+import { useAnswer } from "../frame/use-answer.ts";
+import { fieldOf } from "../parts/form-field.ts";
+import { Moment, Name, shownCount } from "../parts/names.tsx";
+import { StateMark } from "../parts/state-mark.tsx";
+import { Outcome } from "./outcome.tsx";
+import { ScheduleForm } from "./schedule-form.tsx";
+
+const EVERY_MS = 2_000;
+
+export function SchedulesPage({ query }: { readonly query: Place["query"] }): JSX.Element {
+  const { admin } = useSession();
+  const { prefix, missed, cursor } = query;
+  const filter = {
+    ...(prefix === undefined ? {} : { prefix }),
+    ...(cursor === undefined ? {} : { cursor }),
+    missed: missed !== undefined,
+  };
+  const answer = useAnswer(() => admin.schedules.list(filter), [prefix, missed, cursor], EVERY_MS);
+  const [isAdding, setIsAdding] = useState(false);
+  const mayAct = useMay("operator");
+  const { value: page, at = 0 } = answer;
+  if (page === undefined)
+    return unanswered(answer, { title: "Schedules", failed: "The schedules could not be read" });
+  const isPart = [prefix, missed, cursor].some((given) => given !== undefined);
+  return (
+    <Page
+      title="Schedules"
+      heading={headingOf(page.items, isPart, page.nextCursor !== undefined)}
+      same={{
+        cli: [
+          "schedules",
+          "list",
+          ...(prefix === undefined ? [] : [prefix]),
+          ...(filter.missed ? ["--missed"] : []),
+        ],
+        path: `/schedules${queryText({ prefix, missed, cursor })}`,
+      }}
+    >
+      <p class="lead">A schedule calls a handler at regular times. Times here are those of your browser.</p>
+      {isAdding ? (
+        <ScheduleForm onLeave={() => setIsAdding(false)} />
+      ) : (
+        <Search query={query} onAdd={mayAct ? () => setIsAdding(true) : undefined} />
+      )}
+      <ul class="lines schedules">
+        {page.items.map((info) => (
+          <Line key={info.name} info={info} now={at} />
+        ))}
+      </ul>
+      {page.nextCursor !== undefined && (
+        <p class="actions">
+          <a href={linkTo(["schedules"], { prefix, missed, cursor: page.nextCursor })}>The next ones</a>
+        </p>
+      )}
+    </Page>
+  );
+}
+
+function headingOf(items: readonly ScheduleInfo[], isPart: boolean, hasMore: boolean): string {
+  if (items.length === 0) return isPart ? "No schedule matches" : "There are no schedules";
+  const missed = items.filter(({ times: [last] }) => last?.outcome === "missed").length;
+  const paused = items.filter(({ status }) => status === "paused").length;
+  return [
+    `${shownCount(items.length)} ${hasMore ? "of more schedules" : items.length === 1 ? "schedule" : "schedules"}`,
+    ...(missed > 0 ? [`${missed} missed ${missed === 1 ? "its" : "their"} last time`] : []),
+    ...(paused > 0 ? [`${paused} paused`] : []),
+  ].join(", ");
+}
+
+function Search({
+  query,
+  onAdd,
+}: {
+  readonly query: Place["query"];
+  readonly onAdd: (() => void) | undefined;
+}): JSX.Element {
+  const search = (event: SubmitEvent): void => {
+    event.preventDefault();
+    goTo(["schedules"], {
+      prefix: fieldOf(event, "prefix") || undefined,
+      missed: fieldOf(event, "missed") || undefined,
+    });
+  };
+  return (
+    <form class="actions schedule-search" role="search" onSubmit={search}>
+      <input
+        name="prefix"
+        aria-label="How the name begins"
+        placeholder="How the name begins"
+        autocomplete="off"
+        defaultValue={query["prefix"]}
+      />
+      <label>
+        <input type="checkbox" name="missed" value="true" defaultChecked={query["missed"] !== undefined} />{" "}
+        has missed a time
+      </label>
+      <button>Find</button>
+      {onAdd !== undefined && (
+        <button type="button" onClick={onAdd}>
+          Add a schedule…
+        </button>
+      )}
+    </form>
+  );
+}
+
+function Line({ info, now }: { readonly info: ScheduleInfo; readonly now: number }): JSX.Element {
+  const {
+    name,
+    status,
+    reason,
+    next: [next],
+    times: [last],
+  } = info;
+  return (
+    <li>
+      <div class="schedule">
+        <a href={linkTo(["schedules", name])}>
+          <Name>{name}</Name>
+        </a>
+        <code>
+          <Name>{scheduleTimingText(info)}</Name>
+        </code>
+        {status === "active" && next !== undefined ? (
+          <span>
+            next <Moment at={next} now={now} />
+          </span>
+        ) : (
+          <span>
+            {status === "paused" && <StateMark mark="pause" tone="stop" />}{" "}
+            <Name>{reason === undefined ? status : `${status}: ${reason}`}</Name>
+          </span>
+        )}
+      </div>
+      <span class="more">
+        <Name>{scheduleTargetText(info)}</Name>
+        {last !== undefined && (
+          <>
+            {" · "}
+            <Moment at={last.lastDue ?? last.due} now={now} /> <Outcome time={last} />
+          </>
+        )}
+      </span>
+    </li>
+  );
+}

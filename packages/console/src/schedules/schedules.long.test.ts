@@ -1,0 +1,77 @@
+/** Schedules are created, run, paused, backfilled and deleted. */
+import assert from "node:assert/strict";
+import { describe, test } from "node:test";
+
+import { handler, service } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
+
+import { IN_BROWSER } from "../testing/browser.ts";
+import { ConsoleRig } from "../testing/console-rig.ts";
+import { HOSTILE } from "../testing/sample-services.ts";
+import { heading, press } from "../testing/tabs.ts";
+
+const reports = service("reports", {
+  nightly: handler({ schedule: { cron: "0 2 * * *", zone: "Europe/Berlin" } }, async (_ctx, input) => input),
+});
+
+describe("schedules in the console", IN_BROWSER, () => {
+  const rig = new ConsoleRig([reports]);
+
+  test("one is created, run, paused, backfilled and deleted", async () => {
+    const { schedules } = rig.holdfast.admin;
+    const page = await rig.open("/schedules");
+    await heading(page, "1 schedule");
+    await press(page, "Add a schedule…");
+    await page.getByLabel("Name").fill("yearly");
+    await page.getByLabel("Cron expression").fill("0 25 1 7 *");
+    await press(page, "When would it run?");
+    await page.getByText("Invalid value for hour: 25").waitFor();
+    await page.getByLabel("Cron expression").fill("0 5 1 7 *");
+    await page.getByLabel("Input").fill('{"full":true}');
+    await press(page, "When would it run?");
+    await page.getByRole("heading", { name: "Next times" }).waitFor();
+    assert.equal((await schedules.list()).items.length, 1);
+    await press(page, "Create it");
+    await heading(page, "yearly is active");
+    assert.deepEqual((await schedules.get("yearly")).input, { full: true });
+
+    await press(page, "Run now");
+    await page.getByText("ran, succeeded").waitFor();
+    await press(page, "Pause…");
+    await page.getByLabel("Why").fill("moving");
+    await press(page, "Pause it");
+    await page.getByText("Why: moving").waitFor();
+
+    await press(page, "Backfill…");
+    await page.getByLabel("From", { exact: false }).first().fill("2020-01-01T00:00");
+    await page.getByLabel("Until").fill("2023-01-01T00:00");
+    await press(page, "Count them");
+    await page.getByText("3 times would run").waitFor();
+    await press(page, "Run them, one after the other");
+    await until(async () => (await schedules.get("yearly")).counts.ran === 4, "the backfill");
+
+    await press(page, "Delete…");
+    await press(page, "Delete it");
+    await heading(page, "1 schedule");
+  });
+
+  test("no page is hard to read, to hear, or wider than the window", async () => {
+    const { schedules } = rig.holdfast.admin;
+    await schedules.create("w".repeat(200), reports.nightly, {
+      every: "1d",
+      description: HOSTILE,
+      input: HOSTILE,
+    });
+    await schedules.run("reports/nightly");
+    await schedules.pause("reports/nightly", HOSTILE);
+    const paths = [
+      "/schedules",
+      "/schedules?prefix=w",
+      "/schedules/reports%2Fnightly",
+      `/schedules/${"w".repeat(200)}`,
+    ];
+    await rig.checkUse(paths, async (page, path) => {
+      if (path !== "/schedules") await press(page, path.includes("?") ? "Add a schedule…" : "Backfill…");
+    });
+  });
+});
