@@ -12,13 +12,9 @@ import { Question } from "../parts/question.tsx";
 import { withReason } from "../parts/reason-field.tsx";
 import { Problem, useWork } from "../parts/use-work.tsx";
 
-export function ScheduleActions({
-  info: { name, status, declared },
-  onDone,
-}: {
-  readonly info: ScheduleInfo;
-  readonly onDone: () => void;
-}): JSX.Element {
+type ActionsProps = { readonly info: ScheduleInfo; readonly onDone: () => void };
+
+export function ScheduleActions({ info: { name, status, declared }, onDone }: ActionsProps): JSX.Element {
   const { admin } = useSession();
   const { isBusy, problem, perform } = useWork();
   const [open, setOpen] = useState<"pause" | "backfill" | "delete">();
@@ -68,32 +64,34 @@ export function ScheduleActions({
       </div>
       <Problem text={problem} />
       {open === "backfill" && <BackfillForm name={name} onLeave={close} />}
-      {open === "pause" && (
-        <Question
-          title="Pause this schedule?"
-          yes="Pause it"
-          no="Leave it"
-          takesReason
-          onYes={pause}
-          onEnd={close}
-        >
-          <p>Its times are skipped until it is resumed. Runs that have begun go on.</p>
-        </Question>
-      )}
-      {open === "delete" && (
-        <Question
-          title="Delete this schedule?"
-          yes="Delete it"
-          no="Leave it"
-          isFinal
-          takesReason
-          onYes={remove}
-          onEnd={close}
-        >
-          <p>Its history goes with it. Runs that have begun go on.</p>
-        </Question>
-      )}
+      {open === "pause" && <Confirmation verb="Pause" onYes={pause} onEnd={close} />}
+      {open === "delete" && <Confirmation verb="Delete" onYes={remove} onEnd={close} />}
     </>
+  );
+}
+
+type ConfirmationProps = {
+  readonly verb: "Pause" | "Delete";
+  readonly onYes: (reason: string | undefined) => void;
+  readonly onEnd: () => void;
+};
+
+function Confirmation({ verb, ...answers }: ConfirmationProps): JSX.Element {
+  const isFinal = verb === "Delete";
+  return (
+    <Question
+      title={`${verb} this schedule?`}
+      yes={`${verb} it`}
+      no="Leave it"
+      isFinal={isFinal}
+      takesReason
+      {...answers}
+    >
+      <p>
+        {isFinal ? "Its history goes with it." : "Its times are skipped until it is resumed."} Runs that have
+        begun go on.
+      </p>
+    </Question>
   );
 }
 

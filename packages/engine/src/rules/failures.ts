@@ -15,6 +15,7 @@ import {
 import { hashText } from "../hash.ts";
 import type { Invocation, InvocationEvent, InvocationStatus, JournalEntry } from "../rows.ts";
 import { ENGINE_CRASHED, ENGINE_RESTARTED } from "./attempt-end.ts";
+import { endedByRequest } from "./ended-by-request.ts";
 
 export type FailureSeen = {
   readonly message: string;
@@ -30,9 +31,6 @@ const ENTRIES_MAX = 1_000;
 
 /** Characters of a message, and of the name of a command. `withoutValues` reads no more than these. */
 const TEXT_LENGTH_MAX = 1_000;
-
-/** Code of the failures of cancels and kills. */
-const CONFLICT = 409;
 
 /** Statuses in which a failure may be repeated. Waiting for an event is progress. */
 const TRIED: ReadonlySet<string> = new Set<InvocationStatus>(["running", "ready", "backing-off", "paused"]);
@@ -75,15 +73,6 @@ function lastingFailure(row: Readonly<Invocation>): InvocationEvent | undefined 
         : row.events.findLast((event) => event.kind === "attempt-failed" && !isOver(event));
   // A step that ends its process does so again.
   return isRunning && failure?.code === "connection-lost" && counted <= 1 ? undefined : failure;
-}
-
-/** True if it has ended with the failure of a cancel or a kill: its own, or that of a callee. */
-export function endedByRequest({ result, cancelledInAttempt }: Readonly<Invocation>): boolean {
-  if (result?.kind !== "failure") return false;
-  const { code, message } = result.failure;
-  // Handlers often add to the message.
-  if (cancelledInAttempt > 0 && (code === CONFLICT || /cancel/i.test(message))) return true;
-  return code === CONFLICT && /^(?:cancell?ed|killed)$/i.test(message);
 }
 
 /** Undefined if the invocation does not fail. `newestFirst` reads its journal from the end. */

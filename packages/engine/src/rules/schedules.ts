@@ -10,7 +10,7 @@ import { shortText, type ScheduleSettings } from "@holdfast/protocol";
 import type { Invocation } from "../rows.ts";
 import type { NotRun, ScheduleEntryRow, ScheduleRow } from "../schedule-rows.ts";
 import { timerDue } from "../tables/tables.ts";
-import { endedByRequest } from "./failures.ts";
+import { endedByRequest } from "./ended-by-request.ts";
 import type { Fold } from "./fold.ts";
 import { clearTimer, setTimer } from "./timers.ts";
 

@@ -156,9 +156,7 @@ export class PartitionProcessor {
     this.#timers = new TimerService({
       clock: this.clock,
       timers: tables.timers,
-      fire: (keys) => {
-        for (const body of this.#recordsOfTimers(keys)) this.#record(body);
-      },
+      fire: (keys) => this.#recordsOfTimers(keys).forEach((body) => this.#record(body)),
       // A million timers due at once must not pile up in memory any more than proposals from outside.
       mustWait: () => this.#checkpointer.isBehind,
       ...(options.timerWindow === undefined ? {} : { window: options.timerWindow }),
