@@ -41,15 +41,18 @@ export { type Carry, decodeEntry, EntryMemory, MemoryEntries, SharedLog } from "
 
 export type { AdminSettings } from "./admin/admin-settings.ts";
 export { createAdmin } from "./admin/admin.ts";
+export { checkInvocations } from "./admin/check.ts";
 export { pageAnswer, readPage } from "./admin/console-page.ts";
 export type { ByteSocket } from "./base/byte-socket.ts";
 export { type Clock, clockFrom, systemClock } from "./base/clock.ts";
+export { VirtualClock } from "./base/virtual-clock.ts";
 export { Fitness } from "./cluster/fitness.ts";
 export { Member, type Standby } from "./cluster/member.ts";
 export { writerOf } from "./cluster/node.ts";
 export { openReplica, type ReplicaPlace } from "./cluster/replica.ts";
 export { SharedCheckpoints } from "./cluster/shared-checkpoints.ts";
 export { standbyOf } from "./cluster/standby.ts";
+export { LocalClient } from "./embedded/local-client.ts";
 export { defaultEngineLimits, Engine, type EngineLimits, type EngineOptions } from "./engine/engine.ts";
 export type { HttpHandler, HttpRequest } from "./http/exchange.ts";
 export { ReceiveBudget } from "./http/receive-budget.ts";

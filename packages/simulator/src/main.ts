@@ -19,6 +19,8 @@ const HELP = `Runs Holdfast in simulated worlds and says which promise was broke
   --histories N   compares the fold alone with the model, over N random histories of records
   --theme NAME    histories with the verbs of that theme (src/themes.ts); its seeds are those of --base NAME-TEXT
 
+  --changes N     changes N programs that are under way, and compares the verdicts of holdfast check with what happens; takes --base
+
   --mutants       looks whether each seeded bug is found (npm run sim:mutants)
   --only NAME     those whose name contains NAME
   --write         notes which seed found each, so that the next hunt begins with it
@@ -67,6 +69,13 @@ async function carryOut(values: ReturnType<typeof readOptions>): Promise<number>
     console.log("all invariants held");
     return 0;
   }
+  if (values.changes !== undefined) {
+    if (!/^[1-9]\d*$/.test(values.changes)) throw new OptionError("--changes takes a number, such as 100000");
+    const { compareVerdicts, problemsOf, tableOf } = await import("./changes/verdicts.ts");
+    const tally = await compareVerdicts(values.base ?? "changes", Number(values.changes));
+    console.log([tableOf(tally), ...problemsOf(tally)].join("\n"));
+    return problemsOf(tally).length === 0 ? 0 : 1;
+  }
   if (values.mutants) {
     const { huntMutants } = await import("./mutants/hunt.ts");
     return huntMutants(values);
@@ -95,6 +104,7 @@ function readOptions() {
     trace: { type: "boolean", default: false },
     histories: { type: "string" },
     theme: { type: "string" },
+    changes: { type: "string" },
     mutants: { type: "boolean", default: false },
     only: { type: "string" },
     mutant: { type: "string" },

@@ -30,9 +30,9 @@ const FAILING_FIRST = 0.05;
  * Draws a program. The same generator state and options give the same program. Its target may be a workflow with the key
  * `FRESH_KEY`: a client starts it under a key of its own.
  */
-export function generateProgram(random: Random, options: ProgramOptions = {}): Program {
+export function generateProgram(random: Random, options: ProgramOptions = {}, given?: Target): Program {
   const draft = new Draft(random, { ...DEFAULTS, ...options }, RECIPES);
-  const target = drawTarget(random);
+  const target = given ?? drawTarget(random);
   const body = draft.body(draft.options.nodesMax, surroundingsIn(target, 0, 0));
   if (random.chance(FAILING_FIRST))
     body.unshift({ kind: "throw", error: "ordinary", times: random.between(1, 2), first: true });

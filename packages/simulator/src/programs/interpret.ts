@@ -38,8 +38,11 @@ const RETRY_AFTER_MS = 3_000;
 /** Runs nodes one after another. The result lists theirs. */
 export async function interpretBody(scope: Scope, body: readonly Node[], place: string): Promise<unknown[]> {
   const results: unknown[] = [];
-  for (const [index, node] of body.entries())
-    results.push(await interpret(scope, node, within(place, index)));
+  for (const [index, node] of body.entries()) {
+    const own = node.place ?? within(place, index);
+    if (node.since === undefined) results.push(await interpret(scope, node, own));
+    else if (scope.ctx.since(node.since)) await interpret(scope, node, own);
+  }
   return results;
 }
 

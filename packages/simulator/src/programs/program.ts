@@ -35,7 +35,14 @@ export const FRESH_KEY = "fresh";
 /** Key of the workflow that the calling handler belongs to. */
 export const OWN_KEY = "own";
 
-export type Node =
+export type Node = NodeOfKind & {
+  /** Replaces its place, so that its names stay when the program around it changes. */
+  readonly place?: string;
+  /** It runs only if `ctx.since` says so of this name, and adds nothing to the results. */
+  readonly since?: string;
+};
+
+type NodeOfKind =
   | RunNode
   | SleepNode
   | CallNode

@@ -22,6 +22,12 @@ import type { Scope } from "./scope.ts";
 /** Two deployments of the same handlers: one is sent its state, the other asks for it and is soon asked to suspend. */
 export type ServicesVersion = 1 | 2;
 
+/** Other code for invocations that are under way: what each does in place of its input's body, and the schema of `plain/go`. */
+export type ChangedCode = {
+  readonly bodies: ReadonlyMap<string, Program["body"]>;
+  readonly input: StandardSchema<Program, WithDefault>;
+};
+
 const text: StandardSchema<string> = { "~standard": { validate: (value) => ({ value }) } };
 const promises: Readonly<Record<string, StandardSchema<string>>> = Object.fromEntries(
   PROMISE_NAMES.map((name) => [name, text]),
@@ -43,11 +49,19 @@ const OPTIONS: Readonly<Record<ServicesVersion, ExecutionOptions>> = {
  *
  * @param host One for the whole world. Handlers are distinguished by their context.
  */
-export function programServices(host: ProgramHost, version: ServicesVersion = 1): readonly Servable[] {
+export function programServices(
+  host: ProgramHost,
+  version: ServicesVersion = 1,
+  changed?: ChangedCode,
+): readonly Servable[] {
   const options = OPTIONS[version];
+  const run = (scope: Scope, { body }: Program): Promise<unknown> =>
+    interpretBody(scope, changed?.bodies.get(scope.ctx.invocationId) ?? body, "");
   const plain = service("plain", options, {
-    go: handler({ input: programSchema(host, version) }, (ctx: Context, program: WithDefault) =>
-      run({ ctx, host, given: program.given ?? {}, drawn: program.drawn }, program),
+    go: handler(
+      { input: changed?.input ?? programSchema(host, version) },
+      (ctx: Context, program: WithDefault) =>
+        run({ ctx, host, given: program.given ?? {}, drawn: program.drawn }, program),
     ),
   });
   const exclusive = (ctx: ObjectContext, program: Program): Promise<unknown> =>
@@ -101,10 +115,6 @@ export function programServices(host: ProgramHost, version: ServicesVersion = 1)
     },
   );
   return [plain, thing, flow, cellService(options)];
-}
-
-function run(scope: Scope, program: Program): Promise<unknown> {
-  return interpretBody(scope, program.body, "");
 }
 
 function promiseOf(

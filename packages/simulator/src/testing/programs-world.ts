@@ -3,14 +3,12 @@
 import assert from "node:assert/strict";
 
 import type { Invocation } from "@holdfast/engine";
-import { decodeValue, type AnyHandlerRef, type HandlerEndpoint } from "@holdfast/protocol";
+import { decodeValue, type HandlerEndpoint } from "@holdfast/protocol";
 import { inProcessEndpoint } from "@holdfast/sdk";
 import { TestEngine } from "@holdfast/server/testing";
 
-import { DrawnDefaults } from "../programs/drawn-defaults.ts";
 import type { Outcome } from "../programs/expected-outcome.ts";
-import type { ExecutionObserver, HandedOver, ProgramHost } from "../programs/host.ts";
-import { FRESH_KEY, type Program } from "../programs/program.ts";
+import { PlainHost } from "../programs/plain-host.ts";
 import { programServices, type ServicesVersion } from "../programs/services.ts";
 
 /** Rounds of the event loop in which nothing becomes durable, after which only time can change anything. */
@@ -22,15 +20,17 @@ const OPERATOR_INTERVAL_MS = 6 * 3_600_000;
 /** Nothing that was submitted may be forgotten while a batch runs. */
 const RETENTION_MS = 1_000 * 86_400_000;
 
-export class World implements ProgramHost {
-  readonly violations: string[] = [];
-  readonly #defaults = new DrawnDefaults();
-  readonly #failures = new Map<string, number>();
-  readonly #handedOver: HandedOver[] = [];
-  readonly #ids: string[] = [];
+export class World extends PlainHost {
   readonly #endpoints = new Map<string, HandlerEndpoint>();
   #engine!: TestEngine;
-  #keys = 0;
+
+  protected get clock(): TestEngine["clock"] {
+    return this.#engine.clock;
+  }
+
+  protected get client(): TestEngine {
+    return this.#engine;
+  }
 
   static async open(version: ServicesVersion = 1): Promise<World> {
     const world = new World();
@@ -63,74 +63,6 @@ export class World implements ProgramHost {
       "programs",
       inProcessEndpoint(programServices(this, version), { log() {} }, environment),
     );
-  }
-
-  // -- what the programs see -------------------------------------------------------------------------------------------
-
-  verb(): void {}
-
-  stepBegan(): ExecutionObserver {
-    return { stopped() {}, ended() {} };
-  }
-
-  sleepInStep(ms: number, signal?: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      const stop = this.#engine.clock.after(ms, resolve);
-      signal?.addEventListener("abort", () => {
-        stop();
-        resolve();
-      });
-    });
-  }
-
-  fails(invocation: string, place: string, times: number): boolean {
-    const key = `${invocation} ${place}`;
-    const failed = this.#failures.get(key) ?? 0;
-    if (failed >= times) return false;
-    this.#failures.set(key, failed + 1);
-    return true;
-  }
-
-  draw(): string {
-    return this.#defaults.draw();
-  }
-
-  firstTold(invocation: string, place: string, told: string): string {
-    return this.#defaults.firstTold(invocation, place, told);
-  }
-
-  violated(id: string, invocation: string, problem: string): void {
-    this.violations.push(`${id}: ${invocation}: ${problem}`);
-  }
-
-  handOver(what: HandedOver): void {
-    this.#handedOver.push(what);
-  }
-
-  // -- what the tests do -----------------------------------------------------------------------------------------------
-
-  /** Starts a program. Returns the id of its invocation. */
-  async submit(program: Program): Promise<string> {
-    const { target } = program;
-    const handler = target.service === "plain" ? "go" : target.handler;
-    const kinds = {
-      go: "exclusive",
-      pull: "exclusive",
-      look: "shared",
-      run: "run",
-      aside: "shared",
-    } as const;
-    const kind = target.service === "plain" ? "plain" : kinds[target.handler];
-    const ref = { service: target.service, handler, kind } as AnyHandlerRef;
-    const key = target.service === "plain" ? [] : [target.key === FRESH_KEY ? this.#freshKey() : target.key];
-    const handle = await this.#engine.send(ref, ...key, program);
-    this.#ids.push(handle.invocationId);
-    return handle.invocationId;
-  }
-
-  #freshKey(): string {
-    this.#keys += 1;
-    return `flow-${this.#keys}`;
   }
 
   /** Runs until all invocations have ended. Resumes paused ones, like an operator. */
@@ -171,28 +103,11 @@ export class World implements ProgramHost {
       await new Promise((resolve) => {
         setImmediate(resolve);
       });
-      for (const what of this.#handedOver.splice(0)) await this.#settleFromOutside(what);
+      await this.settleHandedOver();
       const { progress } = this.#engine.engine;
       if (progress !== seen) idle = -1;
       seen = progress;
     }
-  }
-
-  async #settleFromOutside(what: HandedOver): Promise<void> {
-    // The waiting invocation may have ended since. The engine refuses the request then, and nothing is left to do.
-    const done =
-      what.kind === "awakeable"
-        ? what.reject
-          ? this.#engine.rejectAwakeable(what.id, "rejected by another")
-          : this.#engine.resolveAwakeable(what.id, "awakened")
-        : this.#settlePromise(what);
-    await Promise.allSettled([done]);
-  }
-
-  #settlePromise({ key, name, reject }: Extract<HandedOver, { kind: "promise" }>): Promise<boolean> {
-    const flow = { service: "flow", handler: "run", kind: "run" } as AnyHandlerRef;
-    const promise = this.#engine.promise(flow, key, name);
-    return reject ? promise.reject("rejected by another") : promise.resolve(name);
   }
 
   /** Resumes what is paused. Returns how many have not ended. */

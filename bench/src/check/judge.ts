@@ -1,0 +1,103 @@
+// How long a check of many open journals takes, and what calls notice of it. docs/changing-code.md has the method.
+//
+//   node bench/src/check/judge.ts [--journals 10000]
+
+import { execFile } from "node:child_process";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { parseArgs } from "node:util";
+
+import { Child, EngineProcess, TemporaryDirectory, until } from "@holdfast/testkit";
+
+import { describeMachine } from "../machine/machine.ts";
+
+const SERVICES = fileURLToPath(new URL("services.ts", import.meta.url));
+const HOLDFAST = fileURLToPath(new URL("../../../packages/cli/src/main.ts", import.meta.url));
+const NEW = { BENCH_VERSION: "new" };
+/** Time between two calls, ms. None waits for the one before. */
+const CALL_EVERY_MS = 5;
+const SENDS_AT_ONCE = 200;
+const QUIET_MS = 5_000;
+
+type Report = { readonly total: number; readonly stop: number };
+
+const journals = Number(
+  parseArgs({ options: { journals: { type: "string", default: "10000" } } }).values.journals,
+);
+if (!(journals >= 1)) {
+  console.error("Options: --journals NUMBER");
+  process.exit(2);
+}
+await measure();
+
+async function measure(): Promise<void> {
+  using folder = new TemporaryDirectory();
+  const { cpu, cores, node, loadBefore } = describeMachine(folder.path);
+  await using server = await EngineProcess.start({ data: folder.file("data") });
+  await using old = new Child({ command: process.execPath, args: [SERVICES] });
+  await using next = new Child({ command: process.execPath, args: [SERVICES], environment: NEW });
+  const { adminUrl, ingressUrl } = server;
+  await post(`${adminUrl}/deployments`, { url: await addressOf(old) });
+  for (let first = 0; first < journals; first += SENDS_AT_ONCE) {
+    const count = Math.min(SENDS_AT_ONCE, journals - first);
+    await Promise.all(
+      Array.from({ length: count }, (_, n) => post(`${ingressUrl}/orders/ship/send`, first + n)),
+    );
+  }
+  const isAsleep = async (): Promise<boolean> =>
+    ((await (await fetch(`${adminUrl}/invocations?status=running&limit=1`)).json()) as { items: unknown[] })
+      .items.length === 0;
+  await until(isAsleep, "all orders to sleep", { pauseMs: 200 });
+
+  const url = await addressOf(next);
+  const cases: Readonly<Record<string, () => Promise<Report | undefined>>> = {
+    "warming up": () => sleep(QUIET_MS, undefined),
+    "no check": () => sleep(QUIET_MS, undefined),
+    "a running version": () => post(`${adminUrl}/check`, { url }) as Promise<Report>,
+    "holdfast check": () => command(adminUrl),
+  };
+  console.log(`${cpu}, ${cores} cores, Node ${node}, load ${loadBefore} before`);
+  for (const [name, work] of Object.entries(cases))
+    console.log(`  ${name}: ${await besideCalls(`${ingressUrl}/orders/quote`, work)}`);
+}
+
+async function besideCalls(url: string, work: () => Promise<Report | undefined>): Promise<string> {
+  const calls: Array<Promise<number>> = [];
+  const call = async (): Promise<number> => {
+    const from = performance.now();
+    await post(url, null);
+    return performance.now() - from;
+  };
+  const timer = setInterval(() => calls.push(call()), CALL_EVERY_MS);
+  const from = performance.now();
+  const report = await work().finally(() => clearInterval(timer));
+  const seconds = ((performance.now() - from) / 1_000).toFixed(1);
+  const waits = (await Promise.all(calls)).toSorted((one, other) => one - other);
+  const at = (share: number): string => `${waits[Math.floor((waits.length - 1) * share)]?.toFixed(1)} ms`;
+  const judged = report === undefined ? "" : `${report.total} judged in ${seconds} s, ${report.stop} stop; `;
+  return `${judged}${waits.length} calls, median ${at(0.5)}, p99 ${at(0.99)}, longest ${at(1)}`;
+}
+
+function command(adminUrl: string): Promise<Report> {
+  const words = [HOLDFAST, "check", SERVICES, "--against", adminUrl, "--json"];
+  return new Promise((resolve, reject) => {
+    // It ends with 1, because some stop.
+    execFile(process.execPath, words, { env: { ...process.env, ...NEW } }, (_error, stdout, stderr) =>
+      stdout === "" ? reject(new Error(stderr)) : resolve(JSON.parse(stdout) as Report),
+    );
+  });
+}
+
+async function addressOf(handlers: Child): Promise<string> {
+  return (await handlers.says(/serving at (\S+)\n/))[1] ?? "";
+}
+
+async function post(url: string, body: unknown): Promise<unknown> {
+  const response = await fetch(url, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify(body),
+  });
+  if (!response.ok) throw new Error(`${url}: ${await response.text()}`);
+  return await response.json();
+}

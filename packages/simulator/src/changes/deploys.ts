@@ -1,0 +1,224 @@
+/**
+ * The real engine with random programs under way, and one deploy after another. Each deploy changes every open invocation's code,
+ * asks the check, and then moves all invocations to the new code whatever the check has said.
+ */
+
+import { setImmediate } from "node:timers";
+import { setImmediate as nextTurn } from "node:timers/promises";
+
+import { IN_PROCESS_SCHEME, type Invocation, type RecordBody } from "@holdfast/engine";
+import {
+  decodeMessage,
+  decodeValue,
+  type HandlerEndpoint,
+  type InputCommand,
+  type Verdict,
+} from "@holdfast/protocol";
+import { inProcessEndpoint } from "@holdfast/sdk";
+import { LeftExecutions } from "@holdfast/sdk/internals";
+import {
+  checkInvocations,
+  Engine,
+  LocalClient,
+  LogMemory,
+  MemoryLog,
+  MemoryStore,
+  StoreMemory,
+  VirtualClock,
+} from "@holdfast/server/internals";
+
+import { PlainHost } from "../programs/plain-host.ts";
+import type { Program } from "../programs/program.ts";
+import { programServices } from "../programs/services.ts";
+import type { Random } from "../random.ts";
+import { changeableProgram, changed, CHANGES, type Body, type Change } from "./change.ts";
+import { changedSchema, SCHEMA_CHANGES, type SchemaChange } from "./schema.ts";
+
+/** What the check said of one changed program, and what the engine then saw. */
+export type Comparison = {
+  readonly change: Change;
+  readonly verdict: Verdict;
+  /** The first attempt on the new code that failed for another reason than a step; undefined if the invocation went on. */
+  readonly stop: string | undefined;
+  readonly before: Body;
+  readonly after: Body;
+};
+
+const START = 1_893_456_000_000;
+/** Turns of the event loop in which nothing becomes durable, after which only time can change anything. */
+const IDLE_TURNS = 3;
+/** Times for which a version runs, ms. The shortest is longer than the SDK waits before it reports a mismatch. */
+const LIFETIMES_MS = [500, 2_000, 20_000, 300_000];
+/** The clock moves in this many steps in that time. */
+const TICKS = 6;
+
+/** A trial waits only before a mismatch. Nothing in these programs takes real time, so a turn of the event loop is as good. */
+const TRIAL_TIMERS = {
+  set(ms: number, callback: () => void): () => void {
+    const timer = { isSet: ms < 1_000 };
+    setImmediate(() => timer.isSet && callback());
+    return () => (timer.isSet = false);
+  },
+};
+
+type Changed = Pick<Comparison, "change" | "before" | "after"> & { readonly attempt: number };
+
+export class Deploys extends PlainHost {
+  protected readonly clock: VirtualClock = new VirtualClock(START);
+  protected client!: LocalClient;
+  readonly #random: Random;
+  readonly #endpoints = new Map<string, HandlerEndpoint>();
+  #engine!: Engine;
+  #version = 0;
+  /** The code that each invocation has gone on with. */
+  readonly #bodies = new Map<string, Body>();
+  readonly #stops = new Map<string, string>();
+
+  private constructor(random: Random) {
+    super();
+    this.#random = random;
+  }
+
+  static async open(random: Random): Promise<Deploys> {
+    const world = new Deploys(random);
+    world.#serve(new Map(), new Map());
+    const ids = random.fork("ids");
+    const fail = (reason: unknown): never => {
+      throw reason instanceof Error ? reason : new Error(String(reason));
+    };
+    world.#engine = await Engine.open({
+      clock: world.clock,
+      log: await MemoryLog.open({ memory: new LogMemory() }),
+      store: await MemoryStore.open({ memory: new StoreMemory() }),
+      endpoints: world.#endpoints,
+      outside: { fillRandom: (bytes) => bytes.set(ids.bytes(bytes.length)) },
+      failures: {
+        write: ({ invocation: { id }, message }) => {
+          // The programs' own steps fail on purpose.
+          if (!/^(?:step "|fault at |took longer )/.test(message) && !world.#stops.has(id))
+            world.#stops.set(id, message);
+        },
+      },
+      onFailed: fail,
+      onWarning: fail,
+    });
+    world.client = new LocalClient(world.#engine);
+    return world;
+  }
+
+  #serve(bodies: ReadonlyMap<string, Body>, schemas: ReadonlyMap<string, SchemaChange>): string {
+    const { clock } = this;
+    const services = programServices(this, 1, { bodies, input: changedSchema(this.#version, schemas) });
+    const environment = {
+      now: () => clock.now(),
+      elapsed: () => clock.elapsed(),
+      timers: { set: (ms: number, wake: () => void) => clock.after(ms, wake) },
+      trialTimers: TRIAL_TIMERS,
+      left: new LeftExecutions(),
+    };
+    const name = `version-${this.#version}`;
+    this.#endpoints.set(name, inProcessEndpoint(services, { log() {}, callSites: false }, environment));
+    return name;
+  }
+
+  /** Starts this many programs, lets them run, and deploys. Leaves out invocations that got no attempt on the new code. */
+  async deploy(programs: number): Promise<Comparison[]> {
+    await Promise.all(Array.from({ length: programs }, () => this.submit(changeableProgram(this.#random))));
+    await this.#settle();
+    this.#version += 1;
+    const open = [...this.#engine.tables.invocations.all()].flatMap(([, row]) =>
+      row.status === "completed" ? [] : [row],
+    );
+    const schemas = new Map<string, SchemaChange>();
+    const changes = new Map(
+      open.map((row, index) => [row.id, this.#change(row, `v${this.#version}-${index}`, schemas)]),
+    );
+    const name = this.#serve(new Map(Array.from(changes, ([id, { after }]) => [id, after])), schemas);
+    const { manifest } = this.#endpoints.get(name) as HandlerEndpoint;
+    const code = { id: this.#engine.deploymentId(), url: IN_PROCESS_SCHEME + name, headers: {}, manifest };
+
+    const verdicts = new Map<string, Verdict>();
+    const [executions, progress] = [this.executions, this.#engine.progress];
+    await checkInvocations(this.#engine, code, { onVerdict: ({ id, verdict }) => verdicts.set(id, verdict) });
+    if (executions !== this.executions || progress !== this.#engine.progress)
+      throw new Error("The check has changed something");
+
+    this.#stops.clear();
+    await this.#takeOver(
+      { kind: "register-deployment", ...code, metadata: {}, force: false, breaking: false, dryRun: false },
+      open,
+    );
+    return [...changes].flatMap(([id, { attempt, ...change }]) => {
+      const [verdict, stop, row] = [
+        verdicts.get(id),
+        this.#stops.get(id),
+        this.#engine.tables.invocations.get(id),
+      ];
+      if (verdict === undefined) throw new Error(`${id} was not judged`);
+      if (row?.attempt === attempt) return [];
+      // One that has stopped gets its old code back, with the next change.
+      if (stop === undefined) this.#bodies.set(id, change.after);
+      return [{ ...change, verdict, stop }];
+    });
+  }
+
+  #change(row: Readonly<Invocation>, name: string, schemas: Map<string, SchemaChange>): Changed {
+    const random = this.#random;
+    const [entry] = this.#engine.tables.journal(row, 1);
+    const input = decodeValue(
+      (decodeMessage(entry?.type ?? 0, entry?.body ?? new Uint8Array()) as InputCommand).value,
+    ) as Program;
+    const before = this.#bodies.get(row.id) ?? input.body;
+    const { attempt } = row;
+    const program = {
+      target: input.target,
+      body: before.length === 0 ? [{ kind: "read", what: "log" } as const] : before,
+    };
+    for (;;) {
+      const change = random.pick(CHANGES);
+      if (change === "other schema" && row.target.kind === "plain") {
+        schemas.set(JSON.stringify(input), random.pick(SCHEMA_CHANGES));
+        return { change, before, after: before, attempt };
+      }
+      const after = change === "other schema" ? undefined : changed(random, program, change, name);
+      if (after !== undefined) return { change, before, after, attempt };
+    }
+  }
+
+  /** Does what `deployments register` and `invocations resume --on` do, and lets time pass. */
+  async #takeOver(
+    registration: RecordBody & { id: string },
+    open: ReadonlyArray<Readonly<Invocation>>,
+  ): Promise<void> {
+    const moves = open.flatMap(({ id, attempt, status }): RecordBody[] => [
+      ...(attempt > 0 && (status === "running" || status === "ready")
+        ? [{ kind: "pause", id } as const]
+        : []),
+      ...(attempt > 0 ? [{ kind: "resume", id, deployment: registration.id } as const] : []),
+    ]);
+    for (const outcome of await Promise.all(
+      [registration, ...moves].map((body) => this.#engine.propose(body)),
+    ))
+      if (!outcome.ok) throw new Error(outcome.message);
+    const tickMs = this.#random.pick(LIFETIMES_MS) / TICKS;
+    for (let tick = 0; tick <= TICKS; tick++) {
+      const until = this.clock.now() + (tick === 0 ? 0 : Math.ceil(tickMs));
+      while (this.clock.step(until));
+      await this.#settle();
+    }
+  }
+
+  async #settle(): Promise<void> {
+    let seen = -1;
+    for (let idle = 0; idle < IDLE_TURNS; idle++) {
+      await nextTurn();
+      await this.settleHandedOver();
+      if (this.#engine.progress !== seen) idle = -1;
+      seen = this.#engine.progress;
+    }
+  }
+
+  close(): void {
+    this.#engine.abandon();
+  }
+}

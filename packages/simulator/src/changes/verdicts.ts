@@ -1,0 +1,76 @@
+/** Compares the verdicts of the check with what happens, over many changed programs. */
+
+import { createRandom } from "../random.ts";
+import { CHANGES, type Change } from "./change.ts";
+import { Deploys, type Comparison } from "./deploys.ts";
+
+/** Deploys on one engine, and programs that start before each. */
+const DEPLOYS = 5;
+const PROGRAMS = 40;
+/** Largest part of the verdicts "stops" that may be needless. */
+const NEEDLESS_MAX = 0.01;
+const WRONG_SHOWN = 3;
+
+const RESULTS = ["goes on", "stops", "cannot tell", 'wrong "goes on"', 'needless "stops"'] as const;
+type Result = (typeof RESULTS)[number];
+
+export type Tally = {
+  readonly counts: ReadonlyMap<Change, Readonly<Record<Result, number>>>;
+  readonly wrong: readonly string[];
+};
+
+/** Changes at least `count` programs. Worlds have the seeds `base`-0, `base`-1 and so on. */
+export async function compareVerdicts(base: string, count: number): Promise<Tally> {
+  const counts = new Map(
+    CHANGES.map((change) => [
+      change,
+      Object.fromEntries(RESULTS.map((result) => [result, 0])) as Record<Result, number>,
+    ]),
+  );
+  const wrong: string[] = [];
+  for (let number = 0, done = 0; done < count; number++) {
+    const world = await Deploys.open(createRandom(`${base}-${number}`));
+    for (let deploy = 0; deploy < DEPLOYS && done < count; deploy++) {
+      for (const comparison of await world.deploy(PROGRAMS)) {
+        const [result, row] = [resultOf(comparison), counts.get(comparison.change)];
+        if (row !== undefined) row[result] += 1;
+        if (result === 'wrong "goes on"') wrong.push(`${base}-${number}: ${JSON.stringify(comparison)}`);
+        done += 1;
+      }
+    }
+    world.close();
+  }
+  return { counts, wrong };
+}
+
+function resultOf({ verdict, stop }: Comparison): Result {
+  if (verdict.kind === "cannot-tell") return "cannot tell";
+  if (verdict.kind === "stops") return stop === undefined ? 'needless "stops"' : "stops";
+  return stop === undefined ? "goes on" : 'wrong "goes on"';
+}
+
+export function totalOf({ counts }: Tally, result: Result): number {
+  return [...counts.values()].reduce((sum, row) => sum + row[result], 0);
+}
+
+export function problemsOf(tally: Tally): readonly string[] {
+  const needless = totalOf(tally, 'needless "stops"');
+  const stops = needless + totalOf(tally, "stops");
+  return [
+    ...tally.wrong.slice(0, WRONG_SHOWN).map((text) => `FAILED: a wrong "goes on" in ${text}`),
+    ...(needless > stops * NEEDLESS_MAX
+      ? [`FAILED: ${needless} of ${stops} verdicts "stops" are needless`]
+      : []),
+  ];
+}
+
+/** In Markdown. */
+export function tableOf(tally: Tally): string {
+  const rows = [
+    ["change", ...RESULTS],
+    ["---", ...RESULTS.map(() => "--:")],
+    ...Array.from(tally.counts, ([change, row]) => [change, ...RESULTS.map((result) => row[result])]),
+    ["all", ...RESULTS.map((result) => totalOf(tally, result))],
+  ];
+  return rows.map((cells) => `| ${cells.join(" | ")} |`).join("\n");
+}

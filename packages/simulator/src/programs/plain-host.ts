@@ -1,0 +1,110 @@
+/** A host for programs that checks nothing itself: steps take time on a clock, and what is handed over waits in a list. */
+
+import type { AnyHandlerRef } from "@holdfast/protocol";
+import type { Clock, LocalClient } from "@holdfast/server/internals";
+
+import { DrawnDefaults } from "./drawn-defaults.ts";
+import type { ExecutionObserver, HandedOver, ProgramHost } from "./host.ts";
+import { FRESH_KEY, type Program } from "./program.ts";
+
+/** What a client of the engine does for programs. */
+type Outside = Pick<LocalClient, "send" | "promise" | "resolveAwakeable" | "rejectAwakeable">;
+
+export abstract class PlainHost implements ProgramHost {
+  readonly violations: string[] = [];
+  /** Number of steps whose function has begun. */
+  executions = 0;
+  readonly #defaults = new DrawnDefaults();
+  readonly #failures = new Map<string, number>();
+  readonly #handedOver: HandedOver[] = [];
+  #keys = 0;
+
+  protected abstract get clock(): Pick<Clock, "after">;
+  protected abstract get client(): Outside;
+
+  verb(): void {}
+
+  stepBegan(): ExecutionObserver {
+    this.executions += 1;
+    return { stopped() {}, ended() {} };
+  }
+
+  sleepInStep(ms: number, signal?: AbortSignal): Promise<void> {
+    return new Promise((resolve) => {
+      const stop = this.clock.after(ms, resolve);
+      signal?.addEventListener("abort", () => {
+        stop();
+        resolve();
+      });
+    });
+  }
+
+  fails(invocation: string, place: string, times: number): boolean {
+    const key = `${invocation} ${place}`;
+    const failed = this.#failures.get(key) ?? 0;
+    if (failed >= times) return false;
+    this.#failures.set(key, failed + 1);
+    return true;
+  }
+
+  draw(): string {
+    return this.#defaults.draw();
+  }
+
+  firstTold(invocation: string, place: string, told: string): string {
+    return this.#defaults.firstTold(invocation, place, told);
+  }
+
+  violated(id: string, invocation: string, problem: string): void {
+    this.violations.push(`${id}: ${invocation}: ${problem}`);
+  }
+
+  handOver(what: HandedOver): void {
+    this.#handedOver.push(what);
+  }
+
+  /** Starts a program. Returns the id of its invocation. */
+  async submit(program: Program): Promise<string> {
+    const { target } = program;
+    const handler = target.service === "plain" ? "go" : target.handler;
+    const kinds = {
+      go: "exclusive",
+      pull: "exclusive",
+      look: "shared",
+      run: "run",
+      aside: "shared",
+    } as const;
+    const kind = target.service === "plain" ? "plain" : kinds[target.handler];
+    const ref = { service: target.service, handler, kind } as AnyHandlerRef;
+    const key = target.service === "plain" ? [] : [target.key === FRESH_KEY ? this.#freshKey() : target.key];
+    const handle = await this.client.send(ref, ...key, program);
+    return handle.invocationId;
+  }
+
+  #freshKey(): string {
+    this.#keys += 1;
+    return `flow-${this.#keys}`;
+  }
+
+  /** Settles what steps have handed over. */
+  protected async settleHandedOver(): Promise<void> {
+    await Promise.all(this.#handedOver.splice(0).map((what) => this.#settleFromOutside(what)));
+  }
+
+  async #settleFromOutside(what: HandedOver): Promise<void> {
+    // The waiting invocation may have ended since. The engine refuses the request then, and nothing is left to do.
+    const done =
+      what.kind === "awakeable"
+        ? what.reject
+          ? this.client.rejectAwakeable(what.id, "rejected by another")
+          : this.client.resolveAwakeable(what.id, "awakened")
+        : this.#settlePromise(what);
+    await Promise.allSettled([done]);
+  }
+
+  #settlePromise({ key, name, reject }: Extract<HandedOver, { kind: "promise" }>): Promise<boolean> {
+    const flow = { service: "flow", handler: "run", kind: "run" } as AnyHandlerRef;
+    const promise = this.client.promise(flow, key, name);
+    return reject ? promise.reject("rejected by another") : promise.resolve(name);
+  }
+}
