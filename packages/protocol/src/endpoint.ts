@@ -92,6 +92,11 @@ export const HANDED_OVER = "the server stops, and the next one continues";
 /** The SDK runs the undo of a step as a step whose name begins with this. */
 export const UNDO_PREFIX = "undo ";
 
+/** The SDK precedes the step of a transaction by one whose name begins with this, and ends with the name of the transaction. */
+export const TICKET_PREFIX = "transaction ticket: ";
+/** Message of the failure after which a transaction takes a new ticket. Replays compare it, so it never changes. */
+export const TICKET_USED = "the ticket of this transaction is used up, so it takes a new one";
+
 export function isUndoName(step: string): boolean {
   return step.startsWith(UNDO_PREFIX);
 }

@@ -84,6 +84,8 @@ export {
   HANDED_OVER,
   isUndoName,
   KILLED,
+  TICKET_PREFIX,
+  TICKET_USED,
   UNDO_PREFIX,
   type EndpointClock,
   type EndpointHost,

@@ -63,6 +63,17 @@ function enter(context: HandlerContext | undefined, what: string): Session {
   return session;
 }
 
+/** All installed copies of the SDK share this key, because a library may bring its own. */
+const ENTER = Symbol.for("holdfast.enter");
+
+/** Like `enter`, for functions of the SDK that take `ctx` as an argument. */
+export function sessionOf(ctx: unknown, what: string): Session {
+  const context = ctx as Partial<HandlerContext> | null | undefined;
+  const session = context?.[ENTER]?.(what);
+  if (session !== undefined) return session;
+  throw new UsageError(`${what} takes the ctx of a handler as its first argument.`);
+}
+
 export class HandlerContext implements Context {
   readonly #session: Session;
   readonly #handler: DefinedHandler;
@@ -92,6 +103,10 @@ export class HandlerContext implements Context {
         `${what} works only as a method of ctx itself: not after \`const { … } = ctx\`, and not on a copy of ctx or a Proxy.`,
       );
     };
+  }
+
+  [ENTER](what: string): Session {
+    return enter(this, what);
   }
 
   get invocationId(): string {

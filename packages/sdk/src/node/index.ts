@@ -77,6 +77,14 @@ export {
 export { fetchHandler, FRAMES_MEDIA_TYPE, type FetchHandlerOptions } from "../endpoint/fetch-handler.ts";
 export { inProcessEndpoint } from "../endpoint/in-process.ts";
 export type { Environment, SessionOptions, Timers, ValueCodec, ValuePlace } from "../replay/environment.ts";
+export type {
+  Database,
+  DatabaseAdapter,
+  IsolationLevel,
+  TransactionMode,
+  TransactionOf,
+} from "../transactions/database.ts";
+export { transaction, type TransactionOptions, type TransactionUndo } from "../transactions/transaction.ts";
 export type { Turns } from "../replay/turns.ts";
 export type {
   InputOf,

@@ -39,7 +39,7 @@ import {
   type Tags,
 } from "@holdfast/protocol";
 
-import type { RunOptions, StepContext, Undo } from "../context.ts";
+import type { StepContext } from "../context.ts";
 import { retryAfterMs } from "../definition/retry.ts";
 import {
   CancelledError,
@@ -79,10 +79,11 @@ import {
   type Reader,
 } from "./operations.ts";
 import { isNote, SchemaNotes } from "./schema-notes.ts";
-import { RunStep, Steps } from "./steps.ts";
+import { RunStep, Steps, type StepOptions } from "./steps.ts";
 import { StoredValues } from "./stored-values.ts";
 import { decideEnd, type EndDecision } from "./suspension.ts";
 import { queueMicrotask } from "./turns.ts";
+import { runUndo, type StepUndo } from "./undo.ts";
 
 /** The handler that a session runs. */
 export interface Program {
@@ -110,7 +111,7 @@ type Outcome =
 /** A step that is undone when the invocation fails. */
 interface Undoable {
   readonly step: RunStep;
-  readonly undo: NonNullable<RunOptions<unknown>["undo"]>;
+  readonly undo: StepUndo;
 }
 
 export class Session implements SdkEnd {
@@ -500,7 +501,7 @@ export class Session implements SdkEnd {
   run(
     name: string,
     run: (step: StepContext) => unknown,
-    options?: RunOptions<unknown>,
+    options?: StepOptions,
     entry?: Entry,
     undoes?: RunStep,
   ): DurablePromise<unknown> {
@@ -739,19 +740,11 @@ export class Session implements SdkEnd {
   }
 
   /** Undoes a step. Resolves with the error if the undo function threw a TerminalError, else with undefined. */
-  async #undo({ step, undo: given }: Undoable): Promise<TerminalError | undefined> {
-    const { run: take, ...options } = typeof given === "function" ? { run: given } : given;
-    const run = (execution: StepContext): unknown => {
-      const { outcome } = step;
-      if (didNothing(outcome)) return undefined; // The step's function ended in the meantime, and its failure was recorded.
-      const result =
-        outcome === undefined || outcome.kind === "failure"
-          ? undefined
-          : this.values.reader(step.place)(outcome);
-      return (take as Undo<unknown>)(result, execution);
-    };
+  async #undo({ step, undo }: Undoable): Promise<TerminalError | undefined> {
     try {
-      await this.run(UNDO_PREFIX + step.name, run, options, undefined, step);
+      await runUndo(step, undo, this.values, (name, run, options) =>
+        this.run(name, run, options, undefined, step),
+      );
       return undefined;
     } catch (error) {
       const outcome = terminalErrorOf(error);

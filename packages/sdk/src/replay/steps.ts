@@ -15,6 +15,7 @@ import type { RunOptions, StepContext } from "../context.ts";
 import { intervalMs, waitMs } from "../definition/durations.ts";
 import { retryAfterMs, retryDelayMs, stepRetryPolicy, type StepRetryPolicy } from "../definition/retry.ts";
 import {
+  isError,
   isPauseError,
   PauseError,
   StepExhaustedError,
@@ -38,6 +39,7 @@ import {
 import type { Operation } from "./operations.ts";
 import type { SchemaNotes } from "./schema-notes.ts";
 import type { StoredValues } from "./stored-values.ts";
+import type { StepUndo } from "./undo.ts";
 
 /** The steps of an attempt that have no recorded result, and what they share. */
 export class Steps {
@@ -191,7 +193,12 @@ type StepState =
   | "proposed"
   | "dropped";
 
-type StepOptions = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout" | "undo">;
+export type StepOptions = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout"> & {
+  readonly undo?: StepUndo;
+};
+
+/** Key on an error that ends the attempt whatever the step's `retry` says, because the step must not be given up yet. */
+export const ENDS_ATTEMPT = Symbol.for("holdfast.ends-attempt");
 
 /** Default of `stopTimeout`, ms. It is longer before an undo, because an undo that cannot start needs an operator. */
 const STOP_TIMEOUT_MS = 10_000;
@@ -433,7 +440,7 @@ export class RunStep {
     const outcome = terminalErrorOf(error);
     if (outcome !== undefined) this.#proposeFailure(outcome);
     else if (isPauseError(error)) this.#endAttempt(error, ErrorBehavior.Pause);
-    else if (this.#retryPolicy === undefined)
+    else if (this.#retryPolicy === undefined || (isError(error) && ENDS_ATTEMPT in error))
       this.#endAttempt(error, ErrorBehavior.Retry, this.#retryAfterMs(error));
     else this.#retry(this.#retryPolicy, error);
   }

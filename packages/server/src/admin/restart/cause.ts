@@ -2,7 +2,7 @@
  * Finds why a failed invocation gave up. The journal has the failures, but not what the handler made of them. If it did more after one,
  * that may have been a second card, which makes up for it, or a refund, which takes an earlier step back. Only a person can tell.
  */
-import { CANCEL_SIGNAL, MessageType } from "@holdfast/protocol";
+import { CANCEL_SIGNAL, MessageType, TICKET_USED } from "@holdfast/protocol";
 
 import {
   failureOf,
@@ -64,7 +64,7 @@ export function causeOf(history: History, work: readonly Step[], takesAll: boole
     if (next !== undefined && !takesAll)
       throw new UnsafeRestart(`after ${what}, the handler went on with ${nameOf(next)}`, true);
   };
-  const failures = effects.filter(({ failure }) => failure !== undefined);
+  const failures = effects.filter(({ failure }) => failure !== undefined && failure.message !== TICKET_USED);
   const failedLater =
     failureOf(row)?.code !== CANCELLED &&
     failures.some(({ issuedAt, doneAt }) => issuedAt > cancelledAt && doneAt > lastDeedAt);

@@ -35,6 +35,7 @@ import {
 import { diagnose, type Diagnosis } from "./restart-point.ts";
 import { StateCheck } from "./state-check.ts";
 import { withoutUndo } from "./taken-back.ts";
+import { refuseSecondCommit } from "./transactions.ts";
 
 /** Most keys and callees that one invocation inherits. They are stored in its row, and sent with each attempt. */
 const INHERITED_MAX = 10_000;
@@ -61,6 +62,7 @@ export function inheritanceOf(tables: Tables, diagnosis: Diagnosis, cut: Cut): I
   const failed = new Set(cause.failed);
   const isNew = (step: Step): boolean => takenBack.has(step) || (failed.has(step) && wasRefused(step));
   const repeated = work.slice(cut.before).filter((step) => hasEffect(step) && !isNew(step));
+  refuseSecondCommit(work, repeated, cut.before);
   const isOrdered = orderedIn(diagnosis);
   refuseAmbiguous(work.slice(cut.before), new Set(repeated), isOrdered);
   const calls = callsOf(tables, repeated, isOrdered, (step, callee) => {

@@ -18,6 +18,7 @@ import {
 } from "./history.ts";
 import { StateCheck } from "./state-check.ts";
 import { withoutUndo } from "./taken-back.ts";
+import { transactionsIn } from "./transactions.ts";
 
 /** What has become of the commands of a failed invocation. */
 export type Diagnosis = {
@@ -124,6 +125,7 @@ function judgedStep({ history: { signals }, cause, work }: Diagnosis): Step | un
   const last = work.findLast(hasEffect);
   if (cause.kind !== "threw" || last?.command.type !== MessageType.Run || !hasSucceeded(last))
     return undefined;
+  if (transactionsIn(work).has(last)) return undefined;
   const isAlone = work.every(
     (step) => step === last || !("completionId" in step.command) || step.doneAt < last.issuedAt,
   );

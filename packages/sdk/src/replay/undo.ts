@@ -1,0 +1,43 @@
+/** Turns the `undo` option of a step into the steps that take it back. */
+import { UNDO_PREFIX, type NotificationResult } from "@holdfast/protocol";
+
+import type { RunOptions, StepContext, Undo } from "../context.ts";
+import type { ValuePlace } from "./environment.ts";
+import { didNothing } from "./failure.ts";
+import type { StoredValues } from "./stored-values.ts";
+
+/** Runs one step of an undo. It begins when the functions of the step to undo have ended. */
+export type RunUndoStep = (
+  name: string,
+  run: (step: StepContext) => unknown,
+  options: RunOptions<unknown>,
+) => Promise<unknown>;
+
+/** Key of an undo that runs its steps itself, as that of a transaction does. All installed copies of the SDK share it. */
+export const OWN_STEPS: unique symbol = Symbol.for("holdfast.undo-steps");
+
+export type StepUndo =
+  | NonNullable<RunOptions<unknown>["undo"]>
+  | { readonly [OWN_STEPS]: (runStep: RunUndoStep) => Promise<unknown> };
+
+export function runUndo(
+  step: {
+    readonly name: string;
+    readonly place: ValuePlace;
+    readonly outcome: NotificationResult | undefined;
+  },
+  undo: StepUndo,
+  values: StoredValues,
+  runStep: RunUndoStep,
+): Promise<unknown> {
+  if (OWN_STEPS in undo) return undo[OWN_STEPS](runStep);
+  const { run: take, ...options } = typeof undo === "function" ? { run: undo } : undo;
+  const run = (execution: StepContext): unknown => {
+    const { outcome } = step;
+    if (didNothing(outcome)) return undefined; // The step's function ended in the meantime, and its failure was recorded.
+    const result =
+      outcome === undefined || outcome.kind === "failure" ? undefined : values.reader(step.place)(outcome);
+    return (take as Undo<unknown>)(result, execution);
+  };
+  return runStep(UNDO_PREFIX + step.name, run, options);
+}

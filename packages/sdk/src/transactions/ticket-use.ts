@@ -1,0 +1,108 @@
+/** One execution of a transaction's step. Any number of them may run with the same ticket, in any processes: at most one commits. */
+import { TICKET_USED } from "@holdfast/protocol";
+
+import type { StepContext } from "../context.ts";
+import { isPauseError, terminalErrorOf, TerminalError, UsageError } from "../errors.ts";
+import type { ValuePlace } from "../replay/environment.ts";
+import { messageOf } from "../replay/failure.ts";
+import type { Session } from "../replay/session.ts";
+import { ENDS_ATTEMPT } from "../replay/steps.ts";
+import type { IsolationLevel } from "./database.ts";
+import type { Tickets, TicketState } from "./tickets.ts";
+
+export type TicketUse = {
+  readonly session: Session;
+  readonly tickets: Tickets;
+  readonly name: string;
+  readonly ticket: string;
+  readonly isolationLevel: IsolationLevel | undefined;
+  /** Of the step's `retry`. */
+  readonly attempts: number;
+  readonly work: (tx: unknown, step: StepContext) => unknown;
+};
+
+export async function useTicket(use: TicketUse, step: StepContext): Promise<unknown> {
+  const { tickets, isolationLevel } = use;
+  const mode = { isolationLevel, readOnly: false, signal: step.signal };
+  try {
+    return await tickets.db.transaction((tx) => workOnce(use, tx, step), mode);
+  } catch (error) {
+    if (step.signal.aborted || isPauseError(error) || isTicketUsed(error)) throw error;
+    const state = await stateAfter(use, error, step);
+    if (state?.kind === "committed") return resultOf(use, state.result);
+    throw error;
+  }
+}
+
+async function workOnce(use: TicketUse, tx: unknown, step: StepContext): Promise<unknown> {
+  const { session, tickets, name, ticket } = use;
+  const { state, mark } = await tickets.take(ticket, tx);
+  if (state.kind === "committed") return resultOf(use, state.result);
+  // From an old attempt this never reaches the journal. The newest attempt records it, and takes a new ticket.
+  if (state.kind === "gone") throw new TerminalError(TICKET_USED, { status: 410 });
+  if (state.kind === "taken") throw committedInPart(name);
+  const value = await use.work(tx, step);
+  // Before the commit, so that a result that cannot be stored rolls the work back.
+  const bytes = session.values.encode(
+    value,
+    `result of transaction ${JSON.stringify(name)}`,
+    placeOf(ticket),
+  );
+  if (!(await tickets.store(ticket, mark, bytes, tx))) throw rolledBack(name);
+  step.signal.throwIfAborted();
+  return value;
+}
+
+/**
+ * An error does not prove that nothing was committed: the answer to COMMIT may be lost, or another execution may have won. So before
+ * a failure becomes the step's outcome, the ticket is closed. While that is not possible, the step has no outcome.
+ */
+async function stateAfter(
+  use: TicketUse,
+  error: unknown,
+  step: StepContext,
+): Promise<TicketState | undefined> {
+  const { tickets, ticket } = use;
+  const isLast = terminalErrorOf(error) !== undefined || step.attempt >= use.attempts;
+  if (!isLast) return await tickets.read(ticket).catch(() => undefined);
+  let state: TicketState;
+  try {
+    await tickets.close([ticket]);
+    state = await tickets.read(ticket);
+  } catch (cause) {
+    const message = `${messageOf(error)}; and the database cannot be asked whether the transaction was committed`;
+    throw Object.assign(new Error(message, { cause }), { [ENDS_ATTEMPT]: true });
+  }
+  if (state.kind === "taken") throw committedInPart(use.name);
+  return state;
+}
+
+export function resultOf(
+  { session, ticket }: Pick<TicketUse, "session" | "ticket">,
+  bytes: Uint8Array,
+): unknown {
+  return session.environment.codec.decode(bytes, placeOf(ticket));
+}
+
+/** A codec binds the bytes to the ticket. No step of a journal has this place. */
+function placeOf(ticket: string): ValuePlace {
+  return { kind: "step", journal: ticket, completionId: 0 };
+}
+
+export function isTicketUsed(error: unknown): boolean {
+  return terminalErrorOf(error)?.message === TICKET_USED;
+}
+
+function committedInPart(name: string): UsageError {
+  return new UsageError(
+    `a part of transaction ${JSON.stringify(name)} was committed without its result. Its function must not COMMIT, and in MySQL ` +
+      "not change tables' definitions. Look at the data, then give the step its result with `holdfast invocations complete-step`.",
+  );
+}
+
+function rolledBack(name: string): UsageError {
+  return new UsageError(
+    `transaction ${JSON.stringify(name)} was rolled back, and its function went on, so its later statements were committed one by ` +
+      "one. It must not ROLLBACK, nor catch the error of a deadlock: let it throw.",
+  );
+}

@@ -1,0 +1,164 @@
+/**
+ * `transaction`: a step whose result is committed with the user's own changes. It is two steps of the journal. The first inserts a
+ * ticket (`tickets.ts`), and the second uses it (`ticket-use.ts`). docs/decisions/sdk-transactions.md says why.
+ */
+import { TICKET_PREFIX, UNDO_PREFIX } from "@holdfast/protocol";
+
+import type { Context, RunOptions, StepContext } from "../context.ts";
+import { stepOptionsFrom } from "../context/arguments.ts";
+import { sessionOf } from "../context/handler-context.ts";
+import { stepRetryPolicy } from "../definition/retry.ts";
+import type { CheckDurable } from "../durable.ts";
+import { shown, UsageError } from "../errors.ts";
+import { DurablePromise } from "../replay/operations.ts";
+import type { Session } from "../replay/session.ts";
+import { OWN_STEPS, type RunUndoStep, type StepUndo } from "../replay/undo.ts";
+import { ISOLATION_LEVELS, type Database, type IsolationLevel, type TransactionOf } from "./database.ts";
+import { adapterOf } from "./drivers.ts";
+import { isTicketUsed, resultOf, useTicket, type TicketUse } from "./ticket-use.ts";
+import { leaveRows, requireTicket, Tickets } from "./tickets.ts";
+
+type Limits = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout">;
+
+/** Takes a committed transaction back, in a transaction of its own. */
+export type TransactionUndo<Tx, Output> = (tx: Tx, result: NoInfer<Output>, step: StepContext) => unknown;
+
+/** Options of `transaction`. `retry`, `timeout` and `stopTimeout` are those of a step. */
+export interface TransactionOptions<Tx, Output> extends Limits {
+  /** Default: that of the database. SQLite is always serializable. */
+  readonly isolationLevel?: IsolationLevel;
+  /** The database refuses changes, and nothing is stored in it. After a crash it may be read again. */
+  readonly readOnly?: boolean;
+  /** Runs exactly once when the invocation fails or is cancelled, and only if the transaction was committed. */
+  readonly undo?: TransactionUndo<Tx, Output> | (Limits & { readonly run: TransactionUndo<Tx, Output> });
+}
+
+/** A step needs another ticket after a restart by an operator, or a crash at its failure. So many mean that the rows get lost. */
+const TICKETS_MAX = 100;
+
+/**
+ * Runs `work` in a transaction of your database, and commits it exactly once: also if the process dies behind the commit, or an old
+ * attempt is still running. `work` itself may be called again after a rollback.
+ *
+ * @param db A pool of `pg` or `mysql2/promise`, a `DatabaseSync` of `node:sqlite`, or an adapter.
+ * @param name Shown to operators and compared on replay.
+ * @throws TerminalError when `work` threw one, when `retry` is used up, or when the invocation is cancelled.
+ * @example await transaction(ctx, pool, "debit", async (tx) => (await tx.query(DEBIT, [account, cents])).rowCount);
+ */
+export function transaction<Db extends Database, Output>(
+  ctx: Context,
+  db: Db,
+  name: string,
+  work: ((tx: TransactionOf<Db>, step: StepContext) => Output | Promise<Output>) & CheckDurable<Output>,
+  options?: TransactionOptions<TransactionOf<Db>, Output>,
+): Promise<Output> {
+  const session = sessionOf(ctx, "transaction");
+  const adapter = adapterOf(db);
+  if (typeof name !== "string" || typeof work !== "function")
+    throw new UsageError(
+      'transaction takes ctx, the database, a name and a function: (ctx, pool, "debit", (tx) => …).',
+    );
+  const { isolationLevel, readOnly, undo, ...limits } = optionsFrom(options);
+  const use = { session, name: name.toWellFormed(), isolationLevel, work: work as TicketUse["work"] };
+  if (readOnly !== true)
+    return start({ ...use, tickets: Tickets.of(adapter) }, limits, undo) as Promise<Output>;
+  const read = (step: StepContext): unknown =>
+    adapter.transaction(async (tx) => await use.work(tx, step), {
+      isolationLevel,
+      readOnly,
+      signal: step.signal,
+    });
+  return session.run(use.name, read, limits, transaction) as Promise<Output>;
+}
+
+type Options = TransactionOptions<unknown, unknown>;
+
+function optionsFrom(given: object | undefined): Options {
+  const options = stepOptionsFrom(given ?? {}) as Options;
+  const { isolationLevel, readOnly, undo } = options;
+  if (isolationLevel !== undefined && !ISOLATION_LEVELS.includes(isolationLevel))
+    throw new UsageError(
+      `isolationLevel is one of ${ISOLATION_LEVELS.join(", ")}, not ${shown(isolationLevel)}.`,
+    );
+  if (readOnly === true && undo !== undefined)
+    throw new UsageError("A transaction with readOnly changes nothing, so it takes no undo.");
+  return options;
+}
+
+type Plan = Omit<TicketUse, "ticket" | "attempts">;
+
+/** One transaction with one ticket, as its undo knows it. */
+type Try = { readonly ticket: string; recorded?: { readonly value: unknown } };
+
+/** The result counts as awaited, or as forgotten, together with the step that is under way. */
+function start(plan: Plan, limits: Limits, undo: Options["undo"]): Promise<unknown> {
+  const { session, name } = plan;
+  const { promise, resolve, reject } = DurablePromise.withResolvers<unknown>();
+  const whole = promise as DurablePromise<unknown>;
+  const runStep = (...[stepName, run, options]: Parameters<Session["run"]>): Promise<unknown> => {
+    const step = session.run(stepName, run, options, transaction);
+    whole.onAwaited = () => void step.catch(leaveToCaller);
+    if (whole.awaited) whole.onAwaited();
+    return Promise.prototype.then.call(step);
+  };
+  const steps = withTicket(plan, limits, {
+    issue: (run) => runStep(TICKET_PREFIX + name, run, limits),
+    use: (run, one) =>
+      runStep(name, run, undo === undefined ? limits : { ...limits, undo: undoOf(plan, one, undo) }),
+  });
+  steps.then(resolve, reject);
+  void Promise.prototype.catch.call(Promise.prototype.then.call(whole), leaveToCaller);
+  return whole;
+}
+
+function leaveToCaller(): void {
+  // Whoever awaits the transaction gets the error.
+}
+
+type StepRunner = {
+  issue(run: () => Promise<string>): Promise<unknown>;
+  use(run: (step: StepContext) => Promise<unknown>, one: Try): Promise<unknown>;
+};
+
+/** This is code of the handler: it awaits only steps, so that a replay takes the same way. */
+async function withTicket(plan: Plan, { retry }: Limits, steps: StepRunner): Promise<unknown> {
+  const { tickets } = plan;
+  const attempts = retry === undefined ? Infinity : stepRetryPolicy(retry).attempts;
+  for (let count = 0; count < TICKETS_MAX; count++) {
+    const ticket = requireTicket(await steps.issue(() => tickets.issue()));
+    const one: Try = { ticket };
+    try {
+      const value = await steps.use((step) => useTicket({ ...plan, ticket, attempts }, step), one);
+      one.recorded = { value };
+      tickets.forget(ticket);
+      return value;
+    } catch (error) {
+      if (isTicketUsed(error)) continue;
+      // After a cancel or a timeout it may have been committed. Then the row stays, for the undo or for a restart.
+      tickets.close([ticket]).catch(leaveRows);
+      throw error;
+    }
+  }
+  throw new UsageError(
+    `transaction ${JSON.stringify(plan.name)} has not found ${TICKETS_MAX} of its tickets. All its statements have to reach the same database.`,
+  );
+}
+
+function undoOf(plan: Plan, one: Try, given: NonNullable<Options["undo"]>): StepUndo {
+  const { run: takeBack, ...limits } = typeof given === "function" ? { run: given } : given;
+  const { session, tickets, name } = plan;
+  const { ticket } = one;
+  const work = async (tx: unknown, step: StepContext): Promise<void> => {
+    const state = await tickets.revoke(ticket, tx);
+    if (one.recorded !== undefined) await takeBack(tx, one.recorded.value, step);
+    else if (state.kind === "committed")
+      await takeBack(tx, resultOf({ session, ticket }, state.result), step);
+  };
+  const steps = async (runStep: RunUndoStep): Promise<void> => {
+    await withTicket({ ...plan, name: UNDO_PREFIX + name, work }, limits, {
+      issue: (run) => runStep(`${UNDO_PREFIX}ticket: ${name}`, run, limits),
+      use: (run) => runStep(UNDO_PREFIX + name, run, limits),
+    });
+  };
+  return { [OWN_STEPS]: steps };
+}

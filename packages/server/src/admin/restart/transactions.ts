@@ -1,0 +1,39 @@
+/**
+ * Keeps a restart from committing a transaction twice. Other steps are executed again with their old keys, but a transaction has no
+ * key: the database knows it by a ticket, which is deleted when the engine has the result.
+ */
+import { MessageType, TICKET_PREFIX } from "@holdfast/protocol";
+
+import { hasSucceeded, nameOf, UnsafeRestart, type Step } from "./history.ts";
+
+/** The steps that are transactions, each with the step that made its ticket. */
+export function transactionsIn(steps: readonly Step[]): ReadonlyMap<Step, Step> {
+  const found = new Map<Step, Step>();
+  const unused = new Map<string, Step[]>();
+  for (const step of steps) {
+    if (step.command.type !== MessageType.Run) continue;
+    const { name = "" } = step.command;
+    const ticket = unused.get(TICKET_PREFIX + name)?.shift();
+    if (ticket !== undefined) found.set(step, ticket);
+    else if (name.startsWith(TICKET_PREFIX) && hasSucceeded(step)) {
+      if (!unused.has(name)) unused.set(name, []);
+      unused.get(name)?.push(step);
+    }
+  }
+  return found;
+}
+
+/** `repeated`: what the restart executes again although it was not undone. `before`: the first command that it does not keep. */
+export function refuseSecondCommit(work: readonly Step[], repeated: readonly Step[], before: number): void {
+  const transactions = transactionsIn(work);
+  for (const step of repeated) {
+    const ticket = transactions.get(step);
+    if (ticket === undefined) continue;
+    const isUnknown =
+      step.doneAt === Infinity ||
+      step.failure?.metadata?.some(([key]) => key === "holdfast.may-have-happened") === true;
+    // With its old ticket it finds out what happened.
+    if (hasSucceeded(step) || (isUnknown && ticket.index >= before))
+      throw new UnsafeRestart(`the transaction of ${nameOf(step)} could be committed a second time`);
+  }
+}
