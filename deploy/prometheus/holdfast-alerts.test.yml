@@ -125,6 +125,7 @@ tests:
     interval: 1m
     input_series:
       - { series: 'holdfast_problems{instance="a",code="degraded"}', values: "1x20" }
+      - { series: 'holdfast_problems{instance="a",code="outbox-unreachable"}', values: "1x20" }
       - { series: 'holdfast_heap_used_bytes{instance="a"}', values: "90x20" }
       - { series: 'holdfast_heap_limit_bytes{instance="a"}', values: "100x20" }
       - { series: 'holdfast_cluster_leading{job="holdfast",instance="a"}', values: "1x5 0x15" }
@@ -134,5 +135,6 @@ tests:
         eval_time: 20m
         exp_samples:
           - { labels: '{alertname="HoldfastDegraded"}', value: 1 }
+          - { labels: '{alertname="HoldfastOutboxStuck"}', value: 1 }
           - { labels: '{alertname="HoldfastMemoryLow"}', value: 1 }
           - { labels: '{alertname="HoldfastNobodyLeads"}', value: 1 }

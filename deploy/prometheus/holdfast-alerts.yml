@@ -135,6 +135,14 @@ groups:
           summary: "{{ $labels.instance }} is {{ $labels.code }}"
           action: "holdfast health says why."
 
+      - alert: HoldfastOutboxStuck
+        expr: holdfast_problems{code="outbox-unreachable"} > 0 or on (instance) holdfast_outbox_oldest_seconds > 300
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.instance }} does not start the work that waits in its outbox"
+          action: "holdfast health says why. Nothing is lost: the rows wait in the table."
+
       # Only servers that share a log have these two.
       - alert: HoldfastNobodyLeads
         expr: sum by (job) (holdfast_cluster_leading) == 0
@@ -162,7 +170,7 @@ groups:
 
       # A limit, a budget, a certificate or a disk that will soon be a problem of callers, or a clock that was set back.
       - alert: HoldfastProblem
-        expr: holdfast_problems{code!~"degraded|failed|deployment-unavailable"} > 0
+        expr: holdfast_problems{code!~"degraded|failed|deployment-unavailable|outbox-unreachable"} > 0
         for: 10m
         labels: { severity: ticket }
         annotations:

@@ -54,7 +54,7 @@ console.log(await engine.call(shop.order, "a lamp", { idempotencyKey: "42" }));
 await engine.close();
 `;
 
-const EVERYTHING = `import { aesGcmCodec, fetchHandler, serve, type ServedEndpoint } from "holdfast";
+const EVERYTHING = `import { aesGcmCodec, fetchHandler, serve, transaction, type ServedEndpoint } from "holdfast";
 import { connect } from "holdfast/client";
 import { Holdfast, startServer } from "holdfast/server";
 import { createTestEngine } from "holdfast/testing";
@@ -68,7 +68,7 @@ export const results: Promise<string>[] = [
 ];
 // @ts-expect-error A lamp is no number: the types are there, and are not any.
 void connect().call(shop.order, 1);
-void [aesGcmCodec, fetchHandler, startServer];
+void [aesGcmCodec, fetchHandler, startServer, transaction];
 `;
 
 const testFor = (runner: string): string => `import assert from "node:assert/strict";

@@ -22,6 +22,7 @@ export const TURNS: readonly (readonly string[])[] = [
     "packages/log-postgres/",
     "packages/storage/",
     "packages/cli/src/cluster.",
+    "examples/src/transactions/",
   ],
   ["interop/src/java/", "interop/src/kotlin/", "interop/src/rust/"],
 ];

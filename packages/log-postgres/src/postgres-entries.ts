@@ -49,6 +49,12 @@ export async function openPostgresEntries(address: string): Promise<EntryStore> 
   }
 }
 
+/** A connection for other tables than those of the log, with the same addresses and time limits. It opens with its first statement. */
+export async function openPostgresConnection(address: string): Promise<Pick<Connection, "query" | "close">> {
+  const where = readAddress(address);
+  return new Connection(await loadDriver(), where);
+}
+
 async function loadDriver(): Promise<Driver> {
   // In a `try`, or else bundlers refuse every program with `Holdfast.open` in it, because few have the driver.
   try {

@@ -18,6 +18,7 @@ export {
 } from "@holdfast/storage/doctor";
 export { LogMovedError } from "@holdfast/storage/shared";
 
+export type { OutboxOptions } from "./embedded/embedded-outbox.ts";
 export { Holdfast, type HoldfastOptions } from "./embedded/holdfast.ts";
 export {
   InvocationFailedError,

@@ -20,6 +20,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ],
     ["admin", "the HTTP API for operators; `restate/` answers the tools of Restate"],
     ["backup", "backups of a running engine, on a schedule, in directories and S3-compatible stores"],
+    ["outbox", "starts invocations from the rows of a table in the user's database"],
     ["query", "operators' SQL over documented views, in a process of its own"],
     ["ingress", "the HTTP API for callers; `auth/` checks their tokens"],
     ["engine", "`Engine`: log, partition and invoker combined, and the interface that the APIs use"],
@@ -75,6 +76,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["node-options.ts", "the types of `node`, which the portable entry exports too"],
     ["services", "`service`, `object` and `workflow`, which make definitions"],
     ["endpoint", "serves definitions: in the same process, over the native wire, or by request and response"],
+    ["transactions", "`transaction`: a step that commits its result in the user's database"],
     ["context", "the functions of `ctx`"],
     ["replay", "one attempt of a handler: journal, steps, the order of notifications, suspension, undo"],
     [

@@ -47,6 +47,7 @@ const TEST_ARROWS: Readonly<Record<string, readonly string[]>> = {
 /** Files of no workspace that some may import by their path. */
 const SHARED_FILES: Readonly<Record<string, readonly string[]>> = {
   "packages/cli/bin/current-build.mjs": ["tools"],
+  "apps/slipway/src/machine/servers/mariadb-server.ts": ["packages/server"],
 };
 
 const SCOPE = "@holdfast/";

@@ -14,6 +14,8 @@ import { identityKey, identityKeyPath } from "../invoker/identity-key.ts";
 import { embeddedFailures, endpointsOf } from "../invoker/own-endpoints.ts";
 import { writeMetrics, type MetricsFormat } from "../metrics/metrics-text.ts";
 import { ProcessMeter } from "../metrics/process-meter.ts";
+import type { Outbox } from "../outbox/outbox.ts";
+import { openOutbox, type OutboxOptions } from "./embedded-outbox.ts";
 import { LocalClient } from "./local-client.ts";
 import { openConsole, type ConsoleOptions } from "./own-console.ts";
 
@@ -25,6 +27,8 @@ export type HoldfastOptions = {
   /** Overrides of the defaults for timeouts, retries, retention, and the size of journals and state. */
   readonly settings?: Partial<FoldSettings>;
   readonly limits?: Partial<EngineLimits>;
+  /** A table in your database whose rows start invocations: docs/transactions.md. */
+  readonly outbox?: OutboxOptions;
   /** How long `close` waits for running steps, e.g. "30s". A number is milliseconds. Default "10s". */
   readonly drainTimeout?: string | number;
   /**
@@ -44,6 +48,7 @@ type Parts = {
   /** Everything that is open, closed in reverse order. */
   readonly running: AsyncDisposableStack;
   readonly processMeter: ProcessMeter;
+  readonly outbox: Outbox | undefined;
   readonly consoleUrl: string | undefined;
   readonly onWarning: (message: string) => void;
 };
@@ -90,8 +95,17 @@ export class Holdfast extends LocalClient {
       await engine.close();
       directory.noteEnd(engine.health());
     });
-    await own?.serve(engine, { store: directory.store, processMeter }, opened);
-    return new Holdfast(engine, { running: opened.move(), processMeter, consoleUrl: own?.url, onWarning });
+    // The console warns of all problems itself.
+    const outbox = await openOutbox(engine, options.outbox, own === undefined ? onWarning : () => {});
+    opened.defer(() => outbox?.close());
+    await own?.serve(engine, { store: directory.store, processMeter, outbox }, opened);
+    return new Holdfast(engine, {
+      running: opened.move(),
+      processMeter,
+      outbox,
+      consoleUrl: own?.url,
+      onWarning,
+    });
   }
 
   static #openEngine(
@@ -126,11 +140,10 @@ export class Holdfast extends LocalClient {
    * response.setHeader("content-type", "text/plain").end(await engine.metrics());
    */
   async metrics(format: MetricsFormat = "prometheus"): Promise<string> {
-    const problems = measureProblems(problemsOf(this.engine));
-    return writeMetrics(
-      [...(await this.engine.measure()), ...problems, ...this.#parts.processMeter.measure()],
-      format,
-    );
+    const { processMeter, outbox } = this.#parts;
+    const problems = measureProblems([...problemsOf(this.engine), ...(outbox?.problems() ?? [])]);
+    const around = [...problems, ...processMeter.measure(), ...(outbox?.measure() ?? [])];
+    return writeMetrics([...(await this.engine.measure()), ...around], format);
   }
 
   /**

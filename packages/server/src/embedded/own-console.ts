@@ -1,16 +1,15 @@
 /** The admin port of an engine inside a program: the same console and API as a server's, and no port for callers. */
 
 import { HoldfastError } from "@holdfast/protocol";
-import type { CheckpointStore } from "@holdfast/storage";
 
 import { readAdminTokens } from "../admin/operators.ts";
 import type { Engine } from "../engine/engine.ts";
 import { ServerLog } from "../logging/server-log.ts";
-import type { ProcessMeter } from "../metrics/process-meter.ts";
+import type { Outbox } from "../outbox/outbox.ts";
 import { loadConfig, type LoadedConfig } from "../server/config.ts";
 import { Listeners } from "../server/listeners.ts";
 import { requireSafeNode } from "../server/node-version.ts";
-import { serveOperators } from "../server/served-engine.ts";
+import { serveOperators, type ServedParts } from "../server/served-engine.ts";
 import { checkOpenAdmin } from "../server/server.ts";
 import type { SettingKey } from "../server/settings.ts";
 import { openTls } from "../server/tls-settings.ts";
@@ -37,7 +36,7 @@ export type OwnConsole = {
   serve(engine: Engine, parts: ServedWith, opened: AsyncDisposableStack): Promise<void>;
 };
 
-type ServedWith = { readonly store: CheckpointStore; readonly processMeter: ProcessMeter };
+type ServedWith = Pick<ServedParts, "store" | "processMeter"> & { readonly outbox: Outbox | undefined };
 
 /**
  * Takes the port, until `opened` is disposed of. The caller does that before it opens the engine: so no step begins in a program that

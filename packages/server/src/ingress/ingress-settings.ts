@@ -21,3 +21,11 @@ export type IngressSettings = {
   /** Determines the caller. Undefined if anyone may call. */
   readonly authenticate: Authenticate | undefined;
 };
+
+/** Default limits on what one call brings. */
+export const defaultCallLimits = {
+  bodyBytesMax: 10 * 1024 * 1024,
+  keyBytesMax: 2 * 1024,
+  idempotencyKeyBytesMax: 1024,
+  jsonDepthMax: 64,
+} as const;

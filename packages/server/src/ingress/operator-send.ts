@@ -1,8 +1,10 @@
 /**
- * A send by an operator, over the admin API: the console may talk to no other port. What is checked is what the ingress checks, but
+ * A send by an operator, over the admin API (the console may talk to no other port), or by a row of the outbox.
+ * What is checked is what the ingress checks, but
  * for this: operators may also send to private handlers. No header is stored with the call, because one has the operator's token.
  */
 
+import type { DocumentChange } from "@holdfast/engine";
 import type { FlowControl, SendResponse } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
@@ -33,6 +35,7 @@ export async function operatorSend(
   engine: EngineAccess,
   settings: Pick<IngressSettings, "keyBytesMax" | "jsonDepthMax" | "idempotencyKeyBytesMax">,
   { service, handler: name, key, idempotencyKey, delay, body, contentType, ...flow }: OperatorSend,
+  documents?: readonly DocumentChange[],
 ): Promise<SendResponse> {
   const row = findService(engine.tables, service);
   const handler = findHandler(row, name);
@@ -52,7 +55,7 @@ export async function operatorSend(
     address,
     { idempotencyKey, startAt, body, flow: requireFlow(flow) },
   );
-  const outcome = await engine.propose(record);
+  const outcome = await engine.propose(record, documents);
   if (!outcome.ok) throw refusalFor(outcome, record);
   return sendResponse(engine, record, outcome.detail);
 }

@@ -281,6 +281,25 @@ const process = {
       "When the newest scheduled backup was begun, in seconds since 1970. Absent without `backup.to`, and before the first",
     advice: "Older than `backup.interval`: `holdfast health` says why the next one fails",
   },
+  holdfast_outbox_started_total: {
+    kind: "counter",
+    meaning:
+      "Rows of the outbox whose invocations were started. Absent without `outbox.url`, like the next two",
+    advice: "Stands still while rows wait: `holdfast health` says why",
+  },
+  holdfast_outbox_rows: {
+    kind: "gauge",
+    labels: ["state"],
+    meaning:
+      "Rows in the outbox that are `waiting` or were `refused`, as counted every 5 s while its database answers",
+    advice:
+      "The column `error` of a refused row says why: [transactions.md](transactions.md#rows-that-cannot-be-started)",
+  },
+  holdfast_outbox_oldest_seconds: {
+    kind: "gauge",
+    meaning: "Age of the oldest waiting row at that count",
+    advice: "Grows: rows come faster than they are taken, or another engine has claimed the row and is gone",
+  },
   holdfast_info: {
     kind: "gauge",
     labels: ["version", "node"],

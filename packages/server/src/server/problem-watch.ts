@@ -6,6 +6,7 @@ import type { ClusterAccess } from "../admin/admin-settings.ts";
 import { problemsOf, type Problem } from "../admin/problems.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { ServerLog } from "../logging/server-log.ts";
+import type { Outbox } from "../outbox/outbox.ts";
 import type { Config } from "./config.ts";
 import { DiskWatch } from "./disk-watch.ts";
 import { budgetProblem, connectionProblem, waitingCallersProblem } from "./limit-problems.ts";
@@ -24,6 +25,7 @@ export type WatchedParts = {
   readonly store: CheckpointStore;
   readonly tls: ListenerTls;
   readonly backups: ServerBackups;
+  readonly outbox: Outbox | undefined;
   readonly cluster: ClusterAccess | undefined;
 };
 
@@ -34,7 +36,7 @@ export type ProblemWatch = {
 
 /** Watches until `opened` is disposed of. */
 export async function watchProblems(
-  { engine, listeners, store, tls, backups, cluster }: WatchedParts,
+  { engine, listeners, store, tls, backups, outbox, cluster }: WatchedParts,
   {
     values,
     log,
@@ -51,6 +53,7 @@ export async function watchProblems(
     ...listeners.all.flatMap(({ server }) => connectionProblem(server.use)),
     ...waitingCallersProblem(engine.health().waitingCallers, values["ingress.waitingCallsMax"]),
     ...backups.problems(),
+    ...(outbox?.problems() ?? []),
     ...(cluster?.problems() ?? []),
   ];
   const told = new ProblemLog(problems, (problem, lastedMs) => logProblem(log, problem, lastedMs));

@@ -63,10 +63,12 @@ describe("Prometheus", { skip: needs }, () => {
     if (!isShared) t.diagnostic("NOT TRIED: metrics of clusters need a server: apt-get install postgresql");
     const isTried = (text: string): boolean => isShared || !text.includes("holdfast_cluster_");
     const database = isShared ? await PostgresServer.start() : undefined;
+    writeFileSync(join(directory, "shop.db"), "");
     const server = await startServer({
       config: loadConfig({
         arguments: {
           data: join(directory, "data"),
+          "outbox.url": `sqlite:${join(directory, "shop.db")}`,
           "ingress.port": 0,
           "admin.port": 0,
           "admin.token": TOKEN,

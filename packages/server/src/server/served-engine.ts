@@ -17,6 +17,7 @@ import { createIngress } from "../ingress/ingress.ts";
 import { PROTOCOL_VERSION_DEFAULT, protocolVersions } from "../invoker/restate/protocol-versions.ts";
 import type { ServerLog } from "../logging/server-log.ts";
 import type { ProcessMeter } from "../metrics/process-meter.ts";
+import { Outbox } from "../outbox/outbox.ts";
 import { QueryHost } from "../query/query-host.ts";
 import { limitsOf, type Config, type LoadedConfig } from "./config.ts";
 import type { Listeners } from "./listeners.ts";
@@ -38,6 +39,8 @@ export type ServedParts = {
   readonly processMeter: ProcessMeter;
 } & Pick<AdminSettings, "cluster">;
 
+type OperatedParts = Omit<ServedParts, "authenticate"> & { readonly outbox: Outbox | undefined };
+
 export type Handlers = { readonly ingress: HttpHandler; readonly admin: HttpHandler };
 
 /** Everything is closed with `opened`. */
@@ -47,7 +50,9 @@ export async function serveEngine(
   opened: AsyncDisposableStack,
 ): Promise<Handlers> {
   const { config, listeners, log, authenticate } = parts;
-  const admin = await serveOperators(engine, parts, opened);
+  const outbox = await outboxOf(engine, config.values);
+  opened.defer(() => outbox?.close());
+  const admin = await serveOperators(engine, { ...parts, outbox }, opened);
   const { budget } = listeners;
   const ingress = createIngress(
     engine,
@@ -60,7 +65,7 @@ export async function serveEngine(
 /** The admin API with what it needs. `shows` tells the settings that it lists. Everything is closed with `opened`. */
 export async function serveOperators(
   engine: Engine,
-  { config, store, listeners, tls, log, processMeter, cluster }: Omit<ServedParts, "authenticate">,
+  { config, store, listeners, tls, log, processMeter, outbox, cluster }: OperatedParts,
   opened: AsyncDisposableStack,
   shows: (key: string) => boolean = () => true,
 ): Promise<HttpHandler> {
@@ -69,7 +74,7 @@ export async function serveOperators(
   const queries = opened.adopt(queryHost(values), (part) => part.close());
   const backups = opened.adopt(new ServerBackups(engine, values, systemClock), (part) => part.close());
   const watch = await watchProblems(
-    { engine, listeners, store, tls, backups, cluster },
+    { engine, listeners, store, tls, backups, outbox, cluster },
     { values, log, opened },
   );
   return createAdmin(
@@ -82,7 +87,7 @@ export async function serveOperators(
       queries,
       ...watch,
       backup: () => backups.make(),
-      meters: [listeners, processMeter, backups, ...(cluster === undefined ? [] : [cluster])],
+      meters: [listeners, processMeter, backups, outbox, cluster].filter((part) => part !== undefined),
       onAction: (action) => logOperator(log, action),
       closing: listeners.closing,
       hourly: (run) => opened.adopt(startHourly(run), clearInterval),
@@ -90,6 +95,12 @@ export async function serveOperators(
     },
     log.defect,
   );
+}
+
+async function outboxOf(engine: Engine, values: Config): Promise<Outbox | undefined> {
+  const { "outbox.url": url, "outbox.table": table, "outbox.interval": intervalMs } = values;
+  if (url === "") return undefined;
+  return await Outbox.open(engine, systemClock, { url, table, intervalMs, limits: ingressSettings(values) });
 }
 
 /** What fails is tried again an hour later: the disk may be full. */

@@ -13,6 +13,7 @@ import { logTo, standardError } from "../logging/line-writer.ts";
 import type { LogLevel, LogLine } from "../logging/log-line.ts";
 import { ServerLog } from "../logging/server-log.ts";
 import { ProcessMeter } from "../metrics/process-meter.ts";
+import { checkOutbox } from "../outbox/outbox.ts";
 import { authenticationOf } from "./authentication-settings.ts";
 import { startInCluster } from "./cluster-server.ts";
 import type { Config } from "./config.ts";
@@ -30,10 +31,11 @@ import { spanExporterOf } from "./tracing-settings.ts";
  * Starts a server on its data directory. Fails when the directory is in use or damaged, when an address is taken, when the
  * admin API would be open to the network without a token, and on a Node with known holes.
  */
-export function startServer(options: ServerOptions): Promise<RunningServer> {
-  return options.config.values["log.url"] === ""
-    ? startAlone(options)
-    : startInCluster(options, prepare(options));
+export async function startServer(options: ServerOptions): Promise<RunningServer> {
+  const { "log.url": log, "outbox.url": url, "outbox.table": table } = options.config.values;
+  // Now, because a follower would notice a wrong address only when it has to take over.
+  if (url !== "") await checkOutbox({ url, table });
+  return await (log === "" ? startAlone(options) : startInCluster(options, prepare(options)));
 }
 
 async function startAlone(options: ServerOptions): Promise<RunningServer> {

@@ -10,12 +10,14 @@ import { SEGMENT_BYTES_DEFAULT } from "@holdfast/storage/internals";
 
 import { defaultEngineLimits as engine, RETENTION_INTERVAL_MS } from "../engine/engine.ts";
 import { jwtAlgorithms } from "../ingress/auth/jwt.ts";
+import { defaultCallLimits as call } from "../ingress/ingress-settings.ts";
 import {
   PROTOCOL_VERSION_DEFAULT,
   PROTOCOL_VERSION_MAX,
   PROTOCOL_VERSION_MIN,
 } from "../invoker/restate/protocol-versions.ts";
 import { LOG_LEVELS } from "../logging/log-line.ts";
+import { OUTBOX_DEFAULTS } from "../outbox/outbox-address.ts";
 import { defaultCheckpointThresholds as checkpoint } from "../partition/checkpointer.ts";
 
 export type SettingUnit = "bytes" | "ms" | "count";
@@ -124,7 +126,7 @@ export const settings = {
     ["tlsv1.2", "tlsv1.3"],
     "Oldest version of TLS that clients may use",
   ),
-  "ingress.bodyBytesMax": bytes(10 * MIB, "Body of one request", "body-too-large"),
+  "ingress.bodyBytesMax": bytes(call.bodyBytesMax, "Body of one request", "body-too-large"),
   "ingress.receivingBytesMax": bytes(
     256 * MIB,
     "Bodies being received at a time, by ingress and admin together; each received piece counts 512 bytes more",
@@ -133,9 +135,13 @@ export const settings = {
   "ingress.headerBytesMax": bytes(32 * KIB, "All headers of one request", "header-too-large"),
   "ingress.headersMax": count(100, "Number of headers of one request", "header-too-large"),
   "ingress.urlBytesMax": bytes(8 * KIB, "Path and query of one request", "url-too-long"),
-  "ingress.keyBytesMax": bytes(2 * KIB, "Key of an object or workflow", "key-invalid"),
-  "ingress.idempotencyKeyBytesMax": bytes(1 * KIB, "Idempotency key", "idempotency-key-invalid"),
-  "ingress.jsonDepthMax": count(64, "Nesting of a JSON body", "body-invalid-json"),
+  "ingress.keyBytesMax": bytes(call.keyBytesMax, "Key of an object or workflow", "key-invalid"),
+  "ingress.idempotencyKeyBytesMax": bytes(
+    call.idempotencyKeyBytesMax,
+    "Idempotency key",
+    "idempotency-key-invalid",
+  ),
+  "ingress.jsonDepthMax": count(call.jsonDepthMax, "Nesting of a JSON body", "body-invalid-json"),
   "ingress.connectionsMax": count(10_000, "Open connections", "overloaded"),
   "ingress.waitingCallsMax": count(100_000, "Calls waiting for their result at a time", "overloaded"),
   "ingress.requestTimeout": duration(60 * SECOND, "Time for a request to arrive", SECOND),
@@ -335,6 +341,22 @@ export const settings = {
   "cluster.checkpoints": text(
     "",
     "Where checkpoints are kept that outlive all servers: s3://bucket/prefix (with backup.endpoint and backup.region). Empty: in the system of the shared log",
+  ),
+
+  "outbox.url": secret(
+    text(
+      "",
+      "Database with a table whose rows start invocations (docs/transactions.md): postgres://…, mysql://…, sqlite:PATH. Empty: none",
+    ),
+  ),
+  "outbox.table": text(
+    OUTBOX_DEFAULTS.table,
+    "Name of that table, or SCHEMA.NAME. It is created if it is missing",
+  ),
+  "outbox.interval": duration(
+    OUTBOX_DEFAULTS.intervalMs,
+    "Time between two looks at that table while it is empty",
+    1,
   ),
 
   "backup.to": text(

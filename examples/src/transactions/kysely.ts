@@ -1,0 +1,18 @@
+// Lets `transaction` work with Kysely.
+
+import type { DatabaseAdapter } from "@holdfast/sdk";
+import { sql, type Kysely, type Transaction } from "kysely";
+
+export function adapt<Tables>(
+  db: Kysely<Tables>,
+  dialect: "postgres" | "mysql" | "sqlite",
+): DatabaseAdapter<Transaction<Tables>> {
+  return {
+    dialect,
+    query: async (text, tx) => (await sql.raw(text).execute(tx ?? db)).rows,
+    transaction(work, { isolationLevel, readOnly }) {
+      const begin = db.transaction().setAccessMode(readOnly ? "read only" : "read write");
+      return (isolationLevel ? begin.setIsolationLevel(isolationLevel) : begin).execute(work);
+    },
+  };
+}

@@ -1,0 +1,122 @@
+// Runs what docs/transactions.md shows, on real databases.
+
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { it } from "node:test";
+import { fileURLToPath } from "node:url";
+
+import { serve, service, TerminalError, transaction } from "@holdfast/sdk";
+import { createTestEngine } from "@holdfast/server/testing";
+import { Child, HoldfastProcess, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
+import { Kysely, MysqlDialect, PostgresDialect } from "kysely";
+
+import { MARIADB, POSTGRES } from "../../../packages/server/src/embedded/testing/user-databases.ts";
+import { openPool } from "../../../packages/server/src/embedded/testing/user-pool.ts";
+import { shopOn } from "./accounts.ts";
+import { adapt } from "./kysely.ts";
+import { fulfil, open, placeOrder } from "./orders.ts";
+
+const fileAt = (path: string) => fileURLToPath(new URL(path, import.meta.url));
+const read = (path: string) => readFileSync(fileAt(path), "utf8");
+const page = read("../../../docs/transactions.md");
+const blocks = (language: string) =>
+  [...page.matchAll(new RegExp(`^\`\`\`${language}\\n([^]*?)\\n\`\`\``, "gm"))].map(([, text]) => text);
+const ORDERS = "CREATE TABLE orders (id varchar(20) PRIMARY KEY, item text)";
+
+/** An empty database with the tables that the page tells a migration to create. */
+async function migrated(kind) {
+  const server = await kind.start();
+  const url = await server.create();
+  const pool = await openPool(url);
+  const statements = blocks("sql").find((text) =>
+    text.startsWith(kind === POSTGRES ? "-- PostgreSQL" : "-- MySQL"),
+  );
+  for (const text of [...statements.split(";").slice(0, -1), ORDERS]) await pool.run(text);
+  return { ...pool, url, [Symbol.asyncDispose]: () => pool.end().then(server.stop) };
+}
+
+it("the page shows parts of the programs", () => {
+  const words = (text: string) => text.replaceAll(/\s+/g, " ");
+  const programs = words(
+    ["accounts.ts", "kysely.ts", "orders.ts", "../../go-outbox/main.go"].map(read).join(),
+  );
+  for (const text of [...blocks("ts"), ...blocks("go")]) assert.ok(programs.includes(words(text)), text);
+});
+
+it("a debit, and an order from TypeScript", { skip: POSTGRES.skip }, async () => {
+  await using database = await migrated(POSTGRES);
+  const { db, run, url } = database;
+  await run("CREATE TABLE accounts (name text, cents int); INSERT INTO accounts VALUES ('ada', 100)");
+  let parcels = 1;
+  const shop = shopOn(db, (ctx) =>
+    ctx.run("ship", () => (parcels-- > 0 ? undefined : Promise.reject(new TerminalError("no parcel")))),
+  );
+  await using tested = await createTestEngine({ services: [shop] });
+  assert.equal(await tested.call(shop.buy, { account: "ada", cents: 30 }), 70);
+  await assert.rejects(tested.call(shop.buy, { account: "ada", cents: 71 }), /not enough/);
+  await assert.rejects(tested.call(shop.buy, { account: "ada", cents: 20 }), /no parcel/);
+  assert.deepEqual(await run("SELECT cents FROM accounts"), [{ cents: 70 }]);
+
+  await placeOrder(db, "o-17", "lamp");
+  await assert.rejects(placeOrder(db, "o-17", "chair"), /duplicate key/);
+  assert.equal((await run("SELECT id FROM holdfast_outbox")).length, 1);
+  using folder = new TemporaryDirectory();
+  await using engine = await open(folder.path, url);
+  await until(async () => (await run("SELECT id FROM holdfast_outbox")).length === 0);
+  assert.equal(await engine.workflow(fulfil, "o-17").attach(), "lamp packed for o-17");
+  assert.match(await engine.metrics(), /^holdfast_outbox_started_total 1$/m);
+});
+
+for (const kind of [POSTGRES, MARIADB])
+  it(`Kysely on ${kind.name}`, { skip: kind.skip }, async () => {
+    await using database = await migrated(kind);
+    const { db: pool, run, dialect } = database;
+    const driver = kind === POSTGRES ? new PostgresDialect({ pool }) : new MysqlDialect({ pool: pool.pool });
+    const db = adapt(new Kysely({ dialect: driver }), dialect);
+    const insert = (id) => async (tx) => void (await tx.insertInto("orders").values({ id }).execute());
+    const shop = service("shop", {
+      order: async (ctx) => {
+        await transaction(ctx, db, "kept", insert("a"), { isolationLevel: "serializable" });
+        await transaction(ctx, db, "undone", insert("b"), {
+          undo: (tx) => tx.deleteFrom("orders").where("id", "=", "b").execute(),
+        });
+        await transaction(ctx, db, "refused", insert("c"), { readOnly: true, retry: { attempts: 1 } });
+      },
+    });
+    await using engine = await createTestEngine({ services: [shop] });
+    await assert.rejects(engine.call(shop.order), /read.only/i);
+    assert.deepEqual(await run("SELECT id FROM orders"), [{ id: "a" }]);
+    await until(async () => (await run("SELECT id FROM holdfast_transactions")).length === 0);
+  });
+
+const skip = MARIADB.skip || (spawnSync("go", ["version"]).status !== 0 && "needs Go 1.25 or newer");
+
+it("an order from Go, with a server", { skip }, async () => {
+  await using database = await migrated(MARIADB);
+  using folder = new TemporaryDirectory();
+  await runProgram("go", ["build", "-buildvcs=false", "-o", folder.file("orders")], {
+    directory: fileAt("../../go-outbox"),
+  });
+  const { username, password, host, pathname } = new URL(database.url);
+  const environment = { DATABASE: `${username}:${password}@tcp(${host})${pathname}` };
+  const order = async (...args) =>
+    (await new Child({ command: folder.file("orders"), args, environment }).ended).code;
+  assert.deepEqual([await order("o-17", "lamp"), await order("o-17", "chair")], [0, 1]);
+
+  await using endpoint = await serve({ services: [fulfil], port: 0 });
+  await using server = new HoldfastProcess(
+    ["serve", "--json", "--data", folder.file("data"), "--service-url", endpoint.url],
+    {
+      environment: {
+        HOLDFAST_OUTBOX_URL: database.url,
+        HOLDFAST_INGRESS_PORT: "0",
+        HOLDFAST_ADMIN_PORT: "0",
+      },
+    },
+  );
+  const { ingressUrl } = await server.event("ready");
+  await until(async () => (await database.run("SELECT id FROM holdfast_outbox")).length === 0);
+  const answer = await fetch(`${ingressUrl}/restate/workflow/fulfil/o-17/attach`);
+  assert.equal(await answer.json(), "lamp packed for o-17");
+});

@@ -1,0 +1,48 @@
+/** The outbox of an engine inside a program. */
+
+import { parseDuration } from "@holdfast/protocol";
+
+import { systemClock } from "../base/clock.ts";
+import type { Engine } from "../engine/engine.ts";
+import { defaultCallLimits } from "../ingress/ingress-settings.ts";
+import { OUTBOX_DEFAULTS } from "../outbox/outbox-address.ts";
+import { Outbox } from "../outbox/outbox.ts";
+
+/** Like the server's settings `outbox.url`, `outbox.table` and `outbox.interval`. */
+export type OutboxOptions = {
+  /** "postgres://…", "mysql://…" or "sqlite:PATH". */
+  readonly url: string;
+  /** Default "holdfast_outbox". */
+  readonly table?: string;
+  /** Time between two looks at an empty table. Default "200ms". */
+  readonly interval?: string;
+};
+
+/** `onWarning` learns once of each problem, and of its end. */
+export async function openOutbox(
+  engine: Engine,
+  options: OutboxOptions | undefined,
+  onWarning: (message: string) => void,
+): Promise<Outbox | undefined> {
+  if (options === undefined) return undefined;
+  const { url, table = OUTBOX_DEFAULTS.table, interval } = options;
+  const intervalMs = interval === undefined ? OUTBOX_DEFAULTS.intervalMs : parseDuration(String(interval));
+  if (typeof url !== "string" || typeof table !== "string" || intervalMs === undefined || intervalMs < 1)
+    throw new TypeError(
+      'outbox takes { url, table?, interval? }, e.g. { url: "postgres://localhost/shop", interval: "200ms" }.',
+    );
+  let told: ReturnType<Outbox["problems"]> = [];
+  const onProblems = (problems: typeof told): void => {
+    const lacks = (list: typeof told, code: string): boolean => list.every((one) => one.code !== code);
+    for (const { code, message } of problems) if (lacks(told, code)) onWarning(message);
+    for (const { code, message } of told) if (lacks(problems, code)) onWarning(`Over: ${message}`);
+    told = problems;
+  };
+  return await Outbox.open(engine, systemClock, {
+    url,
+    table,
+    intervalMs,
+    limits: defaultCallLimits,
+    onProblems,
+  });
+}

@@ -1,0 +1,56 @@
+/** Real databases of the three kinds, for the tests of transactions and of the outbox. */
+import { writeFileSync } from "node:fs";
+
+import { postgresPrograms, PostgresServer, TemporaryDirectory } from "@holdfast/testkit";
+
+import {
+  lacksMariadb,
+  MariadbServer,
+} from "../../../../../apps/slipway/src/machine/servers/mariadb-server.ts";
+
+export const PASSWORD = "secret-of-the-test";
+
+/** `create` makes an empty database, and returns its address. */
+export const SQLITE = {
+  name: "SQLite",
+  skip: false,
+  async start() {
+    const folder = new TemporaryDirectory();
+    let count = 0;
+    const create = async () => {
+      writeFileSync(folder.file(`${++count}.db`), "");
+      return `sqlite:${folder.file(`${count}.db`)}`;
+    };
+    return { create, stop: async () => folder[Symbol.dispose]() };
+  },
+};
+
+export const POSTGRES = {
+  name: "PostgreSQL",
+  skip: postgresPrograms() === undefined && "needs a server: apt-get install postgresql",
+  async start() {
+    const server = await PostgresServer.start({ settings: ["deadlock_timeout=50ms"] });
+    let count = 0;
+    const create = async () => {
+      server.query(`CREATE DATABASE shop${++count}`);
+      return `postgres://postgres:${PASSWORD}@${server.host}:${server.port}/shop${count}`;
+    };
+    return { create, kill: () => server.kill(), restart: () => server.start(), stop: () => server.stop() };
+  },
+};
+
+export const MARIADB = {
+  name: "MariaDB",
+  skip: lacksMariadb() ?? false,
+  async start(options: readonly string[] = []) {
+    const folder = new TemporaryDirectory();
+    const server = await MariadbServer.start(folder.path, options);
+    const stop = () => server.kill().then(() => folder[Symbol.dispose]());
+    return {
+      create: () => server.createDatabase(PASSWORD),
+      kill: () => server.kill(),
+      restart: () => server.restart(),
+      stop,
+    };
+  },
+};

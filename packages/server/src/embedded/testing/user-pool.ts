@@ -1,0 +1,30 @@
+/** The pool that a user's program would have, for an address as in `outbox.url`. Only that driver is loaded. */
+import { DatabaseSync } from "node:sqlite";
+
+export async function openPool(url: string) {
+  if (url.startsWith("sqlite:")) {
+    const db = new DatabaseSync(url.slice("sqlite:".length), { timeout: 60_000 });
+    const run = async (text: string, tx = db) =>
+      tx
+        .prepare(text)
+        .all()
+        .map((row) => ({ ...row }));
+    return { dialect: "sqlite", db, run, end: async () => db.close() };
+  }
+  if (url.startsWith("mysql:")) {
+    const db = (await import("mysql2/promise")).createPool(url);
+    return {
+      dialect: "mysql",
+      db,
+      run: async (text: string, tx = db) => (await tx.query(text))[0],
+      end: () => db.end(),
+    };
+  }
+  const db = new (await import("pg")).default.Pool({ connectionString: url }).on("error", () => {});
+  return {
+    dialect: "postgres",
+    db,
+    run: async (text: string, tx = db) => (await tx.query(text)).rows,
+    end: () => db.end(),
+  };
+}

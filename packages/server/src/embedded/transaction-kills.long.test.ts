@@ -1,0 +1,59 @@
+/** Kills the process before and behind every statement of a transaction with its undo, and of taking rows from an outbox. */
+import assert from "node:assert/strict";
+import { after, before, describe, it } from "node:test";
+import { fileURLToPath } from "node:url";
+
+import { Child, TemporaryDirectory } from "@holdfast/testkit";
+
+import { MARIADB, POSTGRES, SQLITE } from "./testing/user-databases.ts";
+import { openPool } from "./testing/user-pool.ts";
+
+const PROGRAM = fileURLToPath(new URL("./testing/dying-program.ts", import.meta.url));
+
+for (const kind of [SQLITE, POSTGRES, MARIADB]) {
+  describe(kind.name, { skip: kind.skip }, () => {
+    const cache = new TemporaryDirectory();
+    let server;
+    before(async () => (server = await kind.start()));
+    after(() => server.stop().then(() => cache[Symbol.dispose]()));
+
+    /** Resolves with the bookings of each order, once a process has survived. */
+    async function killEverywhere(t, what) {
+      using folder = new TemporaryDirectory();
+      const url = await server.create();
+      const { run, end } = await openPool(url);
+      t.after(end);
+      await run("CREATE TABLE ledger (name varchar(20), cents int)");
+      for (let point = 1; ; point++) {
+        const args = [PROGRAM, url, folder.path, what, String(point)];
+        const environment = { NODE_COMPILE_CACHE: cache.path };
+        const { code, signal, stderr } = await new Child({ command: process.execPath, args, environment })
+          .ended;
+        if (signal === "SIGKILL") continue;
+        assert.equal(code, 0, stderr);
+        t.diagnostic(`${point - 1} kills`);
+        const orders = Map.groupBy(await run("SELECT name, cents FROM ledger"), ({ name }) => name);
+        return {
+          kills: point - 1,
+          orders: [...orders.values()].map((rows) => rows.map(({ cents }) => cents)),
+        };
+      }
+    }
+
+    it("a transaction and its undo are each committed once, with the same result", async (t) => {
+      const { kills, orders } = await killEverywhere(t, "step");
+      assert.ok(kills >= 30);
+      assert.equal(orders.length, kills + 1);
+      for (const cents of orders) assert.deepEqual([cents.length, cents[0] + cents[1]], [2, 0]);
+    });
+
+    it("each row of the outbox starts one invocation", async (t) => {
+      const { kills, orders } = await killEverywhere(t, "outbox");
+      assert.equal(kills, 8);
+      assert.deepEqual(
+        orders,
+        Array.from({ length: 2 * (kills + 1) }, () => [1]),
+      );
+    });
+  });
+}

@@ -1,0 +1,389 @@
+/** What `transaction` promises, on every kind of database. */
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { createServer } from "node:http";
+import { after, before, describe, it } from "node:test";
+
+import { aesGcmCodec, fetchHandler, service, TerminalError, toNodeHandler, transaction } from "@holdfast/sdk";
+import { temporaryDirectory, until } from "@holdfast/testkit";
+
+import { loadConfig } from "../server/config.ts";
+import { startServer } from "../server/server.ts";
+import { createTestEngine } from "./test-engine.ts";
+import { restart } from "./testing/bank.ts";
+import { statusOf } from "./testing/semantics-rig.ts";
+import { openPool } from "./testing/user-pool.ts";
+
+const AT_ONCE = { initial: "1ms", max: "1ms" };
+
+/** Lets a test make statements of the SDK fail, or wait: `around` gets the text, and a function that sends it. */
+function intercepted({ dialect, db }, around) {
+  const wrap = (target, methods) =>
+    new Proxy(target, {
+      get(_, name) {
+        const value = methods[name] ?? target[name];
+        return typeof value === "function" ? value.bind(target) : value;
+      },
+    });
+  const querying = (target) => ({
+    query: async (first) => around(first.sql ?? first, () => target.query(first)),
+  });
+  if (dialect === "sqlite") {
+    const prepare = (text) => ({ all: () => around(text, () => db.prepare(text).all()) });
+    return wrap(db, { prepare, exec: (text) => around(text, () => db.exec(text)) });
+  }
+  const take = dialect === "mysql" ? "getConnection" : "connect";
+  return wrap(db, { ...querying(db), [take]: () => db[take]().then((one) => wrap(one, querying(one))) });
+}
+
+/** Runs `then` when the answer is there, be it at once or later. */
+const behind = (answer, then) => (answer instanceof Promise ? answer.then(then) : then(answer));
+
+export function transactionContract(kind) {
+  describe(`transactions in ${kind.name}`, { skip: kind.skip }, () => {
+    let server;
+    before(async () => (server = await kind.start()));
+    after(() => server.stop());
+
+    async function open(t) {
+      const pool = await openPool(await server.create());
+      t.after(pool.end);
+      const { run } = pool;
+      await run("CREATE TABLE ledger (cents int)");
+      const book = async (tx, cents) => void (await run(`INSERT INTO ledger VALUES (${cents})`, tx));
+      const ledger = async () =>
+        (await run("SELECT cents FROM ledger ORDER BY cents")).map(({ cents }) => cents);
+      const tickets = () => run("SELECT result FROM holdfast_transactions");
+      const cleaned = () => until(async () => (await tickets()).length === 0);
+      /** Starts the handler. `ended` moves the clock until an invocation has ended or paused, and resolves with its outcome. */
+      const start = async (handler) => {
+        const shop = service("shop", { pay: handler });
+        const logged = [];
+        const engine = await createTestEngine({
+          services: [shop],
+          log: ({ message }) => logged.push(message),
+        });
+        t.after(() => engine.close());
+        const { invocationId: id } = await engine.send(shop.pay);
+        const ended = async (which = id) => {
+          await until(
+            async () => (await engine.advance("1s"), /completed|paused/.test(statusOf(engine, which))),
+          );
+          if (statusOf(engine, which) === "paused") return `paused: ${logged.join()}`;
+          return engine
+            .handle(which)
+            .attach()
+            .catch(({ message }) => `failed: ${message}`);
+        };
+        return { engine, id, ended };
+      };
+      return {
+        ...pool,
+        pool,
+        book,
+        ledger,
+        tickets,
+        cleaned,
+        start,
+        outcome: async (handler) => (await start(handler)).ended(),
+      };
+    }
+
+    it("commits, keeps the types of the result, and deletes its row", async (t) => {
+      const { db, book, ledger, cleaned, outcome } = await open(t);
+      const value = { at: new Date(0), big: 2n ** 70n, text: "ü'\\?😀" };
+      const results = await outcome((ctx) =>
+        Promise.all(
+          [1, 2, 3].map((n) => transaction(ctx, db, `book ${n}`, (tx) => book(tx, n).then(() => value))),
+        ),
+      );
+      assert.deepEqual(results, [value, value, value]);
+      assert.deepEqual(await ledger(), [1, 2, 3]);
+      await cleaned();
+    });
+
+    it("rolls back what throws, and what returns a value that cannot be stored", async (t) => {
+      const { db, book, ledger, cleaned, outcome } = await open(t);
+      const refuse = (tx) => book(tx, 1).then(() => Promise.reject(new TerminalError("no")));
+      assert.equal(await outcome((ctx) => transaction(ctx, db, "book", refuse)), "failed: no");
+      await cleaned();
+      const unstorable = (tx) => book(tx, 2).then(() => () => {});
+      assert.match(
+        await outcome((ctx) => transaction(ctx, db, "book", unstorable)),
+        /^paused: .*result of transaction "book"/,
+      );
+      assert.deepEqual(await ledger(), []);
+    });
+
+    it("has no outcome while the answer to its commit is lost and the database is away, whatever its attempts", async (t) => {
+      const { pool, book, ledger, cleaned, outcome } = await open(t);
+      let refusals = 0;
+      const db = intercepted(pool, (text, send) => {
+        if (refusals > 0 && refusals-- > 0) throw new Error("away");
+        if (text !== "COMMIT" || calls > 1 || hasLost) return send();
+        return behind(send(), () => {
+          [refusals, hasLost] = [6, true];
+          throw new Error("connection lost");
+        });
+      });
+      let [calls, hasLost] = [0, false];
+      const work = (tx) => book(tx, 5).then(() => new Date(++calls));
+      assert.deepEqual(
+        await outcome((ctx) => transaction(ctx, db, "book", work, { retry: { attempts: 1 } })),
+        new Date(1),
+      );
+      assert.deepEqual([await ledger(), refusals, hasLost], [[5], 0, true]);
+      await cleaned();
+    });
+
+    it("an old attempt changes nothing, beside the new one or after the row is deleted; the row is encrypted", async (t) => {
+      const { pool, book, ledger, cleaned, tickets } = await open(t);
+      let calls = 0;
+      const work = (tx) => book(tx, 7).then(() => `card ${++calls}`);
+      const shop = service("shop", { pay: (ctx) => transaction(ctx, pool.db, "book", work) });
+      const codec = aesGcmCodec({ keys: { k: randomBytes(32) }, current: "k", acceptPlain: ["input"] });
+      const handle = fetchHandler([shop], { codec, log: () => {} });
+      // An attempt is one request here, so a copy of the request is an attempt that nobody can abort.
+      const attempts = [];
+      let row;
+      const listener = toNodeHandler(async (request) => {
+        if (request.method !== "POST") return handle(request);
+        const init = { method: "POST", headers: request.headers, body: await request.arrayBuffer() };
+        const again = async () => {
+          const response = await handle(new Request(request.url, init));
+          return new Response(await response.arrayBuffer(), response);
+        };
+        if (attempts.push(again) !== 2) return again();
+        const [, second] = await Promise.all([again(), again(), again()]);
+        [row] = await tickets();
+        return second;
+      });
+      const http = createServer(listener);
+      await new Promise((resolve) => http.listen(0, "127.0.0.1", resolve));
+      t.after(() => http.close().closeAllConnections());
+      const config = loadConfig({
+        arguments: { data: temporaryDirectory(t), "ingress.port": 0, "admin.port": 0 },
+      });
+      const holdfast = await startServer({ config, onLog: () => {} });
+      try {
+        const post = (url, body) =>
+          fetch(url, { method: "POST", headers: { "content-type": "application/json" }, body });
+        const url = `http://127.0.0.1:${http.address().port}`;
+        assert.ok((await post(`${holdfast.adminUrl}/deployments`, JSON.stringify({ url }))).ok);
+        const answer = await (await post(`${holdfast.ingressUrl}/shop/pay`)).bytes();
+        assert.equal(codec.decode(answer, { kind: "output" }), "card 1");
+      } finally {
+        await holdfast.close();
+      }
+      assert.match(atob(row.result.slice(1)), /^(?!.*card 1)./);
+      await cleaned();
+      assert.match(await (await attempts[1]()).text(), /ticket of this transaction is used up/);
+      assert.deepEqual([calls, await ledger()], [1, [7]]);
+    });
+
+    it("is undone once, and only if it was committed", async (t) => {
+      const { pool, db, book, ledger, cleaned, start } = await open(t);
+      const undo = (tx, cents) => book(tx, -cents);
+      const [inside, goOn] = [Promise.withResolvers(), Promise.withResolvers()];
+      const slow = (tx) => book(tx, 2).then(() => (inside.resolve(), goOn.promise));
+      const first = await start(async (ctx) => {
+        await transaction(ctx, db, "one", (tx) => book(tx, 1).then(() => 1), { undo });
+        await transaction(ctx, db, "two", slow, { undo });
+      });
+      await inside.promise;
+      await first.engine.handle(first.id).cancel();
+      await first.engine.settle();
+      goOn.resolve(2);
+      assert.match(await first.ended(), /^failed: Cancelled/);
+      assert.deepEqual(await ledger(), [-1, 1]);
+      await cleaned();
+
+      // The cancel comes between the commit and its record.
+      const committed = Promise.withResolvers();
+      const late = intercepted(pool, (text, send) => {
+        if (text === "COMMIT") return behind(send(), () => (committed.resolve(), failOnce()));
+        if (isAway) throw new Error("away");
+        return send();
+      });
+      let [isAway, hasFailed] = [false, false];
+      const failOnce = () => {
+        if (hasFailed) return { 0: [], rows: [] };
+        isAway = hasFailed = true;
+        throw new Error("connection lost");
+      };
+      const second = await start((ctx) =>
+        transaction(ctx, late, "three", (tx) => book(tx, 3).then(() => 3), {
+          undo,
+          retry: { initial: "1h" },
+        }),
+      );
+      await committed.promise;
+      await second.engine.handle(second.id).cancel();
+      isAway = false;
+      assert.match(await second.ended(), /^failed: Cancelled/);
+      assert.deepEqual(await ledger(), [-3, -1, 1, 3]);
+      await cleaned();
+    });
+
+    it("a restart from the failed step does what was refused or undone, and commits nothing twice", async (t) => {
+      const { db, book, ledger, start } = await open(t);
+      let stage = 0;
+      const { engine, id, ended } = await start(async (ctx) => {
+        await transaction(ctx, db, "kept", (tx) => book(tx, 1));
+        await transaction(ctx, db, "undone", (tx) => book(tx, 2), {
+          undo: (tx) => (stage === 0 ? book(tx, -2) : undefined),
+        });
+        await transaction(ctx, db, "refused", (tx) =>
+          stage === 0 ? Promise.reject(new TerminalError("no")) : book(tx, 3),
+        );
+      });
+      assert.equal(await ended(), "failed: no");
+      stage = 1;
+      assert.equal(await ended(await restart(engine, id)), undefined);
+      assert.deepEqual(await ledger(), [-2, 1, 2, 2, 3]);
+
+      const judging = await start(async (ctx) => {
+        await transaction(ctx, db, "last", (tx) => book(tx, 4));
+        if (stage === 1) throw new TerminalError("a bug");
+      });
+      assert.equal(await judging.ended(), "failed: a bug");
+      stage = 2;
+      assert.equal(await judging.ended(await restart(judging.engine, judging.id)), undefined);
+      assert.deepEqual(await ledger(), [-2, 1, 2, 2, 3, 4]);
+
+      const loop = await start(async (ctx) => {
+        await ctx.run("first", () => Promise.reject(new TerminalError("no"))).catch(() => {});
+        await transaction(ctx, db, "second", (tx) => book(tx, 5));
+        throw new TerminalError("one has failed");
+      });
+      await loop.ended();
+      await assert.rejects(
+        restart(loop.engine, loop.id, { action: "restart", fromCommand: "all-failed" }),
+        /committed a second time/,
+      );
+    });
+
+    it("with readOnly, the database refuses changes", async (t) => {
+      const { db, run, book, ledger, outcome } = await open(t);
+      const options = { readOnly: true, retry: { attempts: 1 } };
+      assert.deepEqual(
+        await outcome((ctx) => transaction(ctx, db, "read", (tx) => run("SELECT 1 AS n", tx), options)),
+        [{ n: 1 }],
+      );
+      assert.match(
+        await outcome((ctx) => transaction(ctx, db, "write", (tx) => book(tx, 1), options)),
+        /^failed: .*read.?only/i,
+      );
+      await outcome((ctx) => transaction(ctx, db, "write", (tx) => book(tx, 2)));
+      assert.deepEqual(await ledger(), [2]);
+    });
+
+    it("pauses if its function ends the transaction, or if it is used wrongly", async (t) => {
+      const { db, run, book, ledger, outcome } = await open(t);
+      assert.match(
+        await outcome((ctx) => transaction(ctx, db, "t", async (tx) => void (await run("ROLLBACK", tx)))),
+        /^paused: .*was rolled back/,
+      );
+      const commits = (tx) =>
+        book(tx, 1)
+          .then(() => run("COMMIT", tx))
+          .then(() => Promise.reject(new Error("and then")));
+      assert.match(
+        await outcome((ctx) => transaction(ctx, db, "t", commits)),
+        /^paused: .*committed without its result/,
+      );
+      assert.deepEqual(await ledger(), [1]);
+      const nothing = () => {};
+      for (const [handler, words] of [
+        [async (ctx) => void transaction(ctx, db, "t", nothing), /never been awaited/],
+        [(ctx) => transaction(ctx, {}, "t", nothing), /takes a pool of pg/],
+        [(ctx) => transaction(db, ctx, "t", nothing), /takes the ctx/],
+        [(ctx) => transaction(ctx, db, nothing), /a name and a function/],
+        [
+          (ctx) => transaction(ctx, db, "t", nothing, { isolationLevel: "; DROP" }),
+          /isolationLevel is one of/,
+        ],
+        [(ctx) => transaction(ctx, db, "t", () => ctx.sleep("1s")), /inside the function/],
+      ])
+        assert.match(await outcome(handler), words);
+    });
+
+    it("deletes open tickets that are a month old, and no committed one", async (t) => {
+      const { db, run, tickets, cleaned, outcome } = await open(t);
+      const handler = (ctx) => transaction(ctx, db, "t", () => {});
+      await outcome(handler);
+      await cleaned();
+      const [old, young, committed] = [1, 2, 3].map(() => crypto.randomUUID());
+      await run(
+        `INSERT INTO holdfast_transactions VALUES ('${old}', 0, NULL), ('${young}', ${Date.now()}, NULL), ('${committed}', 0, '=')`,
+      );
+      t.mock.method(crypto, "randomUUID", () => `00${old.slice(2, -4)}${young.slice(-4)}`);
+      await outcome(handler);
+      await until(async () => (await tickets()).length === 2);
+      assert.deepEqual(
+        new Set((await run("SELECT id FROM holdfast_transactions")).map(({ id }) => id)),
+        new Set([young, committed]),
+      );
+    });
+
+    if (kind.name === "SQLite") return;
+
+    for (const isolationLevel of ["read committed", "serializable"])
+      it(`repeats the victim of a deadlock by its retry, at ${isolationLevel}`, async (t) => {
+        const { db, run, ledger, outcome, dialect } = await open(t);
+        await run("CREATE TABLE accounts (id int PRIMARY KEY, n int)");
+        await run("INSERT INTO accounts VALUES (0, 0), (1, 0)");
+        const locked = [Promise.withResolvers(), Promise.withResolvers()];
+        let calls = 0;
+        const move = (from) => async (tx) => {
+          calls += 1;
+          await run(`UPDATE accounts SET n = n + 1 WHERE id = ${from}`, tx);
+          locked[from].resolve();
+          await locked[1 - from].promise;
+          await run(`UPDATE accounts SET n = n + 1 WHERE id = ${1 - from}`, tx);
+          return dialect === "postgres"
+            ? (await run("SHOW transaction_isolation", tx))[0].transaction_isolation
+            : isolationLevel;
+        };
+        const options = { isolationLevel, retry: AT_ONCE };
+        const levels = await outcome((ctx) =>
+          Promise.all([0, 1].map((from) => transaction(ctx, db, `move ${from}`, move(from), options))),
+        );
+        assert.deepEqual(levels, [isolationLevel, isolationLevel]);
+        assert.ok(calls >= 3);
+        assert.deepEqual([await run("SELECT n FROM accounts"), await ledger()], [[{ n: 2 }, { n: 2 }], []]);
+      });
+
+    it("serializable transactions that have nothing in common do not make each other fail", async (t) => {
+      const { db, run, book, ledger, outcome, dialect } = await open(t);
+      await outcome((ctx) => transaction(ctx, db, "first", () => {}));
+      if (dialect === "postgres") {
+        // With a row and statistics, the planner knows that the table is small.
+        await run("INSERT INTO holdfast_transactions VALUES ('other', 0, '=')");
+        await run("ANALYZE holdfast_transactions");
+      }
+      let inside = 0;
+      const work = async (tx) => {
+        await book(tx, ++inside);
+        await until(() => inside >= 4);
+      };
+      const options = { isolationLevel: "serializable", retry: { attempts: 1 } };
+      await outcome((ctx) =>
+        Promise.all([1, 2, 3, 4].map((n) => transaction(ctx, db, `t${n}`, work, options))),
+      );
+      assert.deepEqual(await ledger(), [1, 2, 3, 4]);
+    });
+
+    it("goes on after a crash of the database in its middle", async (t) => {
+      const { db, book, ledger, outcome } = await open(t);
+      let calls = 0;
+      const work = async (tx) => {
+        await book(tx, ++calls);
+        if (calls === 1) await server.kill().then(server.restart);
+      };
+      await outcome((ctx) => transaction(ctx, db, "book", work));
+      assert.deepEqual(await ledger(), [calls]);
+      assert.ok(calls > 1);
+    });
+  });
+}

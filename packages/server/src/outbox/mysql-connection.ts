@@ -1,0 +1,104 @@
+/** The connection to an outbox in MySQL or MariaDB: mysql://user:password@host:3306/database?tls=verified&ca=FILE */
+
+import { readFileSync } from "node:fs";
+import { connect, type Socket } from "node:net";
+
+import type { Connection, ConnectionOptions } from "mysql2/promise";
+
+import { isLoopbackAddress } from "../http/access.ts";
+
+/** The level takes no locks on gaps, for which the application's inserts would wait. */
+const SESSION = ["SET autocommit = 1", "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED"];
+
+/** Rejects with an error that says what is wrong with the address, without the password. */
+export async function mysqlConnection(url: string, timeout: number) {
+  const { host, port, ...options } = readAddress(url);
+  const { createConnection } = await loadDriver();
+  let socket: Socket | undefined;
+  let opened: Promise<Connection> | undefined;
+  let isClosed = false;
+  // The socket is ours, because the driver only half closes it, which a frozen server never answers.
+  const drop = (): void => {
+    socket?.destroy();
+    opened = undefined;
+  };
+  const open = async (): Promise<Connection> => {
+    // Node compares the certificate with `_host`, and else with "localhost" if the host is an IP address.
+    socket = Object.assign(connect({ host, port, noDelay: true }), { _host: host });
+    // After an error the next statement fails, and says why.
+    socket.on("error", () => undefined);
+    const connection = await createConnection({
+      ...options,
+      host,
+      stream: socket,
+      connectTimeout: timeout,
+      rowsAsArray: true,
+    });
+    connection.on("error", () => undefined);
+    for (const sql of SESSION) await connection.query({ sql, timeout });
+    return connection;
+  };
+  return {
+    async query(sql: string): Promise<unknown[][]> {
+      if (isClosed) throw new Error("The connection is closed");
+      try {
+        const [rows] = await (await (opened ??= open())).query({ sql, timeout });
+        return Array.isArray(rows) ? (rows as unknown[][]) : [];
+      } catch (error) {
+        drop();
+        throw error;
+      }
+    },
+    async close(): Promise<void> {
+      isClosed = true;
+      drop();
+    },
+  };
+}
+
+function readAddress(text: string): ConnectionOptions & { readonly host: string; readonly port: number } {
+  const url = URL.parse(text);
+  // Else a part of the password would be taken for the host, which is looked up and shown.
+  if (
+    url === null ||
+    url.hash !== "" ||
+    `${url.pathname}${url.search}`.includes("@") ||
+    /%(?![0-9a-f]{2})/i.test(text)
+  )
+    throw new Error(
+      "special characters of the user and the password have to be percent-encoded: @ is %40, / is %2F",
+    );
+  const [user = "", password = "", database = ""] = [url.username, url.password, url.pathname.slice(1)].map(
+    decodeURIComponent,
+  );
+  if (database === "") throw new Error("it names no database: mysql://user:password@host:3306/database");
+  const host = url.hostname.replaceAll(/[[\]]/g, "");
+  const ca = url.searchParams.get("ca");
+  const tls = url.searchParams.get("tls") ?? (isLoopbackAddress(host) && ca === null ? "off" : "verified");
+  const hasOthers = [...url.searchParams.keys()].some((name) => name !== "tls" && name !== "ca");
+  if (hasOthers || !["verified", "unverified", "off"].includes(tls))
+    throw new Error("its options are tls=verified, tls=unverified, tls=off and ca=FILE");
+  const isVerified = tls === "verified";
+  const ssl = {
+    rejectUnauthorized: isVerified,
+    verifyIdentity: isVerified,
+    ...(ca === null ? {} : { ca: readFileSync(ca) }),
+  };
+  return {
+    host,
+    port: Number(url.port || 3306),
+    user,
+    password,
+    database,
+    ...(tls === "off" ? {} : { ssl }),
+  };
+}
+
+async function loadDriver(): Promise<Pick<typeof import("mysql2/promise"), "createConnection">> {
+  // In a `try`, or else bundlers refuse every program with `Holdfast.open` in it, because few have the driver.
+  try {
+    return (await import("mysql2/promise")).default;
+  } catch (cause) {
+    throw Object.assign(new Error("mysql2 cannot be loaded", { cause }), { code: "ERR_MODULE_NOT_FOUND" });
+  }
+}

@@ -1,0 +1,43 @@
+/** Reads where an outbox is. No message has the address in it, because that has the password. */
+
+import { HoldfastError } from "@holdfast/protocol";
+
+export type Dialect = "postgres" | "mysql" | "sqlite";
+
+export type OutboxAddress = {
+  readonly dialect: Dialect;
+  readonly url: string;
+  /** Name of the table, and of its schema if it has one. Both are safe in a statement. */
+  readonly table: string;
+  readonly schema: string | undefined;
+};
+
+export const OUTBOX_DEFAULTS = { table: "holdfast_outbox", intervalMs: 200 } as const;
+
+const SCHEMES: ReadonlyArray<readonly [RegExp, Dialect]> = [
+  [/^postgres(ql)?:\/\//i, "postgres"],
+  [/^(mysql|mariadb):\/\//i, "mysql"],
+  [/^sqlite:./i, "sqlite"],
+];
+/** PostgreSQL cuts names at 63 characters, and that of the index is longer than that of the table. */
+const NAME = /^[a-z_][a-z0-9_]{0,54}$/;
+
+/** Throws `config-invalid`. */
+export function readOutboxAddress(given: string, name: string): OutboxAddress {
+  const url = given.trim();
+  const dialect = SCHEMES.find(([scheme]) => scheme.test(url))?.[1];
+  if (dialect === undefined)
+    throw invalidOutbox("outbox.url does not begin with postgres://, mysql:// or sqlite:");
+  // Other tools name the schema in the address.
+  const inUrl = dialect === "postgres" ? /[?&]schema=([^&]*)/.exec(url)?.[1] : undefined;
+  const [table = "", schema = inUrl, ...more] = name.split(".").toReversed();
+  if (!NAME.test(table) || !NAME.test(schema ?? "main") || more.length > 0)
+    throw invalidOutbox(
+      "outbox.table takes NAME or SCHEMA.NAME, each of up to 55 small letters, digits and underscores",
+    );
+  return { dialect, url, table, schema };
+}
+
+export function invalidOutbox(message: string, hint = "docs/transactions.md has examples."): HoldfastError {
+  return new HoldfastError("config-invalid", {}, { message, hint });
+}

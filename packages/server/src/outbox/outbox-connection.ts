@@ -1,0 +1,61 @@
+/** A connection to the database of an outbox. It is opened when it is needed, and again after a failure. Drivers are loaded here. */
+
+import { existsSync } from "node:fs";
+import { DatabaseSync } from "node:sqlite";
+
+import { HoldfastError, reasonOf } from "@holdfast/protocol";
+
+import { mysqlConnection } from "./mysql-connection.ts";
+import { invalidOutbox, type OutboxAddress } from "./outbox-address.ts";
+
+export type OutboxConnection = {
+  /** Commits one statement. Rejects after some seconds without an answer. */
+  query(text: string): Promise<ReadonlyArray<readonly unknown[]>>;
+  close(): Promise<void>;
+};
+
+const ANSWER_MS = 10_000;
+
+/** Rejects with `config-invalid` if the address cannot be used or the driver is missing. It does not ask the database. */
+export async function outboxConnection({ dialect, url }: OutboxAddress): Promise<OutboxConnection> {
+  try {
+    if (dialect === "sqlite") return sqliteConnection(url.replace(/^sqlite:(\/\/)?/i, ""));
+    return await (dialect === "postgres" ? postgresConnection(url) : mysqlConnection(url, ANSWER_MS));
+  } catch (error) {
+    if (error instanceof HoldfastError) throw error;
+    if ((error as NodeJS.ErrnoException).code !== "ERR_MODULE_NOT_FOUND")
+      throw invalidOutbox(`outbox.url cannot be used: ${reasonOf(error)}`);
+    const driver = dialect === "postgres" ? "pg" : "mysql2";
+    throw invalidOutbox(
+      "The driver for the database of outbox.url is not installed",
+      `Run: npm install ${driver}`,
+    );
+  }
+}
+
+async function postgresConnection(url: string): Promise<OutboxConnection> {
+  const connection = await (await import("@holdfast/log-postgres")).openPostgresConnection(url);
+  return {
+    query: (text) => connection.query(text, [], ANSWER_MS),
+    close: () => connection.close(),
+  };
+}
+
+/** It waits for no lock, because that would stop the engine's thread. A statement that finds the file locked fails, and is tried again. */
+function sqliteConnection(path: string): OutboxConnection {
+  let db: DatabaseSync | undefined;
+  let isClosed = false;
+  return {
+    async query(text) {
+      if (isClosed) throw new Error("The connection is closed");
+      // A mistyped path would give an empty database, and rows that nobody takes.
+      if (db === undefined && !existsSync(path)) throw new Error(`there is no file ${path}`);
+      db ??= new DatabaseSync(path, { returnArrays: true });
+      return db.prepare(text).all() as unknown as unknown[][];
+    },
+    async close() {
+      isClosed = true;
+      if (db?.isOpen === true) db.close();
+    },
+  };
+}

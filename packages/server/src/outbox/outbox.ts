@@ -1,0 +1,167 @@
+/** Keeps taking rows from an outbox while an engine leads, and tells what is wrong with it. */
+
+import { formatDuration, reasonOf, withShownAddresses, type HealthInfo } from "@holdfast/protocol";
+
+import type { Clock } from "../base/clock.ts";
+import type { EngineAccess } from "../engine/engine-access.ts";
+import { sample, type Sample } from "../metrics/sample.ts";
+import { readOutboxAddress } from "./outbox-address.ts";
+import { outboxConnection, type OutboxConnection } from "./outbox-connection.ts";
+import { OutboxTable, type OutboxCounts } from "./outbox-table.ts";
+import { OutboxTaker } from "./outbox-taker.ts";
+import type { RowLimits } from "./row-start.ts";
+
+export type OutboxSettings = {
+  readonly url: string;
+  readonly table: string;
+  /** Wait after a look that has found no row. */
+  readonly intervalMs: number;
+  readonly limits: RowLimits;
+  /** Called after every round. */
+  readonly onProblems?: (problems: HealthInfo["problems"]) => void;
+};
+
+/** Time between two counts of the rows, and between two tries of refused ones, ms. */
+const REVIEW_MS = 5_000;
+/** Wait after a failure, which doubles from the first to the second, ms. */
+const [RETRY_MS_MIN, RETRY_MS_MAX] = [50, 5_000];
+/** Failures for a shorter time are no problem: a connection was closed, or SQLite's file was locked. */
+const FAILING_MS_MIN = 2_000;
+/** How long `close` lets a round go on, ms. What it leaves is finished after the next start. */
+const CLOSE_MS = 1_000;
+
+/** Rejects with `config-invalid` like `Outbox.open`, for a server that does not lead yet. */
+export async function checkOutbox({ url, table }: Pick<OutboxSettings, "url" | "table">): Promise<void> {
+  await (await outboxConnection(readOutboxAddress(url, table))).close();
+}
+
+export class Outbox {
+  readonly #engine: EngineAccess;
+  readonly #clock: Clock;
+  readonly #settings: OutboxSettings;
+  readonly #connection: OutboxConnection;
+  readonly #table: OutboxTable;
+  readonly #taker: OutboxTaker;
+  readonly #running: Promise<void>;
+  #counts: OutboxCounts | undefined;
+  #failing: { readonly since: number; readonly lastAt: number; readonly reason: string } | undefined;
+  #isRecovered = false;
+  #countAt = 0;
+  #retryRefusedAt = 0;
+  #wake: (() => void) | undefined;
+  #isClosed = false;
+
+  private constructor(
+    engine: EngineAccess,
+    clock: Clock,
+    settings: OutboxSettings,
+    connection: OutboxConnection,
+  ) {
+    this.#engine = engine;
+    this.#clock = clock;
+    this.#settings = settings;
+    this.#connection = connection;
+    this.#table = new OutboxTable(connection, readOutboxAddress(settings.url, settings.table));
+    this.#taker = new OutboxTaker(engine, this.#table, settings.limits);
+    this.#running = this.#run();
+  }
+
+  /** Rejects with `config-invalid` if the address cannot be used. A database that does not answer is a problem, not an error. */
+  static async open(engine: EngineAccess, clock: Clock, settings: OutboxSettings): Promise<Outbox> {
+    const connection = await outboxConnection(readOutboxAddress(settings.url, settings.table));
+    return new Outbox(engine, clock, settings, connection);
+  }
+
+  async #run(): Promise<void> {
+    let retryMs = RETRY_MS_MIN;
+    while (!this.#isClosed) {
+      const begun = this.#clock.elapsed();
+      let waitMs = retryMs;
+      try {
+        const hasMore = await this.#round();
+        this.#failing = undefined;
+        retryMs = RETRY_MS_MIN;
+        waitMs = hasMore ? 0 : this.#settings.intervalMs;
+      } catch (error) {
+        this.#isRecovered = false;
+        const reason = withShownAddresses(reasonOf(error));
+        this.#failing = { since: this.#failing?.since ?? begun, lastAt: this.#clock.elapsed(), reason };
+        retryMs = Math.min(2 * retryMs, RETRY_MS_MAX);
+      }
+      if (!this.#isClosed) this.#settings.onProblems?.(this.problems());
+      await this.#wait(waitMs);
+    }
+  }
+
+  async #round(): Promise<boolean> {
+    if (!this.#isRecovered) await this.#taker.recover();
+    this.#isRecovered = true;
+    const now = this.#clock.elapsed();
+    // An engine that takes no work says so itself, and the rows wait.
+    const takes = this.#engine.health().refusal === undefined;
+    let hasMore = takes && (await this.#taker.takeNew());
+    if (takes && now >= this.#retryRefusedAt && this.#counts?.refused !== 0) {
+      if (await this.#taker.takeRefused()) hasMore = true;
+      else this.#retryRefusedAt = now + REVIEW_MS;
+    }
+    if (now >= this.#countAt) {
+      // Also after a failure, so that rows are still taken if there are too many to count in time.
+      this.#counts = await this.#table
+        .count()
+        .finally(() => (this.#countAt = this.#clock.elapsed() + REVIEW_MS));
+    }
+    return hasMore;
+  }
+
+  #wait(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      if (this.#isClosed) return resolve();
+      if (ms === 0) return this.#clock.soon(resolve);
+      const stop = this.#clock.after(ms, resolve);
+      this.#wake = () => {
+        stop();
+        resolve();
+      };
+    });
+  }
+
+  problems(): HealthInfo["problems"] {
+    const { table } = this.#settings;
+    const problems = [];
+    const failing = this.#failing;
+    if (failing !== undefined && failing.lastAt - failing.since >= FAILING_MS_MIN) {
+      const lasted = formatDuration(Math.round(failing.lastAt - failing.since), 1);
+      const message = `No rows could be taken from the outbox ${table} for ${lasted}: ${failing.reason}. They wait there, and are started when that is over`;
+      problems.push({ code: "outbox-unreachable", message });
+    }
+    const refused = this.#counts?.refused ?? 0;
+    if (refused > 0) {
+      const rows = refused === 1 ? "1 row" : `${refused} rows`;
+      const message = `${rows} of the outbox cannot be started. Mend the cause, or delete them. This says why: SELECT id, handler, error FROM ${table} WHERE error IS NOT NULL`;
+      problems.push({ code: "outbox-rows-refused", message });
+    }
+    return problems;
+  }
+
+  measure(): Sample[] {
+    const started = sample("holdfast_outbox_started_total", this.#taker.started);
+    if (this.#counts === undefined) return [started];
+    const { waiting, refused, oldestMs } = this.#counts;
+    return [
+      started,
+      sample("holdfast_outbox_rows", waiting, "waiting"),
+      sample("holdfast_outbox_rows", refused, "refused"),
+      sample("holdfast_outbox_oldest_seconds", oldestMs / 1_000),
+    ];
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#wake?.();
+    const late = Promise.withResolvers<void>();
+    const timer = setTimeout(late.resolve, CLOSE_MS);
+    await Promise.race([this.#running, late.promise]);
+    clearTimeout(timer);
+    await this.#connection.close();
+  }
+}

@@ -1,0 +1,175 @@
+/** What the outbox of a server promises, on every kind of database. */
+import assert from "node:assert/strict";
+import { after, before, describe, it } from "node:test";
+
+import { object, service, workflow } from "@holdfast/sdk";
+import { TemporaryDirectory, until } from "@holdfast/testkit";
+
+import { PASSWORD } from "../embedded/testing/user-databases.ts";
+import { openPool } from "../embedded/testing/user-pool.ts";
+import { loadConfig } from "./config.ts";
+import { startServer } from "./server.ts";
+
+/** A server whose handlers note their calls in `calls`. */
+export async function serveOutbox(t, settings, calls = [], more = []) {
+  const folder = new TemporaryDirectory();
+  const note = (ctx, input) =>
+    ctx.run("note", () => void calls.push([ctx.key, ctx.scope, ctx.limitKey, input].filter(Boolean)));
+  const services = [
+    service("mail", { send: note }),
+    object("cart", { add: note }),
+    workflow("fulfil", note),
+    ...more,
+  ];
+  const values = {
+    data: folder.path,
+    "ingress.port": 0,
+    "admin.port": 0,
+    "outbox.interval": "5ms",
+    ...settings,
+  };
+  const lines = [];
+  const server = await startServer({
+    config: loadConfig({ arguments: values }),
+    services,
+    onLog: (line) => lines.push(line),
+  });
+  t.after(() => server.close().then(() => folder[Symbol.dispose]()));
+  const get = async (path) => (await fetch(server.adminUrl + path)).text();
+  const problem = async (code) =>
+    JSON.parse(await get("/health")).problems?.find((one) => one.code === code)?.message;
+  return { server, calls, lines, get, problem };
+}
+
+export async function openOutbox(t, url) {
+  const { run, end, db } = await openPool(url);
+  t.after(end);
+  const insert = (row, tx) => {
+    const values = Object.values(row).map((value) => `'${value}'`);
+    return run(`INSERT INTO holdfast_outbox (${Object.keys(row)}) VALUES (${values})`, tx);
+  };
+  const rows = () => run("SELECT handler, error FROM holdfast_outbox ORDER BY id");
+  const created = () => until(() => rows().catch(() => false));
+  return { db, run, insert, rows, created, emptied: () => until(async () => (await rows()).length === 0) };
+}
+
+export function outboxContract(kind) {
+  describe(`an outbox in ${kind.name}`, { skip: kind.skip }, () => {
+    let database;
+    before(async () => (database = await kind.start()));
+    after(() => database.stop());
+
+    async function open(t, settings = {}) {
+      const url = await database.create();
+      const served = await serveOutbox(t, { "outbox.url": url, ...settings });
+      const outbox = await openOutbox(t, url);
+      await outbox.created();
+      return { url, ...served, ...outbox, called: (count) => until(() => served.calls.length >= count) };
+    }
+
+    it("starts what its rows say, those of one key in their order", async (t) => {
+      const { insert, emptied, called, calls, get } = await open(t);
+      for (const input of ['"ü😀"', "2", "3"])
+        await insert({ handler: "cart/add", object_key: "a/b", input });
+      await called(3);
+      assert.deepEqual(calls.splice(0), [
+        ["a/b", "ü😀"],
+        ["a/b", 2],
+        ["a/b", 3],
+      ]);
+      for (const row of [
+        { handler: "mail/send", scope: "acme", limit_key: "bulk", idempotency_key: "k" },
+        { handler: "fulfil/run", object_key: "o1", input: '{"n":1}' },
+      ])
+        for (const _ of ["first", "again"]) await insert(row);
+      await insert({ handler: "mail/send", input: '"later"', delay: "3d" });
+      // Its delay has passed while it waited.
+      await insert({ handler: "mail/send", input: '"due"', delay: "3d", created_at: "2020-01-01 00:00:00" });
+      await emptied();
+      await called(3);
+      assert.deepEqual(new Set(calls), new Set([["acme", "bulk"], ["o1", { n: 1 }], ["due"]]));
+      assert.equal(JSON.parse(await get("/invocations?status=scheduled")).items.length, 1);
+      assert.match(await get("/metrics"), /^holdfast_outbox_started_total 9$/m);
+    });
+
+    it("keeps rows that cannot be started, says why, and starts them when that is mended", async (t) => {
+      const { insert, run, rows, called, calls, problem, get } = await open(t, {
+        "ingress.bodyBytesMax": 100,
+      });
+      const bad = [
+        [{ handler: "mail/sned" }, /^handler-not-found/],
+        [{ handler: "nobody'' ü/x" }, /^service-not-found.*nobody' \?/],
+        [{ handler: "mail" }, /SERVICE\/HANDLER/],
+        [{ handler: "mail/send", input: "{" }, /^body-invalid-json/],
+        [{ handler: "mail/send", input: `"${"x".repeat(200)}"` }, /202 bytes/],
+        [{ handler: "mail/send", object_key: "k" }, /plain service/],
+        [{ handler: "cart/add" }, /^key-missing/],
+        [{ handler: "mail/send", delay: "soon" }, /^delay-invalid/],
+        [{ handler: "mail/send", scope: "a b" }, /^scope-invalid/],
+      ];
+      for (const [row] of bad) await insert(row);
+      await insert({ handler: "mail/send", input: '"good"' });
+      await called(1);
+      await until(async () => /^9 rows/.test(await problem("outbox-rows-refused")));
+      for (const [at, { error }] of (await rows()).entries()) assert.match(error, bad[at][1]);
+      assert.match(await get("/metrics"), /^holdfast_outbox_rows\{state="refused"\} 9$/m);
+      await run("UPDATE holdfast_outbox SET handler = 'mail/send', input = '1' WHERE handler = 'mail/sned'");
+      await called(2);
+      assert.deepEqual(calls, [["good"], [1]]);
+    });
+
+    it("two engines with logs of their own start each row once", async (t) => {
+      const { url, run, emptied, called, calls } = await open(t);
+      await serveOutbox(t, { "outbox.url": url }, calls);
+      const values = Array.from({ length: 600 }, (_, n) => `('mail/send', '${n + 1}')`);
+      await run(`INSERT INTO holdfast_outbox (handler, input) VALUES ${values}`);
+      await emptied();
+      await called(600);
+      assert.deepEqual([new Set(calls.flat()).size, calls.length], [600, 600]);
+    });
+
+    if (kind.name === "SQLite") return;
+
+    it("takes a row that is committed after later ones, and none that is rolled back", async (t) => {
+      const { db, run, insert, called, calls, emptied } = await open(t);
+      const [slow, failing] = await Promise.all([1, 2].map(() => (db.getConnection ?? db.connect).call(db)));
+      for (const [tx, input] of [
+        [slow, "1"],
+        [failing, "2"],
+      ])
+        await run("BEGIN", tx).then(() => insert({ handler: "mail/send", input }, tx));
+      await insert({ handler: "mail/send", input: "3" });
+      await called(1);
+      for (const [tx, end] of [
+        [failing, "ROLLBACK"],
+        [slow, "COMMIT"],
+      ])
+        await run(end, tx).then(() => tx.release());
+      await emptied();
+      await called(2);
+      assert.deepEqual(calls, [[3], [1]]);
+    });
+
+    it("says once that its database is away, without the password, and goes on when it is back", async (t) => {
+      const { insert, called, problem, get, lines } = await open(t);
+      await database.kill();
+      await until(() => problem("outbox-unreachable"));
+      const told = (what) => lines.filter((line) => line.kind === what && /No rows could/.test(line.message));
+      await until(() => told("problem").length > 0);
+      const shown = await Promise.all(["/health", "/metrics", "/config"].map(get));
+      assert.match(shown[1], /^holdfast_problems\{code="outbox-unreachable"\} 1$/m);
+      assert.match(shown[2], /outbox\.url/);
+      await database.restart();
+      await until(() =>
+        insert({ handler: "mail/send" }).then(
+          () => true,
+          () => false,
+        ),
+      );
+      await called(1);
+      await until(() => told("problem-over").length > 0);
+      assert.equal(told("problem").length, 1);
+      assert.ok(!JSON.stringify([shown, lines]).includes(PASSWORD));
+    });
+  });
+}

@@ -1,0 +1,59 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { it } from "node:test";
+
+import { makeCertificate, temporaryDirectory, until } from "@holdfast/testkit";
+
+import { MARIADB, POSTGRES, SQLITE } from "../embedded/testing/user-databases.ts";
+import { readOutboxAddress } from "../outbox/outbox-address.ts";
+import { outboxConnection } from "../outbox/outbox-connection.ts";
+import { openOutbox, outboxContract, serveOutbox } from "./outbox.contract.ts";
+
+for (const kind of [SQLITE, POSTGRES, MARIADB]) outboxContract(kind);
+
+it("only the leader takes rows, and the next one goes on", { skip: POSTGRES.skip }, async (t) => {
+  const database = await POSTGRES.start();
+  await t.test("with two servers", async (inner) => {
+    const settings = { "log.url": await database.create(), "outbox.url": await database.create() };
+    const leader = await serveOutbox(inner, settings);
+    const { insert, created, emptied, run } = await openOutbox(inner, settings["outbox.url"]);
+    await created();
+    const follower = await serveOutbox(inner, settings);
+    await insert({ handler: "mail/send", input: "1" });
+    await until(() => leader.calls.length === 1);
+    await emptied();
+    const takers = await run(
+      "SELECT pid FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'holdfast'",
+    );
+    assert.equal(takers.length, 1);
+    await leader.server.close();
+    await insert({ handler: "mail/send", input: "2" });
+    await until(() => follower.calls.length === 1);
+    assert.deepEqual([leader.calls, follower.calls], [[[1]], [[2]]]);
+  });
+  await database.stop();
+});
+
+it("checks the certificate of MariaDB", { skip: MARIADB.skip }, async (t) => {
+  const folder = temporaryDirectory(t);
+  const [ca, cert, key] = ["ca", "cert", "key"].map((name) => join(folder, name));
+  const issuer = makeCertificate({ names: ["authority"] });
+  const own = makeCertificate({ names: ["127.0.0.1"], issuer });
+  for (const [path, text] of [
+    [ca, issuer.cert],
+    [cert, own.cert],
+    [key, own.key],
+  ])
+    writeFileSync(path, text);
+  const database = await MARIADB.start([`--ssl-cert=${cert}`, `--ssl-key=${key}`]);
+  t.after(database.stop);
+  const url = await database.create();
+  const cipherAt = async (address) => {
+    const connection = await outboxConnection(readOutboxAddress(address, "t"));
+    return (await connection.query("SHOW STATUS LIKE 'Ssl_cipher'").finally(() => connection.close()))[0][1];
+  };
+  assert.notEqual(await cipherAt(`${url}?ca=${ca}`), "");
+  await assert.rejects(cipherAt(`${url}?tls=verified`), /certificate/);
+  await assert.rejects(cipherAt(`${url.replace("127.0.0.1", "localhost")}?ca=${ca}`), /altnames/);
+});
