@@ -146,7 +146,7 @@ it("needs the codec for encrypted values", async () => {
     await endpoint.close();
   }
   assert.match(await text("check", withKeys), /^1 of 1 goes on\.\n\nNot checked, .*: apps \(5\)\./);
-  const { code, stdout } = await run("check", version(...edits), "--strict");
+  const { code, stdout } = await run("check", version(...edits), "--strict", "--service", "vault");
   assert.equal(code, 1);
   assert.match(stdout, /Cannot tell for 1: their values are encrypted\./);
 });

@@ -26,7 +26,10 @@ export const check: Command = defineCommand({
       value: "URL|FILE",
       help: "an admin API, or a file of holdfast journals export; default HOLDFAST_ADMIN_URL or http://localhost:9070",
     },
-    strict: { type: "boolean", help: "end with 1 also if the check cannot tell for an invocation" },
+    strict: {
+      type: "boolean",
+      help: "end with 1 also if it cannot tell for an invocation, or the file lacks its service",
+    },
     ...filterOptions,
   },
   examples: [
@@ -51,7 +54,8 @@ export const check: Command = defineCommand({
     });
     out.endProgress();
     out.result(report, () => printCheck(out, report));
-    return report.stop > 0 || (options.strict && report.cannotTell > 0) ? ExitCode.failed : ExitCode.ok;
+    const isUnsure = report.cannotTell > 0 || Object.keys(report.otherServices).length > 0;
+    return report.stop > 0 || (options.strict && isUnsure) ? ExitCode.failed : ExitCode.ok;
   },
 });
 

@@ -102,7 +102,7 @@ export class CheckTally {
     group.count += 1;
     if (group.invocations.length < LISTED_MAX) group.invocations.push(invocation);
     for (const [tag, value] of Object.entries(invocation.tags ?? {}))
-      group.tags.set(tag, counted(group.tags.get(tag) ?? new Map(), value));
+      group.tags.set(tag, counted(group.tags.get(tag) ?? new Map<string, number>(), value));
   }
 
   /** Counts an invocation of a service that the code does not serve. */

@@ -127,9 +127,9 @@ function nameOf(command: Command): string {
     .replaceAll(" ", "-");
 }
 
-/** "deploy.ts:41:9" → "deploy.ts:41". */
+/** "deploy.ts:41:9" → "deploy.ts:41". A frame of the runtime has no file extension. */
 function placed(frame: string | undefined): { readonly place?: string } {
-  const place = /([^/\\()\s]+:\d+):\d+\)?$/.exec(frame ?? "")?.[1];
+  const place = /([^/\\()\s]+\.\w+:\d+):\d+\)?$/.exec(frame ?? "")?.[1];
   return place === undefined ? {} : { place };
 }
 

@@ -23,7 +23,7 @@ const timers = {
 };
 let isHanging = false;
 
-function verdict(go, entries: readonly object[] = DONE, more = {}): Promise<any> {
+function verdict(go, entries: readonly object[] = DONE, more = {}) {
   const journal = [{ type: MessageType.Input, headers: [], value: encodeValue(1) }, ...entries];
   const start = {
     type: MessageType.Start,

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { after, before, describe, it } from "node:test";
 
 import {
@@ -12,7 +13,7 @@ import {
   MessageType,
 } from "@holdfast/protocol";
 import { fetchHandler, serve, service, toNodeHandler, type Context } from "@holdfast/sdk";
-import { TemporaryDirectory, until } from "@holdfast/testkit";
+import { TemporaryDirectory, until, type Json } from "@holdfast/testkit";
 
 import { checkInvocations } from "../admin/check.ts";
 import { LocalClient } from "../embedded/local-client.ts";
@@ -57,7 +58,7 @@ describe("POST /check", () => {
       headers,
       body: JSON.stringify(body),
     });
-    return (await response.json()) as any;
+    return (await response.json()) as Json;
   };
   const served = async (services, options = {}) => {
     const endpoint = await serve({ services, port: 0, ...quiet, ...options });
@@ -67,8 +68,8 @@ describe("POST /check", () => {
   const listening = async (listener) => {
     const app = createServer(listener);
     await new Promise<void>((resolve) => app.listen(0, "127.0.0.1", resolve));
-    opened.defer(() => void app.close().closeAllConnections());
-    return `http://127.0.0.1:${(app.address() as any).port}`;
+    opened.defer(() => app.close().closeAllConnections());
+    return `http://127.0.0.1:${(app.address() as AddressInfo).port}`;
   };
   let deployment: string;
 
@@ -96,7 +97,7 @@ describe("POST /check", () => {
     const identityKeys = [server.engine.identityKey];
     assertReport(await post("/check", { url: await served([version(true)], { identityKeys }) }));
     const audit = async () =>
-      ((await (await fetch(`${server.adminUrl}/audit`)).json()) as any).items[0].action;
+      ((await (await fetch(`${server.adminUrl}/audit`)).json()) as Json).items[0].action;
     await until(async () => (await audit()) === "check journals");
   });
 
