@@ -66,6 +66,7 @@ export type {
   Schedules,
   ScheduleTime,
   ServiceInfo,
+  SinceName,
   StateChangeRequest,
   StateChangeResponse,
   StateInfo,

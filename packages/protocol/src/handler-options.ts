@@ -77,7 +77,12 @@ export type RetryPolicy = {
 /** Absent means: the next level's value (handler, then service, then server default). */
 export type HandlerOptions = Partial<HandlerDurations & HandlerFlags> & {
   readonly retryPolicy?: Partial<RetryPolicy>;
+  /** Default "pinned". The fold does not read it: the server moves what the code says it can take. */
+  readonly versioning?: Versioning;
 };
+
+/** Where open invocations go on when a newer deployment is registered: on their own, or on the newest if they fit. */
+export type Versioning = "pinned" | "newest";
 
 type NamedDuration = DurationOption & {
   readonly name: DurationName;

@@ -125,6 +125,7 @@ export {
   type HandlerFlags,
   type HandlerOptions,
   type RetryPolicy,
+  type Versioning,
 } from "./handler-options.ts";
 
 export {
@@ -387,6 +388,7 @@ export {
   type CheckRequest,
   type JournalLine,
 } from "./admin/check.ts";
+export { UNSERVED_CAUSES, unservedHeadline, type SinceName, type UnservedCause } from "./admin/versions.ts";
 export {
   GOES_ON,
   handlerGone,

@@ -48,6 +48,8 @@ export type ObjectionCause =
   | "schema"
   | "throws"
   | "handler-gone"
+  /** Only for invocations that wait for a version that nobody serves. */
+  | "deployment-removed"
   | "handler-kind"
   /** The handler neither ends nor waits for `ctx`. */
   | "hangs"

@@ -25,6 +25,7 @@ import {
   type Schedules,
   type SendResponse,
   type ServiceInfo,
+  type SinceName,
   type VersionInfo,
 } from "@holdfast/protocol";
 
@@ -285,6 +286,16 @@ class DeploymentAdmin {
    */
   check(request: CheckRequest): Promise<CheckReport> {
     return this.#transport.exchange("POST", ["check"], request);
+  }
+
+  /** The open invocations that wait for a version that nobody serves, in groups by their cause. */
+  unserved(): Promise<CheckReport> {
+    return this.#transport.json(["deployments", "unserved"]);
+  }
+
+  /** The names that the newest code passes to `ctx.since`, and which open invocations need them. It replays their journals. */
+  async since(): Promise<readonly SinceName[]> {
+    return itemsOf(await this.#transport.json<Listed<SinceName>>(["deployments", "since"]));
   }
 
   /**

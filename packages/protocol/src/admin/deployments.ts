@@ -1,6 +1,6 @@
 /** Bodies of the admin API about deployments and services. */
 
-import type { HandlerDurations, RetryPolicy } from "../handler-options.ts";
+import type { HandlerDurations, RetryPolicy, Versioning } from "../handler-options.ts";
 import type { EndpointManifest, HandlerKind, ServiceKind } from "../manifest.ts";
 
 export type Wire = EndpointManifest["wires"][number];
@@ -65,6 +65,8 @@ export type ServiceChange = {
   readonly revision: number;
   readonly handlersAdded: readonly string[];
   readonly handlersRemoved: readonly string[];
+  /** Handlers that take over the open invocations that fit them. Absent if there are none. */
+  readonly takingOver?: readonly string[];
   /** Changes that can cause errors for callers or running invocations. */
   readonly warnings: readonly string[];
 };
@@ -104,4 +106,6 @@ export type HandlerInfo = Omit<HandlerDurations, "workflowRetentionMs"> & {
   readonly workflowRetentionMs?: number;
   readonly lazyState: boolean;
   readonly retryPolicy: RetryPolicy;
+  /** Absent: "pinned". */
+  readonly versioning?: Versioning;
 };

@@ -5,9 +5,11 @@ import {
   type Duration,
   type HandlerOptions,
   type RetryPolicy,
+  type Versioning,
 } from "@holdfast/protocol";
 
 import type { RetryOptions } from "../context.ts";
+import { shown, UsageError } from "../errors.ts";
 import { intervalMs, milliseconds } from "./durations.ts";
 import { attemptsOf, factorOf, requireRetryOptions } from "./retry.ts";
 
@@ -34,6 +36,11 @@ export interface ExecutionOptions {
   readonly lazyState?: boolean;
   /** Callable only from other handlers, not over HTTP. Default false. */
   readonly ingressPrivate?: boolean;
+  /**
+   * "newest": when this code is registered, it takes over the open invocations of older deployments whose journals it fits. The others
+   * stay there. Default "pinned": all stay on the deployment on which they began.
+   */
+  readonly versioning?: Versioning;
   /** Shown to operators, and in the OpenAPI document. */
   readonly documentation?: string;
   /** Shown to operators. */
@@ -60,7 +67,13 @@ export function manifestOptions(options: ExecutionOptions): HandlerOptions {
     ...eachDuration(({ name }) => milliseconds(options[name], name)),
     ...eachFlag((name) => options[name]),
     retryPolicy,
+    versioning: versioningOf(options.versioning ?? undefined),
   });
+}
+
+function versioningOf(given: Versioning | undefined): Versioning | undefined {
+  if (given === undefined || given === "pinned" || given === "newest") return given;
+  throw new UsageError(`versioning takes "pinned" or "newest", and was given ${shown(given)}.`);
 }
 
 function manifestRetryPolicy(retry: AttemptRetryOptions): Partial<RetryPolicy> {

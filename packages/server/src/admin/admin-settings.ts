@@ -1,4 +1,11 @@
-import type { ClusterInfo, ConfigEntryInfo, HealthInfo, LimitInfo, VersionInfo } from "@holdfast/protocol";
+import type {
+  CheckReport,
+  ClusterInfo,
+  ConfigEntryInfo,
+  HealthInfo,
+  LimitInfo,
+  VersionInfo,
+} from "@holdfast/protocol";
 import type { PackedBackup } from "@holdfast/storage/backup";
 
 import type { ReceiveBudget } from "../http/receive-budget.ts";
@@ -37,6 +44,12 @@ export type AdminSettings = {
   readonly meters?: ReadonlyArray<{ measure(): readonly Sample[] }>;
   /** Absent if this server shares its log with no other. */
   readonly cluster?: ClusterAccess;
+  /** Absent: nothing is moved or resumed when code changes. */
+  readonly versions?: {
+    /** Call when other code may answer at the address of a deployment. */
+    codeReplaced(deployment: string): void;
+    unserved(): Promise<CheckReport>;
+  };
   /** Makes a backup. Absent if there can be none. */
   readonly backup?: () => Promise<PackedBackup>;
   /** Aborts when the server closes, before its requests are given up. */

@@ -47,6 +47,7 @@ import { scheduleRoutes } from "./schedule-routes.ts";
 import { getConfig, getHealth, getIdentity, getLimits, getVersion } from "./server-info.ts";
 import { getService, listServices } from "./services.ts";
 import { clearState, getState, listState, patchState, putState } from "./state.ts";
+import { getUnserved, listSinceNames } from "./versions/routes.ts";
 
 /** Responses to requests for paths that begin so may be streams, which only Node's server can send. */
 export const STREAMED_PATHS: readonly string[] = ["/backup", "/changes", "/journals", "/services/"];
@@ -73,6 +74,8 @@ export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("GET", "/changes", getChanges)
   .on("GET", "/deployments", listDeployments)
   .on("POST", "/deployments", registerInEitherForm)
+  .on("GET", "/deployments/since", listSinceNames)
+  .on("GET", "/deployments/unserved", getUnserved)
   .on("GET", "/deployments/:id", getDeployment)
   .on("PATCH", "/deployments/:id", updateInEitherForm)
   .on("DELETE", "/deployments/:id", removeDeployment)

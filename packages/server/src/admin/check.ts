@@ -39,6 +39,8 @@ export type CheckOptions = {
   readonly filter?: ReadFilter;
   /** Gets every verdict. It holds for the first `journalLength` entries, and the invocation may have gone on meanwhile. */
   readonly onVerdict?: (judged: { id: string; journalLength: number; verdict: Verdict }) => void;
+  /** True for an invocation that is neither judged nor counted. */
+  readonly isLeftOut?: (row: Readonly<Invocation>) => boolean;
   /** True ends the check early, with a report of what was judged. */
   readonly isStopped?: () => boolean;
 };
@@ -52,7 +54,7 @@ export type CheckOptions = {
 export async function checkInvocations(
   engine: EngineAccess,
   code: Code,
-  { filter = {}, onVerdict, isStopped }: CheckOptions = {},
+  { filter = {}, onVerdict, isLeftOut, isStopped }: CheckOptions = {},
 ): Promise<CheckReport> {
   const { tables } = engine;
   const services = new Set(code.manifest.services.map(({ name }) => name));
@@ -85,6 +87,7 @@ export async function checkInvocations(
   try {
     for await (const row of openInvocations(engine, filter)) {
       if (defects.length > 0 || isStopped?.() === true) break;
+      if (isLeftOut?.(row) === true) continue;
       if (services.has(row.target.service) || row.deployment === code.id)
         judge(row).catch((error: unknown) => defects.push(error));
       else tally.addOther(row.target.service);

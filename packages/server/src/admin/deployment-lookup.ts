@@ -1,7 +1,7 @@
 /** Finds deployments: all of them, or one by its id or a prefix of it. */
 
 import type { DeploymentRow, Invocation, Tables } from "@holdfast/engine";
-import { HoldfastError } from "@holdfast/protocol";
+import { HoldfastError, type ServiceManifest } from "@holdfast/protocol";
 
 const ID_PREFIX = /^dp_1[0-9A-Za-z]{0,22}$/;
 
@@ -38,4 +38,9 @@ export function deploymentFor(tables: Tables, row: Readonly<Invocation>, wanted:
   const latest = tables.service(service)?.deployment;
   if (latest === undefined) throw new HoldfastError("service-not-found", { service });
   return latest;
+}
+
+/** Names of the handlers with `versioning: "newest"`. */
+export function takingOver({ handlers, versioning: ofService }: ServiceManifest): readonly string[] {
+  return handlers.filter(({ versioning = ofService }) => versioning === "newest").map(({ name }) => name);
 }

@@ -18,7 +18,7 @@ import { iso } from "../base/shown-time.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { boolean, invalid, readFields, record, required, text } from "../http/json-request.ts";
 import { refusalOf } from "../ingress/outcome.ts";
-import { allDeployments, requireDeployment } from "./deployment-lookup.ts";
+import { allDeployments, requireDeployment, takingOver } from "./deployment-lookup.ts";
 import { jsonOf, param, queryBoolean, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 import { restateDeployment } from "./restate/deployment-view.ts";
 
@@ -82,6 +82,8 @@ export async function registerDeployment(exchange: AdminExchange): Promise<Admin
     throw refusalOf(outcome, details);
   }
   const row = engine.tables.deployments.get(outcome.detail?.id ?? "");
+  if (row !== undefined && force && !dryRun && outcome.detail?.existed === true)
+    exchange.settings.versions?.codeReplaced(row.id);
   const created = outcome.detail?.existed !== true && !dryRun;
   const body: RegisterDeploymentResponse = {
     ...(row === undefined ? {} : { deployment: deploymentInfo(engine, row) }),
@@ -172,6 +174,7 @@ function changeOf(tables: Tables, service: ServiceManifest, deployment: string |
     revision: (known?.revision ?? 0) + 1,
     handlersAdded,
     handlersRemoved,
+    ...(takingOver(service).length === 0 ? {} : { takingOver: takingOver(service) }),
     warnings: warningsOf(known?.manifest, service, handlersRemoved),
   };
 }

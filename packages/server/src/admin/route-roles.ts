@@ -19,6 +19,8 @@ const VIEWER = [
   "GET /audit",
   "POST /query",
   "GET /deployments",
+  "GET /deployments/since",
+  "GET /deployments/unserved",
   "GET /deployments/{id}",
   "GET /services",
   "GET /services/{service}",

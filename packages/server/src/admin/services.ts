@@ -11,7 +11,7 @@ import {
 
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { findService } from "../ingress/addressing.ts";
-import { allDeployments } from "./deployment-lookup.ts";
+import { allDeployments, takingOver } from "./deployment-lookup.ts";
 import { param, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 import { restateService } from "./restate/service-view.ts";
 
@@ -81,6 +81,7 @@ function handlerInfo(engine: EngineAccess, row: ServiceRow, handler: HandlerMani
     ...durationsOf(handler, settings),
     lazyState: settings.lazyState,
     retryPolicy: settings.retryPolicy,
+    ...(takingOver(row.manifest).includes(handler.name) ? { versioning: "newest" } : {}),
   };
 }
 

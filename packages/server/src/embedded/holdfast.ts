@@ -3,10 +3,19 @@
 import { existsSync } from "node:fs";
 
 import { defaultFoldSettings, type FoldSettings } from "@holdfast/engine";
-import { parseDuration, shownLine, type LogSink, type Servable } from "@holdfast/protocol";
+import {
+  parseDuration,
+  shownLine,
+  type CheckReport,
+  type LogSink,
+  type Servable,
+  type SinceName,
+} from "@holdfast/protocol";
 import { openDataDirectory, type DataDirectory } from "@holdfast/storage/data-directory";
 
 import { measureProblems, problemsOf } from "../admin/problems.ts";
+import { sinceNames } from "../admin/versions/since-names.ts";
+import { VersionWatch } from "../admin/versions/version-watch.ts";
 import { systemClock } from "../base/clock.ts";
 import { EXIT_SOFTWARE_ERROR, keepProcessAlive } from "../base/process-life.ts";
 import { Engine, type EngineLimits } from "../engine/engine.ts";
@@ -49,6 +58,7 @@ type Parts = {
   readonly running: AsyncDisposableStack;
   readonly processMeter: ProcessMeter;
   readonly outbox: Outbox | undefined;
+  readonly versions: VersionWatch;
   readonly consoleUrl: string | undefined;
   readonly onWarning: (message: string) => void;
 };
@@ -95,14 +105,22 @@ export class Holdfast extends LocalClient {
       await engine.close();
       directory.noteEnd(engine.health());
     });
+    const versions = new VersionWatch(engine, {
+      listedBy: "engine.unserved()",
+      onDefect: (error) => onWarning(`Open invocations could not be judged: ${String(error)}`),
+      // The server around a console reports every problem.
+      ...(own === undefined ? { onProblem: ({ message }) => onWarning(message) } : {}),
+    });
+    opened.defer(() => versions.close());
     // The console warns of all problems itself.
     const outbox = await openOutbox(engine, options.outbox, own === undefined ? onWarning : () => {});
     opened.defer(() => outbox?.close());
-    await own?.serve(engine, { store: directory.store, processMeter, outbox }, opened);
+    await own?.serve(engine, { store: directory.store, processMeter, outbox, versions }, opened);
     return new Holdfast(engine, {
       running: opened.move(),
       processMeter,
       outbox,
+      versions,
       consoleUrl: own?.url,
       onWarning,
     });
@@ -140,10 +158,35 @@ export class Holdfast extends LocalClient {
    * response.setHeader("content-type", "text/plain").end(await engine.metrics());
    */
   async metrics(format: MetricsFormat = "prometheus"): Promise<string> {
-    const { processMeter, outbox } = this.#parts;
-    const problems = measureProblems([...problemsOf(this.engine), ...(outbox?.problems() ?? [])]);
-    const around = [...problems, ...processMeter.measure(), ...(outbox?.measure() ?? [])];
+    const { processMeter, outbox, versions } = this.#parts;
+    const problems = measureProblems([
+      ...problemsOf(this.engine),
+      ...versions.problems(),
+      ...(outbox?.problems() ?? []),
+    ]);
+    const around = [
+      ...problems,
+      ...versions.measure(),
+      ...processMeter.measure(),
+      ...(outbox?.measure() ?? []),
+    ];
     return writeMetrics([...(await this.engine.measure()), ...around], format);
+  }
+
+  /**
+   * The open invocations that this program's code does not fit, in groups, each with the edit that would let it go on. They wait with
+   * their journals as they are, and go on when the directory is opened with fitting code.
+   *
+   * @example
+   * for (const { count, reason, edit } of (await engine.unserved()).groups) console.log(count, reason, edit);
+   */
+  unserved(): Promise<CheckReport> {
+    return this.#parts.versions.unserved();
+  }
+
+  /** The names that the handlers pass to `ctx.since`, and which open invocations need them. It replays their journals. */
+  sinceNames(): Promise<readonly SinceName[]> {
+    return sinceNames(this.engine);
   }
 
   /**

@@ -3,6 +3,7 @@
 import { HoldfastError } from "@holdfast/protocol";
 
 import { readAdminTokens } from "../admin/operators.ts";
+import type { VersionWatch } from "../admin/versions/version-watch.ts";
 import type { Engine } from "../engine/engine.ts";
 import { ServerLog } from "../logging/server-log.ts";
 import type { Outbox } from "../outbox/outbox.ts";
@@ -36,7 +37,10 @@ export type OwnConsole = {
   serve(engine: Engine, parts: ServedWith, opened: AsyncDisposableStack): Promise<void>;
 };
 
-type ServedWith = Pick<ServedParts, "store" | "processMeter"> & { readonly outbox: Outbox | undefined };
+type ServedWith = Pick<ServedParts, "store" | "processMeter"> & {
+  readonly outbox: Outbox | undefined;
+  readonly versions: VersionWatch;
+};
 
 /**
  * Takes the port, until `opened` is disposed of. The caller does that before it opens the engine: so no step begins in a program that

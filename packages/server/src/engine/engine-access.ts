@@ -82,6 +82,8 @@ export interface EngineAccess {
    * moment. The result lacks handlers that cannot tell, or that do not answer quickly.
    */
   askWhatFor(ids?: readonly string[]): Promise<ReadonlyMap<string, AwaitingSet>>;
+  /** Asks the handler of a running invocation to suspend as soon as it only waits. */
+  askToSuspend(id: string): void;
   /** Opens a wire of its own to the code, for verdicts on journals. Close it. */
   trialsOn(code: Code): Trials;
   /** Makes everything that is applied and durable visible in `store`. For queries that cannot read the tables as well. */
@@ -101,6 +103,8 @@ export type EngineHealth = {
   readonly appliedPosition: number;
   readonly checkpointPosition: number;
   readonly runningAttempts: number;
+  /** Invocations that are paused or backing off. Absent if that is not known. */
+  readonly stopped?: number;
   /** Callers that wait for the end of an invocation. */
   readonly waitingCallers: number;
   readonly deploymentsUnreachable: readonly string[];

@@ -375,6 +375,20 @@ export class Engine implements EngineAccess {
     return this.#invoker.awaited(ids);
   }
 
+  askToSuspend(id: string): void {
+    this.#invoker.askToSuspend(id);
+  }
+
+  /** From now on, a mismatch with the code of this deployment kills no invocation: see `spareMismatch`. */
+  spareUnfit(deployment: string): void {
+    this.#invoker.replaced.add(deployment);
+  }
+
+  /** True if handlers run in this process. */
+  get hasOwnCode(): boolean {
+    return this.#endpoints.size > 0;
+  }
+
   /** What was done when the engine was opened. */
   get recovery(): Recovery {
     return this.#processor.recovery;
@@ -431,6 +445,7 @@ export class Engine implements EngineAccess {
       appliedPosition: this.#processor.appliedPosition,
       checkpointPosition: this.#processor.checkpointPosition,
       runningAttempts: this.#invoker.runningCount,
+      stopped: this.#processor.meters.count("paused") + this.#processor.meters.count("backing-off"),
       waitingCallers: this.#processor.waitingCallers,
       deploymentsUnreachable: unreachable,
       deploymentRefusals,

@@ -44,6 +44,7 @@ import { AwaitedAnswers } from "./awaited.ts";
 import { boundFailure, type Sent } from "./bounded-failure.ts";
 import { inEngineTime } from "./engine-time.ts";
 import { RestingKeys } from "./resting-keys.ts";
+import { spareMismatch } from "./spared-mismatch.ts";
 import type { NoWire, Session, SessionListener, Wire } from "./wire.ts";
 
 /** Shortest time between two checks of timeouts, ms. */
@@ -110,6 +111,8 @@ type Loss = {
 };
 
 export class Invoker implements AttemptEffects {
+  /** Deployments at whose address other code was registered. */
+  readonly replaced: Set<string> = new Set();
   readonly #options: InvokerOptions;
   readonly #attempts = new BusyMap<string, AttemptSession>();
   /** Attempts with messages to propose. */
@@ -144,6 +147,10 @@ export class Invoker implements AttemptEffects {
       return row !== undefined && (usesRestateSdk(row) || deployment?.manifest.tellsAwaited === true);
     };
     return this.#awaited.ask(ids.filter(tellsIt).flatMap((id) => this.#attempts.get(id) ?? []));
+  }
+
+  askToSuspend(id: string): void {
+    this.#attempts.get(id)?.session?.requestSuspend();
   }
 
   #silent(): readonly string[] {
@@ -306,9 +313,14 @@ export class Invoker implements AttemptEffects {
       attempt.session?.consumed(bytes);
       return;
     }
-    const { clock } = this.#options;
+    const { clock, tables } = this.#options;
     attempt.meter.received(message);
-    const sent = inEngineTime(boundFailure(message, body), clock);
+    const sent = spareMismatch(
+      tables,
+      this.replaced,
+      attempt.id,
+      inEngineTime(boundFailure(message, body), clock),
+    );
     if (attempt.add(sent, bytes, this.#childId(message), clock.elapsed())) {
       this.#dirty.push(attempt);
       this.#options.requestTurn();

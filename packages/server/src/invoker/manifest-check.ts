@@ -158,6 +158,9 @@ function optionsProblem(owner: string, options: Json): string | undefined {
     if (options[name] !== undefined && typeof options[name] !== "boolean")
       return `${owner} has a ${name} that is not true or false`;
   }
+  const { versioning = "pinned" } = options;
+  if (versioning !== "pinned" && versioning !== "newest")
+    return `${owner} has a versioning other than "pinned" and "newest"`;
   return retryProblem(owner, options["retryPolicy"]);
 }
 

@@ -139,6 +139,14 @@ const handlers = {
     advice:
       "They go on by themselves when the handlers are back. If those never come back, resume them on another deployment",
   },
+  holdfast_unserved_invocations: {
+    kind: "gauge",
+    labels: ["cause"],
+    meaning:
+      "Unfinished invocations that wait for a version that nobody serves: `removed` or `unreachable` deployment, `handler-gone`, `mismatch`",
+    advice:
+      "`holdfast deployments unserved` lists them, each with its way out ([changing code](changing-code.md))",
+  },
   holdfast_handler_connections: {
     kind: "gauge",
     meaning: "Open connections to processes that handlers are served from with `serve`",

@@ -4,6 +4,7 @@ import type { CheckpointStore } from "@holdfast/storage";
 
 import type { ClusterAccess } from "../admin/admin-settings.ts";
 import { problemsOf, type Problem } from "../admin/problems.ts";
+import type { VersionWatch } from "../admin/versions/version-watch.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { ServerLog } from "../logging/server-log.ts";
 import type { Outbox } from "../outbox/outbox.ts";
@@ -26,6 +27,7 @@ export type WatchedParts = {
   readonly tls: ListenerTls;
   readonly backups: ServerBackups;
   readonly outbox: Outbox | undefined;
+  readonly versions: VersionWatch;
   readonly cluster: ClusterAccess | undefined;
 };
 
@@ -36,7 +38,7 @@ export type ProblemWatch = {
 
 /** Watches until `opened` is disposed of. */
 export async function watchProblems(
-  { engine, listeners, store, tls, backups, outbox, cluster }: WatchedParts,
+  { engine, listeners, store, tls, backups, outbox, versions, cluster }: WatchedParts,
   {
     values,
     log,
@@ -48,6 +50,7 @@ export async function watchProblems(
   // Every part that can say what is wrong has a line here.
   const problems = (): readonly Problem[] => [
     ...problemsOf(engine, tls.certificates),
+    ...versions.problems(),
     ...disk.problems(),
     ...budgetProblem(store.completedBytes(), values["retention.diskBudgetBytes"]),
     ...listeners.all.flatMap(({ server }) => connectionProblem(server.use)),

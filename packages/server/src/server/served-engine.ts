@@ -8,6 +8,7 @@ import packageJson from "../../package.json" with { type: "json" };
 import type { AdminSettings } from "../admin/admin-settings.ts";
 import { createAdmin } from "../admin/admin.ts";
 import { readAdminTokens } from "../admin/operators.ts";
+import { VersionWatch } from "../admin/versions/version-watch.ts";
 import { systemClock } from "../base/clock.ts";
 import type { Engine } from "../engine/engine.ts";
 import { allowedHosts, isLoopbackAddress, type AccessRules } from "../http/access.ts";
@@ -39,7 +40,10 @@ export type ServedParts = {
   readonly processMeter: ProcessMeter;
 } & Pick<AdminSettings, "cluster">;
 
-type OperatedParts = Omit<ServedParts, "authenticate"> & { readonly outbox: Outbox | undefined };
+type OperatedParts = Omit<ServedParts, "authenticate"> & {
+  readonly outbox: Outbox | undefined;
+  readonly versions: VersionWatch;
+};
 
 export type Handlers = { readonly ingress: HttpHandler; readonly admin: HttpHandler };
 
@@ -50,9 +54,14 @@ export async function serveEngine(
   opened: AsyncDisposableStack,
 ): Promise<Handlers> {
   const { config, listeners, log, authenticate } = parts;
+  const versions = new VersionWatch(engine, {
+    listedBy: "holdfast deployments unserved",
+    onDefect: log.defect,
+  });
+  opened.defer(() => versions.close());
   const outbox = await outboxOf(engine, config.values);
   opened.defer(() => outbox?.close());
-  const admin = await serveOperators(engine, { ...parts, outbox }, opened);
+  const admin = await serveOperators(engine, { ...parts, outbox, versions }, opened);
   const { budget } = listeners;
   const ingress = createIngress(
     engine,
@@ -65,7 +74,7 @@ export async function serveEngine(
 /** The admin API with what it needs. `shows` tells the settings that it lists. Everything is closed with `opened`. */
 export async function serveOperators(
   engine: Engine,
-  { config, store, listeners, tls, log, processMeter, outbox, cluster }: OperatedParts,
+  { config, store, listeners, tls, log, processMeter, outbox, versions, cluster }: OperatedParts,
   opened: AsyncDisposableStack,
   shows: (key: string) => boolean = () => true,
 ): Promise<HttpHandler> {
@@ -74,7 +83,7 @@ export async function serveOperators(
   const queries = opened.adopt(queryHost(values), (part) => part.close());
   const backups = opened.adopt(new ServerBackups(engine, values, systemClock), (part) => part.close());
   const watch = await watchProblems(
-    { engine, listeners, store, tls, backups, outbox, cluster },
+    { engine, listeners, store, tls, backups, outbox, versions, cluster },
     { values, log, opened },
   );
   return createAdmin(
@@ -86,8 +95,11 @@ export async function serveOperators(
       budget,
       queries,
       ...watch,
+      versions,
       backup: () => backups.make(),
-      meters: [listeners, processMeter, backups, outbox, cluster].filter((part) => part !== undefined),
+      meters: [listeners, processMeter, backups, outbox, versions, cluster].filter(
+        (part) => part !== undefined,
+      ),
       onAction: (action) => logOperator(log, action),
       closing: listeners.closing,
       hourly: (run) => opened.adopt(startHourly(run), clearInterval),

@@ -24,12 +24,14 @@ export const describe: Command = defineCommand({
 
 function show(service: ServiceInfo, ingressUrl: string, out: Output): void {
   const { name, kind, revision, deployment, documentation, metadata, handlers } = service;
+  const taking = handlers.filter(({ versioning }) => versioning === "newest").map((handler) => handler.name);
   out.fields([
     ["Name", name],
     ["Kind", kind],
     ["Revision", String(revision)],
     ["Deployment", deployment],
     ["Public", service.public ? "yes" : "no: only other handlers may call it"],
+    ["Takes over open work", taking.length === 0 ? undefined : taking.join(", ")],
     ["About", documentation],
     ...Object.entries(metadata ?? {}).map(([key, value]) => [`Metadata ${key}`, value] as const),
   ]);

@@ -184,6 +184,8 @@ export class FakeEngine implements EngineAccess {
     return new Trials(undefined, { after: () => () => {} });
   }
 
+  askToSuspend(): void {}
+
   askWhatFor(): Promise<ReadonlyMap<string, AwaitingSet>> {
     return Promise.resolve(new Map<string, AwaitingSet>());
   }

@@ -1,0 +1,31 @@
+/** `GET /deployments/unserved` and `GET /deployments/since`. */
+
+import { readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
+import { seesPayloads } from "../payloads.ts";
+import { sinceNames } from "./since-names.ts";
+import { findUnserved, placesWithoutCode } from "./unserved.ts";
+
+export async function getUnserved(exchange: AdminExchange): Promise<AdminAnswer> {
+  const { engine, settings, operator } = exchange;
+  readQuery(exchange);
+  const report = await (settings.versions?.unserved() ??
+    findUnserved(engine, {
+      places: await placesWithoutCode(engine),
+      unfit: new Map(),
+      away: new Set(engine.health().deploymentsUnreachable),
+      listsAway: true,
+    }));
+  if (seesPayloads(operator)) return { body: report };
+  // Details and tags hold values of the invocations.
+  const groups = report.groups.map(({ detail: _, invocations, ...group }) => ({
+    ...group,
+    invocations: invocations.map(({ tags: _tags, ...invocation }) => invocation),
+    tags: [],
+  }));
+  return { body: { ...report, groups } };
+}
+
+export async function listSinceNames(exchange: AdminExchange): Promise<AdminAnswer> {
+  readQuery(exchange);
+  return { body: { items: await sinceNames(exchange.engine, { isStopped: () => exchange.res.destroyed }) } };
+}

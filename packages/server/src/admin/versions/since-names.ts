@@ -1,0 +1,67 @@
+/** Lists the names that the newest code passes to `ctx.since`, and finds out by trials which open invocations need them. */
+
+import type { DeploymentRow } from "@holdfast/engine";
+import type { SinceName } from "@holdfast/protocol";
+
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import { checkInvocations, type CheckOptions } from "../check.ts";
+import { allDeployments } from "../deployment-lookup.ts";
+
+const EXAMPLES_MAX = 10;
+
+type Use = { readonly handlers: Set<string>; neededBy: number; readonly examples: string[] };
+
+/** An invocation that gave no verdict, or stopped. It may need each name of its handler that it did not get to. */
+type Unsure = { readonly handler: string; readonly asked: readonly string[] };
+
+export async function sinceNames(
+  engine: EngineAccess,
+  { isStopped }: Pick<CheckOptions, "isStopped"> = {},
+): Promise<readonly SinceName[]> {
+  const { tables } = engine;
+  const uses = new Map<string, Use>();
+  const useOf = (name: string, handler: string): Use => {
+    const use = uses.get(name) ?? { handlers: new Set(), neededBy: 0, examples: [] };
+    uses.set(name, use);
+    use.handlers.add(handler);
+    return use;
+  };
+  const unsure: Unsure[] = [];
+  for (const code of allDeployments(tables).filter(({ manifest }) => manifest.restate === undefined)) {
+    const services = code.manifest.services.filter(
+      ({ name }) => tables.service(name)?.deployment === code.id,
+    );
+    for (const { name: service, handlers } of services) {
+      for (const { name, since = [] } of handlers)
+        for (const each of since) useOf(each, `${service}/${name}`);
+      await checkInvocations(engine, code, {
+        filter: { service },
+        ...(isStopped === undefined ? {} : { isStopped }),
+        onVerdict: ({ id, verdict }) => {
+          const row = tables.invocations.get(id);
+          if (row === undefined || row.status === "completed") return;
+          const handler = `${service}/${row.target.handler}`;
+          const { since = [] } = verdict;
+          for (const [name, answer] of since) {
+            const use = useOf(name, handler);
+            if (!answer && (use.neededBy += 1) <= EXAMPLES_MAX) use.examples.push(id);
+          }
+          if (verdict.kind === "cannot-tell" || (verdict.kind === "stops" && isOn(code, row.deployment)))
+            unsure.push({ handler, asked: since.map(([name]) => name) });
+        },
+      });
+    }
+  }
+  return Array.from(uses, ([name, { handlers, neededBy, examples }]) => ({
+    name,
+    handlers: [...handlers].toSorted(),
+    neededBy,
+    cannotTell: unsure.filter(({ handler, asked }) => handlers.has(handler) && !asked.includes(name)).length,
+    examples,
+  })).toSorted((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+/** One that stops at this code and runs on another does not depend on what this code asks. */
+function isOn({ id }: Readonly<DeploymentRow>, deployment: string | undefined): boolean {
+  return deployment === undefined || deployment === id;
+}

@@ -1,0 +1,171 @@
+/** Finds the open invocations that wait for a version that nobody serves, and says so as a problem and a metric. */
+
+import { newestFailure, type Invocation, type Tables } from "@holdfast/engine";
+import {
+  CheckTally,
+  handlerGone,
+  UNSERVED_CAUSES,
+  unservedHeadline,
+  type CheckReport,
+  type Objection,
+  type UnservedCause,
+} from "@holdfast/protocol";
+
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import { sample, type Sample } from "../../metrics/sample.ts";
+import { checkedInvocation, openInvocations } from "../check.ts";
+import type { ReadFilter } from "../invocation-search.ts";
+import type { Problem } from "../problems.ts";
+
+export type UnservedCounts = Readonly<Record<UnservedCause, number>>;
+
+/** A verdict of an invocation's own deployment. It holds until the invocation records a command, or is moved. */
+export type Unfit = {
+  readonly objection: Objection;
+  readonly deployment: string;
+  readonly commandCount: number;
+};
+
+/** The columns by which the store counts invocations. `deployment` is "" before the first attempt. */
+export type Place = { readonly service: string; readonly handler: string; readonly deployment: string };
+
+/** The SDK's words for a stored value that its schema refuses, and for a handler that it lacks. They have no code of their own. */
+const STOPPED_AT_CODE =
+  / was accepted earlier, and |The schema of the present code adds to |this endpoint serves no handler /;
+
+/** True if the last attempt failed because the code did not fit, or was not there, and no operator has paused the invocation since. */
+export function hasStoppedAtCode(row: Readonly<Invocation>): boolean {
+  if (row.status === "paused" && row.events.findLast(({ kind }) => kind === "paused")?.code === "paused")
+    return false;
+  const { code, message = "" } = newestFailure(row) ?? {};
+  return code === "journal-mismatch" || code === "deployment-not-found" || STOPPED_AT_CODE.test(message);
+}
+
+export function placeOf({ target: { service, handler }, deployment = "" }: Readonly<Invocation>): Place {
+  return { service, handler, deployment };
+}
+
+/** Why no attempt can begin at this place; undefined if its handler is registered. */
+export function missingAt(tables: Tables, place: Place): Objection | undefined {
+  const id = place.deployment === "" ? tables.service(place.service)?.deployment : place.deployment;
+  const row = tables.deployments.get(id ?? "");
+  if (row === undefined && place.deployment !== "")
+    return {
+      kind: "stops",
+      cause: "deployment-removed",
+      reason: `deployment ${place.deployment} was removed`,
+      edit: `Register fitting code, then: holdfast invocations resume --deployment ${place.deployment} --on latest`,
+    };
+  const service = row?.manifest.services.find(({ name }) => name === place.service);
+  return service?.handlers.some(({ name }) => name === place.handler) === true
+    ? undefined
+    : handlerGone(place);
+}
+
+/** The places of open invocations that lack their handler. It reads no stored row, and may name places that have been left. */
+export async function placesWithoutCode(engine: EngineAccess): Promise<readonly Place[]> {
+  const { tables, store } = engine;
+  const places = new Map<string, Place>();
+  const see = ({ service, handler, deployment }: Place): void =>
+    void places.set(`${service}/${handler} ${deployment}`, { service, handler, deployment });
+  for (const [, row] of tables.invocations.loaded()) {
+    if (row !== undefined && row.status !== "completed") see(placeOf(row));
+    const pause = engine.pause();
+    if (pause !== undefined) await pause;
+  }
+  // Second, because a checkpoint takes rows from the memory to the store.
+  for (const group of store.countInvocations())
+    if (group.status !== "completed" && group.count > 0) see(group);
+  return [...places.values()].filter((place) => missingAt(tables, place) !== undefined);
+}
+
+export type Suspects = {
+  readonly places: readonly Place[];
+  readonly unfit: ReadonlyMap<string, Unfit>;
+  /** Deployments that do not answer. */
+  readonly away: ReadonlySet<string>;
+  /** False leaves out the invocations of those, whose number is known without reading them. */
+  readonly listsAway: boolean;
+};
+
+export async function findUnserved(engine: EngineAccess, suspects: Suspects): Promise<CheckReport> {
+  const { places, unfit, away, listsAway } = suspects;
+  const filters: ReadFilter[] = [
+    ...places.map(({ deployment, ...target }) => (deployment === "" ? target : { ...target, deployment })),
+    ...(listsAway ? Array.from(away, (deployment) => ({ deployment })) : []),
+    ...(unfit.size > 0 ? [{ ids: [...unfit.keys()] }] : []),
+    ...(engine.health().stopped === 0 ? [] : [{ status: ["paused", "backing-off"] } as const]),
+  ];
+  const tally = new CheckTally();
+  const found = new Set<string>();
+  for (const filter of filters) {
+    for await (const row of openInvocations(engine, filter)) {
+      const objection = found.has(row.id) ? undefined : objectionTo(engine.tables, row, suspects);
+      if (objection === undefined || (objection.cause === "unreachable" && !listsAway)) continue;
+      found.add(row.id);
+      tally.add(row.target, checkedInvocation(row), objection);
+    }
+  }
+  return tally.report();
+}
+
+function objectionTo(
+  tables: Tables,
+  row: Readonly<Invocation>,
+  { unfit, away }: Suspects,
+): Objection | undefined {
+  const { deployment = "" } = row;
+  if (away.has(deployment))
+    return {
+      kind: "stops",
+      cause: "unreachable",
+      reason: `deployment ${deployment} cannot be reached`,
+      edit: `Start its handlers again, or: holdfast invocations resume --deployment ${deployment} --on latest`,
+    };
+  const judged = unfit.get(row.id);
+  const isCurrent = judged?.deployment === deployment && judged.commandCount === row.commandCount;
+  const known = missingAt(tables, placeOf(row)) ?? (isCurrent ? judged.objection : undefined);
+  if (known !== undefined || !hasStoppedAtCode(row)) return known;
+  return {
+    kind: "stops",
+    cause: "replaced",
+    reason: "the code no longer fits what was recorded",
+    edit: "Bring back the code that recorded it, or guard the change with ctx.since",
+    detail: newestFailure(row)?.message ?? "",
+  };
+}
+
+/** `away`: number of invocations on deployments that do not answer. */
+export function countsOf(report: CheckReport | undefined, away: number): UnservedCounts {
+  const counts = { removed: 0, unreachable: away, "handler-gone": 0, mismatch: 0 };
+  for (const { cause, count } of report?.groups ?? [])
+    counts[cause === "deployment-removed" ? "removed" : cause === "handler-gone" ? cause : "mismatch"] +=
+      count;
+  return counts;
+}
+
+const WORDS: Readonly<Record<UnservedCause, string>> = {
+  removed: "deployment removed",
+  unreachable: "deployment unreachable",
+  "handler-gone": "handler gone",
+  mismatch: "code does not fit",
+};
+
+export function totalOf(counts: UnservedCounts): number {
+  return UNSERVED_CAUSES.reduce((sum, cause) => sum + counts[cause], 0);
+}
+
+export function unservedProblem(counts: UnservedCounts, listedBy: string): Problem {
+  const causes = UNSERVED_CAUSES.filter((cause) => counts[cause] > 0);
+  const parts = causes.map((cause) =>
+    causes.length === 1 ? WORDS[cause] : `${WORDS[cause]}: ${counts[cause]}`,
+  );
+  return {
+    code: "version-unserved",
+    message: `${unservedHeadline(totalOf(counts))} (${parts.join(", ")}). ${listedBy} lists them`,
+  };
+}
+
+export function measureUnserved(counts: UnservedCounts): Sample[] {
+  return UNSERVED_CAUSES.map((cause) => sample("holdfast_unserved_invocations", counts[cause], cause));
+}

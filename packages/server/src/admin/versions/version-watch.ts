@@ -1,0 +1,277 @@
+/**
+ * Looks after open invocations when code changes. It moves them to new code that asks for them, resumes what had stopped when fitting
+ * code has taken the place of other code, and counts what nobody serves.
+ *
+ * All that it knows follows from the tables and from verdicts, so it stores nothing: after a crash, or on another server, it begins
+ * again. It works in the engine's spare time.
+ */
+
+import { IN_PROCESS_SCHEME, type DeploymentRow, type Invocation } from "@holdfast/engine";
+import { HoldfastError, type CheckReport } from "@holdfast/protocol";
+
+import type { Engine } from "../../engine/engine.ts";
+import type { Sample } from "../../metrics/sample.ts";
+import { checkInvocations, type CheckOptions } from "../check.ts";
+import { allDeployments, takingOver } from "../deployment-lookup.ts";
+import type { Problem } from "../problems.ts";
+import { moveInvocations } from "./move.ts";
+import {
+  countsOf,
+  findUnserved,
+  measureUnserved,
+  placesWithoutCode,
+  totalOf,
+  unservedProblem,
+  type Place,
+  type Unfit,
+  type UnservedCounts,
+} from "./unserved.ts";
+
+/** Time between two looks whether a round is due, ms. */
+const LOOK_MS = 500;
+/** After a round, the watch rests this many times as long as the round took, within these bounds, ms. */
+const REST_FACTOR = 20;
+const REST_MS_MIN = 2_000;
+const REST_MS_MAX = 60_000;
+/** Time between two questions to old deployments whether they are there, and to code whether it still refuses a journal, ms. */
+const ASK_MS = 15_000;
+
+export type VersionWatchOptions = {
+  /** The command or call that lists what nobody serves. */
+  readonly listedBy: string;
+  readonly onDefect: (error: unknown) => void;
+  /** Called when invocations begin to wait for a version that nobody serves. */
+  readonly onProblem?: (problem: Problem) => void;
+};
+
+export class VersionWatch {
+  readonly #engine: Engine;
+  readonly #options: VersionWatchOptions;
+  readonly #timer: NodeJS.Timeout;
+  #isClosed = false;
+  /** The round under way, or the last one. */
+  #round: Promise<void> = Promise.resolve();
+  #roundsAhead = 0;
+  #dueAt = 0;
+  #askAt = 0;
+  /** The deployments, as text, at the last round. */
+  #registered: string | undefined = undefined;
+  /** Deployments whose code may have been replaced, and has not judged their invocations yet. */
+  readonly #replaced = new Set<string>();
+  #places: readonly Place[] = [];
+  readonly #unfit = new Map<string, Unfit>();
+  /** For invocations that the newest code does not take: the length of the journal that it judged. */
+  #staying = new Map<string, number>();
+  /** Deployments that no attempt has asked for, and that do not answer. */
+  #silent: ReadonlySet<string> = new Set();
+  #found: CheckReport | undefined = undefined;
+
+  constructor(engine: Engine, options: VersionWatchOptions) {
+    this.#engine = engine;
+    this.#options = options;
+    // It may be other code at every start.
+    if (engine.hasOwnCode)
+      for (const { id, url } of allDeployments(engine.tables))
+        if (url.startsWith(IN_PROCESS_SCHEME)) this.#replaced.add(id);
+    this.#timer = setInterval(() => this.#look(), LOOK_MS).unref();
+  }
+
+  /** Call when other code may answer at the address of a deployment. */
+  codeReplaced(deployment: string): void {
+    this.#engine.spareUnfit(deployment);
+    this.#replaced.add(deployment);
+    this.#dueAt = 0;
+  }
+
+  /** What nobody serves, after everything that is due has been done. */
+  async unserved(): Promise<CheckReport> {
+    this.#askAt = 0;
+    await this.#nextRound();
+    return await this.#find(true);
+  }
+
+  problems(): readonly Problem[] {
+    const counts = this.#counts();
+    // Deployments that attempts have failed to reach are problems of their own.
+    const told = this.#liveOn(this.#engine.health().deploymentsUnreachable);
+    return totalOf(counts) > told ? [unservedProblem(counts, this.#options.listedBy)] : [];
+  }
+
+  measure(): readonly Sample[] {
+    return measureUnserved(this.#counts());
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    clearInterval(this.#timer);
+  }
+
+  #counts(): UnservedCounts {
+    return countsOf(this.#found, this.#liveOn([...this.#away()]));
+  }
+
+  #away(): ReadonlySet<string> {
+    const away = [...this.#silent, ...this.#engine.health().deploymentsUnreachable];
+    return new Set(away.filter((id) => this.#engine.tables.deployments.get(id) !== undefined));
+  }
+
+  #liveOn(deployments: readonly string[]): number {
+    return deployments.reduce((sum, id) => sum + (this.#engine.tables.deployments.get(id)?.live ?? 0), 0);
+  }
+
+  #find(listsAway: boolean): Promise<CheckReport> {
+    return findUnserved(this.#engine, {
+      places: this.#places,
+      unfit: this.#unfit,
+      away: this.#away(),
+      listsAway,
+    });
+  }
+
+  #look(): void {
+    if (this.#roundsAhead > 0) return;
+    if (performance.now() >= this.#dueAt || this.#registeredNow() !== this.#registered)
+      void this.#nextRound();
+  }
+
+  #registeredNow(): string {
+    return allDeployments(this.#engine.tables)
+      .map(({ id, url, revisions }) => `${id} ${url} ${Object.values(revisions).join()}`)
+      .join();
+  }
+
+  /** Never rejects. */
+  #nextRound(): Promise<void> {
+    this.#roundsAhead += 1;
+    this.#round = this.#round.then(async () => {
+      const began = performance.now();
+      this.#dueAt = Number.POSITIVE_INFINITY;
+      try {
+        if (!this.#isClosed) await this.#doRound();
+      } catch (error) {
+        // A deployment was removed meanwhile, or the engine takes no records now.
+        if (!this.#isClosed && !(error instanceof HoldfastError)) this.#options.onDefect(error);
+      }
+      const now = performance.now();
+      const restMs = Math.min(REST_MS_MAX, Math.max(REST_MS_MIN, (now - began) * REST_FACTOR));
+      this.#dueAt = Math.min(this.#dueAt, now + restMs);
+      this.#roundsAhead -= 1;
+    });
+    return this.#round;
+  }
+
+  async #doRound(): Promise<void> {
+    const registered = this.#registeredNow();
+    const hasChanged = registered !== this.#registered || this.#replaced.size > 0;
+    this.#registered = registered;
+    if (hasChanged) this.#staying.clear();
+    if (hasChanged || this.#places.length > 0) this.#places = await placesWithoutCode(this.#engine);
+    if (performance.now() >= this.#askAt) {
+      this.#askAt = performance.now() + ASK_MS;
+      await Promise.all([this.#askOldDeployments(), this.#judgeUnfitAgain()]);
+    }
+    for (const deployment of Array.from(this.#replaced)) await this.#judgeOwn(deployment);
+    await this.#takeOver();
+    const hadProblem = this.#found !== undefined && this.problems().length > 0;
+    this.#found = await this.#find(false);
+    if (!hadProblem && !this.#isClosed)
+      for (const problem of this.problems()) this.#options.onProblem?.(problem);
+  }
+
+  /** The next attempt of a sleeping invocation may be days away, and until then nobody would notice that its deployment is off. */
+  async #askOldDeployments(): Promise<void> {
+    const { tables } = this.#engine;
+    const newest = new Set(Array.from(tables.services.values(), ({ deployment }) => deployment));
+    const isSilent = async ({ id, url, headers, manifest }: Readonly<DeploymentRow>): Promise<boolean> => {
+      if (url.startsWith(IN_PROCESS_SCHEME)) return !this.#engine.hasOwnCode;
+      if (newest.has(id)) return false;
+      return await this.#engine
+        .discover(url, headers, { isLambda: manifest.restate?.lambda !== undefined })
+        .then(
+          () => false,
+          () => true,
+        );
+    };
+    const needed = allDeployments(tables).filter(({ live }) => live > 0);
+    const answers = await Promise.all(needed.map(isSilent));
+    this.#silent = new Set(needed.filter((_, index) => answers[index]).map(({ id }) => id));
+  }
+
+  /** Lets replaced code judge the invocations that are bound to it, and resumes those that had stopped and fit now. */
+  async #judgeOwn(deployment: string): Promise<void> {
+    this.#replaced.delete(deployment);
+    if ((this.#engine.tables.deployments.get(deployment)?.live ?? 0) === 0) return;
+    // What is running shows by itself whether it fits.
+    const filter = { deployment, status: ["suspended", "ready", "backing-off", "paused"] } as const;
+    await moveInvocations(this.#engine, deployment, { filter, ...this.#keepingVerdicts(deployment) });
+  }
+
+  /** A process can start with other code at the same address, and tell nobody. */
+  async #judgeUnfitAgain(): Promise<void> {
+    const { deployments, invocations } = this.#engine.tables;
+    for (const [deployment, entries] of Map.groupBy(this.#unfit, ([, unfit]) => unfit.deployment)) {
+      const ids: string[] = [];
+      for (const [id] of entries) {
+        await this.#engine.pause();
+        const row = invocations.get(id);
+        if (row?.deployment === deployment && row.status !== "completed") ids.push(id);
+        else this.#unfit.delete(id);
+      }
+      const code = deployments.get(deployment);
+      if (code !== undefined && !code.url.startsWith(IN_PROCESS_SCHEME) && ids.length > 0)
+        await checkInvocations(this.#engine, code, { filter: { ids }, ...this.#keepingVerdicts(deployment) });
+    }
+  }
+
+  #keepingVerdicts(deployment: string): CheckOptions {
+    return {
+      isStopped: () => this.#isClosed,
+      onVerdict: ({ id, verdict }) => {
+        const commandCount = this.#isClosed
+          ? 0
+          : (this.#engine.tables.invocations.get(id)?.commandCount ?? 0);
+        if (verdict.kind === "stops") this.#unfit.set(id, { objection: verdict, deployment, commandCount });
+        else if (verdict.kind === "goes-on") this.#unfit.delete(id);
+      },
+    };
+  }
+
+  /** Moves invocations of older deployments to the newest one, for the handlers that have `versioning: "newest"` there. */
+  async #takeOver(): Promise<void> {
+    const { tables } = this.#engine;
+    const before = this.#staying;
+    const staying = new Map<string, number>();
+    for (const [service, { deployment: to, manifest }] of Array.from(tables.services)) {
+      const handlers = takingOver(manifest);
+      if (handlers.length === 0) continue;
+      const isLeftOut = ({ id, target, journalLength }: Readonly<Invocation>): boolean => {
+        if (before.get(id) === journalLength) staying.set(id, journalLength);
+        return staying.has(id) || !handlers.includes(target.handler);
+      };
+      for (const deployment of this.#olderOnes(service, to)) {
+        await moveInvocations(this.#engine, to, {
+          filter: { service, deployment },
+          isLeftOut,
+          isStopped: () => this.#isClosed || tables.service(service)?.deployment !== to,
+          onVerdict: ({ id, journalLength, verdict }) => {
+            if (verdict.kind !== "goes-on" && verdict.cause !== "unreachable") staying.set(id, journalLength);
+          },
+        });
+      }
+    }
+    this.#staying = staying;
+  }
+
+  /** Other deployments than `newest` on which the service may have open invocations, also removed ones. */
+  #olderOnes(service: string, newest: string): ReadonlySet<string> {
+    const older = new Set([
+      ...allDeployments(this.#engine.tables).flatMap(({ id, live, revisions }) =>
+        live > 0 && Object.hasOwn(revisions, service) ? [id] : [],
+      ),
+      ...this.#places.flatMap((place) => (place.service === service ? [place.deployment] : [])),
+    ]);
+    older.delete(newest);
+    older.delete("");
+    return older;
+  }
+}
