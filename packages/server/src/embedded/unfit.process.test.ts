@@ -36,12 +36,12 @@ function order(step, options = {}) {
 async function asleep(name, first, input?) {
   await using engine = await open(name, first);
   const { invocationId: id } = await engine.workflow(first, "a").submit(input);
-  await until(() => rowOf(engine, id).status === "suspended");
+  await until(() => rowOf(engine, id).commandCount === 3);
   return id;
 }
 
 const changes = {
-  "a renamed step": [order("pay"), order("charge"), /calls `charge`|`charge`/],
+  "a renamed step": [order("pay"), order("charge"), /`charge`/],
   "a renamed step under a policy that kills": [
     order("pay"),
     order("charge", { retry: { attempts: 1, whenExhausted: "kill" } }),
@@ -104,7 +104,7 @@ test("a name of ctx.since is needed until the last run that was past it has ende
   const guarded = order((ctx) => (ctx.since("rename") ? "charge" : "pay"));
   await using engine = await open("since", guarded);
   const { invocationId: fresh } = await engine.workflow(guarded, "b").submit();
-  await until(() => rowOf(engine, fresh).status === "suspended");
+  await until(() => rowOf(engine, fresh).commandCount === 3);
   const name = { name: "rename", handlers: ["order/run"], cannotTell: 0 };
   assert.deepEqual(await engine.sinceNames(), [{ ...name, neededBy: 1, examples: [id] }]);
   await go(engine, id);
