@@ -121,6 +121,20 @@ tests:
         eval_time: 80m
         exp_samples: []
 
+  - name: a version that nobody serves pages, and handlers that are away page only once
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_unserved_invocations{instance="a",cause="mismatch"}', values: "12x10" }
+      - { series: 'holdfast_blocked_invocations{instance="a"}', values: "0x10" }
+      - { series: 'holdfast_unserved_invocations{instance="b",cause="unreachable"}', values: "3x10" }
+      - { series: 'holdfast_blocked_invocations{instance="b"}', values: "3x10" }
+    promql_expr_test:
+      - expr: sum by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="HoldfastVersionUnserved", instance="a"}', value: 1 }
+          - { labels: '{alertname="HoldfastHandlersUnreachable", instance="b"}', value: 1 }
+
   - name: the rest of what needs a person at once
     interval: 1m
     input_series:

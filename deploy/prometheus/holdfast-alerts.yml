@@ -62,6 +62,15 @@ groups:
           summary: "{{ $value }} invocations of {{ $labels.instance }} wait for handlers that cannot be reached"
           action: "holdfast health names the address. Start the process there, or resume the invocations on another deployment."
 
+      # Without those that the alert above counts.
+      - alert: HoldfastVersionUnserved
+        expr: sum without (cause) (holdfast_unserved_invocations) > holdfast_blocked_invocations
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $value }} invocations of {{ $labels.instance }} wait for a version that nobody serves"
+          action: "holdfast deployments unserved lists them, each with its way out."
+
       - alert: HoldfastInvocationsPaused
         expr: holdfast_waiting_invocations{reason="paused"} > 0
         for: 10m
@@ -170,7 +179,7 @@ groups:
 
       # A limit, a budget, a certificate or a disk that will soon be a problem of callers, or a clock that was set back.
       - alert: HoldfastProblem
-        expr: holdfast_problems{code!~"degraded|failed|deployment-unavailable|outbox-unreachable"} > 0
+        expr: holdfast_problems{code!~"degraded|failed|deployment-unavailable|outbox-unreachable|version-unserved"} > 0
         for: 10m
         labels: { severity: ticket }
         annotations:

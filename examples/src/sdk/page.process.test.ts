@@ -7,12 +7,13 @@ import { readFileSync } from "node:fs";
 import { Session } from "node:inspector/promises";
 import { test, type TestContext } from "node:test";
 
-import { service } from "@holdfast/sdk";
+import { service, workflow } from "@holdfast/sdk";
 import { createTestEngine, type TestEngineOptions } from "@holdfast/server/testing";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { audits } from "./about.ts";
 import { shop } from "./calls.ts";
+import { subscription } from "./changing.ts";
 import { cart, mail, signup } from "./definitions.ts";
 import { copyOnce } from "./embedded.ts";
 import { baskets, stocks } from "./errors.ts";
@@ -350,6 +351,21 @@ test("a program that embeds the engine, and is started again", async (t) => {
   assert.equal(await copyOnce(folder.path, "notes"), 12);
   assert.equal(await copyOnce(folder.path, "notes"), 12);
   assert.equal(reads, 1);
+});
+
+test("a change inside a handler", async () => {
+  const untaxed = workflow("subscription", async (ctx) => {
+    await ctx.run("charge", () => 100);
+    await ctx.sleep("30d");
+  });
+  const before = await open([untaxed]);
+  await before.workflow(untaxed, "ada").submit();
+  await before.settle();
+  await using engine = await before.restart([subscription]);
+  await engine.workflow(subscription, "bo").submit();
+  const totals = Promise.all(["ada", "bo"].map((key) => engine.workflow(subscription, key).attach()));
+  await engine.advance("30d");
+  assert.deepEqual(await totals, [100, 119]);
 });
 
 test("all code on the page is in one of the programs, and has run", async () => {

@@ -36,6 +36,16 @@ const deployments: readonly CommandEntry[] = [
     load: async () => (await import("./commands/deployments/activate.ts")).activate,
   },
   {
+    name: "unserved",
+    summary: "list the invocations that wait for a version that nobody serves",
+    load: async () => (await import("./commands/deployments/unserved.ts")).unserved,
+  },
+  {
+    name: "since",
+    summary: "list the names of ctx.since, and which of them can be deleted",
+    load: async () => (await import("./commands/deployments/since.ts")).since,
+  },
+  {
     name: "move",
     summary: "change the address of a deployment",
     load: async () => (await import("./commands/deployments/move.ts")).move,

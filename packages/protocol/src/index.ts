@@ -388,7 +388,15 @@ export {
   type CheckRequest,
   type JournalLine,
 } from "./admin/check.ts";
-export { UNSERVED_CAUSES, unservedHeadline, type SinceName, type UnservedCause } from "./admin/versions.ts";
+export {
+  mayConcernOpenWork,
+  sinceVerdict,
+  takeOverSentences,
+  UNSERVED_CAUSES,
+  unservedHeadline,
+  type SinceName,
+  type UnservedCause,
+} from "./admin/versions.ts";
 export {
   GOES_ON,
   handlerGone,

@@ -1,13 +1,20 @@
 /** Prints what happens in `dev`: as text, or as one JSON event per line. */
 import { relative } from "node:path";
 
-import { shownLine, shownLines, type ServiceInfo } from "@holdfast/protocol";
+import {
+  shownLine,
+  shownLines,
+  unservedHeadline,
+  type CheckReport,
+  type ServiceInfo,
+} from "@holdfast/protocol";
 import type { LogLine } from "@holdfast/server";
 
 import { curlLine } from "../calling/curl-line.ts";
 import { failureLines, type Failure } from "../failure.ts";
 import type { Output } from "../output/output.ts";
 import type { Style } from "../output/paint.ts";
+import { printGroups } from "../shared/check-view.ts";
 import type { FileError } from "./messages.ts";
 
 export type ServerFacts = { readonly ingressUrl: string; readonly adminUrl: string; readonly data: string };
@@ -70,6 +77,21 @@ export class DevReporter {
     this.#shownCalls = shown;
     this.#say("Try:");
     for (const { curl } of calls) this.#say(`  ${shownLine(curl)}`, "cyan");
+  }
+
+  /** The invocations that the present code does not fit. */
+  unserved(report: CheckReport): void {
+    if (report.total === 0) return;
+    if (this.#out.isJson) {
+      this.#out.jsonLine({ event: "unserved", ...report });
+      return;
+    }
+    this.#say(
+      `${unservedHeadline(report.total)}, and ${report.total === 1 ? "goes" : "go"} on when you save code that fits.`,
+      "yellow",
+    );
+    const { paint } = this.#out;
+    printGroups({ paint, print: (line = "") => this.#say(line) }, report.groups);
   }
 
   changed(files: readonly string[]): void {

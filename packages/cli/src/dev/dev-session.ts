@@ -134,6 +134,11 @@ export class DevSession {
     });
     this.#hasBeenReady = true;
     await this.#retryNow(id);
+    // Not awaited, because the next change of the file does not wait for replays. That change, or a stop, may also cut them off.
+    admin.deployments.unserved().then(
+      (report) => reporter.unserved(report),
+      () => {},
+    );
   }
 
   /** Retries invocations at once that failed with the previous code, or while no process was running. */

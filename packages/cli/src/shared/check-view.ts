@@ -13,12 +13,13 @@ const GROUPS_SHOWN = 20;
 const VALUES_SHOWN = 10;
 const IDS_SHOWN = 3;
 
+type Lines = Pick<Output, "print" | "paint">;
+
 export function printCheck(out: Output, report: CheckReport): void {
   const { total, goOn, groups, otherServices } = report;
   out.print(out.paint(goOn === total ? "green" : "bold", checkHeadline(report)));
-  for (const group of groups.slice(0, GROUPS_SHOWN)) printGroup(out, group);
+  printGroups(out, groups);
   const notes = [];
-  if (groups.length > GROUPS_SHOWN) notes.push(`--json has ${groups.length - GROUPS_SHOWN} more causes.`);
   const others = Object.entries(otherServices).map(([name, count]) => `${shownLine(name)} (${count})`);
   if (others.length > 0)
     notes.push(`Not checked, because the new code does not serve them: ${others.join(", ")}.`);
@@ -33,7 +34,12 @@ export function printCheck(out: Output, report: CheckReport): void {
   for (const note of notes) out.print(note);
 }
 
-function printGroup(out: Output, group: CheckGroup): void {
+export function printGroups(out: Lines, groups: readonly CheckGroup[]): void {
+  for (const group of groups.slice(0, GROUPS_SHOWN)) printGroup(out, group);
+  if (groups.length > GROUPS_SHOWN) out.print(`\n--json has ${groups.length - GROUPS_SHOWN} more causes.`);
+}
+
+function printGroup(out: Lines, group: CheckGroup): void {
   const { kind, service, handler, count, invocations, tags, detail, edit } = group;
   out.print();
   out.print(out.paint(kind === "stops" ? "red" : "yellow", shownLine(checkSentence(group))));

@@ -167,6 +167,7 @@ function Problems({ health }: { readonly health: Answer<HealthInfo> }): JSX.Elem
         <p key={`${code} ${deployment}`}>
           <StateMark mark="fail" tone="stop" />
           <span>{message}.</span>
+          {code === "version-unserved" && <a href={linkTo(["services"])}>See them</a>}
           {deployment !== undefined && (
             <a href={linkTo(["invocations"], { deployment, status: OPEN_STATUSES.join(",") })}>See them</a>
           )}

@@ -1,7 +1,9 @@
+import { checkHeadline } from "@holdfast/protocol";
 import type { JSX } from "preact";
 
 import { Name } from "../parts/names.tsx";
 import { StateMark } from "../parts/state-mark.tsx";
+import { CheckGroups } from "./check-groups.tsx";
 import type { Trial } from "./trial.ts";
 
 const WORDS = {
@@ -11,7 +13,7 @@ const WORDS = {
   removed: "goes",
 } as const;
 
-export function Changes({ trial: { changes, objections } }: { readonly trial: Trial }): JSX.Element {
+export function Changes({ trial: { changes, objections, open } }: { readonly trial: Trial }): JSX.Element {
   return (
     <>
       <ul class="lines">
@@ -38,6 +40,17 @@ export function Changes({ trial: { changes, objections } }: { readonly trial: Tr
           </li>
         ))}
       </ul>
+      {open !== undefined && (
+        <>
+          <p>
+            The open invocations, replayed against this code: <b>{checkHeadline(open.check)}</b>
+          </p>
+          <CheckGroups groups={open.check.groups} />
+          <p>
+            <bdi>{open.sentences.join(" ")}</bdi>
+          </p>
+        </>
+      )}
       {objections.map((text) => (
         <p key={text} class="problem">
           <StateMark mark="fail" tone="stop" /> <bdi>{text}</bdi>

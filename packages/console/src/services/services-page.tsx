@@ -11,6 +11,7 @@ import { Moment, Name, shownCount } from "../parts/names.tsx";
 import { OPEN_STATUSES } from "../parts/open-statuses.ts";
 import { DONE, StateMark, waitState, type State } from "../parts/state-mark.tsx";
 import { DeploymentActions } from "./deployment-actions.tsx";
+import { SinceNames, Unserved } from "./open-work.tsx";
 import { RegisterForm } from "./register-form.tsx";
 
 const EVERY_MS = 5_000;
@@ -41,6 +42,7 @@ export function ServicesPage(): JSX.Element {
       }}
     >
       <RegisterForm onDone={askAgain} />
+      <Unserved deployments={deployments.map(({ id }) => id).join()} />
       {services.length === 0 && deployments.length === 0 ? (
         <p class="empty">A deployment is the address at which your handlers are served.</p>
       ) : (
@@ -73,6 +75,7 @@ export function ServicesPage(): JSX.Element {
               />
             ))}
           </ul>
+          <SinceNames />
         </>
       )}
     </Page>

@@ -97,6 +97,42 @@ describe("services in the console", IN_BROWSER, () => {
     await page.getByText(`${first} is removed.`).waitFor();
   });
 
+  test("the page says which open invocations new code fits, which nobody serves, and which names are needed", async () => {
+    const billing = (step: (ctx, name: string) => string, options = {}) =>
+      service("billing", options, {
+        charge: handler({ tags: (input) => ({ customer: input.customer }) }, async (ctx, { customer }) => {
+          const isNew = step(ctx, customer) === "charge";
+          await ctx.run(isNew ? "charge" : "pay", () => 1);
+          await ctx.sleep("1h");
+        }),
+      });
+    const first = await rig.deploy([billing(() => "pay")]);
+    for (const customer of ["ada", HOSTILE]) {
+      const id = await rig.send(["billing", "charge"], { customer });
+      await until(async () => (await rig.holdfast.admin.invocations.get(id)).status === "suspended");
+    }
+    const guarded = (ctx, customer) => (customer !== "ada" || ctx.since("rename") ? "charge" : "pay");
+    const second = await rig.serve([billing(guarded, { versioning: "newest" })]);
+    const page = await rig.open("/services");
+    await press(page, "Register a deployment…");
+    const form = page.getByRole("form", { name: "Register a deployment" });
+    await form.getByLabel("Address of the handlers").fill(second.url);
+    await press(form, "See what would change");
+    await form.getByText("1 of 2 goes on.").waitFor();
+    await form.getByText(`customer: ${HOSTILE}`).waitFor();
+    if (process.env.SHOT) await page.screenshot({ path: "/tmp/v-a.png", fullPage: true });
+    await press(form, "Register it");
+    await page.getByText(/^Registered: dp_1/).waitFor();
+    await rig.holdfast.admin.deployments.remove(first, { force: true });
+    await page
+      .getByRole("heading", { name: "1 invocation waits for a version that nobody serves" })
+      .waitFor();
+    await page.getByText(/nobody serves \(deployment removed\)/).waitFor();
+    await press(page, "See which are still needed");
+    await page.getByText("rename needed by 1").waitFor();
+    if (process.env.SHOT) await page.screenshot({ path: "/tmp/v-b.png", fullPage: true });
+  });
+
   test("a handler is called with the fields of its schema, and its result is shown", async () => {
     const page = await rig.open("/services/mail");
     await heading(page, "mail has 4 handlers");

@@ -1,6 +1,11 @@
 /** What a registration would change, and what has to be allowed for it. Nothing is changed. */
 import { HoldfastClientError, type AdminClient, type RegisterDeploymentRequest } from "@holdfast/client";
-import type { ServiceChange } from "@holdfast/protocol";
+import {
+  mayConcernOpenWork,
+  takeOverSentences,
+  type CheckReport,
+  type ServiceChange,
+} from "@holdfast/protocol";
 
 export type Trial = {
   /** With which it would not be refused. */
@@ -8,6 +13,8 @@ export type Trial = {
   readonly changes: readonly ServiceChange[];
   /** Why it would be refused without that. */
   readonly objections: readonly string[];
+  /** Whether the open invocations would go on with this code, and what becomes of them. Absent if none is concerned. */
+  readonly open?: { readonly check: CheckReport; readonly sentences: readonly string[] };
 };
 
 export async function tryRegistration(
@@ -16,8 +23,13 @@ export async function tryRegistration(
   objections: readonly string[] = [],
 ): Promise<Trial> {
   try {
-    const { changes } = await deployments.register({ ...request, dryRun: true });
-    return { request, changes, objections };
+    const planned = await deployments.register({ ...request, dryRun: true });
+    const trial = { request, changes: planned.changes, objections };
+    if (!mayConcernOpenWork(planned, request.force === true)) return trial;
+    const check = await deployments.check({ url: request.url });
+    return check.total === 0
+      ? trial
+      : { ...trial, open: { check, sentences: takeOverSentences(planned, check) } };
   } catch (error) {
     const allowance = allowanceFor(error, request);
     if (allowance === undefined) throw error;

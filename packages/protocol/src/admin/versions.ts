@@ -1,5 +1,8 @@
 /** Bodies of the admin API about open invocations and the code that they need. */
 
+import type { CheckReport } from "./check.ts";
+import type { RegisterDeploymentResponse } from "./deployments.ts";
+
 /** A name that the newest code passes to `ctx.since`. Its calls can be deleted if both numbers are 0. */
 export type SinceName = {
   readonly name: string;
@@ -13,6 +16,15 @@ export type SinceName = {
   readonly examples: readonly string[];
 };
 
+/** E.g. "needed by 3". */
+export function sinceVerdict({ neededBy, cannotTell }: SinceName): string {
+  const parts = [
+    ...(neededBy > 0 ? [`needed by ${neededBy.toLocaleString("en-US")}`] : []),
+    ...(cannotTell > 0 ? [`cannot tell for ${cannotTell.toLocaleString("en-US")}`] : []),
+  ];
+  return parts.length === 0 ? "can be deleted" : parts.join(", ");
+}
+
 export const UNSERVED_CAUSES = ["removed", "unreachable", "handler-gone", "mismatch"] as const;
 export type UnservedCause = (typeof UNSERVED_CAUSES)[number];
 
@@ -25,4 +37,37 @@ export function unservedHeadline(count: number): string {
         ? "1 invocation waits"
         : `${count.toLocaleString("en-US")} invocations wait`;
   return `${who} for a version that nobody serves`;
+}
+
+/** True if a registration, as its dry run tells, may put other code before open invocations. */
+export function mayConcernOpenWork({ changes }: RegisterDeploymentResponse, isForced: boolean): boolean {
+  return changes.some(({ change }) => change === "updated" || (change === "unchanged" && isForced));
+}
+
+/** What becomes of the open invocations that a check has judged, if the registration of this dry run is made. */
+export function takeOverSentences(
+  { changes, deployment }: RegisterDeploymentResponse,
+  { stop }: CheckReport,
+): readonly string[] {
+  const taking = changes.flatMap(({ service, takingOver = [] }) =>
+    takingOver.map((name) => `${service}/${name}`),
+  );
+  const own = deployment?.activeInvocations ?? 0;
+  const sentences = [];
+  if (own > 0)
+    sentences.push(
+      `${own.toLocaleString("en-US")} ${own === 1 ? "is" : "are"} bound to this address, where there is no other code.` +
+        (stop > 0
+          ? " What stops there waits untouched, and goes on when fitting code is registered with force."
+          : ""),
+    );
+  if (taking.length > 0)
+    sentences.push(
+      `Those of ${taking.join(", ")} that go on move to this code by themselves. The rest stay on their deployment: keep it until it has drained.`,
+    );
+  else if (own === 0)
+    sentences.push(
+      "They are pinned, so all stay on their deployment and none stops: keep it until it has drained.",
+    );
+  return sentences;
 }

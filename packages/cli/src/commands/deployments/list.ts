@@ -32,6 +32,11 @@ export const list: Command = defineCommand({
         "shrinks",
       ],
     ];
-    out.result(deployments, () => out.list(deployments, columns, none));
+    out.result(deployments, () => {
+      out.list(deployments, columns, none);
+      for (const { id, status, activeInvocations: open } of deployments)
+        if (status === "draining")
+          out.note(`${id} drains: ${open} open ${open === 1 ? "invocation needs" : "invocations need"} it.`);
+    });
   },
 });

@@ -5,6 +5,7 @@ import type { Output } from "../../output/output.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 import { showChanges } from "../../shared/deployment-view.ts";
 import { readHeaders, readPairs } from "../../shared/read-option.ts";
+import { registerChecked } from "../../shared/registration-check.ts";
 
 const CODE_NOTE =
   "The server compares handlers and their options, not code. If the code at this address is new, it is in use already, also for " +
@@ -12,9 +13,9 @@ const CODE_NOTE =
 
 export const register: Command = defineCommand({
   description:
-    "Asks the address which services it serves. New invocations of these services go there; running ones stay on their " +
-    "deployment. Registering the same address again changes nothing, so a start script can do it each time. To go back to an " +
-    "older deployment, activate it.",
+    "Asks the address which services it serves, and replays the open invocations against that code. New invocations of these services " +
+    'go there. Open ones stay on their deployment, unless they fit and their handler has versioning "newest". Registering the same ' +
+    "address again changes nothing, so a start script can do it each time. To go back to an older deployment, activate it.",
   args: [{ name: "url", help: "address at which the SDK's serve() listens, e.g. http://localhost:9080" }],
   options: {
     force: { type: "boolean", short: "f", help: "replace what is registered for this address" },
@@ -32,6 +33,7 @@ export const register: Command = defineCommand({
       multiple: true,
       help: "store this with the deployment",
     },
+    "no-check": { type: "boolean", help: "do not replay the open invocations against this code first" },
     ...changeOptions,
   },
   examples: [
@@ -45,14 +47,18 @@ export const register: Command = defineCommand({
   async run({ args, options, out, environment }) {
     const headers = readHeaders(options.header);
     const metadata = readPairs(options.metadata, "--metadata");
-    const response = await connectTo(options, environment).admin.deployments.register({
+    const { admin } = connectTo(options, environment);
+    const request = {
       url: args[0] ?? "",
       ...(options.force ? { force: true } : {}),
       ...(options.breaking ? { breaking: true } : {}),
       ...(options["dry-run"] ? { dryRun: true } : {}),
       ...(options.header.length > 0 ? { additionalHeaders: headers } : {}),
       ...(options.metadata.length > 0 ? { metadata } : {}),
-    });
+    };
+    const response = await (options["no-check"]
+      ? admin.deployments.register(request)
+      : registerChecked(admin, request, out));
     out.result(response, () => show(response, args[0] ?? "", out));
   },
 });

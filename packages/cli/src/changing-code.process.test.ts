@@ -1,0 +1,129 @@
+/** A team changes its code while runs sleep, and ships it with the command line. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { service, workflow } from "@holdfast/sdk";
+import { holdfast, until } from "@holdfast/testkit";
+import { z } from "zod";
+
+import { CommandRig, served } from "./testing/command-rig.ts";
+
+const done: string[] = [];
+const step = (ctx, name, version) => ctx.run(name, () => void done.push(`${ctx.key} ${version} ${name}`));
+const common = {
+  tags: (input) => ({ customer: input.customer }),
+  inactivityTimeout: 0,
+  retry: { attempts: 1 },
+};
+const Before = z.object({ customer: z.string(), seats: z.union([z.number(), z.string()]) });
+const After = z.object({ customer: z.string(), seats: z.number() });
+
+const first = workflow("order", { ...common, input: Before }, async (ctx) => {
+  await ctx.signal("accepted", { timeout: "30d" });
+  await step(ctx, "pay", "old");
+  await ctx.signal("packed", { timeout: "30d" });
+  await step(ctx, "ship", "old");
+  await ctx.signal("arrived", { timeout: "30d" });
+  return "old";
+});
+
+/** Inserts "tax" under a guard, renames "ship" without one, and no longer takes seats as text. */
+const second = workflow("order", { ...common, input: After, versioning: "newest" }, async (ctx) => {
+  await ctx.signal("accepted", { timeout: "30d" });
+  await step(ctx, "pay", "new");
+  if (ctx.since("charge-tax")) await step(ctx, "tax", "new");
+  await ctx.signal("packed", { timeout: "30d" });
+  await step(ctx, "dispatch", "new");
+  await ctx.signal("arrived", { timeout: "30d" });
+  return "new";
+});
+
+const post = service("post", { signal: async (ctx, [id, name]) => ctx.sendSignal(id, name) });
+const rig = await CommandRig.open([first, post]);
+const { text, json, run } = rig.commands;
+const admin = () => rig.client.admin;
+const signal = (id, name) => rig.client.call(post.signal, [id, name]);
+const sleeps = (id) => until(async () => (await admin().invocations.get(id)).status === "suspended");
+const openOn = async (id) => (await admin().deployments.get(id)).activeInvocations;
+const SIGNALS = ["accepted", "packed", "arrived"];
+
+async function ordered(customer, seats, signals) {
+  const { invocationId: id } = await rig.client.send(first, customer, { customer, seats });
+  await sleeps(id);
+  for (const name of SIGNALS.slice(0, signals)) {
+    await signal(id, name);
+    await sleeps(id);
+  }
+  return id;
+}
+
+test("a step is renamed, one inserted and a schema changed while runs sleep, and no run pauses", async () => {
+  const runs = {
+    ada: await ordered("ada", 1, 0),
+    bo: await ordered("bo", 2, 1),
+    cy: await ordered("cy", 3, 2),
+    di: await ordered("di", "four", 1),
+  };
+  const [{ id: old }] = await admin().deployments.list();
+  await using newer = await served([second, post]);
+
+  const told = await holdfast(["deployments", "register", newer.url, "--admin-url", rig.server.adminUrl]);
+  assert.equal(told.code, 0, told.stderr);
+  assert.match(told.stdout, /2 of 4 go on\./);
+  assert.match(told.stdout, /1 stops at `ship`.*`dispatch`.*\n.*order\/run\n +customer +cy\n/);
+  assert.match(told.stdout, /1 stops.*does not fit the new schema.*\n.*order\/run\n +customer +di\n/);
+  assert.match(told.stdout, /order\/run that go on move to this code[^]*\nRegistered: /);
+
+  await until(async () => (await openOn(old)) === 2);
+  assert.match(await text("deployments", "list"), new RegExp(`${old} +draining +2 `));
+  assert.match(await text("deployments", "since"), /charge-tax +needed by 2 +order\/run/);
+  assert.equal((await run("health")).code, 0);
+
+  done.length = 0;
+  for (const id of Object.values(runs)) for (const name of SIGNALS) await signal(id, name);
+  const results = await Promise.all(Object.values(runs).map((id) => json("invocations", "attach", id)));
+  assert.deepEqual(results, ["new", "new", "old", "old"]);
+  assert.deepEqual(done.toSorted(), [
+    "ada new dispatch",
+    "ada new pay",
+    "ada new tax",
+    "bo new dispatch",
+    "di old ship",
+  ]);
+  for (const id of Object.values(runs)) {
+    const { events } = await admin().invocations.get(id);
+    assert.deepEqual(
+      events.filter(({ kind }) => kind === "paused" || kind === "attempt-failed"),
+      [],
+    );
+  }
+  assert.match(await text("deployments", "list"), new RegExp(`${old} +drained +0 `));
+  assert.match(await text("deployments", "since"), /charge-tax +can be deleted/);
+});
+
+test("runs whose version nobody serves are a problem, a metric and a list, until fitting code takes them", async () => {
+  const napping = (options = {}) => service("nap", options, { run: (ctx) => ctx.sleep("30d") });
+  const older = await served([napping()]);
+  const { deployment } = await json("deployments", "register", older.url);
+  const { invocationId: id } = await rig.client.send(napping().run);
+  await sleeps(id);
+  await using pinned = await served([napping()]);
+  assert.match(await text("deployments", "register", pinned.url), /1 of 1 goes on\.[^]*They are pinned/);
+  await older.close();
+  assert.match(
+    await text("deployments", "unserved"),
+    new RegExp(`^1 invocation waits[^]*cannot be reached[^]*${id}`),
+  );
+  await text("deployments", "remove", deployment.id, "--force", "--yes");
+  assert.match(await text("deployments", "unserved"), /was removed/);
+  const health = await run("health");
+  assert.equal(health.code, 1);
+  assert.match(health.stdout, /1 invocation waits for a version that nobody serves \(deployment removed\)/);
+  const metrics = await (await fetch(`${rig.server.adminUrl}/metrics`)).text();
+  assert.match(metrics, /^holdfast_unserved_invocations\{cause="removed"\} 1$/m);
+
+  await using taking = await served([napping({ versioning: "newest" })]);
+  await text("deployments", "register", taking.url);
+  assert.match(await text("deployments", "unserved"), /^No invocation waits/);
+  assert.equal((await run("health")).code, 0);
+});

@@ -1,0 +1,64 @@
+/** Invocations move to new code while they go on, and while the server crashes. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { service } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
+
+import { CommandRig, served } from "./testing/command-rig.ts";
+
+const post = service("post", { signal: async (ctx, [id, name]) => ctx.sendSignal(id, name) });
+const rig = await CommandRig.open([post]);
+const { text, json } = rig.commands;
+const admin = () => rig.client.admin;
+const signal = (id, name) => rig.client.call(post.signal, [id, name]);
+const sleeps = (id) => until(async () => (await admin().invocations.get(id)).status === "suspended");
+
+/** The new code fits a run only until it has done its third step on the old code. */
+const looping = (version) =>
+  service(
+    "loop",
+    { inactivityTimeout: 0, versioning: version === "new" ? "newest" : "pinned" },
+    {
+      run: async (ctx) => {
+        for (let round = 0; round < 6; round++) {
+          await ctx.signal("next");
+          await ctx.run(round === 2 ? `third ${version}` : "step", () => 1);
+        }
+        return version;
+      },
+    },
+  );
+
+test("runs that go on while they are judged, and a crash in between, end on one code or the other", async () => {
+  await using older = await served([looping("old")]);
+  await using newer = await served([looping("new")]);
+  await text("deployments", "register", older.url);
+  const sent = await Promise.all(Array.from({ length: 30 }, () => rig.client.send(looping("old").run)));
+  const ids = sent.map(({ invocationId }) => invocationId);
+  const next = (some) => Promise.all(some.map((id) => signal(id, "next")));
+  await next([...ids, ...ids]);
+  await Promise.all(ids.map(sleeps));
+  const { deployment } = await json("deployments", "register", newer.url, "--no-check");
+  // A request for the list starts the moves at once. Half of the runs take their third step meanwhile.
+  void admin()
+    .deployments.unserved()
+    .catch(() => {});
+  await next(ids.slice(15));
+  await rig.server.kill();
+  await rig.start(rig.data);
+  await until(async () =>
+    (await Promise.all(ids.slice(0, 15).map((id) => admin().invocations.get(id)))).every(
+      (each) => each.deployment === deployment.id,
+    ),
+  );
+  await next([...ids, ...ids, ...ids, ...ids]);
+  const results = await Promise.all(ids.map((id) => json("invocations", "attach", id)));
+  assert.deepEqual(new Set(results.slice(0, 15)), new Set(["new"]));
+  for (const id of ids) {
+    const { events } = await admin().invocations.get(id);
+    assert.ok(
+      !events.some(({ kind, failure }) => kind === "paused" || failure?.errorCode === "journal-mismatch"),
+    );
+  }
+});

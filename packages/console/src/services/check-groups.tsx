@@ -1,0 +1,66 @@
+/** The invocations that code does not fit, by cause. */
+import { checkSentence, type CheckGroup } from "@holdfast/protocol";
+import type { JSX } from "preact";
+
+import { linkTo } from "../frame/place.ts";
+import { Name, shownCount } from "../parts/names.tsx";
+import { StateMark } from "../parts/state-mark.tsx";
+
+const GROUPS_SHOWN = 20;
+const VALUES_SHOWN = 10;
+const IDS_SHOWN = 5;
+
+export function CheckGroups({ groups }: { readonly groups: readonly CheckGroup[] }): JSX.Element {
+  return (
+    <ul class="lines">
+      {groups.slice(0, GROUPS_SHOWN).map((group) => (
+        <Group key={group.invocations[0]?.id} group={group} />
+      ))}
+      {groups.length > GROUPS_SHOWN && <li>and {shownCount(groups.length - GROUPS_SHOWN)} more causes</li>}
+    </ul>
+  );
+}
+
+function Group({ group }: { readonly group: CheckGroup }): JSX.Element {
+  const { kind, service, handler, count, invocations, tags, edit } = group;
+  return (
+    <li>
+      <span>
+        {kind === "stops" && <StateMark mark="fail" tone="stop" />} <bdi>{checkSentence(group)}</bdi>
+      </span>
+      <span class="more">
+        <Name>{`${service}/${handler}`}</Name>:{" "}
+        {invocations.slice(0, IDS_SHOWN).map(({ id, key }, index) => (
+          <span key={id}>
+            {index > 0 && ", "}
+            <a href={linkTo(["invocations", id])}>
+              <Name>{key ?? id}</Name>
+            </a>
+          </span>
+        ))}
+        {others(count, IDS_SHOWN)}
+      </span>
+      {tags.map(({ name, distinct, values }) => (
+        <span class="more" key={name}>
+          <Name>{name}</Name>:{" "}
+          <Name>
+            {values
+              .slice(0, VALUES_SHOWN)
+              .map(({ value }) => value)
+              .join(", ")}
+          </Name>
+          {others(distinct, VALUES_SHOWN)}
+        </span>
+      ))}
+      {edit !== undefined && (
+        <span class="more">
+          <bdi>{edit}</bdi>
+        </span>
+      )}
+    </li>
+  );
+}
+
+function others(count: number, shown: number): string {
+  return count > shown ? `, and ${shownCount(count - shown)} more` : "";
+}

@@ -1,0 +1,78 @@
+/** What open invocations need of the code: a version that nobody serves, and names of `ctx.since`. */
+import type { SinceName } from "@holdfast/client";
+import { sinceVerdict, unservedHeadline } from "@holdfast/protocol";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import { linkTo } from "../frame/place.ts";
+import { useSession } from "../frame/session.ts";
+import { useAnswer } from "../frame/use-answer.ts";
+import { Name } from "../parts/names.tsx";
+import { Problem, useWork } from "../parts/use-work.tsx";
+import { CheckGroups } from "./check-groups.tsx";
+
+const EVERY_MS = 15_000;
+
+/** `deployments`: their ids, as one text. It asks again at once when they change. */
+export function Unserved({ deployments }: { readonly deployments: string }): JSX.Element | null {
+  const { admin } = useSession();
+  const { value } = useAnswer(() => admin.deployments.unserved(), [deployments], EVERY_MS);
+  if (value === undefined || value.total === 0) return null;
+  return (
+    <section aria-label="Nobody serves">
+      <h2>{unservedHeadline(value.total)}</h2>
+      <CheckGroups groups={value.groups} />
+    </section>
+  );
+}
+
+/** Only on request, because the answer replays every open journal. */
+export function SinceNames(): JSX.Element {
+  const { admin } = useSession();
+  const [names, setNames] = useState<readonly SinceName[]>();
+  const { isBusy, problem, submitting } = useWork();
+  return (
+    <form
+      aria-label="Names of ctx.since"
+      onSubmit={submitting(async () => setNames(await admin.deployments.since()))}
+    >
+      <h2>
+        Changes inside handlers <span>the names of ctx.since</span>
+      </h2>
+      {names !== undefined && (
+        <ul class="lines">
+          {names.length === 0 && (
+            <li>No open invocation needs one, and no handler has one in its own text.</li>
+          )}
+          {names.map((name) => (
+            <Since key={name.name} since={name} />
+          ))}
+        </ul>
+      )}
+      <div class="actions">
+        <button disabled={isBusy}>See which are still needed</button>
+        <span role="status">{isBusy && "Replaying the open invocations…"}</span>
+      </div>
+      <Problem text={problem} />
+    </form>
+  );
+}
+
+function Since({ since }: { readonly since: SinceName }): JSX.Element {
+  const [example] = since.examples;
+  return (
+    <li>
+      <span>
+        <Name>{since.name}</Name> {sinceVerdict(since)}
+      </span>
+      <span class="more">
+        in <Name>{since.handlers.join(", ")}</Name>
+        {example !== undefined && (
+          <>
+            , for example by <a href={linkTo(["invocations", example])}>{example}</a>
+          </>
+        )}
+      </span>
+    </li>
+  );
+}
