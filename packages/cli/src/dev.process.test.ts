@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
+import { connect } from "@holdfast/client";
 import {
   until,
   freePort,
@@ -258,4 +259,29 @@ test("a file that is not there is exit code 3", async () => {
     (await refused(3, "file-not-found", "dev", "nowhere.ts")).message,
     /There is no file nowhere\.ts/,
   );
+});
+
+test("a run that the saved code does not fit is listed, and goes on when code is saved that fits", async () => {
+  using files = project();
+  const order = (step: string): string => `import { workflow } from "@holdfast/sdk";
+export const order = workflow("order", { retry: { attempts: 1 }, inactivityTimeout: 0 }, async (ctx) => {
+  await ctx.run("${step}", () => 1);
+  return await ctx.awakeable().promise;
+});
+`;
+  files.write("services.ts", order("pay"));
+  await using dev = start(files.path);
+  const { ingressUrl, adminUrl } = await dev.event("server");
+  const { admin } = connect({ url: ingressUrl, adminUrl });
+  await dev.event("ready");
+  const { invocationId: id } = await call(ingressUrl, "order/ada/run/send");
+  const reaches = (status) => until(async () => (await admin.invocations.get(id)).status === status);
+  await reaches("suspended");
+  files.write("services.ts", order("charge"));
+  const { groups } = await dev.event("unserved");
+  assert.deepEqual(groups[0].invocations, [{ id, key: "ada" }]);
+  await admin.invocations.resume(id);
+  await reaches("paused");
+  files.write("services.ts", order("pay"));
+  await reaches("suspended");
 });
