@@ -98,7 +98,7 @@ describe("services in the console", IN_BROWSER, () => {
   });
 
   test("the page says which open invocations new code fits, which nobody serves, and which names are needed", async () => {
-    const billing = (step: (ctx, name: string) => string, options = {}) =>
+    const billing = (step, options = {}) =>
       service("billing", options, {
         charge: handler({ tags: (input) => ({ customer: input.customer }) }, async (ctx, { customer }) => {
           const isNew = step(ctx, customer) === "charge";

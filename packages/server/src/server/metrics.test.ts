@@ -157,7 +157,8 @@ test("a scrape neither waits for a long search nor fails with the store", async 
     const value = await scrape(server);
     assert.equal(value('holdfast_waiting_invocations{reason="retry"}'), 1);
     assert.equal(value('holdfast_oldest_waiting_seconds{reason="retry"}'), undefined);
-    assert.equal(mock.callCount(), 1);
+    // The watch over versions searches too, in another order.
+    assert.equal(mock.calls.filter((each) => each.arguments[0].order === "oldest").length, 1);
     mock.restore();
   }
 });
