@@ -120,7 +120,6 @@ describe("services in the console", IN_BROWSER, () => {
     await press(form, "See what would change");
     await form.getByText("1 of 2 goes on.").waitFor();
     await form.getByText(`customer: ${HOSTILE}`).waitFor();
-    if (process.env.SHOT) await page.screenshot({ path: "/tmp/v-a.png", fullPage: true });
     await press(form, "Register it");
     await page.getByText(/^Registered: dp_1/).waitFor();
     await rig.holdfast.admin.deployments.remove(first, { force: true });
@@ -130,7 +129,6 @@ describe("services in the console", IN_BROWSER, () => {
     await page.getByText(/nobody serves \(deployment removed\)/).waitFor();
     await press(page, "See which are still needed");
     await page.getByText("rename needed by 1").waitFor();
-    if (process.env.SHOT) await page.screenshot({ path: "/tmp/v-b.png", fullPage: true });
   });
 
   test("a handler is called with the fields of its schema, and its result is shown", async () => {
