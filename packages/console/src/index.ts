@@ -8,6 +8,7 @@ export { SignIn } from "./frame/sign-in.tsx";
 export { CopyButton } from "./parts/copy-button.tsx";
 export { fieldOf } from "./parts/form-field.ts";
 export { Name, shownCount } from "./parts/names.tsx";
+export { Plot, type PlotLine, type PlotRange } from "./parts/plot.tsx";
 export { Question } from "./parts/question.tsx";
 export { shownDuration, shownMoment } from "./parts/shown-time.ts";
 export { StateMark, type State } from "./parts/state-mark.tsx";

@@ -294,6 +294,15 @@ export type {
   WaitInfo,
 } from "./admin/invocations.ts";
 export type { LimitRuleInfo, LimitRuleRequest, LimitRuleUse } from "./admin/limit-rules.ts";
+export {
+  SERIES_KINDS,
+  type HistoryFilter,
+  type HistoryInfo,
+  type HistoryPoint,
+  type HistorySeries,
+  type Release,
+  type SeriesKind,
+} from "./admin/history.ts";
 export type { Page } from "./admin/page.ts";
 export type { QueryRequest, QueryResponse, QueryValue } from "./admin/query.ts";
 export type {

@@ -19,6 +19,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
       "several servers on one shared log: who leads, and how the others follow and pass requests on",
     ],
     ["admin", "the HTTP API for operators; `restate/` answers the tools of Restate"],
+    ["history", "numbers of the last 30 days, for plots, and what can be read from them"],
     ["backup", "backups of a running engine, on a schedule, in directories and S3-compatible stores"],
     ["outbox", "starts invocations from the rows of a table in the user's database"],
     ["query", "operators' SQL over documented views, in a process of its own"],

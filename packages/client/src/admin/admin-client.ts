@@ -13,6 +13,8 @@ import {
   type Duration,
   type FlowControl,
   type HealthInfo,
+  type HistoryFilter,
+  type HistoryInfo,
   type Identity,
   type LimitInfo,
   type OpenDecision,
@@ -156,6 +158,16 @@ export class AdminClient {
   /** All limits of the server, e.g. of the size of an input, with the setting that changes each. */
   async limits(): Promise<readonly LimitInfo[]> {
     return itemsOf(await this.#transport.json<Listed<LimitInfo>>(["limits"]));
+  }
+
+  /**
+   * Calls, failures and durations of handlers and steps, queues and the disk, over the last 30 days at most.
+   *
+   * @example const { series } = await admin.history({ service: "billing", last: "7d" });
+   */
+  history({ kinds, ...filter }: HistoryFilter = {}): Promise<HistoryInfo> {
+    const query = { ...filter, ...(kinds === undefined ? {} : { kinds: kinds.join(",") }) };
+    return this.#transport.json(["history"], { query });
   }
 
   /** All settings with their values and where each comes from. */

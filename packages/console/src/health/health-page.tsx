@@ -7,6 +7,7 @@ import { Page, unanswered } from "../frame/page.tsx";
 import { linkTo } from "../frame/place.ts";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
+import { DiskHistory } from "../history/history-plots.tsx";
 import { BarWithLegend } from "../parts/bar.tsx";
 import { Facts, type Fact } from "../parts/facts.tsx";
 import { Moment, Name, shownCount } from "../parts/names.tsx";
@@ -48,6 +49,7 @@ export function HealthPage(): JSX.Element {
       <Facts facts={healthFacts(health, cluster?.servers[0]?.name, at)} />
       {cluster !== undefined && <Servers cluster={cluster} now={at} onDone={askAgain} />}
       {health.disk !== undefined && <Disk disk={health.disk} />}
+      <DiskHistory />
       <h2>Versions</h2>
       <Facts facts={versionFacts(version)} />
       <h2>

@@ -7,6 +7,7 @@ import { Page, unanswered } from "../frame/page.tsx";
 import { linkTo } from "../frame/place.ts";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
+import { QueueHistory } from "../history/history-plots.tsx";
 import { Moment, Name, shownCount } from "../parts/names.tsx";
 import { shownDuration } from "../parts/shown-time.ts";
 import { StateMark, waitState } from "../parts/state-mark.tsx";
@@ -58,6 +59,7 @@ export function ObjectPage(address: ObjectAddress): JSX.Element {
           <Blockers by={value.blockedBy} />
         </>
       )}
+      <QueueHistory service={service} name={name} scope={scope} />
       <Queue value={value} now={at} />
       <ObjectState {...address} newest={value.version} />
     </Page>

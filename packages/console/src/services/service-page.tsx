@@ -13,6 +13,7 @@ import { Page, unanswered } from "../frame/page.tsx";
 import { linkTo } from "../frame/place.ts";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
+import { ServiceHistory } from "../history/history-plots.tsx";
 import { Facts, type Fact } from "../parts/facts.tsx";
 import { Name, shownCount } from "../parts/names.tsx";
 import { CallForm } from "./call-form.tsx";
@@ -53,6 +54,7 @@ export function ServicePage({ name }: { readonly name: string }): JSX.Element {
           <Handler key={handler.name} service={value} handler={handler} />
         ))}
       </ul>
+      <ServiceHistory service={name} />
     </Page>
   );
 }

@@ -13,6 +13,8 @@ export interface FoldWatcher {
   created(row: Readonly<Invocation>): void;
   /** Called before the status changes. A completed invocation has its result already. */
   entering(row: Readonly<Invocation>, status: InvocationStatus): void;
+  /** A step has succeeded in its first execution, after `ms`. */
+  stepSucceeded(row: Readonly<Invocation>, name: string, ms: number): void;
   /** A completed invocation is forgotten. */
   removed(row: Readonly<Invocation>): void;
 }

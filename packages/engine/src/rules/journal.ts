@@ -109,7 +109,10 @@ export function recordRunResult(
   result: Result,
   drains: boolean,
 ): void {
-  const cause = stepCause(row.open.get(completionId)?.failures ?? 0);
+  const step = row.open.get(completionId);
+  const cause = stepCause(step?.failures ?? 0);
+  if (step?.failures === 0 && row.lastFailure === undefined && result.kind !== "failure")
+    fold.watcher?.stepSucceeded(row, step.detail, fold.at - step.since);
   row.open.delete(completionId);
   const entry = record(fold, row, { type: MessageType.RunCompletion, completionId, result }, cause);
   const ack = { kind: "ack-run", id: row.id, attempt: row.attempt, completionId, entry } as const;

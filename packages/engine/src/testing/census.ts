@@ -28,6 +28,8 @@ export class Census implements FoldWatcher {
     this.#add(status, 1);
   }
 
+  stepSucceeded(): void {}
+
   removed({ status }: Readonly<Invocation>): void {
     this.#add(status, -1);
   }

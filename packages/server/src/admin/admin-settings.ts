@@ -8,6 +8,7 @@ import type {
 } from "@holdfast/protocol";
 import type { PackedBackup } from "@holdfast/storage/backup";
 
+import type { EngineHistory } from "../history/engine-history.ts";
 import type { ReceiveBudget } from "../http/receive-budget.ts";
 import type { Sample } from "../metrics/sample.ts";
 import type { QueryHost } from "../query/query-host.ts";
@@ -40,6 +41,8 @@ export type AdminSettings = {
   readonly jsonDepthMax: number;
   /** Runs SQL queries. Absent if they are disabled. */
   readonly queries?: QueryHost;
+  /** Absent if none is kept. */
+  readonly history?: EngineHistory;
   /** Measure what `/metrics` shows besides the engine. */
   readonly meters?: ReadonlyArray<{ measure(): readonly Sample[] }>;
   /** Absent if this server shares its log with no other. */

@@ -25,6 +25,7 @@ import { DeploymentChanges } from "./deployment-changes.ts";
 import { getDeployment, listDeployments, removeDeployment } from "./deployments.ts";
 import type { AdminExchange, AdminRoute, AdminScope } from "./exchange.ts";
 import { getFailures } from "./failures.ts";
+import { getHistory } from "./history-route.ts";
 import { getInvocationCounts } from "./invocation-counts.ts";
 import { getInvocation, getJournal, getPayload, listInvocations } from "./invocations.ts";
 import { getJournals } from "./journals-route.ts";
@@ -55,6 +56,7 @@ export const STREAMED_PATHS: readonly string[] = ["/backup", "/changes", "/journ
 export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("GET", "/health", getHealth)
   .on("GET", "/metrics", getMetrics)
+  .on("GET", "/history", getHistory)
   .on("GET", "/version", getVersion)
   .on("GET", "/whoami", getIdentity)
   .on("GET", "/cluster", getCluster)

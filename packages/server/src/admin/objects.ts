@@ -102,6 +102,11 @@ async function firstInQueue(
   return rows;
 }
 
+/** Of all services. */
+export async function longestQueuesOf(engine: EngineAccess, most: number): Promise<readonly ObjectInfo[]> {
+  return (await longestQueues(engine, () => true, most)).map(([, info]) => info);
+}
+
 /** Reads one row for each key with a queue, not the queues: those may be long. */
 async function longestQueues(
   engine: EngineAccess,

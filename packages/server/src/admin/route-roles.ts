@@ -34,6 +34,7 @@ const VIEWER = [
   "GET /services/{service}/promises/{key}/{name}",
   "GET /schedules",
   "GET /schedules/{name}",
+  "GET /history",
   "GET /objects",
   "GET /decisions",
   "GET /invocations",

@@ -41,6 +41,7 @@ import { askOnWire, RestateWire } from "../invoker/restate/restate-wire.ts";
 import type { WholeAnswer } from "../invoker/restate/whole-answer.ts";
 import { Trials } from "../invoker/trials.ts";
 import type { NoWire, WhenLeading, Wire } from "../invoker/wire.ts";
+import type { HandlerMeters } from "../metrics/handler-meters.ts";
 import { sample, type Sample } from "../metrics/sample.ts";
 import type { Urgency } from "../partition/batcher.ts";
 import { defaultCheckpointThresholds, type CheckpointThresholds } from "../partition/checkpointer.ts";
@@ -460,6 +461,10 @@ export class Engine implements EngineAccess {
   lookForHandlers(): void {
     for (const [id, { wire }] of this.#wires)
       if (!wire.isReachable && (this.tables.deployments.get(id)?.live ?? 0) > 0) wire.lookAgain?.();
+  }
+
+  get meters(): HandlerMeters {
+    return this.#processor.meters;
   }
 
   async measure(): Promise<Sample[]> {

@@ -15,6 +15,17 @@ const HANDLERS_MAX = 100;
 /** In place of the names of further ones. No service, handler or deployment can have this name. */
 export const OTHER = "(other)";
 
+/** Names of steps of one handler whose durations are added up between two calls of `takeSteps`. */
+const STEP_NAMES_MAX = 50;
+
+export type StepTime = {
+  readonly service: string;
+  readonly handler: string;
+  readonly step: string;
+  count: number;
+  ms: number;
+};
+
 const CANCELLED = /^cancell?ed$/i;
 
 export type AttemptOutcome = "completed" | "suspended" | "failed" | "lost" | "aborted";
@@ -45,6 +56,7 @@ export class HandlerMeter {
   };
   readonly attemptDurations: Histogram = new Histogram(WAIT_BOUNDS_MS);
   readonly steps = { succeeded: 0, failed: 0, retried: 0 };
+  readonly stepTimes: Map<string, StepTime> = new Map();
 
   constructor(service: string, handler: string) {
     this.service = service;
@@ -125,17 +137,37 @@ export class HandlerMeters implements FoldWatcher {
     } else if (status === "suspended") this.#suspensions[eventOf(row)] += 1;
   }
 
+  stepSucceeded(row: Readonly<Invocation>, step: string, ms: number): void {
+    if (!this.#isLive) return;
+    const { service, handler, stepTimes } = this.of(row.target);
+    const time = stepTimes.get(step);
+    if (time !== undefined) {
+      time.count += 1;
+      time.ms += ms;
+    } else if (stepTimes.size < STEP_NAMES_MAX) stepTimes.set(step, { service, handler, step, count: 1, ms });
+  }
+
+  /** The durations of steps since the last call. */
+  takeSteps(): StepTime[] {
+    const times: StepTime[] = [];
+    for (const { stepTimes } of this.all()) {
+      times.push(...stepTimes.values());
+      stepTimes.clear();
+    }
+    return times;
+  }
+
   removed(row: Readonly<Invocation>): void {
     this.of(row.target).byStatus[row.status] -= 1;
   }
 
   count(status: InvocationStatus): number {
     let count = 0;
-    for (const meter of this.#all()) count += meter.byStatus[status];
+    for (const meter of this.all()) count += meter.byStatus[status];
     return count;
   }
 
-  *#all(): IterableIterator<HandlerMeter> {
+  *all(): IterableIterator<HandlerMeter> {
     for (const handlers of this.#meters.values()) yield* handlers.values();
     if (this.#size >= HANDLERS_MAX) yield this.#other;
   }
@@ -144,7 +176,7 @@ export class HandlerMeters implements FoldWatcher {
     const samples = Object.entries(this.#suspensions).map(([event, count]) =>
       sample("holdfast_suspensions_total", count, event),
     );
-    for (const meter of this.#all()) samples.push(...samplesOf(meter));
+    for (const meter of this.all()) samples.push(...samplesOf(meter));
     return samples;
   }
 }

@@ -7,10 +7,12 @@ import type { CheckpointStore } from "@holdfast/storage";
 import packageJson from "../../package.json" with { type: "json" };
 import type { AdminSettings } from "../admin/admin-settings.ts";
 import { createAdmin } from "../admin/admin.ts";
+import { longestQueuesOf } from "../admin/objects.ts";
 import { readAdminTokens } from "../admin/operators.ts";
 import { VersionWatch } from "../admin/versions/version-watch.ts";
 import { systemClock } from "../base/clock.ts";
 import type { Engine } from "../engine/engine.ts";
+import { EngineHistory } from "../history/engine-history.ts";
 import { allowedHosts, isLoopbackAddress, type AccessRules } from "../http/access.ts";
 import type { HttpHandler } from "../http/exchange.ts";
 import type { Authenticate } from "../ingress/auth/authenticator.ts";
@@ -86,6 +88,14 @@ export async function serveOperators(
     { engine, listeners, store, tls, backups, outbox, versions, cluster },
     { values, log, opened },
   );
+  const history = opened.adopt(
+    new EngineHistory(engine, {
+      clock: systemClock,
+      disk: watch.disk,
+      longestQueues: (most) => longestQueuesOf(engine, most),
+    }),
+    (part) => part.close(),
+  );
   return createAdmin(
     engine,
     {
@@ -94,6 +104,7 @@ export async function serveOperators(
       config: configEntries(config).filter(({ key }) => shows(key)),
       budget,
       queries,
+      history,
       ...watch,
       versions,
       backup: () => backups.make(),

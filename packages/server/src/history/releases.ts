@@ -1,0 +1,41 @@
+/** When each service got new code. The tables only know when a deployment was first registered: not a roll back, nor new code at its address. */
+
+import { documentKey, type Tables } from "@holdfast/engine";
+import type { Release } from "@holdfast/protocol";
+
+import { HISTORY_KEPT_MS, keepDocuments, type HistoryEngine } from "./history.ts";
+
+const KEY = "history/releases";
+const RELEASES_MAX = 2_000;
+
+type Noted = Release & { readonly revision: number };
+
+/** The oldest first. The newest of each service stays, however old it is. */
+export function releasesOf({ documents }: Tables): readonly Noted[] {
+  return JSON.parse(documents.get(documentKey(KEY))?.text ?? "[]") as Noted[];
+}
+
+/** Notes the services that have changed since the last call, as of now unless their deployment is new. */
+export function noteReleases(engine: HistoryEngine): void {
+  const { tables } = engine;
+  const known = releasesOf(tables);
+  const newest = new Map(known.map((release) => [release.service, release]));
+  const now = engine.now();
+  const added = [...tables.services].flatMap(([service, { deployment, revision }]): Noted[] => {
+    const last = newest.get(service);
+    if (last?.deployment === deployment && last.revision === revision) return [];
+    const createdAt = tables.deployments.get(deployment)?.createdAt ?? now;
+    const isNew = last === undefined || (createdAt > last.at && deployment !== last.deployment);
+    const release = { at: isNew ? createdAt : now, service, deployment, revision };
+    newest.set(service, release);
+    return [release];
+  });
+  if (added.length === 0) return;
+  const all = [...known, ...added].toSorted((a, b) => a.at - b.at);
+  const kept = all.filter((release, place) =>
+    newest.get(release.service) === release
+      ? tables.services.has(release.service)
+      : release.at > now - HISTORY_KEPT_MS && place >= all.length - RELEASES_MAX,
+  );
+  keepDocuments(engine, [{ key: KEY, text: JSON.stringify(kept) }]);
+}
