@@ -30,20 +30,18 @@ export function ServiceHistory({ service }: { readonly service: string }): JSX.E
   const release = history?.releases.at(-1);
   return (
     <section aria-label="History">
-      <nav class="views" aria-label="Time">
-        <ul>
-          {Object.entries(RANGES).map(([range, name]) => (
-            <li key={range}>
-              <a
-                href={linkTo(["services", service], { last: range })}
-                aria-current={range === last ? "true" : undefined}
-              >
-                {name}
-              </a>
-            </li>
-          ))}
-        </ul>
-      </nav>
+      <ul class="views" aria-label="Time">
+        {Object.entries(RANGES).map(([range, name]) => (
+          <li key={range}>
+            <a
+              href={linkTo(["services", service], { last: range })}
+              aria-current={range === last ? "true" : undefined}
+            >
+              {name}
+            </a>
+          </li>
+        ))}
+      </ul>
       {history !== undefined && handlers.size === 0 && <p class="empty">Nothing was called in this time.</p>}
       {history !== undefined && release !== undefined && handlers.size > 0 && (
         <p class="more">A dashed line is a release; the last was at {shownMoment(release.at, history.to)}.</p>
@@ -71,18 +69,22 @@ function HandlerPlots({ history, series }: HandlerPlotsProps): JSX.Element {
     return { total, values: new Map(points.map(([at, count]) => [at, count])) };
   };
   const [calls, retries, failed] = [counted("calls"), counted("retries"), counted("failed")];
-  const lines: PlotLine[] = [
-    { name: "calls", ...calls },
-    ...(retries.total > 0 ? [{ name: "failed tries", tone: "retry", ...retries } as const] : []),
-    ...(failed.total > 0 ? [{ name: "failed", tone: "stop", ...failed } as const] : []),
+  const failures: PlotLine[] = [
+    { name: "failed tries", tone: "retry", ...retries },
+    { name: "failed for good", tone: "stop", ...failed },
   ];
+  const counting = { range: history, marks, shown: shownCount, counts: true };
   return (
     <div class="plots">
-      <Plot title="Calls" range={history} marks={marks} lines={lines} shown={shownCount} counts>
+      <Plot title="Calls" lines={[{ name: "calls", ...calls }]} {...counting}>
         {shownCount(calls.total)}
-        {retries.total > 0 && <em class="retry">, {shownCount(retries.total)} failed tries</em>}
-        {failed.total > 0 && <em class="stop">, {shownCount(failed.total)} failed</em>}
       </Plot>
+      {retries.total + failed.total > 0 && (
+        <Plot title="Failures" lines={failures.filter(({ values }) => values.size > 0)} {...counting}>
+          <em class="retry">{shownCount(retries.total)} tries</em>,{" "}
+          <em class="stop">{shownCount(failed.total)} calls for good</em>
+        </Plot>
+      )}
       {series
         .filter(({ kind }) => kind === "duration" || kind === "step")
         .toSorted((a, b) => a.kind.localeCompare(b.kind))

@@ -28,6 +28,8 @@ type PlotProps = {
 };
 
 const SIZE = 100;
+/** A line at the very top would look like a border. */
+const HEIGHT_USED = 88;
 const MOVES: Readonly<Record<string, number>> = {
   ArrowLeft: -1,
   ArrowRight: 1,
@@ -64,7 +66,7 @@ export function Plot({
         const value = valueAt(line, at);
         return value === undefined
           ? []
-          : [`${x(at + stepMs / 2).toFixed(2)} ${(SIZE - (value / (top || 1)) * SIZE).toFixed(2)}`];
+          : [`${x(at + stepMs / 2).toFixed(2)} ${(SIZE - (value / (top || 1)) * HEIGHT_USED).toFixed(2)}`];
       })
       .map((point, place) => (place === 0 ? `M${point}h0` : `L${point}`))
       .join("");

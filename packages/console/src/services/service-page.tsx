@@ -48,13 +48,13 @@ export function ServicePage({ name }: { readonly name: string }): JSX.Element {
         {kind !== "service" && <a href={linkTo(["objects"], { service: name })}>Its keys</a>}
       </p>
       {documentation !== undefined && <p class="lead">{shownLine(documentation)}</p>}
+      <ServiceHistory service={name} />
       <h2>Handlers</h2>
       <ul class="lines handlers">
         {handlers.map((handler) => (
           <Handler key={handler.name} service={value} handler={handler} />
         ))}
       </ul>
-      <ServiceHistory service={name} />
     </Page>
   );
 }

@@ -1,0 +1,109 @@
+/** A shop with thirteen services, and the releases that its week brings. */
+import { handler, object, service, TerminalError, workflow, type Context } from "@holdfast/sdk";
+import * as restate from "@restatedev/restate-sdk";
+
+export type Order = { readonly id: string; readonly customer: string; readonly cents: number };
+type OfCustomer = { readonly customer: string };
+
+/** What the shop's steps work on. */
+export type World = {
+  /** Takes this long, ms, or until the signal aborts. */
+  readonly work: (ms: number, signal?: AbortSignal) => Promise<void>;
+  /** What the bank has charged: the order's id by idempotency key. */
+  readonly charged: Map<string, string>;
+};
+
+const MONTH_MS = 30 * 86_400_000;
+const KEPT = { journalRetention: "14d", workflowRetention: "14d" } as const;
+/** About three and a half hours. */
+const PATIENT = { attempts: 45, initial: "10s", max: "5m" } as const;
+
+const tags = (input: OfCustomer) => ({ customer: input.customer });
+
+function step(world: World, ctx: Context, name: string, ms: number): Promise<void> {
+  return ctx.run(name, ({ signal }) => world.work(ms, signal));
+}
+
+/** The broken release sends a key that the gateway does not know. */
+export function billingOf(world: World, isBroken: boolean) {
+  const charge = async (ctx: Context, order: Order): Promise<string> => {
+    await step(world, ctx, "find the card", 20);
+    return ctx.run("charge", async ({ idempotencyKey }) => {
+      await world.work(300);
+      if (isBroken) throw new Error(`the gateway answers 401 for ${order.id}: unknown API key`);
+      world.charged.set(idempotencyKey, order.id);
+      return `receipt of ${order.id}`;
+    });
+  };
+  return service("billing", { ...KEPT, retry: PATIENT }, { charge: handler({ tags }, charge) });
+}
+
+export function searchOf(world: World, ms: number) {
+  return service("search", KEPT, {
+    index: (ctx, _product: string) => step(world, ctx, "write the index", ms),
+  });
+}
+
+/** Its process was switched off, although reminders for it are on their way. */
+export function remindersOf(world: World) {
+  return service("reminders", KEPT, {
+    remind: handler({ tags }, (ctx, _to: OfCustomer) => step(world, ctx, "send", 50)),
+  });
+}
+
+/** The services that have no release in this week. */
+export function shopOf(world: World) {
+  const billing = billingOf(world, false);
+  const stock = object("stock", KEPT, { reserve: (ctx) => step(world, ctx, "reserve", 30) });
+  const mail = service("mail", KEPT, {
+    send: handler({ tags }, (ctx, _to: OfCustomer) => step(world, ctx, "send", 120)),
+  });
+  const shipping = service(
+    "shipping",
+    { ...KEPT, retry: PATIENT },
+    {
+      ship: handler({ tags }, (ctx, order: Order) =>
+        ctx.run("print the label", async () => {
+          await world.work(200);
+          if (order.customer === "zoë") throw new Error("the address has no postcode");
+        }),
+      ),
+    },
+  );
+  const orders = workflow("orders", { ...KEPT, tags }, async (ctx, order: Order) => {
+    await ctx.call(stock.reserve, `product-${order.cents % 7}`);
+    if (order.cents > 90_000) throw new TerminalError("above the limit of the card");
+    const receipt = await ctx.call(billing.charge, order);
+    await ctx.call(shipping.ship, order);
+    await ctx.send(mail.send, order);
+    return receipt;
+  });
+  const accounts = object("accounts", KEPT, {
+    note: handler({ tags }, (ctx, _of: OfCustomer) => step(world, ctx, "write", 10)),
+    raiseLimit: handler({ tags }, async (ctx, _of: OfCustomer) => {
+      const { promise } = ctx.awakeable();
+      await step(world, ctx, "ask for approval", 80);
+      await promise;
+    }),
+  });
+  const imports = service("import", KEPT, {
+    catalogue: (ctx, file: string) => step(world, ctx, "download", file === "stuck.csv" ? MONTH_MS : 4_000),
+  });
+  const reports = service("reports", KEPT, { nightly: (ctx) => step(world, ctx, "add up", 40_000) });
+  const trials = workflow("trials", { ...KEPT, tags }, (ctx, _of: OfCustomer) => ctx.sleep("14d"));
+  const cleanup = service("cleanup", KEPT, {
+    remove: (ctx, _project: string) => step(world, ctx, "remove", 900),
+  });
+  return { stock, mail, shipping, orders, accounts, imports, reports, trials, cleanup };
+}
+
+/** Of a team that uses Restate's SDK. With it, a call may wait for its own caller. */
+export const wallets = restate.object({
+  name: "wallets",
+  handlers: {
+    settle: async (ctx: restate.ObjectContext, others: readonly string[]): Promise<void> => {
+      const [next, ...rest] = others;
+      if (next !== undefined) await ctx.objectClient<typeof wallets>({ name: "wallets" }, next).settle(rest);
+    },
+  },
+});

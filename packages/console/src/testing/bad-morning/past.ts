@@ -1,0 +1,102 @@
+/** An engine on a real data directory and a simulated clock, for a past that a server then goes on with. */
+import { setImmediate as turn } from "node:timers/promises";
+
+import type { HandlerEndpoint, Servable } from "@holdfast/protocol";
+
+import { AuditLog } from "../../../../server/src/admin/audit-log.ts";
+import { auditedEngine } from "../../../../server/src/admin/audited-engine.ts";
+import { longestQueuesOf } from "../../../../server/src/admin/objects.ts";
+import { VirtualClock } from "../../../../server/src/base/virtual-clock.ts";
+import { LocalClient } from "../../../../server/src/embedded/local-client.ts";
+import { Engine } from "../../../../server/src/engine/engine.ts";
+import { EngineHistory } from "../../../../server/src/history/engine-history.ts";
+import { endpointsOf } from "../../../../server/src/invoker/own-endpoints.ts";
+import { openDataDirectory } from "../../../../storage/src/data-directory.ts";
+
+const HOUR_MS = 3_600_000;
+/** Turns of the event loop without a record, after which handlers are taken to wait for the clock. */
+const QUIET_TURNS = 5;
+
+export class Past {
+  readonly clock: VirtualClock;
+  engine!: Engine;
+  client!: LocalClient;
+  readonly #dir: string;
+  readonly #disk: () => { freeBytes: number; usedBytes: number };
+  readonly #endpoints = new Map<string, HandlerEndpoint>();
+  #opened = new AsyncDisposableStack();
+
+  constructor(dir: string, start: number, disk: () => { freeBytes: number; usedBytes: number }) {
+    this.clock = new VirtualClock(start);
+    this.#dir = dir;
+    this.#disk = disk;
+  }
+
+  /** Adds a deployment, whose services take over from older ones. The engine starts again for that. */
+  async release(name: string, services: readonly Servable[]): Promise<void> {
+    await this.close();
+    const { clock } = this;
+    const [endpoint] = endpointsOf(services, { clock, log: () => {} }).values();
+    this.#endpoints.set(name, endpoint);
+    const directory = await openDataDirectory(this.#dir, { onWarning: console.warn });
+    const engine = await Engine.open({
+      clock,
+      log: directory.log,
+      store: directory.store,
+      endpoints: this.#endpoints,
+      checkpoints: { intervalMs: 12 * HOUR_MS },
+      retentionIntervalMs: 12 * HOUR_MS,
+      onFailed: (reason) => {
+        throw reason;
+      },
+      onWarning: console.warn,
+    });
+    const longestQueues = (most) => longestQueuesOf(engine, most);
+    const history = new EngineHistory(engine, { clock, disk: this.#disk, longestQueues });
+    this.engine = engine;
+    this.client = new LocalClient(engine);
+    this.#opened = new AsyncDisposableStack();
+    this.#opened.defer(async () => {
+      history.close();
+      await engine.close();
+      directory.noteEnd(engine.health());
+      await directory.close();
+    });
+  }
+
+  /** A release that is served at an address from now on. */
+  async moveTo(name: string, url: string): Promise<string> {
+    const [[id]] = [...this.engine.tables.deployments.loaded()].filter(
+      ([, row]) => row?.url === `in-process:${name}`,
+    );
+    const manifest = await this.engine.discover(url, {});
+    await this.engine.propose({ kind: "update-deployment", id, url, headers: {}, manifest });
+    return id;
+  }
+
+  /** The engine as somebody with the role admin acts on it. */
+  as(name: string, reason: string) {
+    const audit = new AuditLog(this.engine, { keptMs: Infinity, entriesMax: Infinity });
+    return auditedEngine(this.engine, audit, { name, role: "admin", reason }, () => {});
+  }
+
+  async advanceTo(time: number): Promise<void> {
+    do await this.#settle();
+    while (this.clock.step(time));
+  }
+
+  /** Steps that wait for the clock do not count as work. */
+  async #settle(): Promise<void> {
+    for (let quiet = 0, seen = -1; quiet < QUIET_TURNS; quiet++) {
+      await turn();
+      if (seen === this.engine.progress) continue;
+      seen = this.engine.progress;
+      quiet = -1;
+      await new Promise((resolve, reject) => this.engine.whenDurable(resolve, reject));
+    }
+  }
+
+  close(): Promise<void> {
+    return this.#opened.disposeAsync();
+  }
+}

@@ -1,0 +1,106 @@
+/** What happens to the shop in the seven days before the bad morning. */
+import { billingOf, remindersOf, searchOf, shopOf, type World } from "./company.ts";
+import type { Past } from "./past.ts";
+
+const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
+export const WEEK_MS = 7 * DAY;
+export const BROKEN_FOR_MS = 2 * HOUR;
+export const SLOW_SEARCH_MS = 900;
+export const CUSTOMERS = "ada bo cy di eli fay gus hal ida jo kit lou max ned oz pia quin rue sam tex".split(
+  " ",
+);
+export const UNPAID_ORDERS = 90;
+export const BEHIND_APPROVAL = 38;
+
+type Event = readonly [agoMs: number, happen: () => Promise<unknown>];
+
+export async function liveThroughWeek(past: Past, world: World): Promise<void> {
+  const end = past.clock.now() + WEEK_MS;
+  const shop = shopOf(world);
+  await past.release("shop", Object.values(shop));
+  await past.release("billing-1", [billingOf(world, false)]);
+  await past.release("search-1", [searchOf(world, 150)]);
+  await past.release("reminders", [remindersOf(world)]);
+  const events = [...routine(past, world, shop), ...troubles(past, world, shop)];
+  for (const [agoMs, happen] of events.toSorted(([a], [b]) => b - a)) {
+    await past.advanceTo(end - agoMs);
+    await happen();
+  }
+  await past.advanceTo(end);
+}
+
+/** `count` events, evenly from one time to another. */
+function spread(
+  count: number,
+  fromAgo: number,
+  toAgo: number,
+  happen: (n: number) => Promise<unknown>,
+): Event[] {
+  return Array.from({ length: count }, (_, n) => [
+    Math.round(fromAgo - ((fromAgo - toAgo) * (n + 0.5)) / count),
+    () => happen(n),
+  ]);
+}
+
+function order(past: Past, { orders }, id: string, customer: string, cents: number): Promise<unknown> {
+  return past.client.send(orders, id, { id, customer, cents });
+}
+
+function routine(past: Past, world: World, shop: ReturnType<typeof shopOf>): Event[] {
+  const customer = (n: number): string => CUSTOMERS[n % CUSTOMERS.length];
+  const search = searchOf(world, 0);
+  // More orders in the afternoon than at night. One in fifty is refused.
+  const orders = Array.from({ length: 7 * 24 - 3 }, (_, hour) =>
+    spread(
+      Math.round(2 + 1.5 * Math.sin((hour / 12) * Math.PI)),
+      WEEK_MS - hour * HOUR,
+      WEEK_MS - (hour + 1) * HOUR,
+      (n) =>
+        order(
+          past,
+          shop,
+          `order-${hour}-${n}`,
+          customer(hour + n),
+          hour % 25 === 0 && n === 0 ? 99_000 : 1_000 + hour,
+        ),
+    ),
+  );
+  return [
+    ...orders.flat(),
+    ...spread(170, WEEK_MS, 0, (n) => past.client.send(search.index, `product-${n}`)),
+    ...spread(28, WEEK_MS, 3 * HOUR, (n) => past.client.send(shop.imports.catalogue, `day-${n}.csv`)),
+    ...spread(7, WEEK_MS, 0, () => past.client.send(shop.reports.nightly)),
+    ...spread(12, WEEK_MS, 0, (n) => past.client.send(shop.trials, customer(n), { customer: customer(n) })),
+    ...spread(5, 2 * DAY, 0, (n) => past.client.send(shop.cleanup.remove, `project-${n}`, { delay: "3d" })),
+  ];
+}
+
+function troubles(past: Past, world: World, shop: ReturnType<typeof shopOf>): Event[] {
+  const { accounts, imports } = shop;
+  const ada = { customer: "ada" };
+  const { remind } = remindersOf(world);
+  const unpaid = (n: number) => order(past, shop, `unpaid-${n}`, CUSTOMERS[n % CUSTOMERS.length], 2_000 + n);
+  const rule = {
+    pattern: "imports",
+    rule: { concurrency: 2, description: "", disabled: false },
+    expectedVersion: -1,
+  };
+  return [
+    [5 * DAY, () => past.client.send(accounts.raiseLimit, "ada", ada)],
+    ...spread(BEHIND_APPROVAL, 5 * DAY - HOUR, HOUR, () => past.client.send(accounts.note, "ada", ada)),
+    [4 * DAY, () => past.release("search-2", [searchOf(world, SLOW_SEARCH_MS)])],
+    ...spread(3, 3 * DAY, 2 * DAY, (n) =>
+      past.client.send(remind, { customer: CUSTOMERS[n] }, { delay: "4d" }),
+    ),
+    [
+      9 * HOUR,
+      () =>
+        past
+          .as("night-shift", "imports slowed the database")
+          .propose({ kind: "change-limit-rules", changes: [rule] }),
+    ],
+    [BROKEN_FOR_MS + MINUTE, () => past.release("billing-2", [billingOf(world, true)])],
+    ...spread(UNPAID_ORDERS, BROKEN_FOR_MS, MINUTE, unpaid),
+    [BROKEN_FOR_MS, () => past.client.send(imports.catalogue, "stuck.csv")],
+  ].concat([[150 * MINUTE, () => order(past, shop, "poisoned", "zoë", 500)]]);
+}
