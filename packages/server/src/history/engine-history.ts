@@ -69,7 +69,7 @@ export class EngineHistory {
       const isOfKey = shortKey === undefined || (kind === "queue" && second === shortKey);
       return isOfKey && (kinds?.includes(kind as SeriesKind) ?? true);
     });
-    const releases = releasesOf(this.#engine.tables)
+    const releases = releasesOf(this.#engine)
       .filter((release) => release.at >= range.from && (service ?? release.service) === release.service)
       .map(({ revision: _revision, ...release }) => release);
     return { ...range, releases, series: series.map((one) => seriesInfo(one, releases, range.stepMs)) };
@@ -80,6 +80,7 @@ export class EngineHistory {
     if (this.#stop === undefined) return;
     this.#stop();
     this.#stop = undefined;
+    noteReleases(this.#engine);
     this.#sample();
     this.#history.flush();
   }
@@ -89,6 +90,7 @@ export class EngineHistory {
     let intervalAt = this.#engine.now();
     intervalAt -= intervalAt % FINE_MS;
     this.#stop = this.#sources.clock.after(ms, () => {
+      noteReleases(this.#engine);
       this.#sample();
       if (this.#sampledAt >= intervalAt + FINE_MS) {
         this.#history.flush();
@@ -103,7 +105,6 @@ export class EngineHistory {
     const [history, at] = [this.#history, this.#sampledAt];
     const { meters } = this.#engine;
     this.#sampledAt = this.#engine.now();
-    noteReleases(this.#engine);
     for (const meter of meters.all()) {
       const [before = NOTHING, now] = [this.#totals.get(meter), totalsOf(meter)];
       this.#totals.set(meter, now);

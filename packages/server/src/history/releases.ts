@@ -10,15 +10,23 @@ const RELEASES_MAX = 2_000;
 
 type Noted = Release & { readonly revision: number };
 
-/** The oldest first. The newest of each service stays, however old it is. */
-export function releasesOf({ documents }: Tables): readonly Noted[] {
-  return JSON.parse(documents.get(documentKey(KEY))?.text ?? "[]") as Noted[];
+/** Keeps what has changed since the last call. */
+export function noteReleases(engine: HistoryEngine): void {
+  const text = JSON.stringify(releasesOf(engine));
+  if (text !== notedText(engine.tables)) keepDocuments(engine, [{ key: KEY, text }]);
 }
 
-/** Notes the services that have changed since the last call, as of now unless their deployment is new. */
-export function noteReleases(engine: HistoryEngine): void {
+function notedText({ documents }: Tables): string {
+  return documents.get(documentKey(KEY))?.text ?? "[]";
+}
+
+/**
+ * The oldest first. The newest of each service stays, however old it is. One that is not noted yet is of now, unless its deployment is
+ * new.
+ */
+export function releasesOf(engine: Pick<HistoryEngine, "tables" | "now">): readonly Noted[] {
   const { tables } = engine;
-  const known = releasesOf(tables);
+  const known = JSON.parse(notedText(tables)) as Noted[];
   const newest = new Map(known.map((release) => [release.service, release]));
   const now = engine.now();
   const added = [...tables.services].flatMap(([service, { deployment, revision }]): Noted[] => {
@@ -30,12 +38,11 @@ export function noteReleases(engine: HistoryEngine): void {
     newest.set(service, release);
     return [release];
   });
-  if (added.length === 0) return;
+  if (added.length === 0) return known;
   const all = [...known, ...added].toSorted((a, b) => a.at - b.at);
-  const kept = all.filter((release, place) =>
+  return all.filter((release, place) =>
     newest.get(release.service) === release
       ? tables.services.has(release.service)
       : release.at > now - HISTORY_KEPT_MS && place >= all.length - RELEASES_MAX,
   );
-  keepDocuments(engine, [{ key: KEY, text: JSON.stringify(kept) }]);
 }
