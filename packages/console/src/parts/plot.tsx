@@ -39,47 +39,23 @@ const MOVES: Readonly<Record<string, number>> = {
   End: Infinity,
 };
 
-export function Plot({
-  title,
-  children,
-  range,
-  lines,
-  marks = [],
-  shown,
-  counts = false,
-}: PlotProps): JSX.Element {
+export function Plot(props: PlotProps): JSX.Element {
+  const { title, children, range, lines, marks = [], shown } = props;
   const { from, to, stepMs } = range;
   const [pointed, setPointed] = useState<number>();
-  const times = Array.from(
-    { length: Math.floor((to - from) / stepMs) + 1 },
-    (_, step) => from + step * stepMs,
-  );
-  const last = times.length - 1;
+  const last = Math.floor((to - from) / stepMs);
+  const times = Array.from({ length: last + 1 }, (_, step) => from + step * stepMs);
   const top = Math.max(0, ...lines.flatMap(({ values }) => [...values.values()]));
-  // A value stands in the middle of its interval.
   const x = (at: number): number => ((at - from) / (times.length * stepMs)) * SIZE;
-  const valueAt = ({ values }: PlotLine, at: number): number | undefined =>
-    values.get(at) ?? (counts ? 0 : undefined);
+  // A value stands in the middle of its interval.
   const pathOf = (line: PlotLine): string =>
-    times
-      .flatMap((at) => {
-        const value = valueAt(line, at);
-        return value === undefined
-          ? []
-          : [`${x(at + stepMs / 2).toFixed(2)} ${(SIZE - (value / (top || 1)) * HEIGHT_USED).toFixed(2)}`];
-      })
-      .map((point, place) => (place === 0 ? `M${point}h0` : `L${point}`))
-      .join("");
+    pathThrough(
+      times.map((at) => [x(at + stepMs / 2), valueAt(props, line, at)]),
+      top,
+    );
   const point = (step: number): void => setPointed(Math.max(0, Math.min(last, step)));
   const at = times[pointed ?? last] ?? from;
-  const reading = [
-    ...lines.map(
-      (line) =>
-        `${line.name} ${((value) => (value === undefined ? "none" : shown(value)))(valueAt(line, at))}`,
-    ),
-    ...marks.flatMap((mark) => (mark.at >= at && mark.at < at + stepMs ? [mark.name] : [])),
-  ];
-  const said = shownLine(`${shownMoment(at, to)}: ${reading.join(", ")}`);
+  const said = readingAt(props, at);
   return (
     <figure class="plot">
       <figcaption>
@@ -117,16 +93,42 @@ export function Plot({
         </svg>
       </div>
       <p aria-hidden="true">
-        {pointed === undefined ? (
-          <>
-            <span>{shownMoment(from, to)}</span>
-            <span>at most {shown(top)}</span>
-            <span>now</span>
-          </>
-        ) : (
-          said
+        {(pointed === undefined ? [shownMoment(from, to), `at most ${shown(top)}`, "now"] : [said]).map(
+          (text) => (
+            <span key={text}>{text}</span>
+          ),
         )}
       </p>
     </figure>
   );
+}
+
+function valueAt({ counts = false }: PlotProps, { values }: PlotLine, at: number): number | undefined {
+  return values.get(at) ?? (counts ? 0 : undefined);
+}
+
+/** A single point is a dot. */
+function pathThrough(
+  points: ReadonlyArray<readonly [x: number, value: number | undefined]>,
+  top: number,
+): string {
+  return points
+    .flatMap(([x, value]) =>
+      value === undefined
+        ? []
+        : [`${x.toFixed(2)} ${(SIZE - (value / (top || 1)) * HEIGHT_USED).toFixed(2)}`],
+    )
+    .map((point, place) => (place === 0 ? `M${point}h0` : `L${point}`))
+    .join("");
+}
+
+/** "14:00:00: calls 12, release of dp_1" */
+function readingAt(props: PlotProps, at: number): string {
+  const { range, lines, marks = [], shown } = props;
+  const values = lines.map((line) => {
+    const value = valueAt(props, line, at);
+    return `${line.name} ${value === undefined ? "none" : shown(value)}`;
+  });
+  const marked = marks.flatMap((mark) => (mark.at >= at && mark.at < at + range.stepMs ? [mark.name] : []));
+  return shownLine(`${shownMoment(at, range.to)}: ${[...values, ...marked].join(", ")}`);
 }

@@ -1,6 +1,5 @@
-/** A shop with thirteen services, and the releases that its week brings. */
+/** The services of a shop, and the releases that its week brings. */
 import { handler, object, service, TerminalError, workflow, type Context } from "@holdfast/sdk";
-import * as restate from "@restatedev/restate-sdk";
 
 export type Order = { readonly id: string; readonly customer: string; readonly cents: number };
 type OfCustomer = { readonly customer: string };
@@ -96,14 +95,3 @@ export function shopOf(world: World) {
   });
   return { stock, mail, shipping, orders, accounts, imports, reports, trials, cleanup };
 }
-
-/** Of a team that uses Restate's SDK. With it, a call may wait for its own caller. */
-export const wallets = restate.object({
-  name: "wallets",
-  handlers: {
-    settle: async (ctx: restate.ObjectContext, others: readonly string[]): Promise<void> => {
-      const [next, ...rest] = others;
-      if (next !== undefined) await ctx.objectClient<typeof wallets>({ name: "wallets" }, next).settle(rest);
-    },
-  },
-});

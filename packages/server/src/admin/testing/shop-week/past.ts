@@ -2,16 +2,16 @@
 import { setImmediate as turn } from "node:timers/promises";
 
 import type { HandlerEndpoint, Servable } from "@holdfast/protocol";
+import { openDataDirectory } from "@holdfast/storage/data-directory";
 
-import { AuditLog } from "../../../../server/src/admin/audit-log.ts";
-import { auditedEngine } from "../../../../server/src/admin/audited-engine.ts";
-import { longestQueuesOf } from "../../../../server/src/admin/objects.ts";
-import { VirtualClock } from "../../../../server/src/base/virtual-clock.ts";
-import { LocalClient } from "../../../../server/src/embedded/local-client.ts";
-import { Engine } from "../../../../server/src/engine/engine.ts";
-import { EngineHistory } from "../../../../server/src/history/engine-history.ts";
-import { endpointsOf } from "../../../../server/src/invoker/own-endpoints.ts";
-import { openDataDirectory } from "../../../../storage/src/data-directory.ts";
+import { VirtualClock } from "../../../base/virtual-clock.ts";
+import { LocalClient } from "../../../embedded/local-client.ts";
+import { Engine } from "../../../engine/engine.ts";
+import { EngineHistory } from "../../../history/engine-history.ts";
+import { endpointsOf } from "../../../invoker/own-endpoints.ts";
+import { AuditLog } from "../../audit-log.ts";
+import { auditedEngine } from "../../audited-engine.ts";
+import { longestQueuesOf } from "../../objects.ts";
 
 const HOUR_MS = 3_600_000;
 /** Turns of the event loop without a record, after which handlers are taken to wait for the clock. */

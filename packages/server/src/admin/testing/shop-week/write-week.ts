@@ -1,0 +1,47 @@
+/** Writes a shop's week into a data directory, up to now. */
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { serve } from "@holdfast/sdk";
+
+import { diskUse } from "../../../base/disk-use.ts";
+import { billingOf, remindersOf, searchOf, shopOf, type World } from "./company.ts";
+import { Past } from "./past.ts";
+import { liveThroughWeek, SLOW_SEARCH_MS, WEEK_MS } from "./week.ts";
+
+/** At the rate of the week, the disk is full after this time, ms. */
+const DISK_LASTS_MS = 20 * 86_400_000;
+/** Longest time that Node's timers can count. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
+/** Returns the ids of the deployments by their names, and what the bank has charged. They are served until `opened` ends. */
+export async function writeWeek(opened: AsyncDisposableStack, data: string) {
+  const present: World = {
+    charged: new Map(),
+    work: (ms, signal) => sleep(Math.min(ms, TIMER_MS_MAX), undefined, { signal, ref: false }),
+  };
+  const now = Date.now();
+  const { freeBytes } = await diskUse(data);
+  const past = new Past(data, now - WEEK_MS, () => ({
+    freeBytes: freeBytes * (1 + (now - past.clock.now()) / DISK_LASTS_MS),
+    usedBytes: 0,
+  }));
+  const work = (ms) => new Promise<void>((done) => void past.clock.after(ms, done));
+  await liveThroughWeek(past, { charged: present.charged, work });
+  const served = {
+    shop: Object.values(shopOf(present)),
+    "billing-1": [billingOf(present, false)],
+    "billing-2": [billingOf(present, true)],
+    "search-1": [searchOf(present, 150)],
+    "search-2": [searchOf(present, SLOW_SEARCH_MS)],
+    reminders: [remindersOf(present)],
+  };
+  const ids: Record<string, string> = {};
+  for (const [name, services] of Object.entries(served)) {
+    const endpoint = await serve({ services, port: 0, log: () => {}, drainTimeout: 0 });
+    opened.defer(() => endpoint.close());
+    ids[name] = await past.moveTo(name, endpoint.url);
+    if (name === "reminders") await endpoint.close();
+  }
+  await past.close();
+  return { deployments: ids, charged: present.charged };
+}
