@@ -42,6 +42,8 @@ export interface EnvironmentView {
     /** Why it does not work, or else one of its workers. */
     readonly trouble?: InstanceTrouble;
   };
+  /** Those of what is live: see `DeploymentDetail`. */
+  readonly notes?: readonly string[];
   /** The newest deployment, whatever has become of it. */
   readonly latest?: DeploymentView;
   readonly isStopped: boolean;
@@ -207,12 +209,14 @@ export class Views {
       const own = domains.filter(({ environmentId }) => environmentId === row.id).map(({ host }) => host);
       const { heldUpTo: upTo, heldBy, heldAt, heldReason } = row;
       const held = { upTo: upTo ?? 0, actor: heldBy ?? "", at: heldAt ?? 0, ...given("reason", heldReason) };
+      const notes = this.#notesOf(live?.id ?? "");
       const view = {
         id: row.id,
         name: row.name,
         hosts: [`${row.label}.${baseDomain}`, ...own],
         isStopped: row.isStopped === 1,
         instances: this.#instancesOf(live?.id),
+        ...(notes.length === 0 ? {} : { notes }),
         ...given("live", row.liveId),
         ...given("awaited", row.replacingId),
         ...given("liveSince", live?.liveAt ?? null),

@@ -13,7 +13,11 @@ export async function whenServed(
   const detail = await views.deployment(live);
   const where = regions.filter(({ name }) => detail?.regions.includes(name) === true);
   try {
-    await Promise.all(where.map((region) => region.whenHealthy(live, signal)));
+    const waits = where.map((region) => region.whenHealthy(live, signal));
+    // A cluster may be away for long, while the other regions serve.
+    if (where.some(({ takes }) => takes === "images"))
+      await Promise.any(waits).catch(() => Promise.all(waits));
+    else await Promise.all(waits);
     await edge.visit(host, signal);
   } catch (error) {
     // Its environment may have given it up, before or meanwhile. Regions do not know why.

@@ -17,7 +17,7 @@ export interface MadeImage {
 
 export interface ImageWishes {
   /** Makes its layer differ from others. */
-  readonly content?: string;
+  readonly content?: string | Buffer;
   readonly command?: readonly string[];
   /** Its label slipway.json. */
   readonly label?: string;

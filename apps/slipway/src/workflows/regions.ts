@@ -23,6 +23,7 @@ export async function hasToEndFirst(
   next: Plan | undefined,
 ): Promise<boolean> {
   if (next?.settings.keepsFiles !== undefined) return next.settings.keepsFiles;
-  if (commandsOf(regions, live).length > 0) return true;
+  const local = regions.filter(({ takes }) => takes !== "images"); // What a pod writes is lost anyway.
+  if (commandsOf(local, live).length > 0) return true;
   return (await Promise.all(regions.map((region) => region.keepsFiles(live)))).includes(true);
 }

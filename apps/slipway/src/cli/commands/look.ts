@@ -2,6 +2,7 @@ import { spawn } from "node:child_process";
 
 import type { Command } from "commander";
 
+import { shownLine } from "../../machine/build/build-log.ts";
 import { UNDER_WAY } from "../../model/deployment-status.ts";
 import { troubleWords } from "../../model/instance-trouble.ts";
 import type { DeploymentView, ProjectView } from "../../operations/views.ts";
@@ -98,6 +99,11 @@ async function showAll(context: CommandContext): Promise<void> {
   const domains = status.apps.flatMap((each) => each.domains ?? []);
   const problems = certificateProblems(domains, now);
   if (problems.length > 0) context.print(`\nCertificates\n${problems.join("\n")}`);
+  const notes = new Set(
+    projects.flatMap(({ environments }) => environments.flatMap((each) => each.notes ?? [])),
+  );
+  if (notes.size > 0)
+    context.print(`\nRegions\n${[...notes].map((note) => `  ${shownLine(note)}`).join("\n")}`);
   const open = await client.deployments({ status: UNDER_WAY });
   if (open.length > 0) context.print(`\nUnder way\n${deploymentTable(context, open)}`);
 }

@@ -111,11 +111,19 @@ export class ClusterApi {
     const { statusCode: status = 0 } = answer.response;
     if (status < 300) return answer;
     const said = await text(answer.response).catch(() => "");
-    if (status !== 401) throw new ApiError(status, messageIn(said) ?? `the API server answers ${status}`);
+    const message = messageIn(said) ?? `the API server answers ${status}`;
+    // Each request would name another resource.
+    const [, who, where] = /User (".*") cannot \w+ resource .* in the namespace (".*")/.exec(message) ?? [];
+    if (status === 403 && who !== undefined)
+      throw new ApiError(
+        status,
+        `${who} lacks rights in the namespace ${where}, or that is gone. "slipway doctor" names the rights`,
+      );
+    if (status !== 401) throw new ApiError(status, message);
     this.#source.refused();
     throw new ApiError(
       status,
-      `the API server at ${server.host} refuses Slipway's credentials. Have they expired?`,
+      `the API server at ${server.host} refuses Slipway's credentials, which may have expired`,
     );
   }
 }

@@ -85,6 +85,7 @@ export interface ClusterObject {
     readonly annotations?: Readonly<Record<string, string>>;
     /** When its time to end is over. */
     readonly deletionTimestamp?: string;
+    readonly ownerReferences?: readonly object[];
     readonly managedFields?: readonly {
       readonly manager: string;
       readonly operation?: string;
@@ -93,6 +94,7 @@ export interface ClusterObject {
     }[];
   };
   readonly spec?: Fields;
+  readonly data?: Fields;
   readonly status?: {
     readonly phase?: string;
     readonly reason?: string;
@@ -127,4 +129,8 @@ export function conditionOf(object: ClusterObject | undefined, type: string): Co
 
 export function containerOf(pod: ClusterObject | undefined): ContainerStatus | undefined {
   return pod?.status?.containerStatuses?.find(({ name }) => name === CONTAINER);
+}
+
+export function isFields(value: unknown): value is Fields {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
 }

@@ -20,7 +20,7 @@ import { GRACE_MS } from "../region/open-regions.ts";
 import { AccessSource } from "./access.ts";
 import { ClusterApi } from "./cluster-api.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
-import { ALL_KINDS, annotationOf, conditionOf, containerOf, labelOf, type ClusterObject } from "./kinds.ts";
+import { annotationOf, conditionOf, containerOf, labelOf, type ClusterObject } from "./kinds.ts";
 import { MemoryFile } from "./memory.ts";
 import { hasEnded, Namespace } from "./namespace.ts";
 import { ownerOf, programOf, versionOf, type Program, type Site } from "./objects.ts";
@@ -29,7 +29,7 @@ import { podCommand } from "./pod-command.ts";
 import { addressOf, isOfVersion, PodInstances, viewOf } from "./pod-instances.ts";
 import { PodLogs } from "./pod-logs.ts";
 import { Patience, replicasOf, waitOfCommand, waitOfInstances, type Wait } from "./progress.ts";
-import { changesByHand, lastExitOf } from "./reasons.ts";
+import { lastExitOf } from "./reasons.ts";
 import { Reconciler } from "./reconciler.ts";
 
 const ROLLOUT_S = 600;
@@ -179,7 +179,7 @@ export class KubernetesRegion implements Region {
     for (const deployment of this.#reconciler.placed)
       if (away !== undefined && !notes.has(deployment))
         add(deployment, `its removal waits for the cluster: ${away}`);
-    for (const [deployment, change] of this.#changesByHand()) add(deployment, change);
+    for (const [change, deployment] of this.#reconciler.changes) add(deployment, change);
     return notes;
   }
 
@@ -316,7 +316,7 @@ export class KubernetesRegion implements Region {
     const wanted = [...this.#programs, ...this.#commands.keys()].filter(
       ({ spec }) => spec.deployment === deployment,
     );
-    if (wanted.length === 0) return this.#reconciler.placed.has(deployment);
+    if (wanted.length === 0 && this.#reconciler.placed.has(deployment)) return true;
     const isSurplus = (pod: ClusterObject): boolean =>
       !wanted.some(({ name }) => name === labelOf(pod, "program"));
     return this.#namespace
@@ -339,16 +339,6 @@ export class KubernetesRegion implements Region {
       labelOf(pod, "deployment") !== spec.deployment;
     return [this, ...(this.#options.peers?.() ?? [])].some((region) =>
       region.#namespace.all("Pod").some(isInTheWay),
-    );
-  }
-
-  #changesByHand(): readonly (readonly [deployment: string, change: string])[] {
-    return ALL_KINDS.filter((kind) => kind !== "Pod").flatMap((kind) =>
-      this.#namespace
-        .all(kind)
-        .flatMap((object) =>
-          changesByHand(kind, object).map((change) => [labelOf(object, "deployment"), change] as const),
-        ),
     );
   }
 
@@ -445,7 +435,7 @@ export class KubernetesRegion implements Region {
 
   #warn(): void {
     const { failure } = this.#namespace;
-    const warnings = new Set(this.#changesByHand().map(([, change]) => change));
+    const warnings = new Set(this.#reconciler.changes.keys());
     if (failure !== undefined) warnings.add(`${failure}. What runs there goes on, and changes wait`);
     for (const warning of warnings)
       if (!this.#warned.has(warning)) this.#options.onWarning(`${this.name}: ${warning}.`);

@@ -1,7 +1,7 @@
 /** Merges the patch of an application into what Slipway applies, and finds what it refers to. */
 
 import type { PatchDocument } from "../../model/cluster-patch.ts";
-import type { Fields, GrantedKind } from "./kinds.ts";
+import { isFields, type GrantedKind } from "./kinds.ts";
 
 /** An object of the namespace that Slipway has not made. */
 export interface Reference {
@@ -103,8 +103,4 @@ function referencesIn(value: unknown, field = ""): readonly Reference[] {
 export function isGranted(grant: string | undefined, place: string): boolean {
   const [project] = place.split("/");
   return (grant ?? "").split(/[\s,]+/).some((each) => each !== "" && [place, project, "*"].includes(each));
-}
-
-function isFields(value: unknown): value is Fields {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }

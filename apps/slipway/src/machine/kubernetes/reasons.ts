@@ -1,26 +1,16 @@
-/** Says in words what the cluster reports of pods and objects. */
+/** Says in words what the cluster reports of pods. */
 
-import { PATCH_FILE } from "../../model/cluster-patch.ts";
 import type { FailureCode } from "../../model/failure-codes.ts";
 import type { InstanceExit } from "../../model/interfaces/region.ts";
-import {
-  conditionOf,
-  containerOf,
-  FIELD_MANAGER,
-  type ClusterObject,
-  type Fields,
-  type Terminated,
-} from "./kinds.ts";
+import { conditionOf, containerOf, type ClusterObject, type Terminated } from "./kinds.ts";
 
 const LINES_MAX = 20;
-const FIELDS_SHOWN = 4;
 const PULLING = new Set(["ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"]);
 /** What a registry or a runtime says of an image that no further try will get. */
 const NEVER_PULLED =
   /not ?found|manifest unknown|unauthorized|denied|authoriz|no basic auth|no match for platform|HTTP response to HTTPS|couldn't parse image/i;
+const PASSING = /timeout|connection re|no such host|\b(429|5\d\d) [A-Z]/;
 const ON_ITS_WAY = new Set(["ContainerCreating", "PodInitializing", "CrashLoopBackOff"]);
-/** Kubernetes' own controllers, the autoscaler among them. */
-const CONTROLLERS = new Set([FIELD_MANAGER, "kube-controller-manager", "k3s"]);
 
 /** Why a program does not run. */
 export interface Obstacle {
@@ -50,7 +40,7 @@ export function obstacleOf(pod: ClusterObject): Obstacle | undefined {
       return {
         code: "image_pull_failed",
         reason: `its image cannot be pulled: ${trimmed(said)}${hint}`,
-        isFinal: NEVER_PULLED.test(said),
+        isFinal: NEVER_PULLED.test(said) && !PASSING.test(said),
       };
     }
     const ended = state?.terminated ?? (state?.waiting && lastState?.terminated);
@@ -106,34 +96,6 @@ export function lastExitOf(pod: ClusterObject, memoryBytes?: number): InstanceEx
     reason: exitReason(ended, memoryBytes),
     lastLines: log === "" ? [] : log.split("\n").slice(-LINES_MAX),
   };
-}
-
-/** One sentence for each manager other than Slipway and the cluster's own that has set fields of an object. It has no values. */
-export function changesByHand(kind: string, { metadata }: ClusterObject): readonly string[] {
-  return (metadata.managedFields ?? []).flatMap(({ manager, subresource, fieldsV1 = {} }) => {
-    if (CONTROLLERS.has(manager) || subresource === "status") return [];
-    const fields = pathsIn({ "f:spec": fieldsV1["f:spec"], "f:data": fieldsV1["f:data"] }, "");
-    if (fields.length === 0) return [];
-    const shown = [...fields.slice(0, FIELDS_SHOWN), ...(fields.length > FIELDS_SHOWN ? ["…"] : [])].join(
-      ", ",
-    );
-    const home = kind === "Secret" ? "its variables" : `slipway.json or ${PATCH_FILE}`;
-    return `${manager} has changed ${shown} of the ${kind} ${metadata.name}. That stays until this version stops; the next one has only what ${home} say`;
-  });
-}
-
-/** The format has "f:NAME" for a field, and "k:{…}" for the item of a list with these fields. */
-function pathsIn(fields: Fields, above: string): readonly string[] {
-  return Object.entries(fields).flatMap(([key, inner]) => {
-    if (inner === undefined || key === ".") return [];
-    const item = key.startsWith("k:")
-      ? Object.values(JSON.parse(key.slice(2)) as object).join(" ")
-      : undefined;
-    const path = item === undefined ? `${above}${above && "."}${key.slice(2)}` : `${above}[${item}]`;
-    const below =
-      Object.hasOwn(inner as Fields, ".") && item !== undefined ? [] : pathsIn(inner as Fields, path);
-    return below.length === 0 ? [path] : below;
-  });
 }
 
 function trimmed(message: string | undefined): string {

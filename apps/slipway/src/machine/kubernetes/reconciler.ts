@@ -2,6 +2,7 @@ import { reasonOf } from "@holdfast/protocol";
 
 import { PATCH_FILE } from "../../model/cluster-patch.ts";
 import type { Images, Pull } from "../../model/interfaces/images.ts";
+import { changesByHand } from "./changes-by-hand.ts";
 import { ApiError, hasStatus } from "./cluster-api.ts";
 import { ALL_KINDS, annotationOf, ANNOTATIONS, labelOf, type ClusterObject, type Kind } from "./kinds.ts";
 import type { ObjectList } from "./mirror.ts";
@@ -52,6 +53,8 @@ export class Reconciler {
   readonly refusals = new Map<string, Refusal>();
   /** Deployments of which something may be in the namespace. */
   readonly placed: Set<string>;
+  /** What others have changed, each with its deployment. */
+  changes: ReadonlyMap<string, string> = new Map();
   /** Why the last deletion has failed. */
   failure: string | undefined = undefined;
   readonly #options: ReconcilerOptions;
@@ -82,13 +85,22 @@ export class Reconciler {
     const { namespace } = this.#options;
     if (!namespace.isCurrent) return;
     const keys = new Set<string>();
+    const changes = new Map<string, string>();
     // Without its pull, nobody knows which Secrets are a deployment's.
     const unknown = new Set<string>();
     for (const program of programs) {
       const objects = await this.#make(program, early.has(program.name));
       if (objects === undefined) unknown.add(program.spec.deployment);
-      for (const { kind, metadata } of objects ?? []) keys.add(`${kind} ${metadata.name}`);
+      for (const object of objects ?? []) {
+        const { kind, metadata } = object;
+        keys.add(`${kind} ${metadata.name}`);
+        // Webhooks change pods as a matter of course.
+        const there = kind === "Pod" ? undefined : namespace.get(kind, metadata.name);
+        for (const change of there ? changesByHand(object, there) : [])
+          changes.set(change, program.spec.deployment);
+      }
     }
+    this.changes = changes;
     const names = new Set(programs.map(({ name }) => name));
     const isKept = (kind: Kind, object: ClusterObject): boolean => {
       const deployment = labelOf(object, "deployment");
@@ -103,7 +115,6 @@ export class Reconciler {
     for (const [image, { at }] of this.#pulls) if (Date.now() - at > PULL_MS) this.#pulls.delete(image);
     try {
       await this.#sweep(isKept, new Set([...releasing, ...programs.map(({ spec }) => spec.deployment)]));
-      this.failure = undefined;
     } catch (error) {
       this.failure = reasonOf(error);
     }
@@ -163,6 +174,12 @@ export class Reconciler {
     const replicas = there?.spec?.["replicas"];
     const object = replicas === undefined ? wanted : { ...wanted, spec: { ...wanted.spec, replicas } };
     const send = (): Promise<unknown> => namespace.api.apply(namespace.pathOf(kind, metadata.name), object);
+    if (kind === "Job") {
+      // A Job whose pod is refused, by a quota for example, does not say so.
+      const template = wanted.spec?.["template"] as ClusterObject;
+      const body = { ...template, metadata: { ...template.metadata, name: metadata.name } };
+      await namespace.api.call(namespace.pathOf("Pod"), { method: "POST", query: { dryRun: "All" }, body });
+    }
     await send().catch(async (error: unknown) => {
       if (hasStatus(error, 409) && there !== undefined) return; // `changesByHand` names it.
       if (!hasStatus(error, 404)) throw error;
@@ -173,11 +190,7 @@ export class Reconciler {
       onWarning(`${site.region}: the namespace ${namespace.name} was not there, so Slipway has made it.`);
       await send();
     });
-    if (
-      there === undefined &&
-      this.#applied.get(key)?.wasThere === true &&
-      this.placed.has(labelOf(wanted, "deployment"))
-    )
+    if (there === undefined && this.#applied.get(key)?.wasThere === true)
       onWarning(
         `${site.region}: somebody has deleted the ${key}. Slipway has made it again, because it has to run.`,
       );
@@ -207,15 +220,18 @@ export class Reconciler {
   ): Promise<void> {
     const { namespace } = this.#options;
     const there = new Set<string>();
+    const failures: unknown[] = [];
     // Pods first and Secrets last.
     for (const kind of ALL_KINDS.toReversed()) {
       for (const object of namespace.all(kind)) {
         there.add(labelOf(object, "deployment"));
-        if (namespace.isCurrent && !isKept(kind, object)) await this.#delete(kind, object);
+        if (namespace.isCurrent && !isKept(kind, object))
+          await this.#delete(kind, object).catch((error: unknown) => failures.push(error));
       }
     }
     for (const deployment of there) this.placed.add(deployment);
     const gone = [...this.placed].filter((deployment) => !there.has(deployment) && !wanted.has(deployment));
+    this.failure = failures.length === 0 ? undefined : reasonOf(failures[0]);
     if (gone.length === 0) return;
     // A watch may not have shown yet what was made a moment ago.
     const query = { labelSelector: namespace.selector };
@@ -232,15 +248,9 @@ export class Reconciler {
     const isOverdue = kind === "Pod" && Date.now() - Date.parse(deletionTimestamp ?? "") > OVERDUE_MS;
     if (deletionTimestamp !== undefined && !isOverdue) return;
     if (Date.now() - (this.#deleted.get(object) ?? 0) < AGAIN_MS) return;
-    const program = labelOf(object, "program");
-    // Its Deployment would make another one.
-    if (
-      kind === "Pod" &&
-      !isOverdue &&
-      (namespace.get("Deployment", program) ?? namespace.get("Job", program)) !== undefined
-    )
-      return;
-    if (kind === "Deployment") for (const pod of namespace.podsOf(program)) namespace.doomed.add(pod);
+    // It goes with its owner, which would otherwise make another one.
+    if (kind === "Pod" && !isOverdue && object.metadata.ownerReferences !== undefined) return;
+    if (kind === "Deployment") for (const pod of namespace.podsOf(name)) namespace.doomed.add(pod);
     const body = {
       preconditions: { uid },
       propagationPolicy: "Background",

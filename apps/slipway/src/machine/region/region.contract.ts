@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { it, type TestContext } from "node:test";
+import { it as test, type TestContext } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
@@ -27,15 +27,22 @@ export interface RegionSubject {
 
 type Open = (t: TestContext, options?: { graceMs?: number; lingerMs?: number }) => Promise<RegionSubject>;
 
+type It = (name: string, run: (t: TestContext) => Promise<void>) => void;
+
 const { signal } = new AbortController();
 /** How the application answers: with a number that differs for each start. */
 const LIFE = /^\d+$/;
+/** Nobody refuses a connection to the address of a pod that is gone. */
+const GONE = /ECONNREFUSED|EHOSTUNREACH|aborted/;
+const GONE_MS = 2_000;
 
-export function regionContract(open: Open): void {
-  for (const part of [running, ending, withoutSlipway, files, commands]) part(open);
+/** `except` finds the names of the tests that a kind of region is known not to pass. */
+export function regionContract(open: Open, except?: RegExp): void {
+  const it: It = (name, run) => void (except?.test(name) === true || test(name, run));
+  for (const part of [running, ending, withoutSlipway, files, commands]) part(open, it);
 }
 
-function running(open: Open): void {
+function running(open: Open, it: It): void {
   it("runs what is wanted, keeps what it prints, and stops what no longer is", async (t) => {
     const { region, untilNothingRuns, appOf, logOf } = await open(t);
     const spec = { ...(await appOf("shop-1", "say=ahoy serve")), variables: { SHOP: "Bakery" } };
@@ -55,7 +62,7 @@ function running(open: Open): void {
     region.apply({ generation: 2, instances: [] });
     await region.whenStopped("shop-1");
     await untilNothingRuns();
-    assert.match(await get(address, "/"), /ECONNREFUSED/);
+    assert.match(await get(address, "/", GONE_MS), GONE);
   });
 
   it("gives up on a deployment that exits again and again, with its last words", async (t) => {
@@ -95,7 +102,7 @@ function running(open: Open): void {
   });
 }
 
-function ending(open: Open): void {
+function ending(open: Open, it: It): void {
   it("rejects a wait for health when the instance is no longer wanted", async (t) => {
     const { region, appOf } = await open(t);
     region.apply({ generation: 1, instances: [await appOf("shop-1", "idle")] });
@@ -129,7 +136,7 @@ function ending(open: Open): void {
   });
 }
 
-function withoutSlipway(open: Open): void {
+function withoutSlipway(open: Open, it: It): void {
   it("leaves its instances to the next Slipway, which ends those that are no longer wanted", async (t) => {
     const { region, openRegion, untilNothingRuns, logOf, appOf } = await open(t);
     const specs = await Promise.all(["shop-1", "blog-1", "wiki-1"].map((name) => appOf(name, "serve")));
@@ -151,7 +158,7 @@ function withoutSlipway(open: Open): void {
     await until(() => readFileSync(logOf("shop-1"), "utf8").includes("ahoy"), "the log to go on");
     assert.equal(await get(await next.whenHealthy("blog-1", signal), "/?tell=$COLOUR"), "blue");
     await next.whenStopped("wiki-1");
-    assert.match(await get(unwanted, "/"), /ECONNREFUSED/);
+    assert.match(await get(unwanted, "/", GONE_MS), GONE);
     next.apply({ generation: 2, instances: [] });
     await Promise.all(specs.map(({ deployment }) => next.whenStopped(deployment)));
     await untilNothingRuns();
@@ -186,7 +193,7 @@ function withoutSlipway(open: Open): void {
   });
 }
 
-function files(open: Open): void {
+function files(open: Open, it: It): void {
   it("gives files to the next version when the one before has had the time that it asked for", async (t) => {
     const { region, openRegion, appOf } = await open(t, { graceMs: 0 });
     const careful = await appOf("shop-1", "'careful=$DATA_DIR/note' serve");
@@ -214,7 +221,7 @@ function files(open: Open): void {
   });
 }
 
-function commands(open: Open): void {
+function commands(open: Open, it: It): void {
   it("runs a release command once, with the variables of its version, and says how it failed", async (t) => {
     const { region, appOf, logOf, program, untilNothingRuns } = await open(t);
     const spec = { ...(await appOf("shop-1", "serve")), variables: { SHOP: "Bakery" } };

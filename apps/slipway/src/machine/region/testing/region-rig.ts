@@ -75,9 +75,10 @@ export async function openRig(
 }
 
 /** The body of the answer, or the message of the error. */
-export function get({ host, port }: Address, path: string): Promise<string> {
+export function get({ host, port }: Address, path: string, msMax?: number): Promise<string> {
   return new Promise((resolve) => {
-    const visit = request({ host, port, path, agent: false }, (response) => {
+    const limit = msMax === undefined ? {} : { signal: AbortSignal.timeout(msMax) };
+    const visit = request({ host, port, path, agent: false, ...limit }, (response) => {
       let body = "";
       response.setEncoding("utf8").on("data", (text: string) => (body += text));
       response.once("end", () => resolve(body));

@@ -1,0 +1,78 @@
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import { AccessSource } from "./access.ts";
+
+function sourceOf(user, context = "one") {
+  const folder = new TemporaryDirectory().path;
+  const kubeconfig = join(folder, "kubeconfig");
+  writeFileSync(
+    kubeconfig,
+    `current-context: two
+contexts: [{ name: one, context: { cluster: c, user: u } }, { name: two, context: { cluster: none } }]
+clusters: [{ name: c, cluster: { server: "https://cluster.example/k8s/7", certificate-authority-data: ${btoa("CA")} } }]
+users:
+- name: u
+  user: ${user}`,
+  );
+  const write = (name, text) => writeFileSync(join(folder, name), text, { mode: 0o700 });
+  return { folder, write, source: new AccessSource({ kubeconfig, context: context || undefined }, {}) };
+}
+
+describe("a kubeconfig", () => {
+  it("gives the token that its file has now, and a client's certificate", async () => {
+    const { source, write } = sourceOf(
+      `{ tokenFile: token, client-certificate: cert, client-key-data: ${btoa("KEY")} }`,
+    );
+    write("cert", "CERT");
+    write("token", "first\n");
+    assert.partialDeepStrictEqual(await source.get(), {
+      token: "first",
+      tls: { ca: "CA", cert: "CERT", key: "KEY" },
+    });
+    write("token", "second");
+    assert.equal((await source.get()).token, "second");
+  });
+
+  it(
+    "asks its plugin again only when the credentials end, or were refused",
+    { skip: process.platform === "win32" },
+    async (t) => {
+      t.mock.timers.enable({ apis: ["Date"], now: Date.parse("2030-01-01T00:00:00Z") });
+      const { source, write, folder } = sourceOf(
+        "{ exec: { apiVersion: v1, command: ./plugin, args: [a], env: [{ name: B, value: b }] } }",
+      );
+      write(
+        "plugin",
+        `#!/bin/sh\necho >> ${folder}/asked\necho '{"status":{"token":"'$1$B'","expirationTimestamp":"2030-01-01T01:00:00Z"}}'`,
+      );
+      const askedAfter = async (ms) => {
+        t.mock.timers.tick(ms);
+        assert.equal((await source.get()).token, "ab");
+        return readFileSync(join(folder, "asked")).length;
+      };
+      assert.deepEqual([await askedAfter(0), await askedAfter(60_000)], [1, 1]);
+      source.refused();
+      assert.deepEqual(
+        [await askedAfter(6_000), await askedAfter(6_000), await askedAfter(3_600_000)],
+        [2, 2, 3],
+      );
+    },
+  );
+
+  it("is refused with the way out, and nothing of its content", async () => {
+    for (const [{ source }, message] of [
+      [sourceOf("{ token: hunter2 }", ""), /"context" has to be one of those in \S+: one, two$/],
+      [sourceOf("{ token: hunter2"), /^\S+ is no kubeconfig with clusters and contexts$/],
+      [sourceOf("{ auth-provider: { name: oidc } }"), /does not support "auth-provider"/],
+      [sourceOf("{ client-key: hunter2 }"), /^the file of "client-key" in \S+ cannot be read \(ENOENT\)$/],
+      [sourceOf("{ exec: { apiVersion: v1, command: ./none } }"), /command "\.\/none" failed \(ENOENT\)/],
+      [{ source: new AccessSource({}, {}) }, /runs in no cluster/],
+    ])
+      await assert.rejects(source.get(), { message });
+  });
+});

@@ -1,0 +1,78 @@
+/** Names what others have changed of Slipway's objects. No sentence has a value. */
+
+import { PATCH_FILE } from "../../model/cluster-patch.ts";
+import { annotationOf, FIELD_MANAGER, isFields, type ClusterObject, type Fields } from "./kinds.ts";
+import type { WantedObject } from "./objects.ts";
+
+const FIELDS_SHOWN = 4;
+/** Kubernetes' own controllers, the autoscaler among them. */
+const CONTROLLERS = new Set([FIELD_MANAGER, "kube-controller-manager", "k3s"]);
+
+/** The cluster records who has set each field, but not who has removed one. */
+export function changesByHand(wanted: WantedObject, there: ClusterObject): readonly string[] {
+  const { kind, metadata } = wanted;
+  const say = (deed: string, fields: readonly string[]): readonly string[] => {
+    if (fields.length === 0) return [];
+    const shown = [...fields.slice(0, FIELDS_SHOWN), ...(fields.length > FIELDS_SHOWN ? ["…"] : [])].join(
+      ", ",
+    );
+    const home = kind === "Secret" ? "its variables" : `slipway.json and ${PATCH_FILE}`;
+    return [
+      `${deed} ${shown} of the ${kind} ${metadata.name}. That stays until this version stops; the next one has only what ${home} say`,
+    ];
+  };
+  const set = (there.metadata.managedFields ?? []).flatMap(({ manager, subresource, fieldsV1 = {} }) =>
+    CONTROLLERS.has(manager) || subresource === "status"
+      ? []
+      : say(
+          `${manager} has changed`,
+          pathsIn({ "f:spec": fieldsV1["f:spec"], "f:data": fieldsV1["f:data"] }, ""),
+        ),
+  );
+  if (annotationOf(wanted, "digest") !== annotationOf(there, "digest")) return set;
+  const removed = [
+    ...missingIn(there.spec, wanted.spec, "spec"),
+    ...missingIn(there.data, wanted.data, "data"),
+  ];
+  return [...set, ...say("somebody has removed", removed)];
+}
+
+/** Values are not compared, since the cluster spells many anew. It also leaves out those that are empty. */
+function missingIn(there: unknown, wanted: unknown, path: string): readonly string[] {
+  if (isEmpty(wanted)) return [];
+  if (there === undefined) return [path];
+  if (isFields(wanted) && isFields(there))
+    return Object.entries(wanted).flatMap(([name, value]) =>
+      missingIn(there[name], value, `${path}.${name}`),
+    );
+  if (!Array.isArray(wanted) || !Array.isArray(there)) return [];
+  const nameOf = (item: unknown): unknown => (isFields(item) ? item["name"] : undefined);
+  const names = wanted.map(nameOf);
+  if (names.includes(undefined) || new Set(names).size < names.length)
+    return there.length < wanted.length ? [`an item of ${path}`] : [];
+  return wanted.flatMap((item) =>
+    missingIn(
+      there.find((each) => nameOf(each) === nameOf(item)),
+      item,
+      `${path}[${String(nameOf(item))}]`,
+    ),
+  );
+}
+
+function isEmpty(value: unknown): boolean {
+  return !value || (typeof value === "object" && Object.values(value).every(isEmpty));
+}
+
+/** The format has "f:NAME" for a field, and "k:{…}" for the item of a list with these fields. */
+function pathsIn(fields: Fields, above: string): readonly string[] {
+  return Object.entries(fields).flatMap(([key, inner]) => {
+    if (inner === undefined || key === ".") return [];
+    const item = key.startsWith("k:")
+      ? Object.values(JSON.parse(key.slice(2)) as object).join(" ")
+      : undefined;
+    const path = item === undefined ? `${above}${above && "."}${key.slice(2)}` : `${above}[${item}]`;
+    const below =
+      Object.hasOwn(inner as Fields, ".") && item !== undefined ? [] : pathsIn(inner as Fields, path);
+    return below.length === 0 ? [path] : below;
+  });
+}

@@ -1,0 +1,280 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+
+import { TemporaryDirectory, until } from "@holdfast/testkit";
+
+import { readPatch } from "../../model/cluster-patch.ts";
+import { registryMissing } from "../../testing/docker-registry.ts";
+import { regionContract } from "../region/region.contract.ts";
+import { get } from "../region/testing/region-rig.ts";
+import { kubeconfigOf } from "../servers/kubernetes-cluster.ts";
+import { nodeMissing } from "../servers/kubernetes-node.ts";
+import { enterOwnNetwork } from "../servers/own-network.ts";
+import { examineCluster } from "./examine-cluster.ts";
+import { openClusterRig, startCluster } from "./testing/cluster-rig.ts";
+
+const skip =
+  nodeMissing() || registryMissing() || (spawnSync("go", ["version"]).status !== 0 && "go is not installed");
+if (!skip) await enterOwnNetwork();
+
+const { signal } = new AbortController();
+const MEGABYTE = 1024 * 1024;
+/** A pod has no DATA_DIR, no link and one output, and goes on for as long as it is wanted. The tests below have the rest of these. */
+const OF_ONE_MACHINE =
+  /files|by its link|when no Slipway comes back|while no Slipway is there|input, outputs|an accident/;
+
+const patched = (spec, ...patch) => ({
+  ...spec,
+  cluster: { place: "shop/production", patch: readPatch(patch) },
+});
+const ofPods = (spec) => ({ kind: "Deployment", spec: { template: { spec } } });
+const notesOf = (region, deployment) => region.notes().get(deployment)?.join("\n") ?? "";
+const textOf = (path) => (existsSync(path) ? readFileSync(path, "utf8") : "");
+
+describe("a region in a cluster", { skip }, () => {
+  let site;
+  before(async () => (site = await startCluster()));
+  after(() => site?.servers.disposeAsync());
+
+  describe("on good days", { concurrency: 6 }, () => {
+    regionContract(async (t) => openClusterRig(t, site), OF_ONE_MACHINE);
+
+    it("runs the image's own command without rights, and says that it was killed for memory", async (t) => {
+      const { region, appOf, kubectl } = openClusterRig(t, site);
+      const variables = { PASSWORD: "$(PORT) é" };
+      region.apply({
+        generation: 1,
+        instances: [{ ...(await appOf("shop-1", "")), variables, memoryBytes: 64 * MEGABYTE }],
+      });
+      const address = await region.whenHealthy("shop-1", signal);
+      const status = await get(address, "/?read=/proc/self/status");
+      for (const line of [/^Uid:\t65532\t/m, /^CapBnd:\t0+$/m, /^NoNewPrivs:\t1$/m])
+        assert.match(status, line);
+      assert.match(
+        await get(address, "/?read=/var/run/secrets/kubernetes.io/serviceaccount/token"),
+        /no such file/,
+      );
+      assert.equal(await get(address, "/?tell=$PASSWORD"), "$(PORT) é");
+      assert.doesNotMatch(await kubectl("get deployments,pods --output=json"), /PASSWORD/);
+      await get(address, "/?eat=200");
+      await until(() => region.list()[0].lastExit !== undefined, "its end");
+      assert.match(region.list()[0].lastExit.reason, /killed for memory: its limit is 64 MB|exit code 137/);
+      await region.whenHealthy("shop-1", signal);
+    });
+
+    it("fails with the pod's own reason", async (t) => {
+      const { region, appOf } = openClusterRig(t, site, { rolloutTimeout: 25 });
+      const spec = await appOf("shop-1", "serve");
+      const instances = [
+        { ...spec, image: spec.image.replace(/.{8}$/, "00000000") },
+        { ...spec, deployment: "shop-2", cpus: 999 },
+        patched({ ...spec, deployment: "shop-3" }, ofPods({ affinity: { nodeAfinity: {} } })),
+      ];
+      region.apply({ generation: 1, instances });
+      await until(() => /fra: waits: it fits on no node/.test(notesOf(region, "shop-2")));
+      await Promise.all([
+        assert.rejects(region.whenHealthy("shop-1", signal), {
+          code: "image_pull_failed",
+          message: /cannot be pulled: .*not found/,
+        }),
+        assert.rejects(region.whenHealthy("shop-2", signal), {
+          code: "no_node",
+          message: /within 25 s: it fits on no node: .*Insufficient cpu\.$/,
+        }),
+        assert.rejects(region.whenHealthy("shop-3", signal), {
+          code: "cluster_refused",
+          message: /nodeAfinity/,
+        }),
+      ]);
+    });
+
+    it("merges a patch, gives it only what is meant for it, and leaves nothing behind", async (t) => {
+      const { region, appOf, kubectl, namespace, untilNothingRuns } = openClusterRig(t, site);
+      await kubectl(`create namespace ${namespace}`);
+      await kubectl(`label namespace ${namespace} pod-security.kubernetes.io/enforce=restricted`);
+      await kubectl("create secret generic bank --from-literal=IBAN=42");
+      await kubectl("annotate secret bank slipway/for=blog,shop/preview");
+      const spec = patched(
+        await appOf("shop-1", "serve"),
+        ofPods({ containers: [{ name: "app", envFrom: [{ secretRef: { name: "bank" } }] }] }),
+        { kind: "HorizontalPodAutoscaler", spec: { minReplicas: 2, maxReplicas: 3 } },
+        { kind: "PodDisruptionBudget", spec: { maxUnavailable: 1 } },
+      );
+      region.apply({ generation: 1, instances: [spec] });
+      await assert.rejects(
+        region.whenHealthy("shop-1", signal),
+        /names the Secret bank, .* annotate secret bank slipway\/for=shop\.$/,
+      );
+      assert.equal(await kubectl("get pods --output=name"), "");
+      await kubectl("annotate --overwrite secret bank slipway/for=blog,shop");
+      await until(
+        () => region.list().filter(({ status }) => status === "healthy").length === 2,
+        "the autoscaler's pod",
+      );
+      assert.equal(await get(region.list()[1].address, "/?tell=$IBAN,$DEPLOYMENT"), "42,shop-1");
+      assert.match(await kubectl("get pdb --output=name"), /shop-1-web/);
+      assert.equal(notesOf(region, "shop-1"), "");
+      region.apply({ generation: 2, instances: [] });
+      await region.whenStopped("shop-1");
+      await untilNothingRuns();
+      assert.equal(await kubectl("get secrets --output=name"), "secret/bank\n");
+    });
+
+    it("names a change by hand and keeps it, and makes again what was deleted", async (t) => {
+      const { region, openRegion, appOf, kubectl, namespace, warnings } = openClusterRig(t, site);
+      const instances = [await appOf("shop-1", "serve")];
+      region.apply({ generation: 1, instances });
+      await region.whenHealthy("shop-1", signal);
+      await kubectl("scale deployment --all --replicas=2");
+      await until(
+        () =>
+          /kubectl has changed spec\.replicas of the Deployment shop-1-web/.test(notesOf(region, "shop-1")),
+        () => notesOf(region, "shop-1"),
+      );
+      await region.close();
+      const next = openRegion();
+      next.apply({ generation: 1, instances });
+      await until(
+        () => next.list().filter(({ status }) => status === "healthy").length === 2,
+        "the second pod",
+      );
+      const metadata = { name: "brake", finalizers: ["test.example/brake"] };
+      await kubectl("create --filename=-", JSON.stringify({ apiVersion: "v1", kind: "ConfigMap", metadata }));
+      await kubectl(`delete namespace ${namespace} --wait=false`);
+      await until(() => /waits for the cluster: .*being terminated/.test(notesOf(next, "shop-1")));
+      await kubectl('patch configmap brake --type=merge --patch={"metadata":{"finalizers":null}}');
+      await until(() => warnings.some((text) => /somebody has deleted the Deployment/.test(text)));
+      assert.match(await get(await next.whenHealthy("shop-1", signal), "/"), /^\d+$/);
+    });
+
+    it("starts a worker when that of the version before has ended", async (t) => {
+      const { region, appOf, logOf, kubectl } = openClusterRig(t, site);
+      const workerOf = async (deployment) => ({
+        ...(await appOf(deployment, "deaf say=at-work idle")),
+        worker: "_mail",
+        files: "shop",
+        graceMs: 4_000,
+      });
+      region.apply({ generation: 1, instances: [await workerOf("shop-1")] });
+      await until(() => textOf(logOf("shop-1", "worker._mail")) === "at-work\n");
+      assert.partialDeepStrictEqual(region.list(), [
+        { worker: "_mail", status: "healthy", address: undefined },
+      ]);
+      region.apply({ generation: 2, instances: [await workerOf("shop-2")] });
+      assert.match(notesOf(region, "shop-2"), /"_mail" waits until those of the version before have ended/);
+      await until(
+        async () => (await kubectl("get deployments --output=name")).includes("shop-2"),
+        "the next",
+        { pauseMs: 500 },
+      );
+      assert.doesNotMatch(
+        await kubectl("get pods --field-selector=status.phase=Running --output=name"),
+        /shop-1/,
+      );
+    });
+
+    it("runs a release command once, however often Slipway starts meanwhile", async (t) => {
+      const { region, openRegion, appOf, logOf, kubectl, untilNothingRuns } = openClusterRig(t, site);
+      const spec = await appOf("shop-1", "serve");
+      const desired = { generation: 1, instances: [], releasing: ["shop-1"] };
+      const command = "/app say=begun serve";
+      region.apply(desired);
+      const cut = assert.rejects(region.runOnce(spec, command, signal), /closed/);
+      await until(() => textOf(logOf("shop-1")) === "begun\n");
+      await region.close();
+      await cut;
+      const [uid, host, port] = (
+        await kubectl("get pods --output=jsonpath={..metadata.uid},{..podIP},{..env[0].value}")
+      ).split(",");
+      const next = openRegion();
+      next.apply(desired);
+      await until(async () => (await get({ host, port }, "/?exit=0")).includes("hang up"));
+      await next.runOnce(spec, command, signal);
+      await next.runOnce(spec, command, signal);
+      assert.equal(await kubectl("get pods --output=jsonpath={..metadata.uid}"), uid);
+      assert.equal(textOf(logOf("shop-1")).match(/begun/g).length, 1);
+      next.apply({ generation: 2, instances: [] });
+      await untilNothingRuns();
+    });
+
+    it("passes on input, output and exit code of a command, and ends one with its deployment", async (t) => {
+      const { region, appOf, untilNothingRuns } = openClusterRig(t, site);
+      region.apply({ generation: 1, instances: [await appOf("shop-1", "serve")] });
+      const command = await region.startCommand("shop-1", "exec /app say=first echo exit=5");
+      const input = "rye ".repeat(50_000);
+      command.input.write("é".repeat(100));
+      command.input.end(input);
+      const pieces = await Array.fromAsync(command.output, ({ data }) => data);
+      assert.ok(Buffer.concat(pieces).toString() === `first\n${"é".repeat(100)}${input}`);
+      assert.equal(await command.exited, 5);
+      const unknown = await region.startCommand("shop-1", "/nothing");
+      assert.match(
+        (await Array.fromAsync(unknown.output, ({ data }) => data)).join(""),
+        /could not be started: .*nothing/,
+      );
+      assert.equal(await unknown.exited, 127);
+
+      const idle = await region.startCommand("shop-1", "/app say=here idle");
+      await idle.output[Symbol.asyncIterator]().next();
+      region.apply({ generation: 2, instances: [] });
+      assert.equal(await idle.exited, 143);
+      await region.whenStopped("shop-1");
+      await untilNothingRuns();
+      assert.equal(await region.startCommand("shop-1", "/app idle"), undefined);
+    });
+
+    it("is told by the doctor which rights it lacks", async () => {
+      const { cluster } = site;
+      assert.match(
+        await examineCluster({ namespace: "default", kubeconfig: cluster.kubeconfig }, {}),
+        /gives Slipway what it needs/,
+      );
+      const kubeconfig = join(new TemporaryDirectory().path, "kubeconfig");
+      writeFileSync(
+        kubeconfig,
+        kubeconfigOf([{ cluster, user: { token: await cluster.tokenOf("default", "default", 600) } }]),
+      );
+      await assert.rejects(
+        examineCluster({ namespace: "default", kubeconfig }, {}),
+        /lacks rights on secrets \(list, watch/,
+      );
+    });
+  });
+
+  it("keeps what is live while the API server is away, also over a restart of Slipway, and then catches up", async (t) => {
+    const { region, openRegion, appOf, kubectl } = openClusterRig(t, site, { rolloutTimeout: 90 });
+    const [shop, blog, wiki] = await Promise.all(
+      ["shop-1", "blog-1", "wiki-1"].map((name) => appOf(name, "serve")),
+    );
+    region.apply({ generation: 1, instances: [shop, blog] });
+    const [address] = await Promise.all(["shop-1", "blog-1"].map((name) => region.whenHealthy(name, signal)));
+    const life = await get(address, "/");
+    await site.cluster.killApiServer();
+    await until(() =>
+      /what runs goes on, but the API server at .* does not answer/.test(notesOf(region, "shop-1")),
+    );
+    await region.close();
+
+    const next = openRegion();
+    next.apply({ generation: 1, instances: [shop, wiki] });
+    assert.partialDeepStrictEqual(next.list()[0], { status: "healthy", address });
+    await next.whenStopped("never-here");
+    const later = Promise.all([next.whenHealthy("wiki-1", signal), next.whenStopped("blog-1")]);
+    await assert.rejects(
+      next.whenHealthy("wiki-1", signal, () => true),
+      /does not answer/,
+    );
+    assert.match(
+      notesOf(next, "wiki-1"),
+      /^fra: waits for the cluster: the API server at .* does not answer/,
+    );
+    assert.match(notesOf(next, "blog-1"), /its removal waits for the cluster/);
+    await site.cluster.restartApiServer();
+    await later;
+    assert.equal(await get(await next.whenHealthy("shop-1", signal), "/"), life);
+    assert.doesNotMatch(await kubectl("get deployments,pods,secrets --output=name"), /blog/);
+  });
+});

@@ -1,0 +1,70 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { changesByHand } from "./changes-by-hand.ts";
+import { Patience } from "./progress.ts";
+import { obstacleOf } from "./reasons.ts";
+
+const waiting = (reason, message) => ({
+  status: { containerStatuses: [{ name: "app", state: { waiting: { reason, message } } }] },
+});
+
+describe("what a cluster reports", () => {
+  it("is final for an image that is denied, and not for a registry that is away", () => {
+    assert.equal(obstacleOf(waiting("ErrImagePull", 'pull "r.example/a": 401 Unauthorized')).isFinal, true);
+    assert.partialDeepStrictEqual(
+      obstacleOf(waiting("ImagePullBackOff", 'pull "r.example/a@sha256:401": i/o timeout')),
+      { isFinal: false },
+    );
+    assert.match(
+      obstacleOf(waiting("ErrImagePull", 'pull "localhost:7070/a": connection refused')).reason,
+      /--registry$/,
+    );
+  });
+
+  it("names who has changed which fields, but no controller", () => {
+    const containers = {
+      'k:{"name":"app"}': { "f:image": {}, "f:env": { 'k:{"name":"DEBUG"}': { ".": {}, "f:value": {} } } },
+    };
+    const managedFields = [
+      {
+        manager: "kube-controller-manager",
+        subresource: "scale",
+        fieldsV1: { "f:spec": { "f:replicas": {} } },
+      },
+      { manager: "kubectl-label", fieldsV1: { "f:metadata": {} } },
+      { manager: "kubectl-edit", fieldsV1: { "f:spec": { "f:containers": containers } } },
+    ];
+    const wanted = {
+      paused: false,
+      nodeSelector: { a: "b" },
+      containers: [{ name: "app", cpu: "1000m", env: [{ name: "A" }] }],
+    };
+    const spec = { containers: [{ name: "app", cpu: "1", env: [{ name: "DEBUG" }] }] };
+    const metadata = { name: "shop", managedFields };
+    const [change, removal, ...others] = changesByHand(
+      { kind: "Deployment", metadata, spec: wanted },
+      { metadata, spec },
+    );
+    assert.match(removal, /^somebody has removed spec.nodeSelector, spec.containers\[app\].env\[A\] of the /);
+    assert.match(
+      change,
+      /^kubectl-edit has changed spec.containers\[app\].image, spec.containers\[app\].env\[DEBUG\] of the Deployment shop\./,
+    );
+    assert.deepEqual(others, []);
+  });
+
+  it("uses up no limit while the cluster is away", () => {
+    const patience = new Patience({ rollout: 10_000, health: 5_000 });
+    const at = (seconds, stage) => patience.judge({ stage, reason: stage }, 1_000 * seconds);
+    const verdicts = [
+      at(0, "rollout"),
+      at(6, "cluster"),
+      at(3_600, "rollout"),
+      at(3_603, "health"),
+      at(3_607, "health"),
+    ];
+    assert.deepEqual(new Set(verdicts), new Set([undefined]));
+    assert.equal(at(3_608, "health"), "within 5 s: health");
+  });
+});
