@@ -37,6 +37,20 @@ describe("the configuration file", () => {
     }
   });
 
+  it("has regions in clusters, and says what is wrong with one", () => {
+    const of = (kubernetes) => read(JSON.stringify({ kubernetes }));
+    const { kubernetes, dataDirectory } = of({ eu: { kubeconfig: "eu.yaml", namespace: "apps" } });
+    assert.deepEqual(kubernetes, [
+      { name: "eu", namespace: "apps", kubeconfig: join(dataDirectory, "eu.yaml") },
+    ]);
+    assert.throws(
+      () => of({ eu: { namespce: "apps" } }),
+      /line 1: .* no setting "namespce". There is: namespace/,
+    );
+    assert.throws(() => of({ eu: { namespace: "a/b" } }), /needs a "namespace"/);
+    assert.throws(() => of({ fra: { namespace: "apps" } }), /is a region of this machine/);
+  });
+
   it("may be empty, and missing unless it is named", () => {
     using folder = new TemporaryDirectory();
     assert.equal(read("\n").edgePort, 8_000);

@@ -22,7 +22,7 @@ export function settingsOfImage(directory: string): Readonly<Record<string, unkn
     if (error !== undefined)
       throw invalidPatch(`line ${error.linePos?.[0].line} is not valid YAML (${error.code})`);
     try {
-      return JSON.parse(JSON.stringify(document.toJS()));
+      return JSON.parse(JSON.stringify(document.toJS())) as unknown;
     } catch {
       throw invalidPatch("it has an alias that is unknown, or that never ends");
     }

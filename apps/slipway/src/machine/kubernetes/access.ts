@@ -172,7 +172,7 @@ function runPlugin({ command, args }: z.infer<typeof plugin>, folder: string, en
     const options = { env, timeout: PLUGIN_MS_MAX, killSignal: "SIGKILL" } as const;
     execFile(program, args ?? [], options, (error, stdout) => {
       try {
-        if (error !== null) throw error;
+        if (error !== null) throw new Error("It has failed.");
         answer(credential.parse(JSON.parse(stdout)).status);
       } catch {
         const how = error === null ? "gave no credentials" : `failed (${error.code ?? "no answer"})`;

@@ -61,7 +61,7 @@ describe("a region in a cluster", { skip }, () => {
       assert.doesNotMatch(await kubectl("get deployments,pods --output=json"), /PASSWORD/);
       await get(address, "/?eat=200");
       await until(() => region.list()[0].lastExit !== undefined, "its end");
-      assert.match(region.list()[0].lastExit.reason, /killed for memory: its limit is 64 MB|exit code 137/);
+      assert.match(region.list()[0].lastExit.reason, /^it was killed.* for memory: its limit is 64 MB/);
       await region.whenHealthy("shop-1", signal);
     });
 

@@ -32,8 +32,8 @@ export class MemoryFile {
   }
 
   write(memory: Memory): void {
-    const pods = memory.pods.map(({ metadata: { managedFields: _, ...metadata }, status }) => ({
-      metadata,
+    const pods = memory.pods.map(({ metadata, status }) => ({
+      metadata: { ...metadata, managedFields: undefined },
       status,
     }));
     const text = JSON.stringify({ ...memory, pods });

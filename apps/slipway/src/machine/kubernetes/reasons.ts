@@ -5,6 +5,7 @@ import type { InstanceExit } from "../../model/interfaces/region.ts";
 import { conditionOf, containerOf, type ClusterObject, type Terminated } from "./kinds.ts";
 
 const LINES_MAX = 20;
+const KILLED = 137;
 const PULLING = new Set(["ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"]);
 /** What a registry or a runtime says of an image that no further try will get. */
 const NEVER_PULLED =
@@ -71,9 +72,10 @@ export function obstacleOfDeployment(deployment: ClusterObject | undefined): Obs
 }
 
 export function exitReason({ exitCode, reason, message }: Terminated, memoryBytes?: number): string {
-  if (reason === "OOMKilled") {
+  // A runtime may miss why the kernel has killed a program.
+  if (reason === "OOMKilled" || (exitCode === KILLED && reason === "Error" && memoryBytes !== undefined)) {
     const limit = memoryBytes === undefined ? "" : `: its limit is ${Math.round(memoryBytes / 2 ** 20)} MB`;
-    return `it was killed for memory${limit}. Raise "memory" in slipway.json`;
+    return `it was killed${reason === "Error" ? ", most likely" : ""} for memory${limit}. Raise "memory" in slipway.json`;
   }
   if (reason === "StartError" || reason === "ContainerCannotRun") {
     const hint = message?.includes('"/bin/sh"')

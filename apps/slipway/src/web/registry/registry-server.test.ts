@@ -269,6 +269,25 @@ describe("a deployment of a named image", () => {
     assert.equal((await own.live()).number, 4);
   });
 
+  it("gives a cluster the images and nothing else, and no application whose files are on this machine", async () => {
+    await using own = await open();
+    const { machine, views } = own.world;
+    const [local, cluster] = machine.regions;
+    [local.takes, cluster.takes] = ["folders", "images"];
+    const first = await own.world.deploy({ project: "shop" });
+    local.keeping.add(first);
+    await own.push("latest", one);
+    const [{ failure }] = await views.deployments({ status: ["failed"] });
+    assert.match(`${failure.code} ${failure.message}`, /^files_left_behind .* No pod in iad/);
+    await own.push("latest", makeImage({ label: '{ "keepsFiles": false }' }));
+    assert.partialDeepStrictEqual(cluster.specs, [
+      { deployment: (await own.live()).id, cluster: { place: "shop/production" } },
+    ]);
+    machine.builder.settings = { regions: ["iad"] };
+    const refused = await views.deployment(await own.world.deploy({ project: "shop" }));
+    assert.equal(refused.failure.code, "image_required");
+  });
+
   it("waits for a registry that is gone, and fails with a code if it stays away", async () => {
     await using own = await open();
     await own.push("latest", one);
