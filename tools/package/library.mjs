@@ -117,7 +117,7 @@ async function compile(build) {
     define: { "Promise.withResolvers": "withResolvers" },
     inject: [`${HERE}/older-node.mjs`],
     alias: { "node:sqlite": join(root, HERE, "sqlite.mjs") },
-    // The drivers of shared logs are installed by those who need one.
+    // The drivers of shared logs and outboxes are installed by those who need one.
     external: Object.keys({ ...dependencies, ...peerDependencies }),
   };
   /** @type {Set<string>} */

@@ -93,8 +93,8 @@ type Try = { readonly ticket: string; recorded?: { readonly value: unknown } };
 /** The result counts as awaited, or as forgotten, together with the step that is under way. */
 function start(plan: Plan, limits: Limits, undo: Options["undo"]): Promise<unknown> {
   const { session, name } = plan;
-  const { promise, resolve, reject } = DurablePromise.withResolvers<unknown>();
-  const whole = promise as DurablePromise<unknown>;
+  const { promise, resolve, reject } = Promise.withResolvers<unknown>();
+  const whole = new DurablePromise((...settle) => void promise.then(...settle));
   const runStep = (...[stepName, run, options]: Parameters<Session["run"]>): Promise<unknown> => {
     const step = session.run(stepName, run, options, transaction);
     whole.onAwaited = () => void step.catch(leaveToCaller);
@@ -107,7 +107,8 @@ function start(plan: Plan, limits: Limits, undo: Options["undo"]): Promise<unkno
       runStep(name, run, undo === undefined ? limits : { ...limits, undo: undoOf(plan, one, undo) }),
   });
   steps.then(resolve, reject);
-  void Promise.prototype.catch.call(Promise.prototype.then.call(whole), leaveToCaller);
+  // Not by its own `then`, which would count as awaiting it.
+  void Promise.prototype.then.call(whole, undefined, leaveToCaller);
   return whole;
 }
 

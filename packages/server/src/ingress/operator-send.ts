@@ -1,7 +1,7 @@
 /**
  * A send by an operator, over the admin API (the console may talk to no other port), or by a row of the outbox.
- * What is checked is what the ingress checks, but
- * for this: operators may also send to private handlers. No header is stored with the call, because one has the operator's token.
+ * What is checked is what the ingress checks, but for this: both may also send to private handlers. No header is stored with the call,
+ * because one has the operator's token.
  */
 
 import type { DocumentChange } from "@holdfast/engine";
