@@ -92,7 +92,7 @@ for (const kind of [POSTGRES, MARIADB])
 
 const skip = MARIADB.skip || (spawnSync("go", ["version"]).status !== 0 && "needs Go 1.25 or newer");
 
-it("an order from Go, with a server", { skip }, async () => {
+it("an order from Go, with a server", { skip }, async (t) => {
   await using database = await migrated(MARIADB);
   using folder = new TemporaryDirectory();
   await runProgram("go", ["build", "-buildvcs=false", "-o", folder.file("orders")], {
@@ -104,7 +104,8 @@ it("an order from Go, with a server", { skip }, async () => {
     (await new Child({ command: folder.file("orders"), args, environment }).ended).code;
   assert.deepEqual([await order("o-17", "lamp"), await order("o-17", "chair")], [0, 1]);
 
-  await using endpoint = await serve({ services: [fulfil], port: 0 });
+  const endpoint = await serve({ services: [fulfil], port: 0 });
+  t.after(() => endpoint.close());
   await using server = new HoldfastProcess(
     ["serve", "--json", "--data", folder.file("data"), "--service-url", endpoint.url],
     {

@@ -158,7 +158,7 @@ export function transactionContract(kind) {
         [row] = await tickets();
         return second;
       });
-      const http = createServer(listener);
+      const http = createServer((request, response) => void listener(request, response));
       await new Promise((resolve) => http.listen(0, "127.0.0.1", resolve));
       t.after(() => http.close().closeAllConnections());
       const config = loadConfig({

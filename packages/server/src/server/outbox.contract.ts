@@ -110,7 +110,7 @@ export function outboxContract(kind) {
       for (const [row] of bad) await insert(row);
       await insert({ handler: "mail/send", input: '"good"' });
       await called(1);
-      await until(async () => /^9 rows/.test(await problem("outbox-rows-refused")));
+      await until(async () => (await problem("outbox-rows-refused"))?.startsWith("9 rows"));
       for (const [at, { error }] of (await rows()).entries()) assert.match(error, bad[at][1]);
       assert.match(await get("/metrics"), /^holdfast_outbox_rows\{state="refused"\} 9$/m);
       await run("UPDATE holdfast_outbox SET handler = 'mail/send', input = '1' WHERE handler = 'mail/sned'");

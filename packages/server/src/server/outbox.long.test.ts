@@ -51,7 +51,8 @@ it("checks the certificate of MariaDB", { skip: MARIADB.skip }, async (t) => {
   const url = await database.create();
   const cipherAt = async (address) => {
     const connection = await outboxConnection(readOutboxAddress(address, "t"));
-    return (await connection.query("SHOW STATUS LIKE 'Ssl_cipher'").finally(() => connection.close()))[0][1];
+    t.after(() => connection.close());
+    return (await connection.query("SHOW STATUS LIKE 'Ssl_cipher'"))[0][1];
   };
   assert.notEqual(await cipherAt(`${url}?ca=${ca}`), "");
   await assert.rejects(cipherAt(`${url}?tls=verified`), /certificate/);
