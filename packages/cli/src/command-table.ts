@@ -68,6 +68,16 @@ const services: readonly CommandEntry[] = [
     summary: "show a service with its handlers, their options and how to call them",
     load: async () => (await import("./commands/services/describe.ts")).describe,
   },
+  {
+    name: "pause",
+    summary: "let no call of a service, handler, key or scope go on",
+    load: async () => (await import("./commands/services/pause.ts")).pause,
+  },
+  {
+    name: "resume",
+    summary: "end such a pause",
+    load: async () => (await import("./commands/services/resume.ts")).resume,
+  },
 ];
 
 const invocations: readonly CommandEntry[] = [
@@ -263,12 +273,12 @@ const schedules: readonly CommandEntry[] = [
 const rules: readonly CommandEntry[] = [
   {
     name: "list",
-    summary: "list the limits on scopes, and how many invocations run under each",
+    summary: "list the limits, and how many invocations run under each",
     load: async () => (await import("./commands/rules/list.ts")).list,
   },
   {
     name: "set",
-    summary: "limit how many invocations of a scope run at the same time",
+    summary: "limit how many invocations of a scope or handler run at once, and how fast they start",
     load: async () => (await import("./commands/rules/set.ts")).set,
   },
   {
@@ -369,7 +379,7 @@ export const commandGroups: readonly CommandGroup[] = [
       { name: "promises", summary: "durable promises of workflows", subcommands: promises },
       {
         name: "rules",
-        summary: "limits on how many invocations of a scope run at the same time",
+        summary: "limits and rates of scopes and handlers",
         subcommands: rules,
       },
       { name: "schedules", summary: "calls at regular times", subcommands: schedules },

@@ -1,4 +1,12 @@
-import { flowProblem, IngressHeader, type AnyHandlerRef, type FlowControl } from "@holdfast/protocol";
+import {
+  flowProblem,
+  IngressHeader,
+  type AnyHandlerRef,
+  type FlowControl,
+  type QueueOptions,
+  queueText,
+  readQueueOptions,
+} from "@holdfast/protocol";
 
 /** The arguments of a call, split into address, input and options. */
 export interface Address<Options> {
@@ -55,6 +63,18 @@ export function pathWithin(flow: FlowControl): readonly string[] {
   return flow.scope === undefined ? ["restate"] : ["restate", "scope", flow.scope];
 }
 
-export function limitHeader({ limitKey }: FlowControl): Readonly<Record<string, string>> {
-  return limitKey === undefined ? {} : { [IngressHeader.limitKey]: limitKey };
+/** The headers for the limit key and the options for the wait. Throws a TypeError if those are invalid. */
+export function limitHeader(options: FlowControl & QueueOptions): Readonly<Record<string, string>> {
+  const { limitKey } = options;
+  const queue = queueTextOf(options);
+  return {
+    ...(limitKey === undefined ? {} : { [IngressHeader.limitKey]: limitKey }),
+    ...(queue === undefined ? {} : { [IngressHeader.queue]: queue }),
+  };
+}
+
+export function queueTextOf(options: QueueOptions): string | undefined {
+  const queueing = readQueueOptions(options);
+  if (typeof queueing === "string") throw new TypeError(`${queueing}.`);
+  return queueing && queueText(queueing);
 }

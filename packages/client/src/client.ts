@@ -6,6 +6,7 @@ import {
   type ArgsOf,
   type Duration,
   type FlowControl,
+  type QueueOptions,
   type IngressHealth,
   type OutputOfRef,
   type SendResponse,
@@ -52,7 +53,7 @@ export interface ConnectOptions {
 }
 
 /** Options of `call`. */
-export interface CallOptions extends FlowControl {
+export interface CallOptions extends FlowControl, QueueOptions {
   /**
    * Calls of the same handler and key with the same idempotency key are one invocation. So a call with a key can safely be
    * repeated.
@@ -147,7 +148,7 @@ export class Client {
   /**
    * One run of a workflow, by its key.
    *
-   * @param flow Scope of the key, if it has one. The limit key is used by `submit` only.
+   * @param flow Scope of the key, if it has one. The limit key and the options for the wait are used by `submit` only.
    * @example
    * const run = holdfast.workflow(deploy, "shop@42");
    * await run.promise("approval").resolve({ ok: true });
@@ -156,7 +157,7 @@ export class Client {
   workflow<Ref extends AnyWorkflowRef>(
     workflow: Ref,
     key: string,
-    flow: FlowControl = {},
+    flow: FlowControl & QueueOptions = {},
   ): WorkflowHandle<Ref> {
     return new WorkflowHandle(this.#transport, workflow, key, flow);
   }

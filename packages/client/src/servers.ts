@@ -47,8 +47,8 @@ export class Servers {
       const response = await this.#answerOf(url, request);
       if (others.length === 0 || !UNAVAILABLE.has(response.status)) return response;
       const problem = problemIn(await response.clone().text());
-      // A handler may fail with any status and any error.
-      if (problem?.source === "invocation") return response;
+      // A handler may fail with any status and any error, and a pause holds on all servers.
+      if (problem?.source === "invocation" || problem?.error === "paused") return response;
       this.#leave(url);
       if (!request.isRepeatable && !TAKES_NOTHING.has(problem?.error ?? "")) return response;
     } catch (cause) {

@@ -43,8 +43,10 @@ export {
 export { runOf } from "./rules/promises.ts";
 export type { FoldWatcher } from "./rules/fold.ts";
 export { occupiesAwaitedSlot, type SearchBudget } from "./rules/deadlock.ts";
-export { fullBucket, isAnyWaitingForSlot } from "./rules/limit-buckets.ts";
-export { bucketName, ruleFor } from "./rules/limit-rules.ts";
+export { groupKeyOf } from "./rules/call-groups.ts";
+export { isAnyWaitingForSlot, isMetered, pausesOf } from "./rules/limit-buckets.ts";
+export { limitWaitOf, type LimitWait } from "./rules/limit-places.ts";
+export { bucketName, ruleFor, scopeBucketFor } from "./rules/limit-rules.ts";
 export { keptUnclaimedUntil } from "./rules/unclaimed-promises.ts";
 export type {
   ActionFieldTypes,
@@ -83,6 +85,7 @@ export type {
   ObjectRow,
   OpenOperation,
   PromiseRow,
+  RuleContent,
   ServiceOverrides,
   Target,
   TimerRow,
@@ -93,6 +96,7 @@ export {
   columnsOf,
   inboxKey,
   documentKey,
+  HANDLERS_BUCKET,
   ROOT_BUCKET,
   objectKey,
   objectKeyOf,

@@ -7,9 +7,9 @@ import type { EndpointManifest, InvocationAction, Message, Result } from "@holdf
 import type { FoldSettings } from "./limits.ts";
 import type {
   CallExtras,
+  RuleContent,
   Inheritance,
   InvocationSource,
-  LimitRule,
   ServiceOverrides,
   Target,
 } from "./rows.ts";
@@ -258,9 +258,11 @@ export type ChangeLimitRulesRecord = {
 export type LimitRuleChange = {
   readonly pattern: string;
   /** The new rule; `undefined` removes it. */
-  readonly rule: Pick<LimitRule, "concurrency" | "description" | "disabled"> | undefined;
+  readonly rule: RuleContent | undefined;
   /** The change is refused unless the rule has this version; 0: unless there is none; -1: never. */
   readonly expectedVersion: number;
+  /** For the rule of a handler: the invocations of its service that have an attempt, which the fold cannot list. */
+  readonly running?: readonly string[];
 };
 
 export type PatchStateRecord = {

@@ -12,7 +12,10 @@ import type {
   HandlerOptions,
   InvocationStatus,
   KeptKeys,
+  Queueing,
+  Rate,
   Result,
+  RuleLimits,
   RetryPolicy,
   TagPath,
   Tags,
@@ -127,8 +130,8 @@ export type InheritedCall = {
  * optional and survives JSON; its name is on disk.
  */
 export type CallExtras = {
-  /** Milliseconds by which it counts as older than it is in the queues of limit rules. */
-  readonly priorityMs?: number;
+  /** In an invocation, with the defaults that limit rules gave it when it was created. */
+  readonly queueing?: Queueing;
 };
 
 /** What only some invocations have, stored like `CallExtras`. `setExtras` in rules/fold.ts changes it. */
@@ -137,6 +140,17 @@ export type InvocationExtras = CallExtras & {
   readonly tags?: Tags;
   /** Key of the timer that ends it if it has not begun by then. */
   readonly expiry?: string;
+  /** Key of the bucket of its handler, while it has a slot there or waits for one. */
+  readonly handlerBucket?: string;
+  readonly claim?: Claim;
+};
+
+/** The second place of an invocation that waits for its handler and its scope: see `rules/limit-queues.ts`. */
+export type Claim = {
+  /** Key of the bucket that takes no turns meanwhile. */
+  readonly parked: string;
+  readonly bucket: string;
+  readonly seq: number;
 };
 
 export type Invocation = {
@@ -180,7 +194,7 @@ export type Invocation = {
   nextRetryAt: number;
   /** Key of the timer for a scheduled start or a retry; "" if there is none. */
   timer: string;
-  /** True if it occupies a concurrency slot in the buckets of its scope. Always false without a scope. */
+  /** True if it occupies a concurrency slot in the buckets of its scope and its handler. */
   hasSlot: boolean;
   /** Place in the inbox: of its object while queued, of its bucket while ready; 0 otherwise. */
   inboxSeq: number;
@@ -267,7 +281,7 @@ export type Places = { head: number; tail: number; length: number };
 
 /**
  * A scope, or the part of it that a limit key selects: `s`, `s/a`, `s/a/b`. An invocation counts in the bucket of its scope and
- * limit key, and in all buckets above.
+ * limit key, and in all buckets above. Rules for services and handlers have buckets too: see `rules/limit-rules.ts`.
  */
 export type BucketRow = {
   /** Number of invocations with a slot, in this bucket and below. */
@@ -282,16 +296,46 @@ export type BucketRow = {
    * inbox.
    */
   readonly turns: Set<string>;
+  /** Like `fresh`: the lines of other priorities, and that of claims. None is empty. */
+  readonly lines: Map<string, Places>;
+  /** Starts that it has had since its turn came. */
+  startsInTurn: number;
+  /** It takes no turns, because an invocation in it has a claim. */
+  isParked: boolean;
+  /** Number of invocations that have a slot here and still wait for their handler. The rate keeps a start for each. */
+  promised: number;
+  debt: Debt | undefined;
+  /** Key of the timer for its debt; "" if there is none. */
+  timer: string;
 };
 
-/** Limits how many invocations run at the same time in each bucket that the pattern matches. */
-export type LimitRule = {
-  /** A scope, optionally with parts of a limit key: "s", "s/a", "s/a/b". "*" matches any single part. */
+/** The starts that time has not made up for yet, as of `at`: see `rules/limit-rates.ts`. */
+export type Debt = { readonly amount: number; readonly at: number; readonly rate: Rate };
+
+/** The calls of a group with `debounce` or `singleton` that have not ended, by id; "" for none. */
+export type GroupRow = {
+  /** It waits for its start, and the first that it has superseded came at `since`. */
+  debounced: string;
+  since: number;
+  /** The singleton, and the one that starts when it has ended. */
+  active: string;
+  next: string;
+};
+
+type Described = RuleLimits & { readonly description: string; readonly disabled: boolean };
+
+export type RuleContent = Described & {
+  /** For the server, in a rule that is a pause: the rule that takes its place at the end of the pause, or `null`. */
+  readonly afterPause?: Described | null;
+};
+
+/** Limits how many invocations run at the same time, and how fast they start, in each bucket that the pattern matches. */
+export type LimitRule = RuleContent & {
+  /**
+   * A scope, optionally with parts of a limit key: "s", "s/a", "s/a/b"; "*" matches any single part. Or "handler:" and "service/*",
+   * "service/handler" or "service/key/*".
+   */
   readonly pattern: string;
-  /** Undefined: no limit. */
-  readonly concurrency: number | undefined;
-  readonly description: string;
-  readonly disabled: boolean;
   /** Increases with every change of the rule. */
   readonly version: number;
   readonly modifiedAt: number;
@@ -312,8 +356,8 @@ export type DocumentRow = { text: string };
 
 export type TimerRow = {
   /** `promises`: the time at which promises of a workflow that has not started expire. */
-  readonly kind: "sleep" | "start" | "retry" | "promises" | "schedule";
-  /** Id of the invocation; for `promises`, the key of the workflow's row; for `schedule`, its name. */
+  readonly kind: "sleep" | "start" | "retry" | "promises" | "schedule" | "expiry" | "rate";
+  /** Id of the invocation; for `promises`, the key of the workflow's row; for `schedule`, its name; for `rate`, that of the bucket. */
   readonly id: string;
   /** Completion id of a sleep; 0 otherwise. */
   readonly completionId: number;

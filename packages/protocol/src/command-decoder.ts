@@ -1,6 +1,12 @@
 /** Decodes the bodies of commands; the counterpart of `command-encoder.ts`. */
 
-import { AFTER_FIELD, COMPLETION_RESULT, OUTPUT_RESULT, SIGNAL_RESULT } from "./command-encoder.ts";
+import {
+  AFTER_FIELD,
+  QUEUE_FIELD,
+  COMPLETION_RESULT,
+  OUTPUT_RESULT,
+  SIGNAL_RESULT,
+} from "./command-encoder.ts";
 import {
   MessageType,
   type AttachInvocationCommand,
@@ -30,6 +36,7 @@ import {
 } from "./message.ts";
 import type { ProtobufReader } from "./protobuf-reader.ts";
 import { ProtocolError } from "./protocol-error.ts";
+import { readQueueText, type Queueing } from "./queue-options.ts";
 import {
   EMPTY_BYTES,
   VOID_RESULT,
@@ -147,6 +154,7 @@ function readCall(reader: ProtobufReader): CallCommand {
     else if (field === 8) command.limitKey = reader.string();
     else if (field === 10) command.invocationIdCompletionId = reader.uint32();
     else if (field === 11) command.completionId = reader.uint32();
+    else if (field === QUEUE_FIELD) command.queueing = readQueueing(reader);
     else readMeta(reader, field, command);
   }
   requireCompletionId(command.invocationIdCompletionId, "Call (invocation id)");
@@ -178,10 +186,20 @@ function readOneWayCall(reader: ProtobufReader): OneWayCallCommand {
     else if (field === 9) command.limitKey = reader.string();
     else if (field === 10) command.invocationIdCompletionId = reader.uint32();
     else if (field === AFTER_FIELD) command.afterMs = reader.uint64();
+    else if (field === QUEUE_FIELD) command.queueing = readQueueing(reader);
     else readMeta(reader, field, command);
   }
   requireCompletionId(command.invocationIdCompletionId, "OneWayCall");
   return command;
+}
+
+function readQueueing(reader: ProtobufReader): Queueing {
+  const queueing = readQueueText(reader.string());
+  if (typeof queueing === "object") return queueing;
+  throw new ProtocolError(
+    "value-invalid",
+    `The options of a call are invalid: ${queueing ?? "there are none"}`,
+  );
 }
 
 function readSleep(reader: ProtobufReader): SleepCommand {

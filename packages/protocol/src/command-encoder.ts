@@ -9,10 +9,13 @@ import {
   type SendSignalCommand,
 } from "./message.ts";
 import type { ProtobufWriter } from "./protobuf-writer.ts";
+import { queueText } from "./queue-options.ts";
 import { EMPTY_BYTES, writeMeta, writePairs, writeResult, type ResultFields } from "./result-codec.ts";
 
 /** Of all commands that name a time: that time as a duration. */
 export const AFTER_FIELD = 100;
+/** Ours: the options of a call for its wait, as text. */
+export const QUEUE_FIELD = 130;
 
 export const OUTPUT_RESULT: ResultFields = { void: 0, value: 14, failure: 15 };
 export const COMPLETION_RESULT: ResultFields = { void: 0, value: 2, failure: 3 };
@@ -103,6 +106,7 @@ function writeCall(writer: ProtobufWriter, command: CallCommand): void {
   if (command.limitKey !== undefined) writer.presentString(8, command.limitKey);
   writer.uint32(10, command.invocationIdCompletionId);
   writer.uint32(11, command.completionId);
+  if (command.queueing !== undefined) writer.string(QUEUE_FIELD, queueText(command.queueing));
 }
 
 function writeOneWayCall(writer: ProtobufWriter, command: OneWayCallCommand): void {
@@ -117,6 +121,7 @@ function writeOneWayCall(writer: ProtobufWriter, command: OneWayCallCommand): vo
   if (command.scope !== undefined) writer.presentString(8, command.scope);
   if (command.limitKey !== undefined) writer.presentString(9, command.limitKey);
   writer.uint32(10, command.invocationIdCompletionId);
+  if (command.queueing !== undefined) writer.string(QUEUE_FIELD, queueText(command.queueing));
 }
 
 function writeSendSignal(writer: ProtobufWriter, command: SendSignalCommand): void {

@@ -1,6 +1,6 @@
 /**
  * Every error that users can get, in one table. The code is stable; the message may improve. `docs/errors.md` is generated from
- * this file and `execution-errors.ts`.
+ * this file, `limit-errors.ts` and `execution-errors.ts`.
  *
  * Grammar: a message begins with a capital, has no final period, says what failed and quotes values ("{service}" is replaced by
  * the error's detail of that name). A hint is a sentence that says what to do. A status of 5xx means that the server is at fault
@@ -9,6 +9,7 @@
 
 import type { ErrorEntry } from "./error-entry.ts";
 import { executionErrors } from "./execution-errors.ts";
+import { limitErrors } from "./limit-errors.ts";
 
 export const errorCatalogue = {
   // -- calls ---------------------------------------------------------------------------------------------------------
@@ -125,12 +126,6 @@ export const errorCatalogue = {
     source: "ingress",
     message: 'The delay "{delay}" is not a duration',
     hint: "Write it as 90s, 1h30m or in ISO-8601 as PT1H30M.",
-  },
-  "scope-invalid": {
-    status: 400,
-    source: "ingress",
-    message: "The scope or limit key is invalid: {reason}",
-    hint: "Use short names, such as that of a tenant, and a limit key only with a scope.",
   },
   "idempotency-key-invalid": {
     status: 400,
@@ -422,24 +417,6 @@ export const errorCatalogue = {
   },
 
   // -- state and queries ---------------------------------------------------------------------------------------------
-  "limit-rule-conflict": {
-    status: 409,
-    source: "admin",
-    message: "The rule has another version: {reason}",
-    hint: "It was changed in the meantime. Read the rule again, and change its present version.",
-  },
-  "limit-rule-invalid": {
-    status: 400,
-    source: "admin",
-    message: "The rule is invalid: {reason}",
-    hint: 'Examples of patterns are tenant-1, */builds and tenant-1/builds/eu; "*" stands for any part.',
-  },
-  "limit-rule-not-found": {
-    status: 404,
-    source: "admin",
-    message: 'There is no rule "{pattern}"',
-    hint: "holdfast rules list shows all rules.",
-  },
   "schedule-declared": {
     status: 409,
     source: "admin",
@@ -594,6 +571,7 @@ export const errorCatalogue = {
     hint: "A newer attempt has replaced it, and its messages are ignored.",
   },
 
+  ...limitErrors,
   ...executionErrors,
 } as const satisfies Readonly<Record<string, ErrorEntry>>;
 

@@ -24,6 +24,7 @@ test("every entry keeps to the grammar", () => {
     // Whatever the caller can mend is no fault of the server.
     const serverFaults = [
       "not-ready",
+      "paused",
       "shutting-down",
       "outcome-unknown",
       "disk-full",

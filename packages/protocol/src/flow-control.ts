@@ -1,5 +1,6 @@
 /** Scopes and limit keys, by which limit rules bound how many invocations run at the same time. */
 import type { FlowControl } from "./message.ts";
+import { HANDLER_NAME, SERVICE_NAME } from "./names.ts";
 
 /** Longest scope, and longest part of a limit key, in characters. */
 export const FLOW_PART_CHARACTERS_MAX = 36;
@@ -8,6 +9,10 @@ const LIMIT_KEY_PARTS_MAX = 2;
 const PATTERN_PARTS_MAX = 1 + LIMIT_KEY_PARTS_MAX;
 /** Matches any single part in the pattern of a limit rule. */
 const ANY_PART = "*";
+
+/** Precedes the pattern of a rule for a service, a handler or a key. No scope has a ":". */
+export const HANDLER_RULE = "handler:";
+const RULE_KEY_CHARACTERS_MAX = 1_024;
 
 const ALLOWED = `takes 1 to ${FLOW_PART_CHARACTERS_MAX} characters of a-z, A-Z, 0-9, "_", "." and "-"`;
 
@@ -33,17 +38,39 @@ export function flowProblem({ scope, limitKey }: FlowControl): string | undefine
   return parts.every(isFlowPart) ? undefined : `Each part of a limit key ${ALLOWED}`;
 }
 
-/** The pattern in its normal form: without surrounding blanks, and without a final slash. */
+/** The pattern in its normal form: without surrounding blanks and a final slash; a service alone stands for all its handlers. */
 export function limitPatternOf(text: string): string {
   const trimmed = text.trim();
+  if (trimmed.startsWith(HANDLER_RULE)) return trimmed.includes("/") ? trimmed : `${trimmed}/${ANY_PART}`;
   return trimmed.endsWith("/") ? trimmed.slice(0, -1) : trimmed;
 }
 
 /** Says why the pattern of a limit rule is invalid, or returns `undefined` if it is valid. The text does not repeat it. */
 export function limitPatternProblem(pattern: string): string | undefined {
+  if (pattern.startsWith(HANDLER_RULE)) return handlerPatternProblem(pattern.slice(HANDLER_RULE.length));
   const parts = pattern.split("/");
   if (parts.length > PATTERN_PARTS_MAX)
     return `A pattern has a scope and up to ${LIMIT_KEY_PARTS_MAX} parts of a limit key`;
   if (parts.every((part) => part === ANY_PART || isFlowPart(part))) return undefined;
   return `Each part of a pattern is "*", or ${ALLOWED}`;
+}
+
+function handlerPatternProblem(pattern: string): string | undefined {
+  const [service = "", ...rest] = pattern.split("/");
+  const [handler = "", key] = [rest.pop(), rest.join("/")];
+  const isOfHandler = rest.length === 0 && (handler === ANY_PART || HANDLER_NAME.test(handler));
+  const isOfKey =
+    handler === ANY_PART && key !== "" && key !== ANY_PART && key.length <= RULE_KEY_CHARACTERS_MAX;
+  if (SERVICE_NAME.test(service) && (isOfHandler || isOfKey) && key.isWellFormed()) return undefined;
+  return "A rule names all handlers of a service (mail/*), one handler (mail/send), or one key of an object (cart/ada/*)";
+}
+
+/** The service in the pattern of a rule for handlers. */
+export function serviceOfRule(pattern: string): string {
+  return pattern.slice(HANDLER_RULE.length, pattern.indexOf("/"));
+}
+
+/** A pattern as people write it. */
+export function shownPattern(pattern: string): string {
+  return pattern.startsWith(HANDLER_RULE) ? pattern.slice(HANDLER_RULE.length) : pattern;
 }

@@ -161,6 +161,9 @@ export { commandDifference, type CommandDifference } from "./command-comparison.
 export {
   FLOW_PART_CHARACTERS_MAX,
   flowOf,
+  HANDLER_RULE,
+  serviceOfRule,
+  shownPattern,
   flowProblem,
   isFlowPart,
   limitPatternOf,
@@ -293,7 +296,13 @@ export type {
   ValuePreview,
   WaitInfo,
 } from "./admin/invocations.ts";
-export type { LimitRuleInfo, LimitRuleRequest, LimitRuleUse } from "./admin/limit-rules.ts";
+export type {
+  LimitRuleInfo,
+  LimitRuleRequest,
+  LimitRuleUse,
+  PauseRequest,
+  ResumeResponse,
+} from "./admin/limit-rules.ts";
 export {
   SERIES_KINDS,
   type HistoryFilter,
@@ -443,3 +452,24 @@ export {
   type ScheduleSettings,
 } from "./schedules.ts";
 export { scheduleOutcomeText, scheduleTargetText, scheduleTimingText } from "./schedule-words.ts";
+export {
+  CONCURRENCY_MAX,
+  isUnlimited,
+  rateText,
+  readRuleLimits,
+  ruleOptionsOf,
+  ruleText,
+  type LimitRuleOptions,
+  type Rate,
+  type RuleLimits,
+} from "./limit-rule.ts";
+export {
+  PRIORITY_MAX,
+  PRIORITY_STEP_MS,
+  queueOptionsOf,
+  queueText,
+  readQueueOptions,
+  readQueueText,
+  type Queueing,
+  type QueueOptions,
+} from "./queue-options.ts";

@@ -8,6 +8,7 @@
  *
  * A command or notification is stored in the journal as its type code and its encoded body, byte for byte as it arrived.
  */
+import type { Queueing } from "./queue-options.ts";
 import type { KeptKeys } from "./step-keys.ts";
 import type { Tags } from "./tags.ts";
 
@@ -375,7 +376,10 @@ export type SleepCommand = CommandMeta &
     readonly wakeUpAt: number;
     readonly completionId: number;
   };
+/** Ours. Never part of the replay comparison. */
+type Queued = { readonly queueing?: Queueing };
 export type CallCommand = CommandMeta &
+  Queued &
   FlowControl & {
     readonly type: typeof MessageType.Call;
     readonly service: string;
@@ -392,6 +396,7 @@ export type CallCommand = CommandMeta &
   };
 export type OneWayCallCommand = CommandMeta &
   Timed &
+  Queued &
   FlowControl & {
     readonly type: typeof MessageType.OneWayCall;
     readonly service: string;

@@ -7,6 +7,7 @@ import type {
   ArgsOf,
   Duration,
   FlowControl,
+  QueueOptions,
   HandlerRef,
   OutputOfRef,
 } from "@holdfast/protocol";
@@ -276,7 +277,7 @@ export interface RetryOptions {
 }
 
 /** Options of `ctx.call`. */
-export interface CallOptions extends FlowControl {
+export interface CallOptions extends FlowControl, QueueOptions {
   /**
    * Calls of the same handler and key with the same idempotency key are one invocation: the later ones get the outcome of the
    * first.
@@ -286,7 +287,7 @@ export interface CallOptions extends FlowControl {
 }
 
 /** Options of `ctx.send`. */
-export interface SendOptions extends FlowControl {
+export interface SendOptions extends FlowControl, QueueOptions {
   /** Start after this time. Default: at once. */
   readonly delay?: Duration;
   /** Idempotency key: sends to the same handler and key with the same id are one invocation. The input of the first counts. */

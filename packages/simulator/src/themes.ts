@@ -4,7 +4,9 @@
  */
 
 import type { HistoryTheme } from "../../engine/src/testing/history-theme.ts";
+import { ratesHistory } from "../../engine/src/testing/rates-history.ts";
 import type { Random } from "./random.ts";
+import { withRates } from "./world/plan-rates.ts";
 import type { Plan } from "./world/plan.ts";
 
 export type Theme = {
@@ -14,7 +16,9 @@ export type Theme = {
   readonly history?: HistoryTheme;
 };
 
-export const THEMES: Readonly<Record<string, Theme>> = {};
+export const THEMES: Readonly<Record<string, Theme>> = {
+  rates: { plan: withRates, history: ratesHistory },
+};
 
 export function themeOf(seed: string): Theme | undefined {
   return Object.entries(THEMES).find(([name]) => seed.startsWith(`${name}-`))?.[1];

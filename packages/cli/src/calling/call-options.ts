@@ -4,6 +4,7 @@ import { flowOf, flowProblem, type FlowControl } from "@holdfast/protocol";
 import { usageError } from "../cli-error.ts";
 import type { ArgumentSpec, Context, OptionSpecs } from "../command.ts";
 import { JSON_HELP, readValue } from "../shared/json-input.ts";
+import { queueOptions, readQueue } from "../shared/queue-options.ts";
 import { readHeaders } from "../shared/read-option.ts";
 import { callTarget, TARGET_HELP } from "./call-target.ts";
 
@@ -24,6 +25,12 @@ export function callOptions(verb: "call" | "send") {
     header: { type: "string", value: "NAME:VALUE", multiple: true, help: "send this header" },
     scope: { type: "string", value: "SCOPE", help: "scope of the call, e.g. a tenant" },
     "limit-key": { type: "string", value: "KEY", help: "limit key within the scope: a or a/b" },
+    ...queueOptions,
+    group: {
+      type: "string",
+      value: "NAME",
+      help: "for debounce and singleton: only calls with this name are its group",
+    },
   } as const satisfies OptionSpecs;
 }
 
@@ -35,6 +42,7 @@ export async function readCall({ args, options, environment }: Context<ReturnTyp
   const given = {
     headers: readHeaders(options.header),
     ...readFlow(options),
+    ...readQueue(options),
     ...(idempotencyKey === undefined ? {} : { idempotencyKey }),
   };
   return { target, input, given };

@@ -1,8 +1,62 @@
-/** Shared by the commands for limit rules. */
-import type { LimitRuleInfo } from "@holdfast/protocol";
+/** Shared by the commands for limit rules and pauses. */
+import { HANDLER_RULE, ruleText, type LimitRuleInfo } from "@holdfast/protocol";
 
-export const PATTERN_HELP = 'a scope, or a scope with parts of a limit key: scope/a/b; "*" matches any part';
+import { usageError } from "../cli-error.ts";
+import type { ArgumentSpec, OptionSpecs } from "../command.ts";
 
-export function shownLimit({ concurrency }: Pick<LimitRuleInfo, "concurrency">): string {
-  return concurrency === undefined ? "unlimited" : String(concurrency);
+export const patternArg: ArgumentSpec = {
+  name: "pattern",
+  help: 'a scope, or a scope with parts of a limit key: scope/a/b; "*" matches any part',
+  optional: true,
+};
+
+export const handlerOption = {
+  handler: {
+    type: "string",
+    value: "NAME",
+    help: "instead of a pattern: a service (mail/*), a handler (mail/send) or a key (cart/ada/*), which all callers share",
+  },
+} as const satisfies OptionSpecs;
+
+export function readPattern(scope: string | undefined, handler: string | undefined): string {
+  if (handler === undefined && scope !== undefined) return scope;
+  if (handler !== undefined && scope === undefined) return HANDLER_RULE + handler;
+  throw usageError("A rule names either scopes or a handler", {
+    hint: "For example: '*' for each scope, or --handler 'mail/*' for a service",
+  });
+}
+
+export const pausedArg: ArgumentSpec = {
+  name: "name",
+  help: "a service (billing), a handler (billing/charge) or the key of an object or workflow (cart/ada/*)",
+  optional: true,
+};
+
+export const pausedOption = {
+  scope: { type: "string", value: "SCOPE", help: "instead of a name: a scope, or scope/limit-key" },
+} as const satisfies OptionSpecs;
+
+export function readPaused(name: string | undefined, scope: string | undefined): string {
+  if ((name === undefined) !== (scope === undefined)) return readPattern(scope, name);
+  throw usageError("Name either a service, handler or key, or a scope", {
+    hint: "For example: billing, billing/charge, 'cart/ada/*', or --scope acme",
+  });
+}
+
+export function shownName({ pattern, handler }: Pick<LimitRuleInfo, "pattern" | "handler">): string {
+  return handler ?? pattern;
+}
+
+export function shownLimit(rule: LimitRuleInfo): string {
+  // A concurrency alone is just its number.
+  if (rule.afterPause === undefined) return ruleText(rule).replace(/^(\d+) at once$/, "$1");
+  const pause = ruleText({ concurrency: 0, refuse: rule.refuse === true });
+  return rule.afterPause === null ? pause : `${pause}; afterwards ${ruleText(rule.afterPause)}`;
+}
+
+/** "billing/* is paused: gateway is down" */
+export function pauseLine(rule: LimitRuleInfo): string {
+  const what = rule.handler ?? `The scope ${rule.pattern}`;
+  const answer = rule.refuse === true ? ", and callers get 503" : "";
+  return `${what} is paused${answer}${rule.description === undefined ? "" : `: ${rule.description}`}`;
 }

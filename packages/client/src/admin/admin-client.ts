@@ -12,6 +12,7 @@ import {
   type DeploymentInfo,
   type Duration,
   type FlowControl,
+  type QueueOptions,
   type HealthInfo,
   type HistoryFilter,
   type HistoryInfo,
@@ -31,6 +32,7 @@ import {
   type VersionInfo,
 } from "@holdfast/protocol";
 
+import { queueTextOf } from "../address.ts";
 import { errorFromResponse } from "../errors.ts";
 import { PromiseHandle } from "../promise-handle.ts";
 import { bodyOf, utf8Header, type Transport } from "../transport.ts";
@@ -345,7 +347,7 @@ function addressOf({ id, url }: DeploymentInfo): string {
 }
 
 /** Options of `admin.services.send`. */
-export interface OperatorSendRequest extends FlowControl {
+export interface OperatorSendRequest extends FlowControl, QueueOptions {
   /** For objects and workflows. */
   readonly key?: string;
   readonly input?: unknown;
@@ -375,7 +377,8 @@ class ServiceAdmin {
    * @example await admin.services.send("cleanup", "remove", { input: { app: "shop" }, delay: "3d" });
    */
   send(service: string, handler: string, request: OperatorSendRequest = {}): Promise<SendResponse> {
-    const { input, ...query } = request;
+    const { input, key, delay, idempotencyKey, scope, limitKey } = request;
+    const query = { key, delay, idempotencyKey, scope, limitKey, queue: queueTextOf(request) };
     return this.#transport.json(["services", service, "handlers", handler, "send"], {
       method: "POST",
       query,

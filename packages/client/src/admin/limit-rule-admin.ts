@@ -1,9 +1,15 @@
-import type { LimitRuleInfo, LimitRuleRequest, LimitRuleUse } from "@holdfast/protocol";
+import type {
+  LimitRuleInfo,
+  LimitRuleRequest,
+  LimitRuleUse,
+  PauseRequest,
+  ResumeResponse,
+} from "@holdfast/protocol";
 
 import type { Transport } from "../transport.ts";
 import { itemsOf, type Listed } from "./listed.ts";
 
-/** Limit rules: how many invocations of a scope may run at the same time. */
+/** Limit rules: how many invocations may run at the same time, and how fast they start. */
 export class LimitRuleAdmin {
   readonly #transport: Transport;
 
@@ -21,9 +27,24 @@ export class LimitRuleAdmin {
    * are never stopped.
    *
    * @example await admin.limitRules.set({ pattern: "*", concurrency: 10 });
+   * @example await admin.limitRules.set({ handler: "mail/*", rate: "100/1s", burst: 20, concurrency: 20 });
    */
   set(rule: LimitRuleRequest): Promise<LimitRuleInfo> {
     return this.#transport.exchange("PUT", ["limits", "rules"], rule);
+  }
+
+  /**
+   * Lets no attempt of a service, handler, key or scope begin, and keeps its rule for `resume`.
+   *
+   * @example await admin.limitRules.pause({ handler: "billing/*", because: "gateway is down" });
+   */
+  pause(request: PauseRequest): Promise<LimitRuleInfo> {
+    return this.#transport.exchange("POST", ["limits", "rules", "pause"], request);
+  }
+
+  /** Ends the pause with this pattern, such as "handler:billing/*", and brings back the rule that was there before. */
+  resume(pattern: string): Promise<ResumeResponse> {
+    return this.#transport.exchange("POST", ["limits", "rules", "resume"], { pattern });
   }
 
   /** Removes a rule, and returns it. */

@@ -1,29 +1,38 @@
 /** Counts running and waiting invocations in each bucket from the invocations themselves, to check the buckets' rows. */
 import type { Invocation } from "../rows.ts";
-import { bucketsOf } from "../rules/limit-buckets.ts";
-import { ROOT_BUCKET, type Tables } from "../tables/tables.ts";
+import { pathTo, slotsOf } from "../rules/limit-buckets.ts";
+import { placeOf } from "../rules/limit-queues.ts";
+import { HANDLERS_BUCKET, ROOT_BUCKET, type Tables } from "../tables/tables.ts";
 
-type Count = { running: number; waiting: number };
+type Count = { running: number; waiting: number; promised: number };
+
+const NONE: Readonly<Count> = { running: 0, waiting: 0, promised: 0 };
 
 export class BucketCounts {
-  /** The bucket of all scopes is always checked: its count includes every slot that was not released below. */
-  readonly #counts = new Map<string, Count>([[ROOT_BUCKET, { running: 0, waiting: 0 }]]);
+  /** The top buckets are always checked: their counts include every slot that was not released below. */
+  readonly #counts = new Map([ROOT_BUCKET, HANDLERS_BUCKET].map((bucket) => [bucket, { ...NONE }]));
 
-  add({ target, status, hasSlot }: Readonly<Invocation>): void {
-    if (!hasSlot && status !== "ready") return;
-    for (const bucket of bucketsOf(target)) {
-      const count = this.#counts.get(bucket) ?? { running: 0, waiting: 0 };
-      if (hasSlot) count.running += 1;
-      else count.waiting += 1;
+  add(row: Readonly<Invocation>): void {
+    this.#count(slotsOf(row), "running");
+    if (row.status !== "ready" || row.inboxSeq === 0) return;
+    this.#count(pathTo(placeOf(row).bucket), "waiting");
+    if (row.hasSlot) this.#count(slotsOf(row), "promised");
+    else this.#count(pathTo(row.extras?.claim?.bucket), "waiting");
+  }
+
+  #count(buckets: readonly string[], what: keyof Count): void {
+    for (const bucket of buckets) {
+      const count = this.#counts.get(bucket) ?? { ...NONE };
+      count[what] += 1;
       this.#counts.set(bucket, count);
     }
   }
 
   /** Buckets whose rows have other counts. */
   *wrongIn(tables: Tables): Generator<string, void, undefined> {
-    for (const [bucket, { running, waiting }] of this.#counts) {
-      const row = tables.buckets.get(bucket) ?? { running: 0, waiting: 0 };
-      if (row.running !== running || row.waiting !== waiting) yield bucket;
+    for (const [bucket, { running, waiting, promised }] of this.#counts) {
+      const row = tables.buckets.get(bucket) ?? NONE;
+      if (row.running !== running || row.waiting !== waiting || row.promised !== promised) yield bucket;
     }
   }
 }

@@ -5,11 +5,11 @@
  */
 import { isThirdEdition } from "../limits.ts";
 import type { Invocation, ObjectRow, OpenOperation, TimerRow } from "../rows.ts";
-import { isInBucket, hasFreeSlot } from "../rules/limit-buckets.ts";
 import { isUnclaimed } from "../rules/unclaimed-promises.ts";
 import type { ScheduleRow } from "../schedule-rows.ts";
 import { inboxKey, objectKeyOf, splitObjectKey, type Tables } from "../tables/tables.ts";
 import { BucketCounts } from "./bucket-counts.ts";
+import { checkReady } from "./check-ready.ts";
 
 export type TableProblem = {
   /** Invocation id, object, or timer key. */
@@ -118,14 +118,6 @@ function checkQueued(tables: Tables, row: Readonly<Invocation>): string | undefi
   return undefined;
 }
 
-function checkReady(tables: Tables, row: Readonly<Invocation>): string | undefined {
-  if (!isInBucket(tables, row))
-    return "is ready, but not in the queue for a concurrency slot, so it would never start";
-  return hasFreeSlot(tables, row.target)
-    ? "is ready although a concurrency slot is free, so it would never start"
-    : undefined;
-}
-
 /** Checks what will complete an open operation. Returns the problem, if there is one. */
 function checkOperation(
   tables: Tables,
@@ -201,8 +193,12 @@ function checkTimer(tables: Tables, key: string, timer: Readonly<TimerRow>): str
     return tables.schedules.get(timer.id)?.timer === key
       ? undefined
       : `is not that of the schedule ${timer.id}`;
+  if (timer.kind === "rate")
+    return tables.buckets.get(timer.id)?.timer === key ? undefined : `is not that of the bucket ${timer.id}`;
   const row = tables.invocations.get(timer.id);
   if (row === undefined) return `belongs to ${timer.id}, which does not exist`;
+  if (timer.kind === "expiry")
+    return row.extras?.expiry === key ? undefined : `would end ${row.id}, which does not wait any more`;
   if (timer.kind === "sleep") {
     return row.open.get(timer.completionId)?.timer === key
       ? undefined

@@ -19,6 +19,7 @@ import { decodeRecords, encodeRecord, RECORD_KINDS } from "./record-codec.ts";
 import {
   decodeDeployment,
   decodeDocument,
+  decodeGroup,
   decodeInbox,
   decodeBucket,
   decodeLimitRules,
@@ -27,6 +28,7 @@ import {
   decodeTimer,
   encodeDeployment,
   encodeDocument,
+  encodeGroup,
   encodeInbox,
   encodeBucket,
   encodeLimitRules,
@@ -276,7 +278,7 @@ const broken: Invocation = {
     { why: "suspended", from: AT + 7, to: 0 },
   ],
 };
-const extras = { priorityMs: 60_000 };
+const extras = { queueing: { priority: 1 } };
 const withExtras: Invocation = { ...invocation, extras };
 const bucket: BucketRow = {
   running: 2,
@@ -284,13 +286,32 @@ const bucket: BucketRow = {
   begun: { head: 1, tail: 1, length: 0 },
   fresh: { head: 2, tail: 9, length: 1 },
   turns: new Set(["", "api"]),
+  lines: new Map(),
+  startsInTurn: 0,
+  isParked: false,
+  promised: 0,
+  debt: undefined,
+  timer: "",
 };
+const rate = { limit: 100, periodMs: 1_000, burst: 20 };
+const metered: BucketRow = {
+  ...bucket,
+  lines: new Map([["-2", bucket.fresh]]),
+  startsInTurn: 1,
+  isParked: true,
+  promised: 2,
+  debt: { amount: 1_500, at: AT, rate },
+  timer: "key",
+};
+const group = { debounced: "inv_3", since: AT, active: "inv_1", next: "inv_2" };
 const ofPromises = { kind: "promises", id: "flow\u0000ada", completionId: 0 } as const;
 const rule = { concurrency: 2, description: "builds", disabled: false };
 const limits: LimitRulesRow = {
   version: 3,
   rules: new Map([["*/builds", { pattern: "*/builds", ...rule, version: 2, modifiedAt: AT }]]),
 };
+const ofHandler = { pattern: "handler:mail/*", ...rule, rate, weight: 3, version: 2, modifiedAt: AT };
+const rates: LimitRulesRow = { version: 3, rules: new Map([[ofHandler.pattern, ofHandler]]) };
 
 /** In the second format of records, where they name a scope. */
 const SCOPED_BODIES: readonly RecordBody[] = [
@@ -439,6 +460,9 @@ const SAMPLES: readonly Sample[] = [
   { name: "document", bytes: encodeDocument({ text: "{}" }), value: { text: "{}" }, decode: decodeDocument },
   ...WITH_DOCUMENTS.map((body, index) => recordSample(body, BODIES.length + 5 + index, { documents })),
   ...ACTION_KINDS.map(actionSample),
+  { name: "bucket 2", bytes: encodeBucket(metered), value: metered, decode: decodeBucket },
+  { name: "limits 2", bytes: encodeLimitRules(rates), value: rates, decode: decodeLimitRules },
+  { name: "group", bytes: encodeGroup(group), value: group, decode: decodeGroup },
   { name: "invocation 7", bytes: encodeInvocation(withExtras), value: withExtras, decode: decodeInvocation },
   { ...recordSample({ ...BODIES[1], extras } as RecordBody, 0), name: "record with extras" },
   recordSample(

@@ -1,9 +1,11 @@
-/** Encodes the smaller rows. Formats: 1 the first of each; 2 for a deployment with overrides of options. */
+/** Encodes the smaller rows. Formats: 1 the first of each; 2 for a deployment with overrides of options, and for buckets and rules
+ * with more than a concurrency, which follows as JSON. */
 import type { EndpointManifest } from "@holdfast/protocol";
 
 import type {
   DeploymentRow,
   DocumentRow,
+  GroupRow,
   InboxRow,
   BucketRow,
   LimitRule,
@@ -23,7 +25,16 @@ import { readWord, writeWord } from "./target-codec.ts";
 
 const VERSION = 1;
 const DEPLOYMENT_VERSION = 2;
-const TIMER_KINDS: ReadonlyArray<TimerRow["kind"]> = ["sleep", "start", "retry", "promises", "schedule"];
+const LIMITS_VERSION = 2;
+const TIMER_KINDS: ReadonlyArray<TimerRow["kind"]> = [
+  "sleep",
+  "start",
+  "retry",
+  "promises",
+  "schedule",
+  "expiry",
+  "rate",
+];
 
 const writer = new BinaryWriter();
 
@@ -152,8 +163,24 @@ export function decodeDeployment(value: Uint8Array): DeploymentRow {
   };
 }
 
+type BucketRest = Pick<BucketRow, "startsInTurn" | "isParked" | "promised" | "debt" | "timer"> & {
+  readonly lines: ReadonlyArray<readonly [string, Places]>;
+};
+
+const NO_REST: BucketRest = {
+  lines: [],
+  startsInTurn: 0,
+  isParked: false,
+  promised: 0,
+  debt: undefined,
+  timer: "",
+};
+
 export function encodeBucket(row: BucketRow): Uint8Array {
-  begin();
+  const { lines, startsInTurn, isParked, promised, debt, timer } = row;
+  const rest = JSON.stringify({ lines: [...lines], startsInTurn, isParked, promised, debt, timer });
+  const hasRest = rest !== JSON.stringify(NO_REST);
+  begin(hasRest ? LIMITS_VERSION : VERSION);
   writer.uint(row.running);
   writer.uint(row.waiting);
   for (const { head, tail, length } of [row.begun, row.fresh]) {
@@ -163,11 +190,13 @@ export function encodeBucket(row: BucketRow): Uint8Array {
   }
   writer.uint(row.turns.size);
   for (const turn of row.turns) writer.string(turn);
+  if (hasRest) writer.string(rest);
   return writer.takeShared();
 }
 
 export function decodeBucket(value: Uint8Array): BucketRow {
-  const reader = open(value, "A bucket");
+  const reader = new BinaryReader(value);
+  const version = checkVersion(reader, LIMITS_VERSION, "A bucket");
   const places = (): Places => ({ head: reader.uint(), tail: reader.uint(), length: reader.uint() });
   const running = reader.uint();
   const waiting = reader.uint();
@@ -175,11 +204,41 @@ export function decodeBucket(value: Uint8Array): BucketRow {
   const fresh = places();
   const turns = new Set<string>();
   for (let i = reader.uint(); i > 0; i--) turns.add(reader.string());
-  return { running, waiting, begun, fresh, turns };
+  const rest = version === VERSION ? NO_REST : { ...NO_REST, ...(reader.json() as BucketRest) };
+  if (!Array.isArray(rest.lines) || rest.lines.some((line) => !Array.isArray(line)))
+    throw new DecodeError("A bucket has no lines");
+  return { ...rest, running, waiting, begun, fresh, turns, lines: new Map(rest.lines) };
+}
+
+export function encodeGroup(row: GroupRow): Uint8Array {
+  begin();
+  for (const id of [row.debounced, row.active, row.next]) writer.string(id);
+  writer.uint(row.since);
+  return writer.takeShared();
+}
+
+export function decodeGroup(value: Uint8Array): GroupRow {
+  const reader = open(value, "A group of calls");
+  return { debounced: reader.string(), active: reader.string(), next: reader.string(), since: reader.uint() };
+}
+
+/** What the first format has no place for. */
+function restOf(rule: LimitRule): string {
+  const {
+    pattern: _p,
+    concurrency: _c,
+    description: _d,
+    disabled: _o,
+    version: _v,
+    modifiedAt: _m,
+    ...rest
+  } = rule;
+  return JSON.stringify(rest);
 }
 
 export function encodeLimitRules(row: LimitRulesRow): Uint8Array {
-  begin();
+  const hasRest = [...row.rules.values()].some((rule) => restOf(rule) !== "{}");
+  begin(hasRest ? LIMITS_VERSION : VERSION);
   writer.uint(row.version);
   writer.uint(row.rules.size);
   for (const rule of row.rules.values()) {
@@ -190,17 +249,19 @@ export function encodeLimitRules(row: LimitRulesRow): Uint8Array {
     writer.bool(rule.disabled);
     writer.uint(rule.version);
     writer.uint(rule.modifiedAt);
+    if (hasRest) writer.string(restOf(rule));
   }
   return writer.takeShared();
 }
 
 export function decodeLimitRules(value: Uint8Array): LimitRulesRow {
-  const reader = open(value, "The limits");
+  const reader = new BinaryReader(value);
+  const format = checkVersion(reader, LIMITS_VERSION, "The limits");
   const version = reader.uint();
   const rules = new Map<string, LimitRule>();
   for (let i = reader.uint(); i > 0; i--) {
     const rule = readLimitRule(reader);
-    rules.set(rule.pattern, rule);
+    rules.set(rule.pattern, format === VERSION ? rule : { ...rule, ...(reader.json() as object) });
   }
   return { version, rules };
 }

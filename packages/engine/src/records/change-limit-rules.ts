@@ -1,12 +1,20 @@
-/** Changes limit rules. Ready invocations start if the new limits allow it; running ones are not affected. */
+/** Changes limit rules. They hold for what waits too, which starts if the new limits allow it. Running attempts go on. */
+import { HANDLER_RULE, ruleOptionsOf, serviceOfRule, type RuleLimits } from "@holdfast/protocol";
+
+import { must } from "../assert.ts";
 import type { Outcome } from "../effect.ts";
 import { LIMIT_RULES_MAX } from "../limits.ts";
 import type { ChangeLimitRulesRecord, LimitRuleChange } from "../record.ts";
-import type { LimitRule, LimitRulesRow } from "../rows.ts";
-import { startReady } from "../rules/attempt-start.ts";
+import type { Invocation, LimitRule, LimitRulesRow } from "../rows.ts";
 import type { Fold } from "../rules/fold.ts";
-import { readyIn } from "../rules/limit-buckets.ts";
-import { ROOT_BUCKET } from "../tables/tables.ts";
+import { returnSlots, setHandlerBucket, slotsOf, takeSlots } from "../rules/limit-buckets.ts";
+import { bucketsBelow, byAge, idsIn, joinQueue, leaveQueue, placeOf } from "../rules/limit-queues.ts";
+import { watchDebt } from "../rules/limit-rates.ts";
+import { handlerBucketOf, hasBucket } from "../rules/limit-rules.ts";
+import { dropClaim, startWaiting } from "../rules/limit-turns.ts";
+import { startAttempt } from "../rules/next-attempt.ts";
+import { byCodeUnit } from "../tables/key-order.ts";
+import { HANDLERS_BUCKET, ROOT_BUCKET, type Tables } from "../tables/tables.ts";
 
 export function changeLimitRules(fold: Fold, { changes }: ChangeLimitRulesRecord): Outcome {
   const { tables } = fold;
@@ -16,11 +24,76 @@ export function changeLimitRules(fold: Fold, { changes }: ChangeLimitRulesRecord
       return refuseVersion(change, version);
   }
   if (countWith(tables.limitRules, changes) > LIMIT_RULES_MAX) return refuseNumber();
+  dropClaims(fold);
+  const moved = new Set(changes.filter((change) => movesCalls(tables, change)).map(({ pattern }) => pattern));
   const known = tables.editLimitRules();
   known.version += 1;
   const rules = changes.map((change) => changeRule(known, change, fold.at));
-  for (const next of readyIn(tables, ROOT_BUCKET)) startReady(fold, next);
+  tables.refreshLimitRules();
+  for (const { running = [] } of changes) for (const id of running) recount(tables, id);
+  if (moved.size > 0) requeue(fold, new Set([...moved].map(serviceOfRule)));
+  for (const bucket of queuedBuckets(tables)) watchDebt(fold, bucket);
+  const services = [...(tables.buckets.get(HANDLERS_BUCKET)?.turns ?? [])];
+  startWaiting(fold, [...services.map((service) => `${HANDLERS_BUCKET}/${service}`), ROOT_BUCKET]);
   return { ok: true, detail: { rules: rules.filter((rule) => rule !== undefined) } };
+}
+
+function queuedBuckets(tables: Tables): string[] {
+  return [...bucketsBelow(tables, ROOT_BUCKET), ...bucketsBelow(tables, HANDLERS_BUCKET)];
+}
+
+/** Claims were made under the old rules. Without them no bucket is parked, and nothing that waits has a slot. */
+function dropClaims(fold: Fold): void {
+  const { tables } = fold;
+  if (tables.limits.services.size === 0) return;
+  const rows = idsIn(tables, queuedBuckets(tables), "claims").map((id) => tables.invocations.edit(id));
+  for (const row of rows.sort(byAge)) dropClaim(fold, row);
+}
+
+/** True if calls may count in another bucket after the change: see `handlerBucketOf`. */
+function movesCalls(tables: Tables, { pattern, rule }: LimitRuleChange): boolean {
+  if (!pattern.startsWith(HANDLER_RULE)) return false;
+  const before = tables.limitRules.get(pattern);
+  return hasBucket(before) !== hasBucket(rule) || (before?.concurrency === 0) !== (rule?.concurrency === 0);
+}
+
+/** Counts a running attempt in the bucket that its handler has now. */
+function recount(tables: Tables, id: string): void {
+  const known = tables.invocations.get(id);
+  if (known?.status !== "running") return;
+  const handlerBucket = handlerBucketOf(tables, known.target);
+  if (handlerBucket === known.extras?.handlerBucket) return;
+  const row = tables.invocations.edit(id);
+  const before = slotsOf(row);
+  setHandlerBucket(row, handlerBucket);
+  row.hasSlot = handlerBucket !== undefined || row.target.scope !== undefined;
+  takeSlots(tables, slotsOf(row));
+  returnSlots(tables, before);
+}
+
+/** Moves the ready invocations of these services to the queues that they have now. This reads all that wait there and in scopes. */
+function requeue(fold: Fold, services: ReadonlySet<string>): void {
+  const { tables } = fold;
+  const tops = [ROOT_BUCKET, ...[...services].map((service) => `${HANDLERS_BUCKET}/${service}`)];
+  const buckets = tops.flatMap((top) => [...bucketsBelow(tables, top)]);
+  const moved = idsIn(tables, buckets, "places")
+    .map((id) => must(tables.invocations.get(id), `the ready invocation ${id}`))
+    .filter(({ target, extras }) => handlerBucketOf(tables, target) !== extras?.handlerBucket);
+  for (const { id } of moved.sort(byArrival)) {
+    const row = tables.invocations.edit(id);
+    leaveQueue(tables, row, false);
+    setHandlerBucket(row, handlerBucketOf(tables, row.target));
+    if (row.extras?.handlerBucket !== undefined || row.target.scope !== undefined) joinQueue(tables, row);
+    else startAttempt(fold, row);
+  }
+}
+
+/** Invocations of one millisecond keep the order of their line. */
+function byArrival(a: Readonly<Invocation>, b: Readonly<Invocation>): number {
+  const earlier = Math.max(a.createdAt, a.scheduledAt) - Math.max(b.createdAt, b.scheduledAt);
+  if (earlier !== 0) return earlier;
+  const [one, other] = [placeOf(a), placeOf(b)];
+  return byCodeUnit(one.bucket, other.bucket) || byCodeUnit(one.line, other.line) || one.seq - other.seq;
 }
 
 /** Number of rules after the change. Removed rules do not make place for new ones of the same change. */
@@ -52,8 +125,17 @@ function changed(
   modifiedAt: number,
 ): LimitRule {
   const before = rules.get(rule.pattern);
-  const isSame = before?.disabled === rule.disabled && before.concurrency === rule.concurrency;
-  return isSame ? { ...before, ...rule } : { ...rule, version, modifiedAt };
+  const isSame = before?.disabled === rule.disabled && limitsText(before) === limitsText(rule);
+  const changedAt = isSame
+    ? { version: before.version, modifiedAt: before.modifiedAt }
+    : { version, modifiedAt };
+  // In the order in which a stored rule is read back.
+  const { pattern, concurrency, description, disabled, ...rest } = rule;
+  return { pattern, concurrency, description, disabled, ...changedAt, ...rest };
+}
+
+function limitsText(rule: RuleLimits & Pick<LimitRule, "afterPause">): string {
+  return JSON.stringify([ruleOptionsOf(rule), rule.afterPause]);
 }
 
 function refuseNumber(): Outcome {

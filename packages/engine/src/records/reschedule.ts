@@ -1,7 +1,7 @@
 /** Changes the start of a delayed invocation. */
 import type { Outcome } from "../effect.ts";
+import { becomeDue } from "../rules/admission.ts";
 import type { Fold } from "../rules/fold.ts";
-import { startOrQueue } from "../rules/locks.ts";
 import { notFound } from "../rules/refusals.ts";
 import { clearTimer, setTimer } from "../rules/timers.ts";
 import type { Tables } from "../tables/tables.ts";
@@ -16,7 +16,7 @@ export function rescheduleInvocation(fold: Fold, id: string, startAt: number): O
   row.modifiedAt = fold.at;
   row.scheduledAt = Math.max(startAt, fold.at);
   if (startAt > fold.at) row.timer = setTimer(fold, startAt, { kind: "start", id, completionId: 0 });
-  else startOrQueue(fold, row);
+  else becomeDue(fold, row);
   return outcome;
 }
 

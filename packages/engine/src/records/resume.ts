@@ -2,10 +2,11 @@
 import type { Outcome } from "../effect.ts";
 import type { ActionRecords } from "../record.ts";
 import type { Invocation } from "../rows.ts";
-import { pin, startAttempt } from "../rules/attempt-start.ts";
+import { pin } from "../rules/attempt-start.ts";
 import { refuseDeployment } from "../rules/deployments.ts";
 import { addEvent, newEvent } from "../rules/events.ts";
 import type { Fold } from "../rules/fold.ts";
+import { startAttempt } from "../rules/next-attempt.ts";
 import { notFound, hasCompleted, notStarted } from "../rules/refusals.ts";
 import type { Tables } from "../tables/tables.ts";
 

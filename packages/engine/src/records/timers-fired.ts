@@ -3,10 +3,13 @@ import { MessageType } from "@holdfast/protocol";
 
 import { assert, unreachable } from "../assert.ts";
 import type { TimerRow } from "../rows.ts";
-import { startAttempt } from "../rules/attempt-start.ts";
+import { becomeDue, expireWaiting } from "../rules/admission.ts";
 import type { Fold } from "../rules/fold.ts";
 import { completeOperation } from "../rules/journal.ts";
-import { startOrQueue } from "../rules/locks.ts";
+import { dropEmptyBucket } from "../rules/limit-buckets.ts";
+import { payOff, watchDebt } from "../rules/limit-rates.ts";
+import { startWaiting } from "../rules/limit-turns.ts";
+import { startAttempt } from "../rules/next-attempt.ts";
 import { forgetUnclaimed } from "../rules/unclaimed-promises.ts";
 import { timerDue } from "../tables/tables.ts";
 
@@ -41,7 +44,7 @@ function fireTimer(fold: Fold, key: string, timer: TimerRow): void {
       assert(row.status === "scheduled", `start timer of ${row.id}, which is ${row.status}`);
       row.timer = "";
       row.modifiedAt = fold.at;
-      startOrQueue(fold, row);
+      becomeDue(fold, row);
       return;
     }
     case "retry": {
@@ -53,6 +56,15 @@ function fireTimer(fold: Fold, key: string, timer: TimerRow): void {
     }
     case "promises":
       forgetUnclaimed(fold, timer.id);
+      return;
+    case "expiry":
+      expireWaiting(fold, fold.tables.invocations.edit(timer.id));
+      return;
+    case "rate":
+      payOff(fold, timer.id);
+      startWaiting(fold, [timer.id]);
+      watchDebt(fold, timer.id);
+      dropEmptyBucket(fold.tables, timer.id);
       return;
     case "schedule":
       return;

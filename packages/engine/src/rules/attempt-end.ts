@@ -4,13 +4,13 @@ import { ErrorBehavior } from "@holdfast/protocol";
 import { assert } from "../assert.ts";
 import { hashText } from "../hash.ts";
 import type { AwaitingSet, Invocation, InvocationEvent } from "../rows.ts";
-import { releaseSlot, startAttempt } from "./attempt-start.ts";
 import { releaseCancel } from "./cancel-signal.ts";
 import { completeInvocation } from "./completion.ts";
 import { addEvent, newEvent } from "./events.ts";
 import { enterStatus, type Fold } from "./fold.ts";
 import { hasArrived, hasNewEntries } from "./journal.ts";
-import { leaveBucket } from "./limit-buckets.ts";
+import { releaseSlot } from "./limit-turns.ts";
+import { startAttempt } from "./next-attempt.ts";
 import { clearTimer, setTimer, timeAfter } from "./timers.ts";
 
 /** Error codes of attempts that ended with the engine: by a crash, or by an intended restart. */
@@ -177,7 +177,6 @@ function scheduleRetry(
 /** Pauses an invocation until an operator resumes it, or an operation that it still waits for completes. */
 export function pauseInvocation(fold: Fold, row: Invocation, code: string, message: string): void {
   releaseSlot(fold, row);
-  if (row.status === "ready") leaveBucket(fold.tables, row);
   if (row.timer !== "") clearTimer(fold, row.timer);
   row.timer = "";
   row.nextRetryAt = 0;

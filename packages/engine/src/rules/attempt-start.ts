@@ -1,38 +1,20 @@
 /** Starts attempts. */
 import { flowOf, MessageType, type StartMessage } from "@holdfast/protocol";
 
-import { assert } from "../assert.ts";
 import { randomSeedOf } from "../hash.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
 import { objectKeyOf, type Tables } from "../tables/tables.ts";
 import { enterStatus, type Fold } from "./fold.ts";
 import { addIdentity } from "./identity.ts";
-import { returnSlot, joinBucket, leaveBucket, takeSlot } from "./limit-buckets.ts";
 import { tellOfPassed } from "./passed-entries.ts";
 import { restateVersionOf } from "./restate.ts";
 import { schemasForOtherCode } from "./schema-stamp.ts";
 import { tellTags } from "./tags.ts";
-import { clearTimer } from "./timers.ts";
+import { clearExpiry } from "./timers.ts";
 
-/**
- * Starts the next attempt, or queues the invocation for a concurrency slot if the limits of its scope are reached. The invocation
- * already holds its lock, if it needs one. An invocation that still has a slot keeps it.
- */
-export function startAttempt(fold: Fold, row: Invocation): void {
-  assert(row.status !== "completed", `attempt of the completed invocation ${row.id}`);
-  if (row.timer !== "") clearTimer(fold, row.timer);
-  row.timer = "";
-  row.awaiting = undefined;
-  row.nextRetryAt = 0;
-  row.modifiedAt = fold.at;
-  if (row.target.scope !== undefined && !row.hasSlot) {
-    if (!takeSlot(fold.tables, row.target)) {
-      joinBucket(fold.tables, row);
-      enterStatus(fold, row, "ready");
-      return;
-    }
-    row.hasSlot = true;
-  }
+/** Starts an attempt of an invocation that has its lock and its slots. */
+export function runAttempt(fold: Fold, row: Invocation): void {
+  clearExpiry(fold, row);
   enterStatus(fold, row, "running");
   row.attempt += 1;
   if (row.startedAt === 0) row.startedAt = fold.at;
@@ -45,24 +27,6 @@ export function startAttempt(fold: Fold, row: Invocation): void {
     deployment: row.deployment,
     start: tellTags(fold.tables, addIdentity(startMessage(fold, row), row), row),
   });
-}
-
-/**
- * Releases the concurrency slot of an invocation that will have no attempt soon, and starts the next one that waits for a slot.
- */
-export function releaseSlot(fold: Fold, row: Invocation): void {
-  if (!row.hasSlot) return;
-  row.hasSlot = false;
-  const next = returnSlot(fold.tables, row.target);
-  if (next !== undefined) startReady(fold, next);
-}
-
-/** Starts a ready invocation, for which a concurrency slot is free now. */
-export function startReady(fold: Fold, id: string): void {
-  const row = fold.tables.invocations.edit(id);
-  assert(row.status === "ready", `${id} has a free slot, but is ${row.status}`);
-  leaveBucket(fold.tables, row);
-  startAttempt(fold, row);
 }
 
 /** Pins an invocation to a deployment: all later attempts run there. */

@@ -5,14 +5,14 @@ import { assert } from "../assert.ts";
 import { isThirdEdition } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
 import { objectKeyOf } from "../tables/tables.ts";
-import { releaseSlot } from "./attempt-start.ts";
+import { leaveGroup } from "./call-groups.ts";
 import { enterStatus, type Fold } from "./fold.ts";
 import { completeOperation } from "./journal.ts";
-import { leaveBucket } from "./limit-buckets.ts";
+import { releaseSlot } from "./limit-turns.ts";
 import { dropEmptyObject, leaveInbox, releaseLock } from "./locks.ts";
 import { closePromises } from "./promises.ts";
 import { endScheduledRun } from "./schedules.ts";
-import { clearTimer, timeAfter } from "./timers.ts";
+import { clearExpiry, clearTimer, timeAfter } from "./timers.ts";
 import { forgetWorkflow } from "./unclaimed-promises.ts";
 
 const NO_BYTES = new Uint8Array(0);
@@ -26,7 +26,6 @@ export function completeInvocation(fold: Fold, row: Invocation, outcome: Result)
   const result: Result = outcome.kind === "void" ? { kind: "value", value: NO_BYTES } : outcome;
   const wasQueued = row.status === "queued";
   releaseSlot(fold, row);
-  if (row.status === "ready") leaveBucket(fold.tables, row);
   stopWaiting(fold, row);
   row.result = result;
   row.completedAt = fold.at;
@@ -37,6 +36,7 @@ export function completeInvocation(fold: Fold, row: Invocation, outcome: Result)
   }
   if (wasQueued) leaveInbox(fold, row);
   else releaseLock(fold, row);
+  if (row.extras?.queueing !== undefined) leaveGroup(fold, row);
   if (row.target.kind === "run") closePromises(fold, row.target);
   fold.effects.push({ kind: "completed", id: row.id, result });
   for (const waiter of row.waiters) {
@@ -56,6 +56,7 @@ function stopWaiting(fold: Fold, row: Invocation): void {
   if (row.timer !== "") clearTimer(fold, row.timer);
   row.timer = "";
   row.nextRetryAt = 0;
+  clearExpiry(fold, row);
   for (const operation of row.open.values()) {
     if (operation.timer !== "") clearTimer(fold, operation.timer);
     if (operation.kind === "promise") leavePromise(fold, row, operation.detail);

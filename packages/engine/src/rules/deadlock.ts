@@ -100,7 +100,7 @@ export function occupiesAwaitedSlot(
     budget.invocations -= 1;
     const awaited = tables.invocations.get(id);
     if (awaited === undefined) continue;
-    if (awaited.status === "ready" && waitsForSlotOf(tables, awaited.target, row.target)) return true;
+    if (awaited.status === "ready" && waitsForSlotOf(tables, awaited, row)) return true;
     for (const next of waitsFor(tables, awaited)) frontier.push(next);
   }
   return false;

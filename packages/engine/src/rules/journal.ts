@@ -13,8 +13,8 @@ import {
 import { assert } from "../assert.ts";
 import type { AwaitingSet, Invocation, JournalEntry, OpenOperation } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
-import { startAttempt } from "./attempt-start.ts";
 import type { Fold } from "./fold.ts";
+import { startAttempt } from "./next-attempt.ts";
 import { stepCause } from "./step-cause.ts";
 
 /** Approximate size of an entry without its body, in bytes. */

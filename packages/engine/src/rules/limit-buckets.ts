@@ -1,179 +1,170 @@
 /**
- * Concurrency slots. An invocation with a scope has an attempt only while it has a slot in each of its buckets. With the limit key
- * `a/b` in the scope `s` these are `s`, `s/a` and `s/a/b`, below the bucket of all scopes. `limit-rules.ts` decides how many slots
- * a bucket has.
+ * Slots. An invocation has an attempt only while it has a slot in each of its buckets. With the limit key `a/b` in the scope `s` these
+ * are `s`, `s/a` and `s/a/b`, below the bucket of all scopes; with a rule for its handler, also those of the service and the handler.
+ * `limit-rules.ts` decides how many slots a bucket has, and `limit-rates.ts` how fast they are given out.
  *
  * Invariants:
  * - A bucket's `running` counts the invocations with a slot in it and in the buckets below: those with an attempt, or with one due
  *   within seconds. The record that starts an attempt takes the slot, and the record that ends it releases the slot. Suspended and
  *   paused invocations, and those with a long back-off, have none.
- * - Every ready invocation has a full bucket. So when a slot is released, it is enough to look for a successor in the highest
- *   bucket that was full, and at most one can start.
- * - A bucket has a row only while invocations run or wait in it.
+ * - A bucket has a row only while invocations run or wait in it, or its rate has a debt.
  */
-import { assert, must } from "../assert.ts";
-import type { Invocation, BucketRow, LimitRule, Places, Target } from "../rows.ts";
-import { ROOT_BUCKET, inboxKey, bucketInbox, type Tables } from "../tables/tables.ts";
-import { concurrencyIn, bucketName, ruleFor } from "./limit-rules.ts";
+import { assert } from "../assert.ts";
+import type { BucketRow, Invocation, LimitRule, Places, Target } from "../rows.ts";
+import { HANDLERS_BUCKET, ROOT_BUCKET, type Tables } from "../tables/tables.ts";
+import { setExtras, type Fold } from "./fold.ts";
+import { addStart, isWithinRate, watchDebt } from "./limit-rates.ts";
+import { concurrencyIn, handlerBucketOf, rateIn, ruleFor } from "./limit-rules.ts";
 
-/** Entry in `turns` that stands for the bucket's own inbox. */
-const OWN_INBOX = "";
-
-/** Keys of the buckets of an invocation, from the bucket of all scopes down. */
-export function bucketsOf({ scope, limitKey }: Pick<Target, "scope" | "limitKey">): string[] {
-  let bucket = ROOT_BUCKET;
-  const buckets = [bucket];
-  for (const part of limitKey === undefined ? [scope] : [scope, ...limitKey.split("/")]) {
-    bucket += `/${part}`;
-    buckets.push(bucket);
-  }
-  return buckets;
+/** Keys of a bucket and of those above it, from the top down. */
+export function pathTo(bucket: string | undefined): string[] {
+  if (bucket === undefined) return [];
+  const path: string[] = [];
+  for (let end = bucket.indexOf("/"); end >= 0; end = bucket.indexOf("/", end + 1))
+    path.push(bucket.slice(0, end));
+  path.push(bucket);
+  return path;
 }
 
-/** True if each of its buckets has a free slot. */
-export function hasFreeSlot(tables: Tables, target: Target): boolean {
-  return bucketsOf(target).every((bucket) => isOpen(tables, bucket));
+/** The lowest bucket of a scope and a limit key. */
+export function scopeBucketOf({ scope, limitKey }: Pick<Target, "scope" | "limitKey">): string | undefined {
+  if (scope === undefined) return undefined;
+  return limitKey === undefined ? `${ROOT_BUCKET}/${scope}` : `${ROOT_BUCKET}/${scope}/${limitKey}`;
 }
 
-function isOpen(tables: Tables, bucket: string): boolean {
-  return (tables.buckets.get(bucket)?.running ?? 0) < concurrencyIn(tables.limitRules, bucket);
+/** Keys of the buckets of a scope and a limit key, from the bucket of all scopes down. */
+export function bucketsOf(target: Pick<Target, "scope" | "limitKey">): string[] {
+  return pathTo(scopeBucketOf(target));
 }
 
-/** The highest full bucket of a ready invocation, as operators write it, and the rule that limits it. */
-export function fullBucket(tables: Tables, target: Target): { bucket: string; rule: LimitRule } | undefined {
-  const bucket = bucketsOf(target).find((each) => !isOpen(tables, each));
-  const rule = bucket === undefined ? undefined : ruleFor(tables.limitRules, bucket);
-  return bucket === undefined || rule === undefined ? undefined : { bucket: bucketName(bucket), rule };
+/** The buckets of its handler, then those of its scope. */
+export function allBucketsOf(target: Target, handlerBucket: string | undefined): string[] {
+  return [...pathTo(handlerBucket), ...bucketsOf(target)];
+}
+
+/** The buckets in which it has a slot. One that is ready has those of its scope at most: see `limit-queues.ts`. */
+export function slotsOf({ hasSlot, status, target, extras }: Readonly<Invocation>): string[] {
+  return hasSlot ? allBucketsOf(target, status === "ready" ? undefined : extras?.handlerBucket) : [];
+}
+
+export function isFull(tables: Tables, bucket: string): boolean {
+  return (tables.buckets.get(bucket)?.running ?? 0) >= concurrencyIn(tables.limitRules, bucket);
+}
+
+/** True if an attempt can begin as far as this bucket is concerned. */
+export function isOpen(tables: Tables, bucket: string): boolean {
+  return !isFull(tables, bucket) && isWithinRate(tables, bucket);
+}
+
+export function areOpen(tables: Tables, buckets: readonly string[]): boolean {
+  return buckets.every((bucket) => isOpen(tables, bucket));
+}
+
+/** True if an invocation that has kept its slot can begin another attempt in it: no rule is a pause, and every rate allows it. */
+export function mayGoOn(tables: Tables, buckets: readonly string[]): boolean {
+  return buckets.every(
+    (bucket) => concurrencyIn(tables.limitRules, bucket) > 0 && isWithinRate(tables, bucket),
+  );
+}
+
+/** The rule that keeps a bucket closed. */
+export function closingRule(tables: Tables, bucket: string): LimitRule | undefined {
+  if (isOpen(tables, bucket)) return undefined;
+  return ruleFor(tables.limitRules, bucket, isFull(tables, bucket) ? "concurrency" : "rate");
+}
+
+/** The rules with a limit of 0 that hold a call. */
+export function pausesOf(tables: Tables, target: Target): LimitRule[] {
+  if (!tables.limits.hasPauses) return [];
+  return allBucketsOf(target, handlerBucketOf(tables, target)).flatMap((bucket) => {
+    const rule = ruleFor(tables.limitRules, bucket);
+    return rule?.concurrency === 0 ? [rule] : [];
+  });
+}
+
+/** True if a rate or a pause applies to a call, so that each try of a step has to ask for its turn. */
+export function isMetered(tables: Tables, target: Target): boolean {
+  const buckets = allBucketsOf(target, handlerBucketOf(tables, target));
+  return buckets.some(
+    (bucket) =>
+      concurrencyIn(tables.limitRules, bucket) === 0 || rateIn(tables.limitRules, bucket) !== undefined,
+  );
 }
 
 /** True if any invocation waits for a slot. */
 export function isAnyWaitingForSlot(tables: Tables): boolean {
+  if (tables.limits.services.size > 0 && (tables.buckets.get(HANDLERS_BUCKET)?.waiting ?? 0) > 0) return true;
+  if (tables.limitRules.size === 0) return false;
   return (tables.buckets.get(ROOT_BUCKET)?.waiting ?? 0) > 0;
 }
 
 /** True if a ready invocation waits for a slot that the running one occupies. */
-export function waitsForSlotOf(tables: Tables, ready: Target, running: Target): boolean {
-  const taken = new Set(bucketsOf(running));
-  return bucketsOf(ready).some((bucket) => taken.has(bucket) && !isOpen(tables, bucket));
+export function waitsForSlotOf(
+  tables: Tables,
+  ready: Readonly<Invocation>,
+  running: Readonly<Invocation>,
+): boolean {
+  const taken = new Set(slotsOf(running));
+  const wanted = allBucketsOf(ready.target, ready.extras?.handlerBucket);
+  return wanted.some((bucket) => taken.has(bucket) && isFull(tables, bucket));
 }
 
-/** Takes a slot in each bucket. Returns false, and takes none, if a bucket is full. */
-export function takeSlot(tables: Tables, target: Target): boolean {
-  if (!hasFreeSlot(tables, target)) return false;
-  for (const bucket of bucketsOf(target)) editBucket(tables, bucket).running += 1;
-  return true;
+/** Takes a slot in each bucket, whatever its limit. */
+export function takeSlots(tables: Tables, buckets: readonly string[]): void {
+  for (const bucket of buckets) editBucket(tables, bucket).running += 1;
 }
 
-/** Releases the slots of an attempt. Returns the invocation that can start now, if there is one. */
-export function returnSlot(tables: Tables, target: Target): string | undefined {
-  const buckets = bucketsOf(target);
-  const full = buckets.find((bucket) => !isOpen(tables, bucket));
+/** Counts the start of an attempt against the rates of its buckets. */
+export function countStart(fold: Fold, buckets: readonly string[]): void {
+  for (const bucket of buckets) addStart(fold, bucket, fold.tables.buckets.edit(bucket));
+}
+
+/** Gives a slot in each bucket back. */
+export function returnSlots(tables: Tables, buckets: readonly string[]): void {
   for (const bucket of buckets) {
     const row = tables.buckets.edit(bucket);
     row.running -= 1;
     assert(row.running >= 0, `more attempts ended than began in the bucket ${bucket}`);
-  }
-  for (const bucket of buckets) dropEmptyBucket(tables, bucket);
-  return full === undefined ? undefined : (readyIn(tables, full).next().value ?? undefined);
-}
-
-/**
- * Yields the ready invocations that can start in a bucket, in the order of their turns. Each must start before the next one is
- * requested. Full buckets below are skipped once. There are no more of them than running invocations here, except for buckets with a
- * limit of 0.
- */
-export function* readyIn(tables: Tables, bucket: string): Generator<string, void, undefined> {
-  const row = tables.buckets.get(bucket);
-  if (row === undefined) return;
-  const below = new Map<string, Generator<string, void, undefined>>();
-  // A bucket that had its turn moves to the end (`leaveBucket`), so this loop meets it again.
-  for (const turn of row.turns) {
-    if (!isOpen(tables, bucket)) return;
-    if (turn === OWN_INBOX) {
-      yield firstOf(tables, bucket, row);
-      continue;
-    }
-    const ready = below.get(turn) ?? readyIn(tables, `${bucket}/${turn}`);
-    below.set(turn, ready);
-    const next = ready.next();
-    if (next.done !== true) yield next.value;
-  }
-}
-
-/** Invocations that have had an attempt go first, because others may wait for them and for the locks that they hold. */
-function firstOf(tables: Tables, bucket: string, { begun, fresh }: Readonly<BucketRow>): string {
-  const [inbox, { head }] =
-    begun.length > 0 ? [bucketInbox(bucket, true), begun] : [bucketInbox(bucket, false), fresh];
-  return must(tables.inbox.get(inboxKey(inbox, head)), `first place in the bucket ${bucket}`).id;
-}
-
-/** Queues an invocation at the end of its bucket. */
-export function joinBucket(tables: Tables, row: Invocation): void {
-  const { inbox, places } = inboxOf(tables, row);
-  row.inboxSeq = places.tail;
-  places.tail += 1;
-  places.length += 1;
-  tables.inbox.insert(inboxKey(inbox, row.inboxSeq), { id: row.id }, true);
-  let turn = OWN_INBOX;
-  for (const bucket of bucketsOf(row.target).reverse()) {
-    const known = editBucket(tables, bucket);
-    known.waiting += 1;
-    known.turns.add(turn);
-    turn = lastPart(bucket);
-  }
-}
-
-/**
- * Removes an invocation from its bucket: it starts, or it ended before its turn. The other invocations of that bucket get the last
- * turn.
- */
-export function leaveBucket(tables: Tables, row: Invocation): void {
-  const { inbox, places } = inboxOf(tables, row);
-  tables.inbox.delete(inboxKey(inbox, row.inboxSeq));
-  places.length -= 1;
-  // Keeps `head` at an occupied place. Gaps are skipped only once, when all places before them are free.
-  while (places.head < places.tail && tables.inbox.get(inboxKey(inbox, places.head)) === undefined)
-    places.head += 1;
-  row.inboxSeq = 0;
-  let turn = OWN_INBOX;
-  let hasOthers = false;
-  for (const bucket of bucketsOf(row.target).reverse()) {
-    const known = tables.buckets.edit(bucket);
-    if (turn === OWN_INBOX) hasOthers = known.begun.length + known.fresh.length > 0;
-    known.waiting -= 1;
-    known.turns.delete(turn);
-    if (hasOthers) known.turns.add(turn);
-    hasOthers = known.waiting > 0;
-    turn = lastPart(bucket);
     dropEmptyBucket(tables, bucket);
   }
 }
 
-/** True if a ready invocation is in the inbox of its bucket. */
-export function isInBucket(tables: Tables, { id, target, attempt, inboxSeq }: Readonly<Invocation>): boolean {
-  const inbox = bucketInbox(bucketsOf(target).at(-1) ?? "", attempt > 0);
-  return tables.inbox.get(inboxKey(inbox, inboxSeq))?.id === id;
+/** Promises a start to an invocation that has taken the slots before its attempt (1), or ends the promise (-1). */
+export function promiseStart(fold: Fold, buckets: readonly string[], change: 1 | -1): void {
+  for (const bucket of buckets) {
+    fold.tables.buckets.edit(bucket).promised += change;
+    watchDebt(fold, bucket);
+  }
 }
 
-function lastPart(bucket: string): string {
-  return bucket.slice(bucket.lastIndexOf("/") + 1);
+export function setHandlerBucket(row: Invocation, handlerBucket: string | undefined): void {
+  if (row.extras?.handlerBucket !== handlerBucket) setExtras(row, { handlerBucket });
 }
 
-function inboxOf(tables: Tables, { target, attempt }: Invocation): { inbox: string; places: Places } {
-  const bucket = must(bucketsOf(target).at(-1), "bucket of a scope");
-  const { begun, fresh } = editBucket(tables, bucket);
-  return { inbox: bucketInbox(bucket, attempt > 0), places: attempt > 0 ? begun : fresh };
+export function noPlaces(): Places {
+  return { head: 1, tail: 1, length: 0 };
 }
 
-function editBucket(tables: Tables, bucket: string): BucketRow {
+export function editBucket(tables: Tables, bucket: string): BucketRow {
   if (tables.buckets.get(bucket) === undefined) {
-    const none = (): Places => ({ head: 1, tail: 1, length: 0 });
-    tables.buckets.insert(bucket, { running: 0, waiting: 0, begun: none(), fresh: none(), turns: new Set() });
+    tables.buckets.insert(bucket, {
+      running: 0,
+      waiting: 0,
+      begun: noPlaces(),
+      fresh: noPlaces(),
+      turns: new Set(),
+      lines: new Map(),
+      startsInTurn: 0,
+      isParked: false,
+      promised: 0,
+      debt: undefined,
+      timer: "",
+    });
   }
   return tables.buckets.edit(bucket);
 }
 
-function dropEmptyBucket(tables: Tables, bucket: string): void {
+export function dropEmptyBucket(tables: Tables, bucket: string): void {
   const row = tables.buckets.get(bucket);
-  if (row?.running === 0 && row.waiting === 0) tables.buckets.delete(bucket);
+  if (row?.running === 0 && row.waiting === 0 && row.debt === undefined) tables.buckets.delete(bucket);
 }

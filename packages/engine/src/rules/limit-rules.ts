@@ -1,31 +1,83 @@
 /**
- * Finds the limit of a bucket. A rule limits each bucket that its pattern matches, separately. Of several matching rules only the
- * most specific one applies: compared part by part from the left, a name comes before "*".
+ * Finds the rules of buckets and of calls.
+ *
+ * A rule for scopes limits each bucket that its pattern matches, separately. Of several matching rules, the most specific one that sets
+ * a limit decides it: compared part by part from the left, a name comes before "*".
+ *
+ * A rule for handlers has one bucket for all callers. The bucket of a service has a bucket below it for each handler and key with a
+ * rule, and one for the rest.
  */
-import type { LimitRule } from "../rows.ts";
-import { ROOT_BUCKET } from "../tables/tables.ts";
+import { HANDLER_RULE, isUnlimited, type Queueing, type Rate, type RuleLimits } from "@holdfast/protocol";
+
+import type { LimitRule, Target } from "../rows.ts";
+import { HANDLERS_BUCKET, ROOT_BUCKET, type Tables } from "../tables/tables.ts";
+
+type Rules = ReadonlyMap<string, LimitRule>;
+type Limit = "concurrency" | "rate" | "weight";
 
 const ANY_PART = "*";
+/** Precedes an object's key in the key of its bucket. No handler's name begins with it. */
+const KEY_MARK = "=";
+/** Stands for the scope of calls without one, below a handler's bucket. No scope has this name. */
+export const NO_SCOPE = "~";
+/** Parts in the key of a handler's bucket: the root, the service, the handler. Those behind them are scope and limit key. */
+export const HANDLER_PARTS = 3;
 
 /** Number of slots of a bucket; `Infinity` without a limit. */
-export function concurrencyIn(rules: ReadonlyMap<string, LimitRule>, bucket: string): number {
+export function concurrencyIn(rules: Rules, bucket: string): number {
   return ruleFor(rules, bucket)?.concurrency ?? Number.POSITIVE_INFINITY;
 }
 
-/** The rule that applies to a bucket. */
-export function ruleFor(rules: ReadonlyMap<string, LimitRule>, bucket: string): LimitRule | undefined {
-  if (rules.size === 0 || bucket === ROOT_BUCKET) return undefined;
-  const parts = bucketName(bucket).split("/");
-  for (const pattern of patternsFor(parts)) {
-    const rule = rules.get(pattern);
-    if (rule !== undefined && !rule.disabled) return rule;
+export function rateIn(rules: Rules, bucket: string): Rate | undefined {
+  return ruleFor(rules, bucket, "rate")?.rate;
+}
+
+/** Starts in a row that a bucket gets. Below a handler's bucket, scopes and limit keys have the weights of their own rules. */
+export function weightOf(rules: Rules, bucket: string): number {
+  if (rules.size === 0) return 1;
+  return ruleFor(rules, scopeBucketFor(bucket) ?? bucket, "weight")?.weight ?? 1;
+}
+
+/** The bucket of the same scope and limit key as one below a handler's bucket. */
+export function scopeBucketFor(bucket: string): string | undefined {
+  const parts = isOfHandlers(bucket) ? bucket.split("/").slice(HANDLER_PARTS) : [];
+  return parts.length === 0 || parts[0] === NO_SCOPE ? undefined : [ROOT_BUCKET, ...parts].join("/");
+}
+
+export function isOfHandlers(bucket: string): boolean {
+  return bucket.startsWith(HANDLERS_BUCKET);
+}
+
+/** The rule that decides this limit of a bucket. */
+export function ruleFor(rules: Rules, bucket: string, limit: Limit = "concurrency"): LimitRule | undefined {
+  if (rules.size === 0) return undefined;
+  for (const pattern of patternsOf(bucket)) {
+    const rule = applied(rules, pattern);
+    if (rule === undefined) continue;
+    if (rule[limit] !== undefined || (limit !== "weight" && isUnlimited(rule))) return rule;
   }
   return undefined;
+}
+
+function applied(rules: Rules, pattern: string): LimitRule | undefined {
+  const rule = rules.get(pattern);
+  return rule?.disabled === false ? rule : undefined;
 }
 
 /** Name of a bucket without the prefix of its key: "s", "s/a" or "s/a/b". */
 export function bucketName(bucket: string): string {
   return bucket.slice(ROOT_BUCKET.length + 1);
+}
+
+function patternsOf(bucket: string): string[] {
+  const [, ...parts] = bucket.split("/");
+  if (parts.length === 0) return [];
+  if (!isOfHandlers(bucket)) return patternsFor(parts);
+  const [service, name] = parts;
+  if (name === undefined) return [`${HANDLER_RULE}${service}/${ANY_PART}`];
+  if (name === ANY_PART || parts.length >= HANDLER_PARTS) return [];
+  const named = name.startsWith(KEY_MARK) ? `${unescaped(name.slice(1))}/${ANY_PART}` : name;
+  return [`${HANDLER_RULE}${service}/${named}`];
 }
 
 /** All matching patterns, the most specific first: "s/a", "s/*", and then those that begin with "*". */
@@ -34,4 +86,57 @@ function patternsFor([first = "", ...rest]: readonly string[]): string[] {
   if (rest.length === 0) return own;
   const below = patternsFor(rest);
   return own.flatMap((part) => below.map((pattern) => `${part}/${pattern}`));
+}
+
+/** The rules for the key, the handler and the service of a call. */
+function handlerRulesOf({ limitRules }: Tables, { service, handler, key }: Target) {
+  const named = (name: string) => applied(limitRules, `${HANDLER_RULE}${service}/${name}`);
+  return [key === "" ? undefined : named(`${key}/${ANY_PART}`), named(handler), named(ANY_PART)] as const;
+}
+
+/** False for a rule that only gives calls their defaults. */
+export function hasBucket(rule: (RuleLimits & { readonly disabled: boolean }) | undefined): boolean {
+  return rule?.disabled === false && (rule.concurrency ?? rule.rate ?? rule.weight) !== undefined;
+}
+
+/**
+ * The bucket in which a call counts by the rules for handlers, below that of its service. A key's rule takes the place of the handler's,
+ * unless the handler is paused.
+ */
+export function handlerBucketOf(tables: Tables, target: Target): string | undefined {
+  if (!tables.hasRulesFor(target.service)) return undefined;
+  const [ofKey, ofHandler, ofService] = handlerRulesOf(tables, target);
+  const service = `${HANDLERS_BUCKET}/${target.service}`;
+  if (hasBucket(ofKey) && ofHandler?.concurrency !== 0) return `${service}/${KEY_MARK}${escaped(target.key)}`;
+  if (hasBucket(ofHandler)) return `${service}/${target.handler}`;
+  return hasBucket(ofService) ? `${service}/${ANY_PART}` : undefined;
+}
+
+/** The rules that match a call, the most specific first: key, handler, service, then limit key and scope. */
+export function rulesOfCall(tables: Tables, target: Target): LimitRule[] {
+  const { scope, limitKey, service } = target;
+  const parts = scope === undefined ? [] : [scope, ...(limitKey?.split("/") ?? [])];
+  const patterns = parts.flatMap((_, cut) => patternsFor(parts.slice(0, parts.length - cut)));
+  return [
+    ...(tables.hasRulesFor(service) ? handlerRulesOf(tables, target) : []),
+    ...patterns.map((pattern) => applied(tables.limitRules, pattern)),
+  ].filter((rule) => rule !== undefined);
+}
+
+/** The options of a new call: its own, and for the others those of its rules. */
+export function queueingOf(tables: Tables, target: Target, own: Queueing | undefined): Queueing | undefined {
+  if (!tables.limits.hasQueueing) return own;
+  let queueing = own;
+  for (const rule of rulesOfCall(tables, target))
+    if (rule.queueing !== undefined) queueing = { ...rule.queueing, ...queueing };
+  return queueing;
+}
+
+/** Keys of buckets are split at "/", and sorted by the store as parts of timers' keys. */
+function escaped(key: string): string {
+  return key.replaceAll(/[^\w.-]/g, (unit) => `%${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
+}
+
+function unescaped(part: string): string {
+  return part.replaceAll(/%(.{4})/g, (_, code: string) => String.fromCharCode(Number.parseInt(code, 16)));
 }

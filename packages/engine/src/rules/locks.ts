@@ -6,8 +6,8 @@
 import { assert } from "../assert.ts";
 import type { Invocation, ObjectRow } from "../rows.ts";
 import { inboxKey, objectKeyOf, type ObjectName, type Tables } from "../tables/tables.ts";
-import { startAttempt } from "./attempt-start.ts";
 import { enterStatus, type Fold } from "./fold.ts";
+import { startAttempt } from "./next-attempt.ts";
 
 function newObjectRow(): ObjectRow {
   return {

@@ -4,15 +4,16 @@ import { flowOf, flowProblem, MessageType, type FlowControl } from "@holdfast/pr
 import { isSecondEdition, isFifthEdition } from "../limits.ts";
 import type { CallExtras, Inheritance, Invocation, InvocationSource, JournalEntry, Target } from "../rows.ts";
 import { objectKeyOf, type Tables } from "../tables/tables.ts";
+import { begin } from "./admission.ts";
 import { forgetInvocation } from "./completion.ts";
 import { isBlockedBy } from "./deadlock.ts";
-import { enterStatus, type Fold, type Refusal } from "./fold.ts";
+import { setExtras, type Fold, type Refusal } from "./fold.ts";
 import { seedIdOf } from "./identity.ts";
 import { appendEntry } from "./journal.ts";
-import { editObject, startOrQueue } from "./locks.ts";
+import { queueingOf } from "./limit-rules.ts";
+import { editObject } from "./locks.ts";
 import { newestSchemaStamp } from "./schema-stamp.ts";
 import { pickTags } from "./tags.ts";
-import { setTimer } from "./timers.ts";
 import { hasBegun } from "./unclaimed-promises.ts";
 
 export type Submission = {
@@ -97,6 +98,8 @@ export function submit(fold: Fold, submission: Submission): Submitted {
   if (row.target.kind === "run") editObject(tables, row.target).runId = row.id;
   appendEntry(row, inputEntry(fold, submission));
   row.commandCount = 1;
+  const queueing = queueingOf(tables, row.target, row.extras?.queueing);
+  if (queueing !== undefined) setExtras(row, { queueing });
   begin(fold, row, submission.startAt);
   return { kind: "created", row };
 }
@@ -147,17 +150,6 @@ function refuseFullInbox({ tables }: Fold, { target, source }: Submission): Refu
     code: "overloaded",
     message: `${waiting} invocations already wait for ${target.service}/${target.key}; the limit inboxMax is ${inboxMax}`,
   };
-}
-
-/** Starts a new invocation now, or sets the timer for its start. */
-export function begin(fold: Fold, row: Invocation, startAt: number): void {
-  if (startAt > fold.at) {
-    enterStatus(fold, row, "scheduled");
-    row.scheduledAt = startAt;
-    row.timer = setTimer(fold, startAt, { kind: "start", id: row.id, completionId: 0 });
-    return;
-  }
-  startOrQueue(fold, row);
 }
 
 function inputEntry(fold: Fold, { input, target }: Submission): JournalEntry {

@@ -1,7 +1,7 @@
 /** Timers: rows that lead to a `timers-fired` record when they are due. */
-import type { TimerRow } from "../rows.ts";
+import type { Invocation, TimerRow } from "../rows.ts";
 import { timerKey } from "../tables/tables.ts";
-import type { Fold } from "./fold.ts";
+import { setExtras, type Fold } from "./fold.ts";
 
 /** Latest time of a timer, ms since the Unix epoch: the largest that its key can sort. */
 export const TIMER_DUE_MAX = Number.MAX_SAFE_INTEGER;
@@ -26,4 +26,19 @@ export function setTimer(fold: Fold, due: number, row: TimerRow): string {
 export function clearTimer(fold: Fold, key: string): void {
   fold.tables.timers.delete(key);
   fold.effects.push({ kind: "clear-timer", key });
+}
+
+/** Removes the timer that would end an invocation which has not begun. */
+export function clearExpiry(fold: Fold, row: Invocation): void {
+  if (row.extras?.expiry === undefined) return;
+  clearTimer(fold, row.extras.expiry);
+  setExtras(row, { expiry: undefined });
+}
+
+/** A bucket has one timer at most, so its key needs no number. The "#" keeps one key from being the beginning of another. */
+export function setBucketTimer(fold: Fold, due: number, bucket: string): string {
+  const key = `${timerKey(due, 0)}-${bucket}#`;
+  fold.tables.timers.insert(key, { kind: "rate", id: bucket, completionId: 0 });
+  fold.effects.push({ kind: "set-timer", key, due });
+  return key;
 }

@@ -16,6 +16,7 @@ import { knownSettings } from "../codec/record-codec.ts";
 import {
   decodeDeployment,
   decodeDocument,
+  decodeGroup,
   decodeInbox,
   decodeBucket,
   decodeLimitRules,
@@ -25,6 +26,7 @@ import {
   decodeTimer,
   encodeDeployment,
   encodeDocument,
+  encodeGroup,
   encodeInbox,
   encodeBucket,
   encodeLimitRules,
@@ -37,6 +39,7 @@ import { defaultFoldSettings, type FoldSettings } from "../limits.ts";
 import type {
   DeploymentRow,
   DocumentRow,
+  GroupRow,
   HandlerSettings,
   InboxRow,
   Invocation,
@@ -51,6 +54,7 @@ import type {
   Target,
   TimerRow,
 } from "../rows.ts";
+import { indexOfRules, type LimitRuleIndex } from "./limit-rule-index.ts";
 import { PackedWrites, type CheckpointWrite, type InvocationColumns } from "./packed-writes.ts";
 import { ScheduleTables } from "./schedule-tables.ts";
 import { Table, type RowSource } from "./table.ts";
@@ -78,11 +82,14 @@ const AFTER_PREFIX = "\uffff";
 const META_KEY = "partition";
 const LIMIT_RULES_KEY = "limit-rules";
 const TAG_PATHS_KEY = "tag-paths";
-const NO_RULES: ReadonlyMap<string, LimitRule> = new Map();
 /** Precedes the scope in a key. */
 const SCOPE_MARK = "\u0001";
 /** Key of the bucket of all scopes. The keys of all other buckets begin with it. It is stored, and so keeps an earlier word for buckets. */
 export const ROOT_BUCKET = "lanes";
+/** Key of the bucket of all services with limit rules, likewise. */
+export const HANDLERS_BUCKET = "shares";
+/** Precedes the keys of the groups of calls. */
+export const GROUPS = "groups/";
 
 /** Precedes the names of documents in their keys. */
 const DOCUMENTS = "documents/";
@@ -116,11 +123,11 @@ export function inboxKey(object: string, seq: number): string {
 }
 
 /**
- * Takes the place of an object in the keys of a bucket's inbox. No service can have such a name. A bucket has two inboxes: for
- * invocations that have had an attempt, and for those that have not.
+ * Takes the place of an object in the keys of a bucket's inbox. No service can have such a name. A bucket has an inbox for each of
+ * its lines.
  */
-export function bucketInbox(bucket: string, hasBegun: boolean): string {
-  return `${SCOPE_MARK}${bucket}${SCOPE_MARK}${hasBegun ? "begun" : "fresh"}`;
+export function bucketInbox(bucket: string, line: string): string {
+  return `${SCOPE_MARK}${bucket}${SCOPE_MARK}${line}`;
 }
 
 /** Key of a timer. Sorts by time, then by sequence number. Times reach to the year 318857. */
@@ -140,6 +147,7 @@ export class Tables {
   readonly deployments: Table<DeploymentRow>;
   /** Stored in the table `meta`, like those below, with keys of their own: the store has no tables for them. */
   readonly buckets: Table<BucketRow>;
+  readonly groups: Table<GroupRow>;
   /** By `documentKey`. */
   readonly documents: Table<DocumentRow>;
   readonly schedules: ScheduleTables;
@@ -156,6 +164,7 @@ export class Tables {
    * everything else.
    */
   readonly #handlerSettings = new Map<string, Map<string, Map<string, HandlerSettings>>>();
+  #limits: LimitRuleIndex = indexOfRules(new Map());
   #settings: FoldSettings = defaultFoldSettings;
 
   constructor(source: RowSource) {
@@ -166,6 +175,7 @@ export class Tables {
     this.timers = simpleTable(source, "timers", encodeTimer, decodeTimer);
     this.deployments = simpleTable(source, "deployments", encodeDeployment, decodeDeployment, () => true);
     this.buckets = simpleTable(source, "meta", encodeBucket, decodeBucket);
+    this.groups = simpleTable(source, "meta", encodeGroup, decodeGroup);
     this.documents = simpleTable(source, "meta", encodeDocument, decodeDocument);
     this.schedules = new ScheduleTables(source);
     this.#limitRules = simpleTable(source, "meta", encodeLimitRules, decodeLimitRules, () => true);
@@ -179,6 +189,7 @@ export class Tables {
     if (settingsJson !== "") this.#settings = knownSettings(JSON.parse(settingsJson) as FoldSettings);
     for (const [key] of this.#source.scan("deployments", "", AFTER_PREFIX, 100_000))
       this.deployments.get(key);
+    this.refreshLimitRules();
     this.refreshServices();
   }
 
@@ -203,7 +214,22 @@ export class Tables {
   }
 
   get limitRules(): ReadonlyMap<string, LimitRule> {
-    return this.#limitRules.get(LIMIT_RULES_KEY)?.rules ?? NO_RULES;
+    return this.#limits.rules;
+  }
+
+  get limits(): LimitRuleIndex {
+    return this.#limits;
+  }
+
+  /** True if a limit rule names this service, or a handler or key of it. */
+  hasRulesFor(service: string): boolean {
+    const { services } = this.#limits;
+    return services.size > 0 && services.has(service);
+  }
+
+  /** Call after a change of the rules. Their row is pinned, so the index may keep it. */
+  refreshLimitRules(): void {
+    this.#limits = indexOfRules(this.#limitRules.get(LIMIT_RULES_KEY)?.rules ?? new Map());
   }
 
   editLimitRules(): LimitRulesRow {
@@ -342,6 +368,7 @@ export class Tables {
     this.invocations.begin();
     this.objects.begin();
     this.buckets.begin();
+    this.groups.begin();
   }
 
   /** Call after a record has been applied. */
@@ -349,6 +376,7 @@ export class Tables {
     this.invocations.end();
     this.objects.end();
     this.buckets.end();
+    this.groups.end();
   }
 
   get dirtyCount(): number {
@@ -370,6 +398,7 @@ export class Tables {
       this.timers,
       this.deployments,
       this.buckets,
+      this.groups,
       this.documents,
       ...this.schedules.tables,
       this.#limitRules,

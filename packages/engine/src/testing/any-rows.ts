@@ -105,7 +105,7 @@ const inheritance: fc.Arbitrary<Inheritance> = fc
     ],
     takesSignals: true,
   }));
-const extras = fc.record({ priorityMs: number }, PLAIN);
+const extras = fc.record({ queueing: fc.record({ expireAfterMs: number, group: anyText }, PLAIN) }, PLAIN);
 const carryOver = fc.record(
   { dropped: fc.array(number), callees: fc.array(fc.tuple(anyText, anyText)), inherited: inheritance },
   PLAIN,
@@ -172,9 +172,16 @@ function inAnyScope<Body extends object>(any: fc.Arbitrary<Body>): fc.Arbitrary<
   );
 }
 
+const rate = fc.record({ limit: number, periodMs: number, burst: number }, PLAIN);
 const ruling = fc.record(
-  { concurrency: fc.option(number, { nil: undefined }), description: anyText, disabled: fc.boolean() },
-  PLAIN,
+  {
+    concurrency: fc.option(number, { nil: undefined }),
+    description: anyText,
+    disabled: fc.boolean(),
+    rate,
+    weight: number,
+  },
+  { requiredKeys: ["concurrency", "description", "disabled"], ...PLAIN },
 );
 
 const message = fc.record({ type: fc.nat(0xffff), body: bytes, message: fc.constant(undefined) }, PLAIN);
@@ -491,6 +498,12 @@ export const anyBucket: fc.Arbitrary<BucketRow> = fc.record(
     begun: places,
     fresh: places,
     turns: texts.map((each) => new Set(each)),
+    lines: fc.array(fc.tuple(anyText, places), { maxLength: 2 }).map((lines) => new Map(lines)),
+    startsInTurn: number,
+    isParked: fc.boolean(),
+    promised: number,
+    debt: fc.option(fc.record({ amount: number, at: number, rate }, PLAIN), { nil: undefined }),
+    timer: anyText,
   },
   PLAIN,
 );

@@ -2,9 +2,8 @@
  * The tables of a partition as text, field by field. Compares two instances. Leaves out whether
  * a journal's entries are in memory or in the store.
  */
-import type { DeploymentRow, Invocation, JournalEntry } from "../rows.ts";
-import { bucketsOf } from "../rules/limit-buckets.ts";
-import { documentKey, type Tables } from "../tables/tables.ts";
+import type { BucketRow, DeploymentRow, Invocation, JournalEntry } from "../rows.ts";
+import { GROUPS, HANDLERS_BUCKET, ROOT_BUCKET, documentKey, type Tables } from "../tables/tables.ts";
 import { describeEntry, describeValue, shortTimer } from "./describe.ts";
 
 /** Fields of a row by path, e.g. "open.2.kind". */
@@ -13,7 +12,7 @@ type FieldTexts = ReadonlyMap<string, string>;
 export type Dump = ReadonlyMap<string, FieldTexts>;
 
 /** More than any test has. */
-const DOCUMENTS_MAX = 100_000;
+const ROWS_MAX = 100_000;
 
 export function dumpTables(tables: Tables): Dump {
   const dump = new Map<string, FieldTexts>();
@@ -39,18 +38,29 @@ export function dumpTables(tables: Tables): Dump {
 
 /** They share the store's table with other rows, which `all` would read as well. */
 export function documentRows(tables: Tables): ReadonlyArray<readonly [string, { readonly text: string }]> {
-  return tables.documents.scan(documentKey(""), documentKey("\uffff"), DOCUMENTS_MAX);
+  return tables.documents.scan(documentKey(""), documentKey("\uffff"), ROWS_MAX);
 }
 
-/** Every bucket in which invocations run or wait. The order of turns matters, so turns are a list. */
+/** Every bucket and every group of calls. The order of turns matters, so turns are a list. */
 export function bucketRows(tables: Tables): Array<readonly [string, object]> {
-  const buckets = new Set<string>();
-  for (const [, { target }] of tables.invocations.all())
-    if (target.scope !== undefined) for (const bucket of bucketsOf(target)) buckets.add(bucket);
-  return [...buckets].flatMap((bucket) => {
-    const row = tables.buckets.get(bucket);
-    return row === undefined ? [] : [[bucket, { ...row, turns: [...row.turns] }] as const];
-  });
+  const buckets = [ROOT_BUCKET, HANDLERS_BUCKET].flatMap((top) =>
+    tables.buckets.scan(top, `${top}0`, ROWS_MAX),
+  );
+  return [
+    ...buckets.map(([bucket, row]) => [bucket, { ...withoutDefaults(row), turns: [...row.turns] }] as const),
+    ...tables.groups.scan(GROUPS, `${GROUPS}\uffff`, ROWS_MAX),
+  ];
+}
+
+/** The fields of the first format, and the others where they are set. */
+function withoutDefaults({ running, waiting, begun, fresh, ...rest }: Readonly<BucketRow>): object {
+  return {
+    running,
+    waiting,
+    begun,
+    fresh,
+    ...Object.fromEntries(Object.entries(rest).filter(([, value]) => value)),
+  };
 }
 
 /** Empty while no option is overridden. */

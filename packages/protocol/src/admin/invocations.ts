@@ -1,6 +1,7 @@
 /** Bodies of the admin API about invocations: in lists and in full, what they wait for, and their journals. */
 
 import type { InvocationStatus, WaitReason } from "../invocation-filter.ts";
+import type { QueueOptions } from "../queue-options.ts";
 import type { Tags } from "../tags.ts";
 
 /** A failure, as it is shown to operators. */
@@ -79,6 +80,8 @@ export type InvocationSummary = {
    */
   readonly scope?: string;
   readonly limitKey?: string;
+  /** Its options for its wait: those of the call, and those that rules gave it. */
+  readonly queue?: QueueOptions;
   /** Fields of its input by which it is found: `{ customer: "ada" }`. */
   readonly tags?: Tags;
   readonly status: InvocationStatus;

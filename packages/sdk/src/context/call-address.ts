@@ -1,4 +1,12 @@
-import { flowOf, flowProblem, type AnyHandlerRef, type FlowControl } from "@holdfast/protocol";
+import {
+  flowOf,
+  flowProblem,
+  type AnyHandlerRef,
+  type FlowControl,
+  readQueueOptions,
+  type Queueing,
+  type QueueOptions,
+} from "@holdfast/protocol";
 
 import { UsageError } from "../errors.ts";
 import { optionalText, requireReference, textFrom } from "./arguments.ts";
@@ -8,7 +16,8 @@ export interface CallAddress<Options> {
   readonly handler: string;
   /** "" for plain services. */
   readonly key: string;
-  readonly flow: FlowControl;
+  /** The fields of the command for its scope and its wait. */
+  readonly flow: FlowControl & { readonly queueing?: Queueing };
   readonly input: unknown;
   readonly options: Options | undefined;
 }
@@ -17,7 +26,7 @@ export interface CallAddress<Options> {
  * Splits the arguments of a call into key, input and options. The key is an argument only for objects and workflows that do not
  * derive it.
  */
-export function addressOf<Options extends FlowControl>(
+export function addressOf<Options extends FlowControl & QueueOptions>(
   handler: AnyHandlerRef,
   args: readonly unknown[],
 ): CallAddress<Options> {
@@ -27,7 +36,7 @@ export function addressOf<Options extends FlowControl>(
   if (kind === "plain" || keyOf !== undefined) {
     const [input, options] = args as readonly [unknown, Options?];
     const key = keyOf === undefined ? "" : textFrom(keyOf(input), `the key of ${service}`);
-    return { service, handler: name, key, flow: requireFlow(options), input, options };
+    return { service, handler: name, key, flow: flowOfCall(options), input, options };
   }
   const [key, input, options] = args as readonly [unknown, unknown, Options?];
   if (typeof key !== "string" || key === "") {
@@ -35,7 +44,13 @@ export function addressOf<Options extends FlowControl>(
       `a call of ${service}/${name} needs a key: pass a non-empty string after the handler.`,
     );
   }
-  return { service, handler: name, key: key.toWellFormed(), flow: requireFlow(options), input, options };
+  return { service, handler: name, key: key.toWellFormed(), flow: flowOfCall(options), input, options };
+}
+
+function flowOfCall(options: (FlowControl & QueueOptions) | undefined): CallAddress<unknown>["flow"] {
+  const queueing = readQueueOptions(options);
+  if (typeof queueing === "string") throw new UsageError(`${queueing}.`);
+  return queueing === undefined ? requireFlow(options) : { ...requireFlow(options), queueing };
 }
 
 /** Throws a UsageError if the scope or the limit key is invalid, because retrying the handler would not help. */

@@ -29,7 +29,7 @@ import { getHistory } from "./history-route.ts";
 import { getInvocationCounts } from "./invocation-counts.ts";
 import { getInvocation, getJournal, getPayload, listInvocations } from "./invocations.ts";
 import { getJournals } from "./journals-route.ts";
-import { deleteLimitRule, listLimitRules } from "./limit-rules.ts";
+import { deleteLimitRule, listLimitRules, pauseLimitRule, resumeLimitRule } from "./limit-rules.ts";
 import { getMetrics } from "./metrics-route.ts";
 import { getQueue, listObjects } from "./objects.ts";
 import { changeAction, mayChange, refusedAction } from "./operator-actions.ts";
@@ -65,6 +65,8 @@ export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("GET", "/limits/rules", listLimitRules)
   .on("PUT", "/limits/rules", putRulesInEitherForm)
   .on("DELETE", "/limits/rules", deleteLimitRule)
+  .on("POST", "/limits/rules/pause", pauseLimitRule)
+  .on("POST", "/limits/rules/resume", resumeLimitRule)
   .on("POST", "/query", answerQuery)
   .on("POST", "/v2/query", answerQuery)
   .on("POST", "/v3/query", answerQuery)

@@ -7,11 +7,18 @@ import {
   objectKeyOf,
   type ActionFieldTypes,
   type ActionRecord,
-  type LimitRule,
+  type RuleContent,
   type RecordBody,
   type Tables,
 } from "@holdfast/engine";
-import { formatAwakeableId, formatDuration, shortText, type Result } from "@holdfast/protocol";
+import {
+  ruleOptionsOf,
+  ruleText,
+  formatAwakeableId,
+  formatDuration,
+  shortText,
+  type Result,
+} from "@holdfast/protocol";
 
 import { iso } from "../base/shown-time.ts";
 import type { ActionRequest } from "./action-request.ts";
@@ -204,24 +211,33 @@ function ofTags({ service, handler, paths }: Of<"set-tag-paths">): AuditEntryTex
 function ofLimits({ limitRules }: Tables, { changes }: Of<"change-limit-rules">): AuditEntryText {
   const parts = changes.map(({ pattern, rule }) => {
     const before = limitRules.get(pattern);
-    const told = [rule && ruleText(rule), before && `was ${ruleText(before)}`].filter(
+    const told = [rule && ruleWords(rule), before && `was ${ruleWords(before)}`].filter(
       (text) => text !== undefined,
     );
     return `${changes.length > 1 ? `${pattern}: ` : ""}${told.join(", ")}`;
   });
+  const isPause = changes.every(({ rule }) => rule?.concurrency === 0);
+  const isResume = changes.every(({ pattern }) => limitRules.get(pattern)?.concurrency === 0);
+  const change = changes.every(({ rule }) => rule === undefined) ? "remove limit" : "set limit";
   return {
-    action: changes.every(({ rule }) => rule === undefined) ? "remove limit" : "set limit",
+    action: isPause === isResume ? change : isPause ? "pause calls" : "resume calls",
     target: changes.map(({ pattern }) => pattern).join(", "),
     ...detail(...parts),
   };
 }
 
-function ruleText({
-  concurrency,
-  disabled,
-  description,
-}: Pick<LimitRule, "concurrency" | "description" | "disabled">): string {
-  const limit = concurrency === undefined ? "no limit" : `concurrency ${concurrency}`;
+function ruleWords(rule: RuleContent): string {
+  const { disabled, description } = rule;
+  const { concurrency, ...others } = ruleOptionsOf(rule);
+  const parts = [
+    ...(concurrency === undefined || concurrency === 0 ? [] : [`concurrency ${concurrency}`]),
+    ...(concurrency === 0
+      ? [ruleText({ ...others, concurrency })]
+      : Object.keys(others).length > 0
+        ? [ruleText(others)]
+        : []),
+  ];
+  const limit = parts.length === 0 ? "no limit" : parts.join(", ");
   return `${limit}${disabled ? " (disabled)" : ""}${description === "" ? "" : ` "${description}"`}`;
 }
 

@@ -8,6 +8,7 @@ import {
 } from "@holdfast/engine";
 import {
   flowOf,
+  queueOptionsOf,
   type InvocationDetail,
   type InvocationEvent,
   type InvocationSummary,
@@ -57,6 +58,7 @@ export function summaryOf(
     handler: target.handler,
     ...(target.kind === "plain" ? {} : { key: listed(target.key) }),
     ...flowOf(target),
+    ...(row.extras?.queueing === undefined ? {} : { queue: queueOptionsOf(row.extras.queueing) }),
     ...(row.extras?.tags === undefined ? {} : { tags: row.extras.tags }),
     status: row.status,
     createdAt: iso(row.createdAt),

@@ -1,35 +1,44 @@
-/** `/limits/rules`: how many invocations of a scope run at once. What both forms of the API need is here too. */
+/** `/limits/rules`: how many invocations run at once, how fast they start, and pauses. What both forms of the API need is here too. */
 
 import { setImmediate } from "node:timers/promises";
 
 import {
+  HANDLERS_BUCKET,
   ROOT_BUCKET,
   ruleFor,
+  scopeBucketFor,
   type BucketRow,
   type LimitRule,
-  type LimitRuleChange,
   type Tables,
 } from "@holdfast/engine";
 import {
+  HANDLER_RULE,
   HoldfastError,
   limitPatternOf,
-  limitPatternProblem,
+  ruleOptionsOf,
+  serviceOfRule,
+  shownPattern,
   type LimitRuleInfo,
+  type LimitRuleOptions,
   type LimitRuleUse,
+  type ResumeResponse,
 } from "@holdfast/protocol";
 
 import { iso } from "../base/shown-time.ts";
-import type { EngineAccess } from "../engine/engine-access.ts";
+import {
+  ANY_VERSION,
+  changeRules,
+  DESCRIPTION_CHARACTERS_MAX,
+  pauseRule,
+  requirePattern,
+  requireRule,
+  resumeRule,
+} from "../engine/limit-rule-changes.ts";
 import { boolean, count, invalid, readFields, required, text, type Field } from "../http/json-request.ts";
-import { refusalOf } from "../ingress/outcome.ts";
+import { findHandler, findService } from "../ingress/addressing.ts";
 import { jsonOf, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 
-/** For changes that apply to any version of the rule. */
-export const ANY_VERSION = -1;
-const CONCURRENCY_MAX = 2 ** 32 - 1;
 const VERSION_MAX = Number.MAX_SAFE_INTEGER;
-/** Short, because each change writes all rules. */
-const DESCRIPTION_CHARACTERS_MAX = 500;
 /** Buckets that are looked at in one turn. */
 const BUCKETS_PER_TURN = 10_000;
 
@@ -47,22 +56,33 @@ export async function listLimitRules(exchange: AdminExchange): Promise<AdminAnsw
   return { body: { items } };
 }
 
+/** `requireRule` checks these. */
+const anything: Field<unknown> = (value) => value;
+
 export async function putLimitRule(exchange: AdminExchange): Promise<AdminAnswer> {
   readQuery(exchange);
   const given = readFields(jsonOf(exchange), {
     pattern,
-    concurrency,
+    handler: text,
+    concurrency: count,
+    rate: anything,
+    burst: anything,
+    weight: anything,
+    unlimited: boolean,
+    refuse: boolean,
+    priority: anything,
+    expireAfter: anything,
+    debounce: anything,
+    debounceMax: anything,
+    singleton: anything,
     description,
     disabled: boolean,
     expectedVersion: count,
   });
+  const name = nameIn(given);
   const change = {
-    pattern: required(given.pattern, "pattern"),
-    rule: {
-      concurrency: given.concurrency,
-      description: given.description ?? "",
-      disabled: given.disabled ?? false,
-    },
+    pattern: name,
+    rule: requireRule(name, given as LimitRuleOptions),
     expectedVersion: given.expectedVersion ?? ANY_VERSION,
   };
   const [rule] = await changeRules(exchange.engine, [change]);
@@ -83,28 +103,51 @@ export async function deleteLimitRule(exchange: AdminExchange): Promise<AdminAns
   return { body: ruleInfo(rule) };
 }
 
-/** Returns the rule for each effective change: the new one, or the one that was removed. */
-export async function changeRules(
-  engine: EngineAccess,
-  changes: readonly LimitRuleChange[],
-): Promise<readonly LimitRule[]> {
-  const outcome = await engine.propose({ kind: "change-limit-rules", changes });
-  if (outcome.ok) return outcome.detail?.rules ?? [];
-  throw refusalOf(outcome, { patterns: changes.slice(0, 10).map((change) => change.pattern) });
+export async function pauseLimitRule(exchange: AdminExchange): Promise<AdminAnswer> {
+  readQuery(exchange);
+  const given = readFields(jsonOf(exchange), {
+    pattern,
+    handler: text,
+    because: description,
+    refuse: boolean,
+  });
+  const name = nameIn(given);
+  const pause = { because: required(given.because, "because"), refuse: given.refuse ?? false };
+  requireServed(exchange.engine.tables, name);
+  return { body: ruleInfo(await pauseRule(exchange.engine, name, pause)) };
 }
 
-export const pattern: Field<string> = (value, path) => {
-  const name = limitPatternOf(text(value, path));
-  const reason = limitPatternProblem(name);
-  if (reason === undefined) return name;
-  throw new HoldfastError("limit-rule-invalid", { reason, field: path });
-};
+/** A pause of a misspelt name would stop nothing. */
+function requireServed(tables: Tables, name: string): void {
+  if (!name.startsWith(HANDLER_RULE)) return;
+  const service = findService(tables, serviceOfRule(name));
+  const [, handler = "", ...rest] = name.split("/");
+  if (rest.length === 0 && handler !== "*") findHandler(service, handler);
+  if (rest.length > 0 && service.manifest.kind === "service")
+    throw invalid(`"${service.manifest.name}" is a plain service, and has no keys`, { field: "pattern" });
+}
 
-export const concurrency: Field<number> = (value, path) => {
-  const limit = count(value, path);
-  if (limit >= 1 && limit <= CONCURRENCY_MAX) return limit;
-  throw invalid(`"${path}" must be a whole number from 1 to ${CONCURRENCY_MAX}`, { field: path });
-};
+export async function resumeLimitRule(exchange: AdminExchange): Promise<AdminAnswer> {
+  readQuery(exchange);
+  const rule = await resumeRule(
+    exchange.engine,
+    nameIn(readFields(jsonOf(exchange), { pattern, handler: text })),
+  );
+  return { body: (rule === undefined ? {} : { rule: ruleInfo(rule) }) satisfies ResumeResponse };
+}
+
+/** A rule that was read has both. */
+function nameIn(given: {
+  readonly pattern?: string | undefined;
+  readonly handler?: string | undefined;
+}): string {
+  if (given.handler === undefined) return required(given.pattern, "pattern");
+  const name = requirePattern(HANDLER_RULE + given.handler, "handler");
+  if (given.pattern === undefined || limitPatternOf(given.pattern) === name) return name;
+  throw invalid('A rule has either "pattern" or "handler"', { field: "handler" });
+}
+
+export const pattern: Field<string> = (value, path) => requirePattern(text(value, path), path);
 
 export const description: Field<string> = (value, path) => {
   const given = text(value, path);
@@ -115,7 +158,11 @@ export const description: Field<string> = (value, path) => {
 function ruleInfo(rule: LimitRule): LimitRuleInfo {
   return {
     pattern: rule.pattern,
-    ...(rule.concurrency === undefined ? {} : { concurrency: rule.concurrency }),
+    ...(rule.pattern.startsWith(HANDLER_RULE) ? { handler: shownPattern(rule.pattern) } : {}),
+    ...ruleOptionsOf(rule),
+    ...(rule.afterPause === undefined
+      ? {}
+      : { afterPause: rule.afterPause && ruleOptionsOf(rule.afterPause) }),
     ...(rule.description === "" ? {} : { description: rule.description }),
     disabled: rule.disabled,
     version: rule.version,
@@ -127,23 +174,38 @@ function ruleInfo(rule: LimitRule): LimitRuleInfo {
 async function usesOf(tables: Tables): Promise<ReadonlyMap<string, Use>> {
   const uses = new Map<string, Use>();
   if (tables.limitRules.size === 0) return uses;
-  const end = `${ROOT_BUCKET}0`; // "0" is next to "/": behind the keys of all buckets.
-  let from = `${ROOT_BUCKET}/`;
-  for (;;) {
-    const page = tables.buckets.scan(from, end, BUCKETS_PER_TURN);
-    for (const [bucket, row] of page) addUse(uses, ruleFor(tables.limitRules, bucket), row);
-    const last = page.at(-1);
-    if (last === undefined || page.length < BUCKETS_PER_TURN) return uses;
-    from = `${last[0]}\u0000`;
-    await setImmediate();
+  for (const top of [ROOT_BUCKET, HANDLERS_BUCKET]) {
+    const end = `${top}0`; // "0" is next to "/": behind the keys of all buckets.
+    for (let from: string | undefined = `${top}/`; from !== undefined;) {
+      const page = tables.buckets.scan(from, end, BUCKETS_PER_TURN);
+      for (const [bucket, row] of page) addUse(uses, tables, bucket, row);
+      from = page.length < BUCKETS_PER_TURN ? undefined : `${page.at(-1)?.[0]}\u0000`;
+      if (from !== undefined) await setImmediate();
+    }
+  }
+  return uses;
+}
+
+function addUse(uses: Map<string, Use>, tables: Tables, bucket: string, row: Readonly<BucketRow>): void {
+  // Behind a claim, invocations wait in the queue of their handler for a rule of their scope. The claim itself is counted there.
+  const parked = row.isParked ? scopeBucketFor(bucket) : undefined;
+  const limits = ["concurrency", "rate"] as const;
+  for (const rule of new Set(limits.map((limit) => ruleFor(tables.limitRules, parked ?? bucket, limit)))) {
+    if (rule === undefined || row.running + row.waiting === 0) continue;
+    const use = uses.get(rule.pattern) ?? { lanes: 0, running: 0, waiting: 0 };
+    const isOfHandler = rule.pattern.startsWith(HANDLER_RULE);
+    use.lanes += parked !== undefined ? 0 : isOfHandler ? scopesIn(tables, bucket, row) : 1;
+    use.running += row.running;
+    use.waiting += parked === undefined ? row.waiting : row.waiting - 1;
+    uses.set(rule.pattern, use);
   }
 }
 
-function addUse(uses: Map<string, Use>, rule: LimitRule | undefined, row: Readonly<BucketRow>): void {
-  if (rule === undefined) return;
-  const use = uses.get(rule.pattern) ?? { lanes: 0, running: 0, waiting: 0 };
-  use.lanes += 1;
-  use.running += row.running;
-  use.waiting += row.waiting;
-  uses.set(rule.pattern, use);
+/** Number of the scopes that take turns in the bucket of a handler, or in those of a service's handlers. */
+function scopesIn(tables: Tables, bucket: string, { turns }: Readonly<BucketRow>): number {
+  const isOfService = bucket.lastIndexOf("/") === HANDLERS_BUCKET.length;
+  const scopes = isOfService
+    ? [...turns].flatMap((handler) => [...(tables.buckets.get(`${bucket}/${handler}`)?.turns ?? [])])
+    : [...turns];
+  return new Set(scopes.filter((scope) => scope !== "")).size;
 }

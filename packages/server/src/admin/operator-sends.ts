@@ -13,6 +13,7 @@ export async function sendToHandler(exchange: AdminExchange): Promise<AdminAnswe
     "idempotencyKey",
     "scope",
     "limitKey",
+    "queue",
   );
   const sent = await operatorSend(engine, settings, {
     service: param(exchange, "service"),

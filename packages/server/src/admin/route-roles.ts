@@ -57,6 +57,8 @@ const OPERATOR = [
   "POST /cluster/hand-over",
   "PUT /limits/rules",
   "DELETE /limits/rules",
+  "POST /limits/rules/pause",
+  "POST /limits/rules/resume",
   "POST /limits/rules/bulk-delete",
   // It sends journals to an address.
   "POST /check",

@@ -6,7 +6,7 @@
 import { randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 
-import { HoldfastError, type ErrorSource } from "@holdfast/protocol";
+import { IngressHeader, HoldfastError, type ErrorSource } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
 import { checkAccess, type AccessRules } from "../http/access.ts";
@@ -181,7 +181,11 @@ function overLinks(options: ForwardingOptions): Attempt {
       res.end(outcome.body);
       return true;
     };
-    return { isUnavailable: status === UNAVAILABLE && refusal !== undefined, refusal, passOn };
+    return {
+      isUnavailable: status === UNAVAILABLE && refusal !== undefined && refusal !== "paused",
+      refusal,
+      passOn,
+    };
   };
 }
 
@@ -207,7 +211,7 @@ function overHttp({ source, clock, client }: ForwardingOptions): Attempt {
           unreachable();
         } else
           resolve({
-            isUnavailable: answer.statusCode === UNAVAILABLE,
+            isUnavailable: answer.statusCode === UNAVAILABLE && !(IngressHeader.paused in answer.headers),
             passOn: () => relay(answer, request.res),
             drop,
           });

@@ -1,27 +1,33 @@
 /** Limit rules as programs write them. */
 
 import type { LimitRuleChange } from "@holdfast/engine";
-import { HoldfastError, limitPatternOf, limitPatternProblem } from "@holdfast/protocol";
+import { HoldfastError, type LimitRuleOptions } from "@holdfast/protocol";
 
-/** Number of invocations that may run at once, by pattern. `null` removes the rule. */
-export type LimitRules = Readonly<Record<string, number | null>>;
+import { ANY_VERSION, requirePattern, requireRule } from "../engine/limit-rule-changes.ts";
 
-const CONCURRENCY_MAX = 2 ** 32 - 1;
-const ANY_VERSION = -1;
+/** Rules by pattern. A number is the concurrency, and `null` removes the rule. */
+export type LimitRules = Readonly<
+  Record<string, number | (LimitRuleOptions & { readonly description?: string }) | null>
+>;
+
+const NAMES = new Set(
+  "concurrency rate burst weight unlimited refuse priority expireAfter debounce debounceMax singleton description".split(
+    " ",
+  ),
+);
 
 /** Throws `limit-rule-invalid`. */
 export function changesOf(rules: LimitRules): readonly LimitRuleChange[] {
-  return Object.entries(rules).map(([text, concurrency]) => {
-    const pattern = limitPatternOf(text);
-    const reason = limitPatternProblem(pattern) ?? concurrencyProblem(concurrency);
-    if (reason !== undefined) throw new HoldfastError("limit-rule-invalid", { reason, pattern });
-    const rule = concurrency === null ? undefined : { concurrency, description: "", disabled: false };
+  return Object.entries(rules).map(([text, given]) => {
+    const pattern = requirePattern(text);
+    const options = typeof given === "object" ? given : { concurrency: given ?? Number.NaN };
+    // A misspelt limit would otherwise make a rule without any.
+    const unknown = Object.keys(options ?? {}).find((name) => !NAMES.has(name));
+    if (unknown !== undefined) {
+      const reason = `"${unknown}" is none of ${[...NAMES].join(", ")}`;
+      throw new HoldfastError("limit-rule-invalid", { reason, pattern });
+    }
+    const rule = options === null ? undefined : requireRule(pattern, options);
     return { pattern, rule, expectedVersion: ANY_VERSION };
   });
-}
-
-function concurrencyProblem(concurrency: number | null): string | undefined {
-  if (concurrency === null) return undefined;
-  const isCount = Number.isInteger(concurrency) && concurrency >= 1 && concurrency <= CONCURRENCY_MAX;
-  return isCount ? undefined : `It allows a whole number from 1 to ${CONCURRENCY_MAX}, or is null`;
 }

@@ -23,7 +23,9 @@ import {
   type AnyWorkflowRef,
   type ArgsOf,
   type Failure,
+  readQueueOptions,
   type FlowControl,
+  type QueueOptions,
   type HandlerKind,
   type Header,
   type InvocationAction,
@@ -43,19 +45,27 @@ import { performAction } from "../admin/invocation-actions.ts";
 import { requireInvocation } from "../admin/invocation-lookup.ts";
 import { TIME_MAX } from "../base/clock.ts";
 import { outcomeError, type Engine } from "../engine/engine.ts";
+import {
+  changeRules,
+  pauseRule,
+  refuseIfPaused,
+  requirePattern,
+  resumeRule,
+} from "../engine/limit-rule-changes.ts";
 import { awakeableInput } from "../ingress/awakeables.ts";
 import { checkEncoded } from "../ingress/input-check.ts";
 import { schemaOfPromise } from "../ingress/promises.ts";
-import { requireFlow, requireScope } from "../ingress/scopes.ts";
+import { requireFlow, requireQueueing, requireScope } from "../ingress/scopes.ts";
 import { workflowNotStarted } from "../ingress/targets.ts";
 import { changesOf, type LimitRules } from "./limit-rules.ts";
 import { localSchedules } from "./local-schedules.ts";
 
-export type LocalCallOptions = FlowControl & {
-  /** Calls of the same handler and key with the same idempotency key run once. */
-  readonly idempotencyKey?: string;
-  readonly headers?: Readonly<Record<string, string>>;
-};
+export type LocalCallOptions = FlowControl &
+  QueueOptions & {
+    /** Calls of the same handler and key with the same idempotency key run once. */
+    readonly idempotencyKey?: string;
+    readonly headers?: Readonly<Record<string, string>>;
+  };
 
 export type LocalSendOptions = LocalCallOptions & {
   /** Delay before the start, e.g. "3d". A number is milliseconds. Default: none. */
@@ -208,7 +218,7 @@ export class LocalClient {
   workflow<Ref extends AnyHandlerRef>(
     workflow: Ref,
     key: string,
-    flow: FlowControl = {},
+    flow: FlowControl & QueueOptions = {},
   ): LocalWorkflow<Ref> {
     requireRef(workflow);
     if (workflow.kind !== "run") {
@@ -331,15 +341,32 @@ export class LocalClient {
   }
 
   /**
-   * Limits how many invocations run at once. The pattern "acme" is for the scope "acme", "*" for each scope, and "acme/eu" for the
-   * limit key "eu" in the scope "acme". `null` removes a rule. Rules that are not named stay. The rules are durable, and also apply
-   * to invocations that are waiting.
+   * Limits how many invocations run at once, and how fast they start. The pattern "acme" is for the scope "acme", "*" for each scope,
+   * "acme/eu" for the limit key "eu" in the scope "acme", and "handler:mail/*" for all callers of the service "mail" together. `null`
+   * removes a rule. Rules that are not named stay. The rules are durable, and also apply to invocations that are waiting.
    *
    * @example await engine.setLimitRules({ "*": 2, acme: 10 }); // ten for the tenant "acme", two for each other
+   * @example await engine.setLimitRules({ "handler:mail/*": { rate: "100/1s", concurrency: 20 }, acme: { weight: 3 } });
    */
   async setLimitRules(rules: LimitRules): Promise<void> {
-    const outcome = await this.#engine.propose({ kind: "change-limit-rules", changes: changesOf(rules) });
-    if (!outcome.ok) throw outcomeError(outcome);
+    await changeRules(this.#engine, changesOf(rules));
+  }
+
+  /**
+   * Lets no attempt begin under this pattern until `resumeCalls`. With `refuse`, new calls throw instead of queuing.
+   *
+   * @example await engine.pauseCalls("handler:billing/*", { because: "gateway is down" });
+   */
+  async pauseCalls(
+    pattern: string,
+    { because, refuse = false }: { readonly because: string; readonly refuse?: boolean },
+  ): Promise<void> {
+    await pauseRule(this.#engine, requirePattern(pattern), { because, refuse });
+  }
+
+  /** Ends a pause, and brings back the rule that was there before it. */
+  async resumeCalls(pattern: string): Promise<void> {
+    await resumeRule(this.#engine, requirePattern(pattern));
   }
 
   /** Throws if the handler is a workflow's and has been started before. */
@@ -366,6 +393,7 @@ export class LocalClient {
     const flow = requireFlow(flowOf(options));
     const target = { service, handler, kind, ...flow, key: this.#storedKey({ service, key, ...flow }) };
     const id = this.#engine.invocationIdFor({ ...target, idempotencyKey, isRun: kind === "run" });
+    refuseIfPaused(this.#engine.tables, target);
     const outcome = await this.#engine.propose({
       kind: "invoke",
       id,
@@ -375,6 +403,7 @@ export class LocalClient {
       idempotencyKey,
       startAt: startTime(this.#engine.now(), options.delay),
       source: { kind: "ingress", id: "" },
+      ...requireQueueing(readQueueOptions(options)),
     });
     if (!outcome.ok) throw outcomeError(outcome);
     return { id: outcome.detail?.id ?? id, isNew: outcome.detail?.existed !== true };

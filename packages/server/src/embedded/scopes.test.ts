@@ -48,7 +48,14 @@ describe("limit rules", () => {
     await engine.setLimitRules({ "s/a": null });
     assert.equal(statusOf(engine, invocationId), "running");
     gate.open();
-    for (const rules of [{ "a b": 1 }, { "": 1 }, { "a/b/c/d": 1 }, { a: 0 }, { a: 1.5 }])
+    for (const rules of [
+      { "a b": 1 },
+      { "": 1 },
+      { "a/b/c/d": 1 },
+      { a: -1 },
+      { a: { rat: "1/s" } },
+      { a: 1.5 },
+    ])
       await assert.rejects(engine.setLimitRules(rules), { code: "limit-rule-invalid" });
   });
 });

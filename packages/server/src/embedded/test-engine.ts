@@ -13,6 +13,7 @@ import {
   type AnyHandlerRef,
   type ArgsOf,
   type FlowControl,
+  type QueueOptions,
   type HandlerEndpoint,
   type LogSink,
   type OutputOfRef,
@@ -161,7 +162,7 @@ export class TestEngine extends LocalClient {
   override workflow<Ref extends AnyHandlerRef>(
     workflow: Ref,
     key: string,
-    flow?: FlowControl,
+    flow?: FlowControl & QueueOptions,
   ): LocalWorkflow<Ref> {
     const run = super.workflow(workflow, key, flow);
     let kept: KeptResult<OutputOfRef<Ref>> | undefined;

@@ -7,7 +7,6 @@
 import {
   ENGINE_CRASHED,
   ENGINE_RESTARTED,
-  fullBucket,
   newestFailure,
   objectKeyOf,
   reasonOf,
@@ -28,6 +27,7 @@ import {
 
 import { listed } from "../base/shown-length.ts";
 import { iso } from "../base/shown-time.ts";
+import { limitWaitText, ordinal } from "./limit-wait.ts";
 
 export type WaitContext = {
   readonly tables: Tables;
@@ -77,7 +77,7 @@ function waitsOf(context: WaitContext, row: Readonly<Invocation>): readonly Wait
             since: iso(row.createdAt),
             until: iso(row.scheduledAt),
           },
-          sentence: `starts ${comes(row.scheduledAt, now)}`,
+          sentence: `starts ${comes(row.scheduledAt, now)}${(row.extras?.queueing?.debounceMs ?? 0) > 0 ? ", unless a newer call of its group comes" : ""}`,
         },
       ];
     case "queued":
@@ -191,25 +191,10 @@ function aheadOf({ inboxHead, inboxTail, inboxLength }: Readonly<ObjectRow>, pla
   return { ahead, isExact: ahead === 0 || inboxTail - inboxHead === inboxLength };
 }
 
-const ORDINALS = ["first", "second", "third", "fourth", "fifth", "sixth", "seventh", "eighth", "ninth"];
-
-function ordinal(place: number): string {
-  const word = ORDINALS[place - 1];
-  if (word !== undefined) return word;
-  const isTeen = Math.floor(place / 10) % 10 === 1;
-  return `${place}${(isTeen ? undefined : ["th", "st", "nd", "rd"][place % 10]) ?? "th"}`;
-}
-
 function slotWait({ tables, now }: WaitContext, row: Readonly<Invocation>): Wait {
-  const full = fullBucket(tables, row.target);
-  const detail =
-    full === undefined
-      ? "a concurrency slot in its scope"
-      : `a concurrency slot in ${full.bucket}: the rule "${full.rule.pattern}" allows ${full.rule.concurrency} at once`;
-  return {
-    info: { kind: "limit", detail, since: iso(row.modifiedAt) },
-    sentence: `waits since ${lasted(row.modifiedAt, now)} for ${detail}`,
-  };
+  const { sentence, until, ...rest } = limitWaitText(tables, row, now);
+  const info = { kind: "limit", ...rest, since: iso(row.modifiedAt) } as const;
+  return { info: until === undefined ? info : { ...info, until: iso(until) }, sentence };
 }
 
 /** Nothing runs if the deployment is missing or unreachable. */

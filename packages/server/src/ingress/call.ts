@@ -10,6 +10,7 @@ import {
   IngressHeader,
   MessageType,
   parseDuration,
+  readQueueText,
   type FlowControl,
   type HandlerManifest,
   type Result,
@@ -19,6 +20,7 @@ import {
 import { TIME_MAX } from "../base/clock.ts";
 import { decodeUtf8 } from "../base/strict-json.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
+import { refuseIfPaused } from "../engine/limit-rule-changes.ts";
 import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { readBody } from "../http/request-body.ts";
 import { splitTarget } from "../http/request-path.ts";
@@ -29,7 +31,7 @@ import type { IngressSettings } from "./ingress-settings.ts";
 import { checkInput } from "./input-check.ts";
 import { refusalOf, sendResult } from "./outcome.ts";
 import { checkRule, outputTypeOf, type OutputType } from "./restate-rules.ts";
-import { flowOfRequest } from "./scopes.ts";
+import { flowOfRequest, requireQueueing } from "./scopes.ts";
 import type { WaitingRequests } from "./waiting.ts";
 
 export type IngressContext = {
@@ -76,6 +78,7 @@ export function handleCall(
     try {
       checkBody(body, req.headers["content-type"], address, settings.jsonDepthMax);
       const record = invokeRecord(context, req, address, { idempotencyKey, startAt, body, flow });
+      if (engine.tables.limits.hasPauses) refuseIfPaused(engine.tables, record.target);
       const isRepeated = req.forwarded?.isRepeated === true;
       if (mode === "call")
         call(context, res, record, { ...outputTypeOf(address.row, handler.name), isRepeated });
@@ -118,7 +121,8 @@ export function invokeRecord(
   if (address.row.usesRestateSdk)
     headers.unshift([IngressHeader.ingressPath, splitTarget(req.url ?? "").url]);
   if (principal !== undefined) headers.push([PRINCIPAL_HEADER, principal]);
-  return {
+  const queue = req.headers[IngressHeader.queue];
+  const record: InvokeRecord = {
     kind: "invoke",
     id: context.engine.invocationIdFor({
       service,
@@ -139,6 +143,7 @@ export function invokeRecord(
     startAt,
     source: { kind: "ingress", id: principal ?? "" },
   };
+  return typeof queue === "string" ? { ...record, ...requireQueueing(readQueueText(queue)) } : record;
 }
 
 function call(

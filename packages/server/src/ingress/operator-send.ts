@@ -5,7 +5,7 @@
  */
 
 import type { DocumentChange } from "@holdfast/engine";
-import type { FlowControl, SendResponse } from "@holdfast/protocol";
+import { IngressHeader, type FlowControl, type SendResponse } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { findHandler, findService, requireKey } from "./addressing.ts";
@@ -29,12 +29,14 @@ export type OperatorSend = FlowControl & {
   readonly delay: string | undefined;
   readonly body: Uint8Array;
   readonly contentType: string | undefined;
+  /** As in the header `x-holdfast-queue`. */
+  readonly queue?: string | undefined;
 };
 
 export async function operatorSend(
   engine: EngineAccess,
   settings: Pick<IngressSettings, "keyBytesMax" | "jsonDepthMax" | "idempotencyKeyBytesMax">,
-  { service, handler: name, key, idempotencyKey, delay, body, contentType, ...flow }: OperatorSend,
+  { service, handler: name, key, idempotencyKey, delay, body, contentType, queue, ...flow }: OperatorSend,
   documents?: readonly DocumentChange[],
 ): Promise<SendResponse> {
   const row = findService(engine.tables, service);
@@ -51,7 +53,7 @@ export async function operatorSend(
   const segments = [service, ...(isKeyed ? [address.key] : []), name, "send"];
   const record = invokeRecord(
     { engine, principal: undefined, storedHeaders: () => [] },
-    { headers: {}, url: `/${segments.map(encodeURIComponent).join("/")}` },
+    { headers: { [IngressHeader.queue]: queue }, url: `/${segments.map(encodeURIComponent).join("/")}` },
     address,
     { idempotencyKey, startAt, body, flow: requireFlow(flow) },
   );

@@ -1,6 +1,13 @@
 /** Reads the scope of a call from its path, and the limit key from a header or the query. */
 
-import { flowOf, flowProblem, HoldfastError, IngressHeader, type FlowControl } from "@holdfast/protocol";
+import {
+  flowOf,
+  flowProblem,
+  HoldfastError,
+  IngressHeader,
+  type FlowControl,
+  type Queueing,
+} from "@holdfast/protocol";
 
 import type { HttpRequest } from "../http/exchange.ts";
 
@@ -9,6 +16,14 @@ export function requireFlow(flow: FlowControl): FlowControl {
   const reason = flowProblem(flow);
   if (reason === undefined) return flow;
   throw new HoldfastError("scope-invalid", { reason });
+}
+
+/** The extras of a call with these options for its wait. Throws `queue-options-invalid` for a problem. */
+export function requireQueueing(read: Queueing | string | undefined): {
+  readonly extras?: { readonly queueing: Queueing };
+} {
+  if (typeof read === "string") throw new HoldfastError("queue-options-invalid", { reason: read });
+  return read === undefined ? {} : { extras: { queueing: read } };
 }
 
 /** Checks the scope of a key, if there is one. */

@@ -15,7 +15,7 @@ export const WAITERS_SEEN_MAX = 1_000;
  */
 export function silenceAllowedMs(tables: Tables, id: string, budget: SearchBudget): number {
   const row = tables.invocations.get(id);
-  if (row === undefined || row.target.scope === undefined) return Number.POSITIVE_INFINITY;
+  if (row === undefined || !row.hasSlot) return Number.POSITIVE_INFINITY;
   for (const { kind } of row.open.values()) if (kind === "run") return Number.POSITIVE_INFINITY;
   return occupiesAwaitedSlot(tables, row, budget) ? AWAITED_SLOT_SILENCE_MS : Number.POSITIVE_INFINITY;
 }

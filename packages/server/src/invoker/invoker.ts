@@ -43,6 +43,7 @@ import { silenceAllowedMs, WAITERS_SEEN_MAX, AWAITED_SLOT_SILENCE_MS } from "./a
 import { AwaitedAnswers } from "./awaited.ts";
 import { boundFailure, type Sent } from "./bounded-failure.ts";
 import { inEngineTime } from "./engine-time.ts";
+import { isHeldByPause, mustRetryInTurn } from "./limited-attempts.ts";
 import { RestingKeys } from "./resting-keys.ts";
 import { spareMismatch } from "./spared-mismatch.ts";
 import type { NoWire, Session, SessionListener, Wire } from "./wire.ts";
@@ -122,6 +123,8 @@ export class Invoker implements AttemptEffects {
   #stopSweeping: (() => void) | undefined;
   #shortestTimeoutMs = Number.POSITIVE_INFINITY;
   #isDraining = false;
+  /** The limit rules as it has last seen them. */
+  #limits: Tables["limits"] | undefined;
   #closed = false;
   readonly #traces: TraceContexts;
   readonly #awaited: AwaitedAnswers;
@@ -357,8 +360,17 @@ export class Invoker implements AttemptEffects {
 
   flush(): void {
     if (this.#dirty.length > 0) this.#submitSent();
+    if (this.#options.tables.limits !== this.#limits) this.#followRules();
     // The timer may be set only for the timeouts. An invocation may wait for a concurrency slot since this turn.
     if (!this.#closed && isAnyWaitingForSlot(this.#options.tables)) this.#watch(AWAITED_SLOT_SILENCE_MS);
+  }
+
+  /** Asks the attempts that a pause holds to end their running steps, and to begin no more. */
+  #followRules(): void {
+    const { tables } = this.#options;
+    this.#limits = tables.limits;
+    for (const { id, session } of this.#attempts.values())
+      if (isHeldByPause(tables, id)) session?.requestSuspend(true);
   }
 
   #submitSent(): void {
@@ -374,6 +386,8 @@ export class Invoker implements AttemptEffects {
           called?.();
         });
         for (const failure of taken.failures) this.#logSent(attempt, failure);
+        if (mustRetryInTurn(this.#options.tables, attempt.id, taken.failures))
+          attempt.session?.requestSuspend(true);
       } catch (error) {
         this.#giveUp(attempt, error);
       }

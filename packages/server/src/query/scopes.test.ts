@@ -104,10 +104,7 @@ describe("an invocation under a scope", () => {
       const [row] = await rig.rows(`SELECT waiting_for FROM sys_invocation WHERE id = '${id}'`);
       return row?.["waiting_for"];
     };
-    assert.match(
-      String(await sentenceOf(begun)),
-      /^waits since \S+ for a concurrency slot in s: the rule "s" allows 1 at once$/,
-    );
+    assert.match(String(await sentenceOf(begun)), /^first in the queue of rule `s` \(1 at once\)$/);
     const held = new RegExp(`^first in the queue of \`cart/bob\`, held by ${holding} for \\S+$`);
     assert.match(String(await sentenceOf(queued)), held);
     const { reason, waitingFor } = await admin("GET", `/invocations/${queued}`);

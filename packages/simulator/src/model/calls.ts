@@ -17,9 +17,10 @@ import {
   type RescheduleCommand,
 } from "@holdfast/protocol";
 
+import { becomeDue } from "./admission.ts";
 import { inheritedCall, useUp } from "./inheritance.ts";
 import { entryOf, openOf } from "./journal.ts";
-import { answer, complete, start } from "./lifecycle.ts";
+import { answer, complete } from "./lifecycle.ts";
 import { Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { isStrict, schemaStamp, usesRestateSdk } from "./services.ts";
 import { existing, requirePlace, resolve, schedule, submit } from "./submit.ts";
@@ -67,7 +68,6 @@ function submitCall(
     earlier?.input === hashBytes(parameter) ? state.invocations.get(earlier.callee ?? "") : undefined;
   const known = joined ?? existing(state, id, target);
   if (known === undefined) requirePlace(state, target, (holder) => closesCircle(state, caller, holder));
-  record();
   const inputHash = idempotencyKey === undefined ? hashBytes(parameter) : hashJson(parameter);
   const source = { kind: "invocation", id: caller.id } as const;
   const journal = [
@@ -79,7 +79,20 @@ function submitCall(
   const inherited = earlier?.inherited;
   const callee =
     known ??
-    submit(state, { id, target, idempotencyKey, inputHash, startAt, source, journal, sentBy, inherited });
+    submit(state, {
+      id,
+      target,
+      idempotencyKey,
+      inputHash,
+      startAt,
+      source,
+      journal,
+      sentBy,
+      inherited,
+      queueing: command.queueing,
+    });
+  // What the new call has superseded or cancelled is in the journal before it, like anything that arrives while a command is on its way.
+  record();
   answer(state, caller, command.invocationIdCompletionId, { kind: "invocation-id", id: callee.id });
   if (command.type === MessageType.OneWayCall) return;
   const { completionId } = command;
@@ -188,7 +201,7 @@ export function reschedule(state: ModelState, invocation: ModelInvocation, start
   if (invocation.status !== "scheduled") throw new Refused("invocation-not-scheduled");
   state.clearTimers(({ id }) => id === invocation.id);
   invocation.dueAt = state.now;
-  if (startAt <= state.now) start(state, invocation);
+  if (startAt <= state.now) becomeDue(state, invocation);
   else schedule(state, invocation, startAt);
 }
 

@@ -22,8 +22,10 @@ import {
 
 import { objectName } from "../object-name.ts";
 import { answerType, entryOf, openOf, recordedOn, signalsNamed } from "./journal.ts";
-import { findsSlot, haveTurn, nextOf, takesSlot } from "./limit-buckets.ts";
-import { latest, type ModelInvocation, type ModelState } from "./model-state.ts";
+import { allowsStart, areOpen, bucketsOf, countStart, setTimers, takesSlot } from "./limit-buckets.ts";
+import { handlerBucketFor } from "./limit-rules.ts";
+import { isOverdue, joinQueue, leaveQueue, nextToStart } from "./limit-turns.ts";
+import { latest, memberOf, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { endRun } from "./schedule-state.ts";
 import {
   durationFor,
@@ -54,7 +56,26 @@ export function start(state: ModelState, invocation: ModelInvocation): void {
 
 export function startAttempt(state: ModelState, invocation: ModelInvocation): void {
   stopWaiting(state, invocation);
-  if (!findsSlot(state, invocation)) return;
+  if (isOverdue(state, invocation)) {
+    invocation.status = "ready";
+    return;
+  }
+  const handlerBucket = handlerBucketFor(state, invocation.target);
+  // One that is still running, or was a moment ago, goes on in its slot if no rate or pause holds it.
+  const mayGoOn = bucketsOf(invocation).every((bucket) => allowsStart(state, bucket));
+  if (!mayGoOn || handlerBucket !== invocation.handlerBucket || !takesSlot(invocation))
+    stopRunning(state, invocation, "ready");
+  invocation.handlerBucket = handlerBucket;
+  if (takesSlot(invocation) || areOpen(state, bucketsOf(invocation))) return run(state, invocation);
+  joinQueue(state, invocation);
+  setTimers(state, bucketsOf(invocation));
+  startReady(state);
+}
+
+function run(state: ModelState, invocation: ModelInvocation): void {
+  countStart(state, invocation);
+  invocation.expiresAt = undefined;
+  state.clearTimers(({ id, kind }) => id === invocation.id && kind === "expiry");
   invocation.deployment ??= servingDeployment(state, invocation);
   invocation.restateVersion = restateVersionFor(state, invocation);
   invocation.attempt += 1;
@@ -66,22 +87,24 @@ export function startAttempt(state: ModelState, invocation: ModelInvocation): vo
 /** The invocation has no attempt any more, or does not wait for one. Starts those that can run in its slot. */
 export function stopRunning(state: ModelState, invocation: ModelInvocation, status: InvocationStatus): void {
   const hadSlot = takesSlot(invocation);
-  if (invocation.status === "ready") haveTurn(state, invocation);
+  const wasQueued = invocation.readySince !== undefined;
+  // Leaving the queue of a scope costs the turn, unless the call could expire.
+  const costsTurn = invocation.handlerBucket === undefined && invocation.expiresAt === undefined;
+  if (wasQueued) leaveQueue(state, invocation, costsTurn);
   invocation.status = status;
-  if (hadSlot && !takesSlot(invocation)) startReady(state);
+  if (takesSlot(invocation)) return;
+  invocation.handlerBucket = undefined;
+  if (hadSlot || wasQueued) startReady(state);
 }
 
 export function startReady(state: ModelState): void {
-  for (let next = nextOf(state); next !== undefined; next = nextOf(state)) {
-    haveTurn(state, next);
-    startAttempt(state, next);
-  }
+  for (let next = nextToStart(state); next !== undefined; next = nextToStart(state)) run(state, next);
 }
 
 /** Neither suspended nor waiting for a start or a retry any more. */
 export function stopWaiting(state: ModelState, invocation: ModelInvocation): void {
   invocation.awaiting = undefined;
-  state.clearTimers(({ id, kind }) => id === invocation.id && kind !== "sleep");
+  state.clearTimers(({ id, kind }) => id === invocation.id && kind !== "sleep" && kind !== "expiry");
 }
 
 function servingDeployment(state: ModelState, { target }: ModelInvocation): string | undefined {
@@ -179,6 +202,7 @@ export function complete(state: ModelState, invocation: ModelInvocation, result:
   invocation.awaiting = undefined;
   invocation.result = result;
   if (target.kind === "exclusive") releaseLock(state, invocation);
+  leaveGroup(state, invocation);
   if (target.kind === "run") closePromises(state, invocation);
   state.tell(id, `completed ${resultText(result)}`);
   for (const waiter of invocation.waiters.splice(0)) {
@@ -188,6 +212,15 @@ export function complete(state: ModelState, invocation: ModelInvocation, result:
   }
   endRun(state, invocation);
   retain(state, invocation);
+}
+
+/** The end of a singleton starts the call that replaces it. */
+function leaveGroup(state: ModelState, invocation: ModelInvocation): void {
+  const next = invocation.role === "active" ? memberOf(state, invocation, "next") : undefined;
+  invocation.role = undefined;
+  if (next === undefined) return;
+  next.role = "active";
+  start(state, next);
 }
 
 function forget(waiters: Array<{ readonly id: string }>, id: string): void {

@@ -19,6 +19,8 @@ import type {
   EndpointManifest,
   HandlerOptions,
   JournalMessage,
+  Queueing,
+  Rate,
   Result,
   RunAttemptFailedMessage,
   ScheduleSettings,
@@ -49,8 +51,19 @@ export type ModelInvocation = {
   /** When it was last due to start; 0 without a delay. */
   dueAt: number;
   status: InvocationStatus;
-  /** While it is ready: its position in the order of arrival. */
-  readySince: number;
+  readonly createdAt: number;
+  /** Its options for its wait, with those that rules gave it. */
+  readonly queueing: Queueing;
+  /** What it is in its group of calls, and when the first of its debounced series came. */
+  role?: "debounced" | "active" | "next" | undefined;
+  seriesSince?: number;
+  /** Until it begins. */
+  expiresAt?: number | undefined;
+  /** While it is in the queue of a limit rule: its position in the order of arrival. */
+  readySince?: number | undefined;
+  /** While it has a slot or waits for one. */
+  handlerBucket?: string | undefined;
+  claim?: ModelClaim | undefined;
   attempt: number;
   deployment: string | undefined;
   /** Of Restate's protocol; 0 on a deployment that speaks another. */
@@ -83,6 +96,17 @@ export type ModelInvocation = {
   keptUntil: number;
 };
 
+/** See `limit-queues.ts`. `isOver`: it has left its queue, and its place is still parked. */
+export type ModelClaim = {
+  readonly parked: string;
+  readonly holdsSlots: boolean;
+  readonly since: number;
+  isOver: boolean;
+};
+
+/** See `limit-buckets.ts`. `due`: the time of its timer. */
+export type ModelDebt = { readonly amount: number; readonly at: number; readonly rate: Rate; due: number };
+
 export type ModelPromise = {
   result: Result | undefined;
   settledAt: number;
@@ -103,7 +127,7 @@ export type ModelObject = {
 
 /** `due` is a window: how a retry is spread within the third that is added to its wait is the product's own business. */
 export type ModelTimer = {
-  readonly kind: "sleep" | "start" | "retry" | "promises" | "schedule";
+  readonly kind: "sleep" | "start" | "retry" | "expiry" | "promises" | "schedule";
   /** An invocation, a schedule, or of promises the name of their workflow. */
   readonly id: string;
   readonly completionId: number;
@@ -190,8 +214,10 @@ export class ModelState {
   limitChanges = 0;
   /** Texts of the server around the engine. */
   readonly documents = new Map<string, string>();
-  /** When a part of a limit bucket last had its turn, or when the first invocation began to wait there: see `limit-buckets.ts`. */
-  readonly lastTurns = new Map<string, number>();
+  /** When a part of a limit bucket last had its turn, or when the first invocation began to wait there: see `limit-queues.ts`. */
+  readonly turns = new Map<string, { readonly since: number; starts: number }>();
+  /** By bucket. */
+  readonly debts = new Map<string, ModelDebt>();
   turnsTaken = 0;
   /** What the record at hand told the outside. */
   effects: ModelEffect[] = [];
@@ -244,4 +270,24 @@ export class ModelState {
 /** A due time, cut off at the last one that can be written down. */
 export function latest(at: number): number {
   return Math.max(0, Math.min(at, Number.MAX_SAFE_INTEGER));
+}
+
+/** The other call of the same handler, key, scope, limit key and group that has this role. */
+export function memberOf(
+  state: ModelState,
+  invocation: ModelInvocation,
+  role: ModelInvocation["role"],
+): ModelInvocation | undefined {
+  const groupOf = ({ target, queueing }: ModelInvocation): string =>
+    JSON.stringify([
+      target.service,
+      target.handler,
+      target.key,
+      target.scope,
+      target.limitKey,
+      queueing.group,
+    ]);
+  return [...state.invocations.values()].find(
+    (other) => other !== invocation && other.role === role && groupOf(other) === groupOf(invocation),
+  );
 }

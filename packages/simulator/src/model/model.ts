@@ -10,9 +10,11 @@
 import type { DocumentChange, LogRecord, OutcomeDetail, RecordBody } from "@holdfast/engine";
 import { decodeMessage, MessageType, ProtocolError, type InputCommand } from "@holdfast/protocol";
 
+import { becomeDue, expireWaiting } from "./admission.ts";
 import { attemptLost, attemptMessages } from "./attempts.ts";
-import { answer, start, startAttempt, startReady } from "./lifecycle.ts";
-import { changeLimitRules } from "./limit-buckets.ts";
+import { answer, startAttempt, startReady } from "./lifecycle.ts";
+import { payDebt, setTimers } from "./limit-buckets.ts";
+import { changeLimitRules } from "./limit-turns.ts";
 import { ModelState, Refused, type ModelEffect } from "./model-state.ts";
 import { patchState } from "./object-state.ts";
 import { act, expireAll, move } from "./operators.ts";
@@ -84,7 +86,10 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
     case "move":
       return move(state, body);
     case "change-limit-rules":
-      return startingReady(state, changeLimitRules(state, body));
+      return startingReady(
+        state,
+        changeLimitRules(state, body, (freed) => startAttempt(state, freed)),
+      );
     case "change-schedule":
       return changeSchedule(state, body);
     case "schedules-due":
@@ -122,7 +127,11 @@ function inputOf(body: Uint8Array): InputCommand {
 
 /** A timer's key says when it is due and which one it is. It fires once, and not before its time. */
 function fire(state: ModelState, key: string): void {
-  const [, due, number] = /^(\d+)-(\d+)$/.exec(key) ?? [];
+  const [, due, number, bucket] = /^(\d+)-(\d+)(?:-(.*)#)?$/.exec(key) ?? [];
+  if (bucket !== undefined && payDebt(state, bucket, Number(due))) {
+    startReady(state);
+    setTimers(state, [bucket]);
+  }
   const timer = state.timers.get(Number(number));
   if (timer === undefined || Number(due) < timer.due[0] || Number(due) > timer.due[1]) return;
   if (Number(due) > state.now || timer.kind === "schedule") return;
@@ -131,6 +140,7 @@ function fire(state: ModelState, key: string): void {
   const invocation = state.invocations.get(timer.id);
   if (invocation === undefined) return;
   if (timer.kind === "sleep") answer(state, invocation, timer.completionId, { kind: "void" }, "timer");
-  else if (timer.kind === "start") start(state, invocation);
+  else if (timer.kind === "start") becomeDue(state, invocation);
+  else if (timer.kind === "expiry") expireWaiting(state, invocation);
   else startAttempt(state, invocation);
 }

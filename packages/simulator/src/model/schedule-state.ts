@@ -60,7 +60,9 @@ export function endRun(state: ModelState, { id, source, result, cancel }: ModelI
     const { code, message } = result.failure;
     const wasAsked = cancel !== "none" && (code === 409 || /cancel/i.test(message));
     time.state =
-      wasAsked || (code === 409 && /^(cancell?ed|killed)$/i.test(message)) ? "cancelled" : "failed";
+      wasAsked || (code === 409 && /^(cancell?ed|killed|superseded|dropped)$/i.test(message))
+        ? "cancelled"
+        : "failed";
   }
   if (
     time.state === "failed" &&

@@ -5,12 +5,14 @@
  */
 
 import { isHashOf, type Inheritance, type InvocationSource, type RecordBody } from "@holdfast/engine";
-import type { InputCommand } from "@holdfast/protocol";
+import type { InputCommand, Queueing } from "@holdfast/protocol";
 
 import type { ObjectAddress } from "../object-name.ts";
+import { becomeDue, debounced } from "./admission.ts";
 import { seedOf } from "./inheritance.ts";
 import { entryOf } from "./journal.ts";
-import { forgetInvocation, hasBegun, start } from "./lifecycle.ts";
+import { forgetInvocation, hasBegun } from "./lifecycle.ts";
+import { queueingFor } from "./limit-rules.ts";
 import { latest, Refused, type ModelEntry, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { handlerOf, isStrict, schemaStamp, serviceOf } from "./services.ts";
 
@@ -28,6 +30,7 @@ export type Submission = {
   readonly startAt: number;
   readonly source: InvocationSource;
   readonly journal: ModelEntry[];
+  readonly queueing?: Queueing | undefined;
   readonly seedId?: string;
   readonly sentBy?: string | undefined;
   readonly inherited?: Inheritance | undefined;
@@ -82,14 +85,22 @@ export function invoke(state: ModelState, record: Invoke, input: InputCommand) {
   }
   requirePlace(state, target);
   const journal = [entryOf(input, 0, { cause: schemaStamp(state, target) })];
-  submit(state, { id, target, idempotencyKey, inputHash, startAt, source, journal });
+  submit(state, {
+    id,
+    target,
+    idempotencyKey,
+    inputHash,
+    startAt,
+    source,
+    journal,
+    queueing: record.extras?.queueing,
+  });
   return { id, existed: false };
 }
 
 /** Creates an invocation, which starts now or at its time. */
 export function submit(state: ModelState, submission: Submission): ModelInvocation {
   const { id, target, idempotencyKey, inputHash, source, journal } = submission;
-  const isLater = submission.startAt > state.now;
   const invocation: ModelInvocation = {
     id,
     target,
@@ -100,7 +111,9 @@ export function submit(state: ModelState, submission: Submission): ModelInvocati
     inherited: submission.inherited,
     dueAt: 0,
     status: "scheduled",
-    readySince: 0,
+    createdAt: state.now,
+    // A restart is asked for by an operator, whom no option of the call holds back.
+    queueing: source.kind === "restart" ? {} : queueingFor(state, target, submission.queueing),
     attempt: 0,
     deployment: submission.deployment,
     restateVersion: submission.restateVersion ?? 0,
@@ -125,8 +138,9 @@ export function submit(state: ModelState, submission: Submission): ModelInvocati
   state.invocations.set(id, invocation);
   if (target.kind === "run") state.object(target).runId = id;
   submission.prepare?.(invocation);
-  if (isLater) schedule(state, invocation, submission.startAt);
-  else start(state, invocation);
+  const startAt = debounced(state, invocation, submission.startAt);
+  if (startAt > state.now) schedule(state, invocation, startAt);
+  else becomeDue(state, invocation);
   return invocation;
 }
 

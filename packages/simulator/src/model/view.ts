@@ -5,7 +5,6 @@
 
 import {
   documentKey,
-  ROOT_BUCKET,
   splitObjectKey,
   timerDue,
   type Invocation,
@@ -15,14 +14,15 @@ import {
   type LimitRule,
   type ObjectRow,
   type Tables,
-  type Target,
 } from "@holdfast/engine";
 import { decodeMessage, MessageType, type JournalMessage } from "@holdfast/protocol";
 
 import { documentRows } from "../../../engine/src/testing/dump.ts";
 import { objectName } from "../object-name.ts";
 import { openOf, recordedOn } from "./journal.ts";
-import { countIn, isReady, bucketsOf, takesSlot } from "./limit-buckets.ts";
+import { bucketsOf, slotsTakenIn } from "./limit-buckets.ts";
+import { ticketsIn } from "./limit-queues.ts";
+import { SCOPES, SERVICES } from "./limit-rules.ts";
 import {
   type ModelInvocation,
   type ModelObject,
@@ -34,7 +34,8 @@ import { modelScheduleParts, scheduleRowParts } from "./schedule-view.ts";
 import { liveOn } from "./services.ts";
 import { messageText, resultText, textOf } from "./texts.ts";
 
-const NOBODY = { running: 0, waiting: 0 };
+/** More than any run has. */
+const BUCKETS_MAX = 100_000;
 
 export type Fields = ReadonlyMap<string, string | Window>;
 /** Fields by the name of what they belong to, e.g. "invocation inv_1…". */
@@ -73,11 +74,14 @@ export function viewInvocation(state: ModelState, invocation: ModelInvocation): 
     const failures = invocation.stepFailures.get(completionId)?.failures ?? 0;
     return `${completionId} ${KINDS.get(command.type) ?? "?"} ${detailOf(invocation, command, completionId)} ${failures}`;
   });
-  const timers = [...state.timers.values()].filter((timer) => timer.id === id && timer.kind !== "sleep");
+  const timers = [...state.timers.values()].filter(
+    (timer) => timer.id === id && timer.kind !== "sleep" && timer.kind !== "expiry",
+  );
   return fields({
     ...invocationParts({ ...invocation, isLive }),
     "restart seed": seedId,
     inherited: JSON.stringify(invocation.inherited),
+    queueing: textOf(invocation.queueing),
     result: result === undefined ? undefined : resultText(result),
     "waits for timer": timers[0] === undefined ? undefined : timers[0].due,
     open: sorted(open),
@@ -110,6 +114,7 @@ export function viewRow(tables: Tables, row: Readonly<Invocation>): Fields {
     ...invocationParts({ ...row, isLive, lastFailure: row.lastFailure?.code }),
     "restart seed": row.seedId,
     inherited: JSON.stringify(row.inherited),
+    queueing: textOf(row.extras?.queueing ?? {}),
     result: row.result === undefined ? undefined : resultText(row.result),
     "waits for timer": due === undefined ? undefined : [due, due],
     open: sorted(open),
@@ -213,7 +218,12 @@ function objectFields({
   return fields(parts);
 }
 
-function timerView({ kind, id, completionId, due }: ModelTimer): [string, Fields] {
+function timerView({
+  kind,
+  id,
+  completionId,
+  due,
+}: Omit<ModelTimer, "kind"> & { readonly kind: string }): [string, Fields] {
   // A workflow that begins, is forgotten, and is settled anew may have one of each time.
   const which = kind === "sleep" ? ` under ${completionId}` : kind === "promises" ? ` due at ${due[0]}` : "";
   return [`${kind} timer of ${id}${which}`, fields({ due })];
@@ -233,11 +243,17 @@ export function viewModel(state: ModelState): View {
   for (const [name, schedule] of state.schedules)
     view.set(`schedule ${name}`, fields(modelScheduleParts(schedule)));
   view.set("documents", fields(Object.fromEntries(state.documents)));
-  for (const bucket of bucketsUnder(state.invocations.values()))
-    view.set(
-      `bucket ${bucket}`,
-      bucketView({ running: countIn(state, bucket, takesSlot), waiting: countIn(state, bucket, isReady) }),
-    );
+  for (const [id, { due }] of state.debts)
+    view.set(...timerView({ kind: "rate", id, completionId: 0, due: [due, due] }));
+  // A claim in front at its handler is counted there with its own ticket.
+  const tickets = ticketsIn(state).filter(
+    ({ line, invocation }) => line !== "claims" || !invocation.claim?.holdsSlots,
+  );
+  const places = tickets.flatMap((ticket) => ticket.places.slice(0, -1));
+  for (const bucket of new Set([...places, ...[...state.invocations.values()].flatMap(bucketsOf)])) {
+    const waiting = places.filter((place) => place === bucket).length;
+    view.set(`bucket ${bucket}`, bucketView({ running: slotsTakenIn(state, bucket), waiting }));
+  }
   return view;
 }
 
@@ -259,9 +275,9 @@ export function viewTables(tables: Tables): View {
   for (const row of tables.schedules.all())
     view.set(`schedule ${row.name}`, fields(scheduleRowParts(tables, row)));
   view.set("documents", fields(documentsIn(tables)));
-  const rows = [...tables.invocations.all()].map(([, row]) => row);
-  for (const bucket of bucketsUnder(rows))
-    view.set(`bucket ${bucket}`, bucketView(tables.buckets.get(`${ROOT_BUCKET}/${bucket}`)));
+  for (const top of [SCOPES, SERVICES])
+    for (const [bucket, row] of tables.buckets.scan(`${top}/`, `${top}0`, BUCKETS_MAX))
+      view.set(`bucket ${bucket}`, bucketView(row));
   return view;
 }
 
@@ -274,13 +290,8 @@ function ruleView(rule: LimitRule): Fields {
   return fields({ says: textOf(rule) });
 }
 
-/** Of all invocations that there are. */
-function bucketsUnder(invocations: Iterable<{ readonly target: Target }>): Set<string> {
-  return new Set([...invocations].flatMap(({ target }) => bucketsOf(target)));
-}
-
-function bucketView({ running, waiting }: Pick<BucketRow, "running" | "waiting"> = NOBODY): Fields {
-  return fields({ running, waiting });
+function bucketView({ running, waiting }: Pick<BucketRow, "running" | "waiting">): Fields {
+  return fields({ running: running || undefined, waiting: waiting || undefined });
 }
 
 function deploymentView(

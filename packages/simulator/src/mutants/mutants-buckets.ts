@@ -3,63 +3,64 @@
 import type { Mutant } from "./mutant.ts";
 
 const BUCKETS = "packages/engine/src/rules/limit-buckets.ts";
-const START = "packages/engine/src/rules/attempt-start.ts";
+const QUEUES = "packages/engine/src/rules/limit-queues.ts";
+const TURNS = "packages/engine/src/rules/limit-turns.ts";
 
 export const bucketMutants: readonly Mutant[] = [
   {
     name: "one-more-than-may-run",
     breaks: "One invocation more than the rule allows runs in a scope.",
     file: BUCKETS,
-    find: "(tables.buckets.get(bucket)?.running ?? 0) < concurrencyIn(",
-    replace: "(tables.buckets.get(bucket)?.running ?? 0) <= concurrencyIn(",
+    find: "(tables.buckets.get(bucket)?.running ?? 0) >= concurrencyIn(",
+    replace: "(tables.buckets.get(bucket)?.running ?? 0) > concurrencyIn(",
   },
   {
     name: "limit-key-not-limited",
     breaks: "Only the limit of the scope is checked, not that of the limit key.",
     file: BUCKETS,
-    find: "return bucketsOf(target).every((bucket) => isOpen(tables, bucket));",
-    replace: "return bucketsOf(target).slice(0, 2).every((bucket) => isOpen(tables, bucket));",
+    find: "return buckets.every((bucket) => isOpen(tables, bucket));",
+    replace: "return buckets.slice(0, 2).every((bucket) => isOpen(tables, bucket));",
   },
   {
     name: "room-given-to-nobody",
     breaks: "When an attempt ends, no waiting invocation gets its slot.",
-    file: START,
-    find: "if (next !== undefined) startReady(fold, next);",
+    file: TURNS,
+    find: "if (closed !== undefined) opened.push(closed);",
     replace: "",
   },
   {
     name: "room-taken-twice",
     breaks: "An attempt that follows another at once takes a second slot, which is never released.",
-    file: START,
-    find: "row.target.scope !== undefined && !row.hasSlot",
-    replace: "row.target.scope !== undefined",
+    file: TURNS,
+    find: "start(fold, row, row.hasSlot ? [] : buckets);",
+    replace: "start(fold, row, buckets);",
   },
   {
     name: "newcomers-before-the-woken",
     breaks: "Invocations that have not started go before those that have, which others may wait for.",
-    file: BUCKETS,
-    find: "begun.length > 0 ? [bucketInbox(bucket, true), begun]",
-    replace: "fresh.length === 0 ? [bucketInbox(bucket, true), begun]",
+    file: QUEUES,
+    find: "[[BEGUN, begun] as const, [FRESH, fresh] as const,",
+    replace: "[[FRESH, fresh] as const, [BEGUN, begun] as const,",
   },
   {
     name: "turn-never-passes-on",
     breaks: "A limit key keeps its turn as long as one of its invocations waits.",
-    file: BUCKETS,
-    find: "known.turns.delete(turn);\n    if (hasOthers) known.turns.add(turn);",
-    replace: "if (!hasOthers) known.turns.delete(turn);",
+    file: QUEUES,
+    find: "if (!waits || isTurnOver) row.turns.delete(turn);",
+    replace: "if (!waits) row.turns.delete(turn);",
   },
   {
     name: "rule-lets-one-begin",
     breaks: "A rule that makes room for several invocations starts only one.",
-    file: "packages/engine/src/records/change-limit-rules.ts",
-    find: "of readyIn(tables, ROOT_BUCKET))",
-    replace: "of readyIn(tables, ROOT_BUCKET).take(1))",
+    file: TURNS,
+    find: "of readyIn(tables, bucket))",
+    replace: "of readyIn(tables, bucket).take(1))",
   },
   {
     name: "place-in-a-bucket-kept",
     breaks: "An invocation that is killed while it waits for a slot stays in the queue, and gets its turn.",
-    file: "packages/engine/src/rules/completion.ts",
-    find: 'if (row.status === "ready") leaveBucket(fold.tables, row);',
-    replace: "",
+    file: TURNS,
+    find: "if (!row.hasSlot && !isQueued) return;",
+    replace: "if (!row.hasSlot) return;",
   },
 ];

@@ -106,7 +106,7 @@ export const foldMutants: readonly Mutant[] = [
   {
     name: "second-cancel-delivered",
     breaks: "A second cancel interrupts the clean-up after the first.",
-    file: `${RECORDS}cancel.ts`,
+    file: `${RULES}cancel-tree.ts`,
     find: "if (!isRepeated) deliverCancel(fold, row);",
     replace: "if (row.attempt > 0) deliverCancel(fold, row);",
   },

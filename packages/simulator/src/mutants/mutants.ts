@@ -5,6 +5,7 @@ import { bucketMutants } from "./mutants-buckets.ts";
 import { clusterMutants } from "./mutants-cluster.ts";
 import { foldMutants } from "./mutants-fold.ts";
 import { logMutants } from "./mutants-log.ts";
+import { rateMutants } from "./mutants-rates.ts";
 import { sdkMutants } from "./mutants-sdk.ts";
 import { serverMutants } from "./mutants-server.ts";
 
@@ -14,5 +15,6 @@ export const mutants: readonly Mutant[] = [
   ...serverMutants,
   ...foldMutants,
   ...bucketMutants,
+  ...rateMutants,
   ...sdkMutants,
 ];

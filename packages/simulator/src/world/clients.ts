@@ -110,6 +110,9 @@ export class Clients {
       case "limit":
         void this.#limit(operation);
         return;
+      case "rule":
+        this.#setRule(operation);
+        return;
       case "register":
         this.register(operation.version);
         return;
@@ -197,6 +200,23 @@ export class Clients {
     if (!isDone) lifetime.after(AGAIN_MS, () => void this.#limit(operation));
   }
 
+  #setRule({ pattern, does }: Operation & { readonly kind: "rule" }): void {
+    const ask = (method: string, verb: string, rest: object, told?: () => void): void => {
+      const call = { method, path: `/limits/rules${verb}`, body: JSON.stringify({ pattern, ...rest }) };
+      this.#ask({ verb: "rule", to: ADMIN, call, insists: true }, told);
+    };
+    if (!("pauseMs" in does)) return ask("PUT", "", does);
+    // The run must not end during the pause.
+    this.#pending += 1;
+    let isOver = false;
+    const resume = (): void => {
+      ask("POST", "/resume", {});
+      if (!isOver) this.#pending -= 1;
+      isOver = true;
+    };
+    ask("POST", "/pause", { because: "a test" }, () => this.#options.lifetime.after(does.pauseMs, resume));
+  }
+
   #callCell({ cell, does, value }: Operation & { readonly kind: "cell" }): void {
     const object = `cell/${cell}`;
     const described: ObjectOperation =
@@ -223,7 +243,7 @@ export class Clients {
   }
 
   #submit(id: number, submit: Submit): void {
-    const { mode, program, idempotencyKey } = submit;
+    const { mode, program, idempotencyKey, queue } = submit;
     const path = `/restate/${scopeOf(submit)}${mode}/${pathOf(program.target, id)}${queryOf(submit)}`;
     const isRepeatable = idempotencyKey !== undefined;
     this.#ask(
@@ -234,9 +254,10 @@ export class Clients {
           method: "POST",
           path,
           body: inputOf(program),
-          ...(idempotencyKey === undefined
-            ? {}
-            : { headers: { [IngressHeader.idempotencyKey]: idempotencyKey } }),
+          headers: {
+            ...(idempotencyKey === undefined ? {} : { [IngressHeader.idempotencyKey]: idempotencyKey }),
+            ...(queue === undefined ? {} : { [IngressHeader.queue]: queue }),
+          },
         },
         idempotencyKey,
         detail: path,

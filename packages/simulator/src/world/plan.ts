@@ -3,7 +3,12 @@
  * seed. A failing plan is shrunk by removing parts, which changes nothing about the others.
  */
 
-import { ACTION_NAMES, type FlowControl, type InvocationAction } from "@holdfast/protocol";
+import {
+  ACTION_NAMES,
+  type FlowControl,
+  type InvocationAction,
+  type LimitRuleOptions,
+} from "@holdfast/protocol";
 
 import { FRESH_KEY, PROMISE_NAMES, THING_KEYS, type Program, type Target } from "../programs/program.ts";
 import type { ServicesVersion } from "../programs/services.ts";
@@ -24,6 +29,8 @@ export type OperationBody =
       readonly idempotencyKey?: string;
       /** Of sends; 0: now. */
       readonly delayMs: number;
+      /** The header with the options for its wait. */
+      readonly queue?: string;
     } & FlowControl)
   /** The same submission once more. */
   | { readonly kind: "again"; readonly of: number }
@@ -36,6 +43,12 @@ export type OperationBody =
   | { readonly kind: "patch-state"; readonly key: string }
   /** How many may run at once from now on, in each bucket that the pattern matches. 0: as many as like. */
   | { readonly kind: "limit"; readonly pattern: string; readonly concurrency: number }
+  /** Sets a rule over the admin API, or pauses a pattern for a while. */
+  | {
+      readonly kind: "rule";
+      readonly pattern: string;
+      readonly does: LimitRuleOptions | { readonly pauseMs: number };
+    }
   | { readonly kind: "register"; readonly version: ServicesVersion }
   | { readonly kind: "list" }
   /** Settles a promise of a workflow, which may not have begun. */

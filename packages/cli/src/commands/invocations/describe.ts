@@ -146,6 +146,13 @@ function show(detail: InvocationDetail, audit: readonly AuditEntry[], out: Outpu
     ["Deployment", detail.deployment],
     ["Scope", detail.scope],
     ["Limit key", detail.limitKey],
+    [
+      "Queue",
+      detail.queue &&
+        Object.entries(detail.queue)
+          .map(([name, value]) => `${name}=${value}`)
+          .join(", "),
+    ],
     ["Idempotency key", detail.idempotencyKey],
     ["Restarted from", detail.restartedFrom],
     ["Restarted as", detail.restartedAs],

@@ -7,8 +7,8 @@ import { shownLimit } from "../../shared/limit-rule.ts";
 
 export const list: Command = defineCommand({
   description:
-    "A rule limits each matching scope separately, unless a more specific rule matches it too. SCOPES counts the scopes, or parts " +
-    "of them by limit key, in which invocations run or wait.",
+    "A rule limits each matching scope separately, unless a more specific rule sets that limit too. One whose pattern begins with " +
+    "handler: is shared by all callers. SCOPES counts the scopes, or parts of them by limit key, in which invocations run or wait.",
   args: [],
   options: connectionOptions,
   examples: [
@@ -23,7 +23,7 @@ export const list: Command = defineCommand({
     const none = "There are no rules: any number of invocations can run at the same time.";
     const columns: ReadonlyArray<ItemColumn<LimitRuleUse>> = [
       ["PATTERN", ({ pattern }) => pattern],
-      ["LIMIT", (rule) => (rule.disabled ? { text: "disabled", style: "dim" } : shownLimit(rule)), "right"],
+      ["LIMIT", (rule) => (rule.disabled ? { text: "disabled", style: "dim" } : shownLimit(rule))],
       ["SCOPES", ({ lanes }) => lanes, "right"],
       ["RUNNING", ({ running }) => running, "right"],
       ["WAITING", ({ waiting }) => waiting, "right"],

@@ -72,6 +72,7 @@ function submitCallee(
     source: { kind: "invocation", id: row.id },
     sentBy: isNamedSend ? `${row.seedId}:${callee.invocationIdCompletionId}` : undefined,
     inherited: earlier?.call.inherited,
+    extras: callee.queueing === undefined ? undefined : { queueing: callee.queueing },
   });
   if (submitted.kind === "refused") return submitted.refusal;
   useUp(row, earlier?.call);

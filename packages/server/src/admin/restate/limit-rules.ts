@@ -1,7 +1,9 @@
 /** Routes of `/limits/rules` in Restate's form: changes several rules at once, all or none. */
 
 import type { LimitRule, LimitRuleChange } from "@holdfast/engine";
+import { CONCURRENCY_MAX } from "@holdfast/protocol";
 
+import { ANY_VERSION, changeRules } from "../../engine/limit-rule-changes.ts";
 import {
   boolean,
   count,
@@ -12,11 +14,17 @@ import {
   type FieldsOf,
 } from "../../http/json-request.ts";
 import { jsonOf, type AdminRoute } from "../exchange.ts";
-import { ANY_VERSION, changeRules, concurrency, description, pattern, putLimitRule } from "../limit-rules.ts";
+import { description, pattern, putLimitRule } from "../limit-rules.ts";
 import { asAdminRoute, type RestateAnswer, type RestateExchange } from "./exchange.ts";
 import { known, readItems } from "./request.ts";
 
 const NO_RULE = 0;
+
+const concurrency: Field<number> = (value, path) => {
+  const limit = count(value, path);
+  if (limit >= 1 && limit <= CONCURRENCY_MAX) return limit;
+  throw invalid(`"${path}" must be a whole number from 1 to ${CONCURRENCY_MAX}`, { field: path });
+};
 
 const version: Field<number> = (value, path) => {
   const given = count(value, path);

@@ -1,0 +1,37 @@
+import { usageError } from "../../cli-error.ts";
+import { changeOptions, defineCommand, type Command } from "../../command.ts";
+import { connectTo } from "../../shared/connect-to.ts";
+import { pausedArg, pausedOption, pauseLine, readPaused } from "../../shared/limit-rule.ts";
+
+export const pause: Command = defineCommand({
+  description:
+    "Sets a rule with the limit 0. No attempt begins: not of new calls, nor of those that are queued, retry or wake up. Handlers that " +
+    "run end their present steps, and then wait too. Nothing is lost, and services resume brings back the rule that was there.",
+  args: [pausedArg],
+  options: {
+    ...pausedOption,
+    refuse: { type: "boolean", help: "callers from outside get 503 with the reason, instead of waiting" },
+    ...changeOptions,
+    because: {
+      type: "string",
+      value: "TEXT",
+      help: "why: shown with everything that waits, and kept in the audit",
+    },
+  },
+  examples: [
+    { line: 'holdfast services pause billing --because "gateway is down"', help: "calls of it queue" },
+    { line: 'holdfast services pause --scope acme --refuse --because "unpaid"', help: "callers get 503" },
+  ],
+  async run({ args, options, out, environment }) {
+    const pattern = readPaused(args[0], options.scope);
+    const { because = "", refuse } = options;
+    if (because.trim() === "")
+      throw usageError("A pause needs a reason", { hint: 'For example: --because "gateway is down"' });
+    const rule = await connectTo(options, environment).admin.limitRules.pause({ pattern, because, refuse });
+    const named = rule.handler === undefined ? `--scope '${rule.pattern}'` : `'${rule.handler}'`;
+    out.result(rule, () => {
+      out.print(pauseLine(rule));
+      out.note(`To end the pause: holdfast services resume ${named}`);
+    });
+  },
+});

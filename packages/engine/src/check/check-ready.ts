@@ -1,0 +1,39 @@
+/** Checks that something will start or end a ready invocation. */
+import type { Invocation } from "../rows.ts";
+import { groupKeyOf } from "../rules/call-groups.ts";
+import { areOpen, bucketsOf, pathTo } from "../rules/limit-buckets.ts";
+import { idAt, placeOf, placeOfClaim } from "../rules/limit-queues.ts";
+import { isWithinRate } from "../rules/limit-rates.ts";
+import type { Tables } from "../tables/tables.ts";
+
+/** Returns the problem, if there is one. */
+export function checkReady(tables: Tables, row: Readonly<Invocation>): string | undefined {
+  const { handlerBucket, claim, expiry } = row.extras ?? {};
+  if (row.inboxSeq === 0 && (expiry !== undefined || isNextOfGroup(tables, row))) return undefined;
+  const isQueued = row.target.scope !== undefined || handlerBucket !== undefined;
+  if (
+    !isQueued ||
+    idAt(tables, placeOf(row)) !== row.id ||
+    (claim && idAt(tables, placeOfClaim(claim)) !== row.id)
+  )
+    return "is ready, but not in the queue for a concurrency slot, so it would never start";
+  // Behind a claim, the one that has made it is checked.
+  const isParked = pathTo(placeOf(row).bucket).some((bucket) => tables.buckets.get(bucket)?.isParked);
+  if (isParked && claim === undefined) return undefined;
+  const isAtHandler = handlerBucket !== undefined && (claim === undefined || row.hasSlot);
+  const awaited = isAtHandler ? pathTo(handlerBucket) : bucketsOf(row.target);
+  if (areOpen(tables, awaited))
+    return "is ready although a concurrency slot is free, so it would never start";
+  const isForgotten = awaited.some((bucket) => {
+    const { timer = "", promised = 0 } = tables.buckets.get(bucket) ?? {};
+    return !isWithinRate(tables, bucket) && promised === 0 && tables.timers.get(timer) === undefined;
+  });
+  return isForgotten ? "waits for a rate without a timer, so it would never start" : undefined;
+}
+
+function isNextOfGroup(tables: Tables, row: Readonly<Invocation>): boolean {
+  const key = groupKeyOf(row);
+  const group = key === undefined ? undefined : tables.groups.get(key);
+  const status = group?.next === row.id ? tables.invocations.get(group.active)?.status : undefined;
+  return status !== undefined && status !== "completed";
+}

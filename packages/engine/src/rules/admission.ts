@@ -1,0 +1,95 @@
+/**
+ * What happens to a call before it queues, in this order: its delay and its debounce; then, when it is due, the singleton of its group;
+ * and from then on the time in which it has to begin.
+ */
+import { formatDuration, type Failure, type Queueing } from "@holdfast/protocol";
+
+import { must } from "../assert.ts";
+import type { Invocation } from "../rows.ts";
+import { dropEmptyGroup, editGroup, groupKeyOf } from "./call-groups.ts";
+import { cancelCallTree } from "./cancel-tree.ts";
+import { completeInvocation } from "./completion.ts";
+import { enterStatus, setExtras, type Fold } from "./fold.ts";
+import { startOrQueue } from "./locks.ts";
+import { setTimer, timeAfter } from "./timers.ts";
+
+/** Starts a new invocation now, or sets the timer for its start. */
+export function begin(fold: Fold, row: Invocation, wanted: number): void {
+  const queueing = row.extras?.queueing;
+  const isDebounced = queueing !== undefined && (queueing.debounceMs ?? 0) > 0;
+  // It is in no object's inbox, which is what "queued" would mean if it ended here.
+  if (queueing !== undefined) enterStatus(fold, row, "scheduled");
+  const startAt = isDebounced ? Math.max(wanted, debounce(fold, row, queueing)) : wanted;
+  if (startAt <= fold.at) {
+    becomeDue(fold, row);
+    return;
+  }
+  if (queueing === undefined) enterStatus(fold, row, "scheduled");
+  row.scheduledAt = startAt;
+  row.timer = setTimer(fold, startAt, { kind: "start", id: row.id, completionId: 0 });
+}
+
+/** Ends the call of its group that waits for its start. Returns when this one starts. */
+function debounce(fold: Fold, row: Invocation, { debounceMs = 0, debounceMaxMs }: Queueing): number {
+  const group = editGroup(fold.tables, must(groupKeyOf(row), "group of a debounced call"));
+  const older = group.debounced;
+  if (older === "") group.since = fold.at;
+  group.debounced = row.id;
+  const latest = debounceMaxMs === undefined ? Number.POSITIVE_INFINITY : group.since + debounceMaxMs;
+  if (older !== "") supersede(fold, older, row);
+  return Math.min(timeAfter(fold, debounceMs), latest);
+}
+
+/** The time of its start has come. */
+export function becomeDue(fold: Fold, row: Invocation): void {
+  const queueing = row.extras?.queueing;
+  if (queueing === undefined) {
+    startOrQueue(fold, row);
+    return;
+  }
+  const key = groupKeyOf(row);
+  if (key === undefined) startOrQueue(fold, row);
+  else enterGroup(fold, row, key, queueing);
+  const { expireAfterMs } = queueing;
+  if (expireAfterMs === undefined || row.attempt > 0 || row.status === "completed") return;
+  if (expireAfterMs === 0) {
+    expireWaiting(fold, row);
+    return;
+  }
+  const timer = { kind: "expiry", id: row.id, completionId: 0 } as const;
+  setExtras(row, { expiry: setTimer(fold, timeAfter(fold, expireAfterMs), timer) });
+}
+
+function enterGroup(fold: Fold, row: Invocation, key: string, { singleton }: Queueing): void {
+  const group = editGroup(fold.tables, key);
+  const { active, next } = group;
+  if (group.debounced === row.id) group.debounced = "";
+  if (singleton !== undefined && active === "") group.active = row.id;
+  dropEmptyGroup(fold.tables, key, group);
+  if (singleton === undefined || active === "") startOrQueue(fold, row);
+  else if (singleton === "drop")
+    end(fold, row, 409, "dropped", `Dropped: ${active} of its group has not ended`);
+  else {
+    group.next = row.id;
+    // It is in no queue. The end of the active one starts it, which may be at once.
+    enterStatus(fold, row, "ready");
+    if (next !== "") supersede(fold, next, row);
+    if (fold.tables.invocations.get(active)?.cancelledInAttempt === 0) cancelCallTree(fold, active, "");
+  }
+}
+
+function supersede(fold: Fold, id: string, newer: Invocation): void {
+  end(fold, fold.tables.invocations.edit(id), 409, "superseded", `Superseded by ${newer.id}`);
+}
+
+/** Ends an invocation that has not begun in time. */
+export function expireWaiting(fold: Fold, row: Invocation): void {
+  const ms = row.extras?.queueing?.expireAfterMs ?? 0;
+  const when = ms === 0 ? "at once" : `within ${formatDuration(ms)}`;
+  end(fold, row, 429, "queue-expired", `Expired: it could not begin ${when}`);
+}
+
+function end(fold: Fold, row: Invocation, code: number, name: string, message: string): void {
+  const failure: Failure = { code, message, metadata: [["holdfast.code", name]] };
+  completeInvocation(fold, row, { kind: "failure", failure });
+}

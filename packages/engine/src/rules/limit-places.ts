@@ -1,0 +1,133 @@
+/** Tells people where a ready invocation waits, and for how long. The fold does not use it. It reads a bounded number of rows. */
+import type { BucketRow, Invocation, LimitRule } from "../rows.ts";
+import type { Tables } from "../tables/tables.ts";
+import { allBucketsOf, closingRule, isFull, pathTo, pausesOf } from "./limit-buckets.ts";
+import { idAt, linesOf, OWN_LINES, placeOf, waitsSince, type Place } from "./limit-queues.ts";
+import { timeOfStart } from "./limit-rates.ts";
+import { bucketName, HANDLER_PARTS, isOfHandlers, weightOf } from "./limit-rules.ts";
+
+export type LimitWait = {
+  readonly rule: LimitRule;
+  /** The scope, or part of one, that the rule limits. Undefined for the rule of a handler. */
+  readonly scope: string | undefined;
+  /** From 1, among all that wait for this rule there, if no others come. */
+  readonly place: number;
+  readonly isExact: boolean;
+  /** All slots of the rule are taken. Otherwise it waits for the rule's rate. */
+  readonly isFull: boolean;
+  /** When the rates allow its start. Undefined without a rate, and in a pause. */
+  readonly startAt: number | undefined;
+};
+
+/** Buckets with turns whose rows are read. The others are taken to be like these. */
+const SAMPLE_MAX = 16;
+
+type Position = { readonly place: number; readonly isExact: boolean };
+
+/** Undefined if it is in no queue. */
+export function limitWaitOf(tables: Tables, row: Readonly<Invocation>, now: number): LimitWait | undefined {
+  if (row.inboxSeq === 0) return undefined;
+  const buckets = allBucketsOf(row.target, row.extras?.handlerBucket);
+  const own = placeOf(row);
+  const [pause] = pausesOf(tables, row.target);
+  const places = positionsOf(tables, row, own);
+  const waits = buckets.flatMap((bucket) => {
+    const rule = closingRule(tables, bucket);
+    const position = places.get(counterpart(bucket, own.bucket));
+    if (position === undefined) return [];
+    return [{ bucket, rule, ...position, startAt: timeOfStart(tables, bucket, position.place, now) }];
+  });
+  const closed = waits.filter(({ rule }) => rule !== undefined && (pause === undefined || rule === pause));
+  const [wait] = closed.toSorted((a, b) => (b.startAt ?? 0) - (a.startAt ?? 0));
+  if (wait?.rule === undefined) return undefined;
+  const startAt = Math.max(...waits.map((each) => each.startAt ?? 0));
+  return {
+    rule: wait.rule,
+    scope: isOfHandlers(wait.bucket) ? undefined : bucketName(wait.bucket),
+    isFull: isFull(tables, wait.bucket),
+    place: wait.place,
+    isExact: wait.isExact,
+    startAt: pause !== undefined || startAt <= now ? undefined : startAt,
+  };
+}
+
+/** The bucket on the path of its queue that stands for one of its buckets. */
+function counterpart(bucket: string, lowest: string): string {
+  if (isOfHandlers(bucket) || !isOfHandlers(lowest)) return bucket;
+  const depth = bucket.split("/").length - 1;
+  return depth === 0 ? "" : lowest.split("/", HANDLER_PARTS + depth).join("/");
+}
+
+/** Its position in each bucket of the path of its queue, but for the top one. */
+function positionsOf(tables: Tables, row: Readonly<Invocation>, own: Place): Map<string, Position> {
+  const positions = new Map<string, Position>();
+  let position: Position | undefined;
+  let turn = OWN_LINES;
+  for (const bucket of pathTo(own.bucket).slice(1).reverse()) {
+    const known = tables.buckets.get(bucket);
+    if (known === undefined) break;
+    position = amongTurns(tables, bucket, turn, position ?? amongLines(tables, row, own, known));
+    positions.set(bucket, position);
+    turn = bucket.slice(bucket.lastIndexOf("/") + 1);
+  }
+  return positions;
+}
+
+function amongLines(
+  tables: Tables,
+  row: Readonly<Invocation>,
+  own: Place,
+  bucket: Readonly<BucketRow>,
+): Position {
+  let [place, isExact] = [1, true];
+  for (const [line, { head, tail, length }] of linesOf(bucket)) {
+    const isAhead = (seq: number): boolean => {
+      const other = tables.invocations.get(idAt(tables, { ...own, line, seq }) ?? "");
+      return other !== undefined && waitsSince(other) < waitsSince(row);
+    };
+    let [from, to] = line === own.line ? [own.seq, own.seq] : [head, tail];
+    // A line is in the order of age, so its part that is ahead is found by halving.
+    while (from < to) {
+      const middle = Math.floor((from + to) / 2);
+      if (isAhead(middle)) from = middle + 1;
+      else to = middle;
+    }
+    place += Math.min(from - head, line === own.line ? length - 1 : length);
+    isExact &&= from === head || tail - head === length;
+  }
+  return { place, isExact };
+}
+
+/** Adds the starts that the others get in the rounds that this turn needs. */
+function amongTurns(tables: Tables, bucket: string, own: string, { place, isExact }: Position): Position {
+  const { turns, waiting } = tables.buckets.get(bucket) ?? { turns: new Set<string>(), waiting: 0 };
+  const shareOf = (turn: string) => {
+    const row = tables.buckets.get(turn === OWN_LINES ? bucket : `${bucket}/${turn}`);
+    if (turn !== OWN_LINES)
+      return {
+        weight: weightOf(tables.limitRules, `${bucket}/${turn}`),
+        used: row?.startsInTurn ?? 0,
+        waiting: row?.waiting ?? 0,
+      };
+    const lines = row === undefined ? [] : linesOf(row);
+    return { weight: 1, used: 0, waiting: lines.reduce((sum, [, { length }]) => sum + length, 0) };
+  };
+  const mine = shareOf(own);
+  const rounds = Math.ceil((place + mine.used) / mine.weight);
+  let [ahead, seen, isBefore] = [0, 0, true];
+  const others = turns.size - (turns.has(own) ? 1 : 0);
+  const isSampled = others > SAMPLE_MAX;
+  for (const turn of turns) {
+    if (turn === own) isBefore = false;
+    else if (seen < SAMPLE_MAX) {
+      const other = shareOf(turn);
+      const before = isSampled ? 0.5 : isBefore ? 1 : 0;
+      const startsIn = (count: number): number =>
+        Math.max(0, Math.min(other.waiting, count * other.weight - other.used));
+      ahead += before * startsIn(rounds) + (1 - before) * startsIn(rounds - 1);
+      seen += 1;
+    } else break;
+  }
+  const all = place + Math.round(seen === 0 ? 0 : (ahead * others) / seen);
+  return { place: Math.max(1, Math.min(all, waiting)), isExact: isExact && !isSampled };
+}

@@ -1,0 +1,25 @@
+/** Decides whether the next attempt of an invocation begins now. */
+import { assert } from "../assert.ts";
+import type { Invocation } from "../rows.ts";
+import { runAttempt } from "./attempt-start.ts";
+import { enterStatus, type Fold } from "./fold.ts";
+import { isOverdue, passLimits } from "./limit-turns.ts";
+import { clearTimer } from "./timers.ts";
+
+/**
+ * Starts the next attempt, or queues the invocation if a limit is reached. The invocation already holds its lock, if it needs one. An
+ * invocation that still has a slot keeps it, unless it has to wait for a rate or a pause.
+ */
+export function startAttempt(fold: Fold, row: Invocation): void {
+  assert(row.status !== "completed", `attempt of the completed invocation ${row.id}`);
+  if (row.timer !== "") clearTimer(fold, row.timer);
+  row.timer = "";
+  row.awaiting = undefined;
+  row.nextRetryAt = 0;
+  row.modifiedAt = fold.at;
+  const { scope, service } = row.target;
+  // It waits in no queue for the timer that ends it.
+  if (isOverdue(fold, row)) enterStatus(fold, row, "ready");
+  else if (scope !== undefined || row.hasSlot || fold.tables.hasRulesFor(service)) passLimits(fold, row);
+  else runAttempt(fold, row);
+}

@@ -1,0 +1,130 @@
+/** Adds rules for handlers, rates, weights, pauses and the options of calls to random histories, and crowds that have to queue. */
+import { encodeMessage, MessageType, type Queueing } from "@holdfast/protocol";
+
+import type { LimitRuleChange } from "../record.ts";
+import { timerDue } from "../tables/tables.ts";
+import { sessionMessage } from "./attempt.ts";
+import type { Draws, HistoryTheme } from "./history-theme.ts";
+import type { World } from "./world.ts";
+
+const PATTERNS = [
+  ...["mail/*", "mail/*", "mail/*", "mail/send", "cart/*", "cart/add", "cart/ada/*"].map(
+    (name) => `handler:${name}`,
+  ),
+  ...["s", "s", "t", "*", "s/a", "s/*"],
+];
+/** With those of the history itself, more make it slow. */
+const LIVE_MAX = 24;
+const ENDED_MAX = 4;
+
+export const ratesHistory: HistoryTheme = {
+  step(world, draws) {
+    if (!world.tables.limits.services.has("mail")) setRule(world, draws, "handler:mail/*");
+    const kind = draws.below(16);
+    if (kind < 5) send(world, draws);
+    else if (kind < 9) finishOne(world, draws);
+    else if (kind < 11) world.advance(draws.oneOf([5, 50, 100, 400, 61_000]));
+    else if (kind < 12) fireLate(world, draws);
+    else if (kind < 13) setRule(world, draws, draws.oneOf(PATTERNS));
+  },
+  /** What has expired waits for its timer. */
+  end: (world) => world.fireDue(),
+};
+
+function idsWith(world: World, isMeant: (status: string) => boolean): string[] {
+  return [...world.tables.invocations.all()]
+    .flatMap(([id, { status }]) => (isMeant(status) ? [id] : []))
+    .sort();
+}
+
+function setRule(world: World, draws: Draws, pattern: string): void {
+  const rate = {
+    limit: draws.oneOf([1, 3, 10]),
+    periodMs: draws.oneOf([100, 1_000]),
+    burst: draws.oneOf([1, 1, 3]),
+  };
+  const rule: LimitRuleChange["rule"] = {
+    concurrency: draws.oneOf([undefined, undefined, 1, 1, 2, 3, 0]),
+    ...(draws.below(2) === 1 ? { rate } : {}),
+    ...(draws.below(3) === 2 ? { weight: draws.oneOf([2, 3]) } : {}),
+    ...(draws.below(8) === 7 ? { queueing: queueingOf(draws) } : {}),
+    description: "",
+    disabled: draws.below(12) === 11,
+  };
+  const running = idsWith(world, (status) => status === "running");
+  const change = { pattern, rule: draws.below(6) === 5 ? undefined : rule, expectedVersion: -1, running };
+  draws.apply({ kind: "change-limit-rules", changes: [change] });
+}
+
+function queueingOf(draws: Draws): Queueing {
+  const some = (): Queueing =>
+    draws.oneOf<Queueing>([
+      { priority: draws.oneOf([1, -1, 2]) },
+      { priority: draws.oneOf([1, -1]) },
+      { expireAfterMs: draws.oneOf([0, 40, 300]) },
+      { debounceMs: 100, ...(draws.below(2) === 1 ? { debounceMaxMs: 150 } : {}) },
+      { singleton: draws.oneOf(["drop", "replace", "replace"] as const) },
+    ]);
+  return { ...some(), ...(draws.below(3) === 2 ? some() : {}) };
+}
+
+/** From outside or from a handler, alone or several alike. */
+function send(world: World, draws: Draws): void {
+  const live = idsWith(world, (status) => status !== "completed");
+  const ended = idsWith(world, (status) => status === "completed");
+  for (const id of ended.slice(ENDED_MAX)) draws.apply({ kind: "purge", id, journalOnly: false });
+  if (live.length >= LIVE_MAX) return;
+  const mail = { service: "mail", handler: draws.oneOf(["send", "send", "list"]), key: "" };
+  const cart = { service: "cart", handler: "add", key: draws.oneOf(["ada", "bob"]) };
+  const flow = draws.oneOf([
+    {},
+    { scope: "s" },
+    { scope: "s" },
+    { scope: "t" },
+    { scope: "s", limitKey: draws.oneOf(["a", "b"]) },
+  ]);
+  const address = {
+    ...draws.oneOf([mail, mail, mail, cart, { service: "hasty", handler: "go", key: "" }]),
+    ...flow,
+  };
+  const options = draws.below(2) === 1 ? { queueing: queueingOf(draws) } : undefined;
+  const [caller] = draws.below(4) === 3 ? idsWith(world, (status) => status === "running") : [];
+  for (let count = 1 + draws.below(3); count > 0; count--) {
+    const id = world.idOf(address, undefined, "crowd");
+    const row = world.tables.invocations.get(caller ?? "");
+    if (row === undefined) {
+      const target = { ...address, kind: address.key === "" ? "plain" : "exclusive" } as const;
+      const input = encodeMessage({ type: MessageType.Input, headers: [], value: new Uint8Array(0) });
+      const source = { kind: "ingress", id: "" } as const;
+      const call = { id, target, input, inputHash: 0, idempotencyKey: undefined, startAt: 0, source };
+      draws.apply({ kind: "invoke", ...call, ...(options === undefined ? {} : { extras: options }) });
+      continue;
+    }
+    const [invocationIdCompletionId, completionId] = [
+      world.takeCompletionId(row.id),
+      world.takeCompletionId(row.id),
+    ];
+    const call = {
+      ...address,
+      ...options,
+      parameter: new Uint8Array(0),
+      headers: [],
+      invocationIdCompletionId,
+      completionId,
+    };
+    const messages = [sessionMessage({ type: MessageType.Call, ...call })];
+    draws.apply({ kind: "attempt-messages", id: row.id, attempt: row.attempt, messages, childIds: [id] });
+  }
+}
+
+function finishOne(world: World, draws: Draws): void {
+  const running = idsWith(world, (status) => status === "running");
+  if (running.length > 0) world.attempt(draws.oneOf(running)).end();
+}
+
+/** Time passes without the timers, as when the engine was away. Then only the first of them fires. */
+function fireLate(world: World, draws: Draws): void {
+  world.now += draws.oneOf([30, 500]);
+  const due = [...world.tables.timers.all()].map(([key]) => key).filter((key) => timerDue(key) <= world.now);
+  draws.apply({ kind: "timers-fired", keys: due.sort().slice(0, draws.below(2)) });
+}

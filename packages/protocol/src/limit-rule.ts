@@ -1,0 +1,139 @@
+/** What a limit rule can say: as users write it, as it is stored, and in words. */
+import { formatDuration, parseDuration } from "./duration.ts";
+import { HANDLER_RULE } from "./flow-control.ts";
+import { queueOptionsOf, readQueueOptions, type Queueing, type QueueOptions } from "./queue-options.ts";
+
+/** The options of calls in it are defaults for the calls that it matches. */
+export type LimitRuleOptions = Omit<QueueOptions, "group"> & {
+  /** Most invocations that run at once. 0 is a pause. */
+  readonly concurrency?: number;
+  /** Most attempts that begin in a time, such as "100/1s" or "5/m". They are spread evenly. */
+  readonly rate?: string;
+  /** With `rate`: most attempts that begin at once after a quiet time. Default: those of a tenth of a second, at least 1. */
+  readonly burst?: number;
+  /** Starts that it gets in a row when its turn comes, from 1 to 100. Default: 1. */
+  readonly weight?: number;
+  /** Takes neither concurrency nor rate from a less specific rule. A rule that says nothing at all means this too. */
+  readonly unlimited?: boolean;
+  /** With a limit of 0: callers from outside get 503 with the rule's description, instead of waiting. */
+  readonly refuse?: boolean;
+};
+
+export type Rate = { readonly limit: number; readonly periodMs: number; readonly burst: number };
+
+/** `LimitRuleOptions` as they are stored. */
+export type RuleLimits = {
+  /** Undefined: it sets none. */
+  readonly concurrency: number | undefined;
+  readonly rate?: Rate;
+  readonly weight?: number;
+  readonly unlimited?: true;
+  readonly refuse?: true;
+  readonly queueing?: Queueing;
+};
+
+export const CONCURRENCY_MAX = 2 ** 32 - 1;
+const WEIGHT_MAX = 100;
+/** These two keep the product of a burst and a period a safe integer. */
+const RATE_MAX = 1_000_000;
+const PERIOD_MS_MAX = 31 * 24 * 3_600_000;
+/** The default burst has the starts of this time, ms: timers come late, and starts must not be lost by that. */
+const BURST_MS = 100;
+
+type Given = { readonly [Name in keyof LimitRuleOptions]?: unknown };
+
+/** Checks what a rule says. Returns what is wrong with it as a text. */
+export function readRuleLimits(pattern: string, given: Given): RuleLimits | string {
+  const { concurrency, weight } = given;
+  if (!isCount(concurrency, 0, CONCURRENCY_MAX))
+    return `concurrency takes a whole number from 0 to ${CONCURRENCY_MAX}`;
+  if (!isCount(weight, 1, WEIGHT_MAX)) return `weight takes a whole number from 1 to ${WEIGHT_MAX}`;
+  const rate = readRate(given);
+  if (typeof rate === "string") return rate;
+  const queueing = readQueueOptions({ ...given, group: undefined });
+  if (typeof queueing === "string") return queueing;
+  const isOfHandler = pattern.startsWith(HANDLER_RULE);
+  if (!isOfHandler && (queueing?.debounceMs ?? queueing?.debounceMaxMs ?? queueing?.singleton) !== undefined)
+    return "debounce and singleton are for rules that name a handler, and for single calls";
+  if (weight !== undefined && isOfHandler && /^[^/]*\/\*$/.test(pattern))
+    return "a service takes turns with nothing: give the weight to a scope, or to one handler";
+  const isPause = concurrency === 0 || rate?.limit === 0;
+  if (given.refuse === true && !isPause) return "refuse needs a limit of 0";
+  if (given.unlimited === true && (concurrency ?? rate) !== undefined)
+    return "unlimited goes with neither concurrency nor rate";
+  const limits = {
+    concurrency: isPause ? 0 : concurrency,
+    ...(rate === undefined || rate.limit === 0 ? {} : { rate }),
+    ...(weight === undefined ? {} : { weight }),
+    ...(given.refuse === true ? { refuse: true as const } : {}),
+    ...(queueing === undefined ? {} : { queueing }),
+  };
+  return given.unlimited === true && !isUnlimited(limits) ? { ...limits, unlimited: true } : limits;
+}
+
+function isCount(value: unknown, least: number, most: number): value is number | undefined {
+  if (value === undefined) return true;
+  return typeof value === "number" && Number.isInteger(value) && value >= least && value <= most;
+}
+
+function readRate({ rate, burst }: Given): Rate | string | undefined {
+  if (rate === undefined) return burst === undefined ? undefined : "burst needs a rate";
+  const [, count, period = ""] = (typeof rate === "string" && /^\s*(\d+)\s*\/\s*(.+)$/.exec(rate)) || [];
+  const limit = Number(count);
+  const periodMs = parseDuration(period) ?? parseDuration(`1${period}`) ?? 0;
+  if (!(limit <= RATE_MAX) || periodMs < 1 || periodMs > PERIOD_MS_MAX)
+    return `rate takes up to ${RATE_MAX} starts in up to 31 days, such as 100/1s or 5/m`;
+  if (!isCount(burst, 1, RATE_MAX)) return `burst takes a whole number from 1 to ${RATE_MAX}`;
+  const usual = Math.min(RATE_MAX, Math.max(1, Math.floor((limit * BURST_MS) / periodMs)));
+  return { limit, periodMs, burst: burst ?? usual };
+}
+
+/** True if the rule is an exception from the concurrency and the rate of less specific ones. */
+export function isUnlimited({ concurrency, rate, weight, queueing, unlimited }: RuleLimits): boolean {
+  return unlimited ?? (concurrency ?? rate ?? weight ?? queueing) === undefined;
+}
+
+/** The limits as users write them: `readRuleLimits` reads them back. */
+export function ruleOptionsOf(limits: RuleLimits): LimitRuleOptions {
+  const { concurrency, rate, weight, unlimited, refuse, queueing = {} } = limits;
+  return {
+    ...(concurrency === undefined ? {} : { concurrency }),
+    ...(rate === undefined ? {} : { rate: rateText(rate), burst: rate.burst }),
+    ...(weight === undefined ? {} : { weight }),
+    ...(unlimited === undefined ? {} : { unlimited }),
+    ...(refuse === undefined ? {} : { refuse }),
+    ...queueOptionsOf(queueing),
+  };
+}
+
+export function rateText({ limit, periodMs }: Rate): string {
+  return `${limit}/${formatDuration(periodMs).replaceAll(" ", "")}`;
+}
+
+/** "20 at once, 100/1s with bursts of 20" */
+export function ruleText(rule: LimitRuleOptions): string {
+  const {
+    concurrency,
+    rate,
+    burst = 1,
+    weight,
+    priority,
+    expireAfter,
+    debounce,
+    debounceMax,
+    singleton,
+  } = rule;
+  const pause = rule.refuse === true ? "paused, callers get 503" : "paused";
+  const parts = [
+    rule.unlimited === true && "unlimited",
+    concurrency !== undefined && (concurrency === 0 ? pause : `${concurrency} at once`),
+    rate !== undefined && (burst === 1 ? rate : `${rate} with bursts of ${burst}`),
+    weight !== undefined && `weight ${weight}`,
+    priority !== undefined && `priority ${priority}`,
+    expireAfter !== undefined && `expires after ${expireAfter}`,
+    debounce !== undefined && `debounce ${debounce}`,
+    debounceMax !== undefined && `debounce at most ${debounceMax}`,
+    singleton !== undefined && `singleton (${singleton})`,
+  ].filter((part) => part !== false);
+  return parts.length === 0 ? "unlimited" : parts.join(", ");
+}

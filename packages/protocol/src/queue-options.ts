@@ -1,0 +1,120 @@
+/** How a call waits for its start. Callers set it for one call, and limit rules for all calls that do not. */
+import { formatDuration, parseDuration, type Duration } from "./duration.ts";
+
+/** Options of calls and sends. They take no part in the replay comparison, so a release may change them. */
+export type QueueOptions = {
+  /**
+   * From -10 to 10; default 0. In the queue of its scope and limit key, the call counts as that many minutes older. So a call with a
+   * low priority is overtaken only for a while.
+   */
+  readonly priority?: number;
+  /** The call fails with `queue-expired` if it has not begun this long after it was due. 0: unless it can begin at once. */
+  readonly expireAfter?: Duration | number;
+  /** The call starts after this time, unless a newer one of its group comes first: then it ends with `superseded`. */
+  readonly debounce?: Duration | number;
+  /** With `debounce`: the newest call starts at the latest this long after the first of a series. */
+  readonly debounceMax?: Duration | number;
+  /** One call of the group at a time. While there is one, a new call is dropped, or cancels it and starts when it has ended. */
+  readonly singleton?: "drop" | "replace";
+  /** Calls of one handler, key, scope and limit key are a group for `debounce` and `singleton`. This name divides it further. */
+  readonly group?: string;
+};
+
+/** `QueueOptions` as they are stored: checked, with durations in milliseconds. */
+export type Queueing = {
+  readonly priority?: number;
+  readonly expireAfterMs?: number;
+  readonly debounceMs?: number;
+  readonly debounceMaxMs?: number;
+  readonly singleton?: "drop" | "replace";
+  readonly group?: string;
+};
+
+type Given = { readonly [Name in keyof QueueOptions]?: unknown };
+
+export const PRIORITY_MAX = 10;
+/** What one step of priority is worth, ms. */
+export const PRIORITY_STEP_MS = 60_000;
+const GROUP_CHARACTERS_MAX = 1_024;
+const WAIT_MS_MAX = 366 * 24 * 3_600_000;
+const DURATIONS = ["expireAfter", "debounce", "debounceMax"] as const;
+export const QUEUE_OPTION_NAMES = ["priority", ...DURATIONS, "singleton", "group"] as const;
+
+/** Checks the options. Returns what is wrong with them as a text, and `undefined` if none is set. */
+export function readQueueOptions(given: Given | undefined): Queueing | string | undefined {
+  if (given === undefined || given === null) return undefined;
+  const { priority, singleton, group } = given;
+  if (
+    (priority ?? given.expireAfter ?? given.debounce ?? given.debounceMax ?? singleton ?? group ?? null) ===
+    null
+  )
+    return undefined;
+  const read: { -readonly [Name in keyof Queueing]: Queueing[Name] } = {};
+  if (isSet(priority)) {
+    if (typeof priority !== "number" || !Number.isInteger(priority) || Math.abs(priority) > PRIORITY_MAX)
+      return `priority takes a whole number from -${PRIORITY_MAX} to ${PRIORITY_MAX}`;
+    read.priority = priority === 0 ? 0 : priority;
+  }
+  for (const name of DURATIONS) {
+    const value = given[name];
+    if (!isSet(value)) continue;
+    const ms = typeof value === "string" ? parseDuration(value) : value;
+    if (typeof ms !== "number" || !(ms >= 0 && ms <= WAIT_MS_MAX))
+      return `${name} takes a duration of at most a year, such as "30s"`;
+    read[`${name}Ms`] = Math.ceil(Math.abs(ms));
+  }
+  if (isSet(singleton)) {
+    if (singleton !== "drop" && singleton !== "replace") return 'singleton takes "drop" or "replace"';
+    read.singleton = singleton;
+  }
+  if (isSet(group)) {
+    if (typeof group !== "string" || group === "" || group.length > GROUP_CHARACTERS_MAX)
+      return `group takes a text of 1 to ${GROUP_CHARACTERS_MAX} characters`;
+    read.group = group.toWellFormed();
+  }
+  return read;
+}
+
+function isSet(value: unknown): boolean {
+  return value !== undefined && value !== null;
+}
+
+/** The options as users write them. */
+export function queueOptionsOf(queueing: Queueing): QueueOptions {
+  const { priority, singleton, group } = queueing;
+  const durations = DURATIONS.flatMap((name) => {
+    const ms = queueing[`${name}Ms`];
+    return ms === undefined ? [] : [[name, formatDuration(ms).replaceAll(" ", "")] as const];
+  });
+  return {
+    ...(priority === undefined ? {} : { priority }),
+    ...Object.fromEntries(durations),
+    ...(singleton === undefined ? {} : { singleton }),
+    ...(group === undefined ? {} : { group }),
+  };
+}
+
+/** "priority=3, debounce=5s": the form in the header `x-holdfast-queue`, and in the journal's commands. */
+export function queueText(queueing: Queueing): string {
+  return Object.entries(queueOptionsOf(queueing))
+    .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
+    .join(", ");
+}
+
+/** Like `readQueueOptions`, from what `queueText` writes. */
+export function readQueueText(text: string): Queueing | string | undefined {
+  const given: Record<string, unknown> = {};
+  for (const part of text.split(",")) {
+    if (part.trim() === "") continue;
+    const [, name, value = ""] = /^(\w+)=(.*)$/s.exec(part.trim()) ?? [];
+    if (!QUEUE_OPTION_NAMES.some((known) => known === name))
+      return `each part is NAME=VALUE, with one of the names ${QUEUE_OPTION_NAMES.join(", ")}`;
+    try {
+      const isNumber = name === "priority" && /^[+-]?\d+$/.test(value);
+      given[name ?? ""] = isNumber ? Number(value) : decodeURIComponent(value);
+    } catch {
+      return `${name} has a "%" that is no escape: write it as %25`;
+    }
+  }
+  return readQueueOptions(given);
+}

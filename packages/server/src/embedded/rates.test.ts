@@ -1,0 +1,266 @@
+/** Rates, shares, pauses and the options of calls, as programs use them. */
+
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { object, service } from "@holdfast/sdk";
+
+import { reasonFor } from "../engine/waiting-for.ts";
+import { createTestEngine } from "./test-engine.ts";
+import { Gate, rowOf, statusOf } from "./testing/semantics-rig.ts";
+
+/** An engine with the service `mail`, whose handlers note when they begin and then do what the test says. */
+async function rig(rules, work = async () => {}) {
+  const begun = [];
+  const times = [];
+  const note = async (ctx, name) => {
+    await ctx.run("begin", () => {
+      begun.push(name);
+      times.push(engine.clock.now() - start);
+    });
+    return await work(ctx, name);
+  };
+  const mail = service("mail", { send: note, list: note });
+  const other = service("other", { go: note });
+  const cart = object("cart", { add: note });
+  const engine = await createTestEngine({ services: [mail, other, cart], log: () => {} });
+  const start = engine.clock.now();
+  await engine.setLimitRules(rules);
+  const send = async (name, options = {}, to = mail.send) =>
+    (await engine.send(to, name, options)).invocationId;
+  const why = (id) => {
+    const context = {
+      tables: engine.engine.tables,
+      now: engine.clock.now(),
+      unreachable: new Set(),
+      awaited: new Map(),
+    };
+    return reasonFor(context, rowOf(engine, id))?.text;
+  };
+  return { engine, mail, other, cart, begun, times, send, why, [Symbol.asyncDispose]: () => engine.close() };
+}
+
+describe("a rate", () => {
+  it("lets its burst through, spreads the rest, and says when each will start", async () => {
+    await using r = await rig({ "handler:mail/*": { rate: "1/2s", burst: 2 } });
+    const ids = [];
+    for (const name of "abcde") ids.push(await r.send(name, {}, name === "b" ? r.mail.list : r.mail.send));
+    assert.equal(r.why(ids[4]), "third in the queue of rule `mail/*` (1/2s), about 6s");
+    await r.engine.advance("10s");
+    assert.deepEqual(r.times, [0, 0, 2_000, 4_000, 6_000]);
+  });
+
+  it("of a scope holds for each scope by itself, and survives a crash", async () => {
+    await using r = await rig({ "*": { rate: "1/s" } });
+    for (const scope of "aabb") await r.send(scope, { scope });
+    await r.engine.settle();
+    await using again = await r.engine.restart();
+    await again.advance("2s");
+    assert.deepEqual(r.times, [0, 0, 1_000, 1_000]);
+  });
+
+  it("counts retries, those of a step's own policy too, and resumptions", async () => {
+    const tries = [];
+    await using r = await rig({ "handler:mail/*": { rate: "1/m" } }, async (ctx) => {
+      const flaky = () => {
+        if (tries.push(r.engine.clock.now()) < 3) throw new Error("later");
+      };
+      await ctx.run("flaky", flaky, { retry: { initial: "100ms" } });
+    });
+    const sent = await r.engine.send(r.mail.send, "a");
+    await r.engine.advance("3m");
+    await sent.attach();
+    assert.deepEqual(
+      tries.map((at) => at - tries[0]),
+      [0, 60_000, 120_000],
+    );
+  });
+});
+
+describe("the rule of a handler", () => {
+  it("gives scopes their turns by weight, whoever came first", async () => {
+    await using r = await rig({ "handler:mail/*": { rate: "1/s" }, b: { weight: 2 } });
+    const ids = [];
+    for (const scope of "aaaabbbbc") ids.push(await r.send(scope, { scope }));
+    assert.match(r.why(ids[8]), /^fourth in the queue/);
+    await r.engine.advance("10s");
+    assert.equal(r.begun.join(""), "aabbcabba");
+  });
+
+  it("applies within that of its service", async () => {
+    await using r = await rig({ "handler:mail/*": { rate: "1/s" }, "handler:mail/list": { rate: "1/3s" } });
+    for (const name of "llsss") await r.send(name, {}, name === "l" ? r.mail.list : r.mail.send);
+    await r.engine.advance("10s");
+    assert.deepEqual([r.begun.join(""), r.times], ["lsssl", [0, 1_000, 2_000, 3_000, 4_000]]);
+  });
+
+  it("counts what was running before it was set", async () => {
+    const gate = new Gate();
+    await using r = await rig({}, (ctx) => ctx.run("wait", () => gate.pass()));
+    for (const name of "ab") await r.send(name);
+    await r.engine.setLimitRules({ "handler:mail/*": 2 });
+    assert.equal(r.why(await r.send("c")), "first in the queue of rule `mail/*` (2 at once)");
+    gate.open();
+  });
+
+  it("does not starve a scope that is busy with other work whenever its turn comes", async () => {
+    const rules = { "handler:mail/*": { rate: "1/s" }, busy: 1 };
+    await using r = await rig(rules, (ctx, name) => (name === "other" ? ctx.sleep("730ms") : undefined));
+    for (let n = 0; n < 20; n++) await r.send("crowd", { scope: "crowd" });
+    await r.send("other", { scope: "busy" }, r.other.go);
+    await r.send("mine", { scope: "busy" });
+    for (let n = 0; n < 20; n++) await r.send("other", { scope: "busy" }, r.other.go);
+    await r.engine.advance("4s");
+    assert.ok(r.begun.includes("mine"), r.begun.join());
+  });
+});
+
+describe("the options of a call", () => {
+  it("priority lets it overtake, but not what has waited longer than it is worth", async () => {
+    await using r = await rig({ "handler:mail/*": 0 });
+    await r.send("old");
+    await r.engine.advance("3m");
+    for (const [name, priority] of [
+      ["low", -1],
+      ["plain", 0],
+      ["high", 2],
+    ])
+      await r.send(name, { priority });
+    await r.engine.setLimitRules({ "handler:mail/*": 1 });
+    await r.engine.settle();
+    assert.deepEqual(r.begun, ["old", "high", "plain", "low"]);
+  });
+
+  it("expireAfter ends what has not begun, and with 0 drops what exceeds a rate", async () => {
+    await using r = await rig({ "handler:mail/*": { rate: "1/m", expireAfter: "90s" } });
+    const sent = [];
+    for (const name of "abc") sent.push(await r.engine.send(r.mail.send, name));
+    await assert.rejects(r.engine.call(r.mail.send, "d", { expireAfter: 0 }), {
+      code: "queue-expired",
+      status: 429,
+    });
+    await r.engine.advance("5m");
+    await assert.rejects(sent[2].attach(), /could not begin within 1m 30s/);
+    assert.deepEqual(r.begun, ["a", "b"]);
+  });
+
+  it("debounce runs the newest of each group, at the latest after debounceMax", async () => {
+    await using r = await rig({});
+    const options = { debounce: "5s", debounceMax: "10s" };
+    const first = await r.engine.send(r.mail.send, "0", options);
+    await r.send("apart", { ...options, group: "x" });
+    for (const name of "1234") {
+      await r.engine.advance("3s");
+      await r.send(name, options);
+    }
+    await r.engine.advance("1m");
+    await assert.rejects(first.attach(), { code: "superseded" });
+    assert.deepEqual(
+      [r.begun, r.times],
+      [
+        ["apart", "3", "4"],
+        [5_000, 10_000, 17_000],
+      ],
+    );
+  });
+
+  it("singleton drops a further call, or starts the newest when the first has cleaned up", async () => {
+    await using r = await rig({}, async (ctx, name) => {
+      try {
+        await ctx.sleep("1h");
+      } finally {
+        if (name === "a") await ctx.sleep("2s");
+      }
+    });
+    await r.send("a", { singleton: "drop" });
+    await r.engine.settle();
+    await assert.rejects(r.engine.call(r.mail.send, "b", { singleton: "drop" }), { code: "dropped" });
+    await r.send("c", { singleton: "replace" });
+    assert.match(
+      r.why(await r.send("d", { singleton: "replace" })),
+      /^waits for the end of inv_\w+, which it replaces$/,
+    );
+    await r.engine.advance("1m");
+    assert.deepEqual(
+      [r.begun, r.times],
+      [
+        ["a", "d"],
+        [0, 2_000],
+      ],
+    );
+  });
+
+  it("come from handlers too, who may change them in a release", async () => {
+    const saved = [];
+    const docs = service("docs", { save: async (_, text) => void saved.push(text) });
+    const editorWith = (debounce) =>
+      service("editor", {
+        type: async (ctx) => {
+          for (const text of ["a", "ab"]) await ctx.send(docs.save, text, { debounce });
+          await ctx.sleep("1h");
+        },
+      });
+    const editor = editorWith("1s");
+    await using engine = await createTestEngine({ services: [docs, editor] });
+    const { invocationId } = await engine.send(editor.type);
+    await engine.advance("2s");
+    await using changed = await engine.restart([docs, editorWith("9s")]);
+    await changed.advance("1h");
+    assert.deepEqual([saved, rowOf(changed, invocationId).result.kind], [["ab"], "value"]);
+    await assert.rejects(changed.send(docs.save, "", { priority: 11 }), { code: "queue-options-invalid" });
+  });
+});
+
+describe("a pause", () => {
+  it("holds what was queued or retrying before it, and gives no second burst afterwards", async () => {
+    let tries = 0;
+    await using r = await rig({ "handler:mail/*": { rate: "1/s", burst: 3 }, s: 1 }, async (_, name) => {
+      if (name === "a" && ++tries === 1) throw new Error("once");
+    });
+    const ids = [];
+    for (const name of "abcdef") ids.push(await r.send(name, { scope: "s" }));
+    await r.engine.settle();
+    await r.engine.pauseCalls("handler:mail", { because: "gateway is down" });
+    await r.engine.setLimitRules({ s: null, "handler:mail/*": { rate: "1/s", burst: 2 } });
+    await r.engine.advance("1h");
+    assert.deepEqual([r.begun, tries], [["a"], 1]);
+    assert.equal(r.why(ids[0]), "first in the queue of rule `mail/*`, which is paused: gateway is down");
+    await r.engine.resumeCalls("handler:mail");
+    await r.engine.settle();
+    assert.deepEqual([r.begun, tries], [["a", "b"], 2]);
+  });
+
+  it("lets a running handler end its step, and no further one begin", async () => {
+    const [gate, steps] = [new Gate(), []];
+    await using r = await rig({}, async (ctx) => {
+      for (const name of ["one", "two"])
+        await ctx.run(name, () => gate.pass().then(() => void steps.push(name)));
+    });
+    const id = await r.send("a");
+    await r.engine.settle();
+    await r.engine.pauseCalls("handler:mail/send", { because: "test" });
+    gate.open();
+    await r.engine.advance("1m");
+    assert.deepEqual([steps, statusOf(r.engine, id)], [["one"], "ready"]);
+    await r.engine.resumeCalls("handler:mail/send");
+    await r.engine.settle();
+    assert.deepEqual(steps, ["one", "two"]);
+  });
+
+  it("of a key or a scope holds nothing else, and may refuse callers", async () => {
+    await using r = await rig({});
+    await r.engine.pauseCalls("handler:cart/a/d a/*", { because: "fraud" });
+    await r.engine.pauseCalls("acme", { because: "unpaid", refuse: true });
+    for (const key of ["a/d a", "bob"]) await r.engine.send(r.cart.add, key, key);
+    await assert.rejects(r.send("x", { scope: "acme" }), {
+      code: "paused",
+      message: "The scope acme is paused: unpaid",
+    });
+    await r.engine.settle();
+    assert.deepEqual(r.begun, ["bob"]);
+    await r.engine.resumeCalls("handler:cart/a/d a/*");
+    await r.engine.settle();
+    assert.deepEqual(r.begun, ["bob", "a/d a"]);
+    await assert.rejects(r.engine.resumeCalls("handler:cart"), /no pause of its own/);
+  });
+});

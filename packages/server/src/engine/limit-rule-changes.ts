@@ -1,0 +1,156 @@
+/** Changes of limit rules, pauses among them, for the admin API and for an engine inside a program. */
+
+import {
+  pausesOf,
+  type LimitRule,
+  type LimitRuleChange,
+  type RuleContent,
+  type Tables,
+  type Target,
+} from "@holdfast/engine";
+import {
+  HANDLER_RULE,
+  HoldfastError,
+  isErrorCode,
+  limitPatternOf,
+  limitPatternProblem,
+  readRuleLimits,
+  serviceOfRule,
+  shownPattern,
+  type LimitRuleOptions,
+} from "@holdfast/protocol";
+
+import type { EngineAccess } from "./engine-access.ts";
+
+type Proposer = Pick<EngineAccess, "tables" | "propose">;
+type Plain = Omit<RuleContent, "afterPause">;
+
+/** For changes that apply to any version of the rule. */
+export const ANY_VERSION = -1;
+/** Short, because each change writes all rules. */
+export const DESCRIPTION_CHARACTERS_MAX = 500;
+
+/** Returns the pattern in its normal form. Throws `limit-rule-invalid`. */
+export function requirePattern(text: string, field = "pattern"): string {
+  const pattern = limitPatternOf(text);
+  const reason = limitPatternProblem(pattern);
+  if (reason === undefined) return pattern;
+  throw new HoldfastError("limit-rule-invalid", { reason, field });
+}
+
+/** Throws `limit-rule-invalid`. */
+export function requireRule(
+  pattern: string,
+  given: LimitRuleOptions & { readonly description?: string; readonly disabled?: boolean },
+): Plain {
+  const { description = "", disabled = false } = given;
+  const isDescribed = typeof description === "string" && description.length <= DESCRIPTION_CHARACTERS_MAX;
+  const limits = isDescribed
+    ? readRuleLimits(pattern, given)
+    : `description takes a text of up to ${DESCRIPTION_CHARACTERS_MAX} characters`;
+  if (typeof limits !== "string") return { ...limits, description, disabled: disabled === true };
+  const hint = "For example: concurrency 20, rate 100/1s, burst 20, weight 3.";
+  throw new HoldfastError("limit-rule-invalid", { reason: limits, pattern }, { hint });
+}
+
+/**
+ * Returns the rule for each effective change: the new one, or the one that was removed. A rule that is set during its pause applies
+ * afterwards: a script that sets its limits at each release must not end the pause of an operator.
+ */
+export function changeRules(
+  engine: Proposer,
+  changes: readonly LimitRuleChange[],
+): Promise<readonly LimitRule[]> {
+  const kept = changes.map((change) => {
+    const known = engine.tables.limitRules.get(change.pattern);
+    if (change.rule === undefined || known?.afterPause === undefined) return change;
+    return { ...change, rule: pauseOf(change.rule, known.description, known.refuse === true) };
+  });
+  return propose(engine, kept);
+}
+
+export type Pause = { readonly because: string; readonly refuse: boolean };
+
+/** Gives a pattern the limit 0, and keeps its rule for `resumeRule`. */
+export async function pauseRule(engine: Proposer, pattern: string, pause: Pause): Promise<LimitRule> {
+  const { description } = requireRule(pattern, { description: pause.because });
+  const known = engine.tables.limitRules.get(pattern);
+  const before =
+    known === undefined ? null : known.afterPause === undefined ? plainOf(known) : known.afterPause;
+  const rule = pauseOf(before, description, pause.refuse);
+  const [paused] = await propose(engine, [{ pattern, rule, expectedVersion: known?.version ?? 0 }]);
+  if (paused === undefined) throw new Error("A rule was set, and is not there");
+  return paused;
+}
+
+/** Ends a pause. Returns the rule that applies now, if there is one. */
+export async function resumeRule(engine: Proposer, pattern: string): Promise<LimitRule | undefined> {
+  const known = engine.tables.limitRules.get(pattern);
+  if (known?.concurrency !== 0) throw notPaused(engine.tables, pattern);
+  const { refuse: _, ...rest } = plainOf(known);
+  const isLimited = (rest.rate ?? rest.weight ?? rest.queueing) !== undefined;
+  const byHand = isLimited ? { ...rest, concurrency: undefined } : undefined;
+  const rule = known.afterPause === undefined ? byHand : (known.afterPause ?? undefined);
+  const [now] = await propose(engine, [{ pattern, rule, expectedVersion: known.version }]);
+  return rule === undefined ? undefined : now;
+}
+
+function notPaused({ limitRules }: Tables, pattern: string): HoldfastError {
+  const paused = [...limitRules.values()].filter(({ concurrency }) => concurrency === 0).slice(0, 10);
+  const names = paused.map((rule) => shownPattern(rule.pattern)).join(", ");
+  const hint = paused.length === 0 ? "Nothing is paused." : `Paused are: ${names}.`;
+  const message = `${shownPattern(pattern)} has no pause of its own`;
+  return new HoldfastError("limit-rule-not-found", { pattern }, { message, hint });
+}
+
+function plainOf({ pattern: _p, version: _v, modifiedAt: _m, afterPause: _a, ...plain }: LimitRule): Plain {
+  return plain;
+}
+
+/** Rate and options of calls stay, so that calls which come during the pause are treated like all others. */
+function pauseOf(afterPause: Plain | null, description: string, refuse: boolean): RuleContent {
+  const { rate, weight, queueing } = afterPause?.disabled === false ? afterPause : ({} as Partial<Plain>);
+  return {
+    concurrency: 0,
+    ...(rate === undefined ? {} : { rate }),
+    ...(weight === undefined ? {} : { weight }),
+    ...(refuse ? { refuse } : {}),
+    ...(queueing === undefined ? {} : { queueing }),
+    description,
+    disabled: false,
+    afterPause,
+  };
+}
+
+async function propose(engine: Proposer, wanted: readonly LimitRuleChange[]): Promise<readonly LimitRule[]> {
+  const changes = withRunning(engine.tables, wanted);
+  const outcome = await engine.propose({ kind: "change-limit-rules", changes });
+  if (outcome.ok) return outcome.detail?.rules ?? [];
+  const patterns = changes.slice(0, 10).map(({ pattern }) => pattern);
+  const code = isErrorCode(outcome.code) ? outcome.code : "internal-error";
+  throw new HoldfastError(code, { patterns }, { message: outcome.message });
+}
+
+/** Names the attempts under way with the first change for their service, so that they count by the new rules. All of them are in memory. */
+function withRunning(tables: Tables, changes: readonly LimitRuleChange[]): readonly LimitRuleChange[] {
+  const serviceOf = ({ pattern }: LimitRuleChange): string =>
+    pattern.startsWith(HANDLER_RULE) ? serviceOfRule(pattern) : "";
+  const byService = new Map(changes.map((change) => [serviceOf(change), [] as string[]]));
+  if (byService.size === 1 && byService.has("")) return changes;
+  for (const [id, row] of tables.invocations.loaded(() => false))
+    if (row?.status === "running") byService.get(row.target.service)?.push(id);
+  return changes.map((change) => {
+    const running = byService.get(serviceOf(change))?.splice(0) ?? [];
+    return running.length === 0 ? change : { ...change, running };
+  });
+}
+
+/** Throws `paused` if a pause refuses this call. */
+export function refuseIfPaused(tables: Tables, target: Target): void {
+  const rule = pausesOf(tables, target).find(({ refuse }) => refuse);
+  if (rule === undefined) return;
+  const what = rule.pattern.startsWith(HANDLER_RULE)
+    ? shownPattern(rule.pattern)
+    : `The scope ${target.scope}`;
+  throw new HoldfastError("paused", { what, reason: rule.description || "no reason was given" });
+}

@@ -1,0 +1,61 @@
+/** Says where a ready invocation waits, and why. */
+
+import { groupKeyOf, limitWaitOf, type Invocation, type LimitWait, type Tables } from "@holdfast/engine";
+import { formatDuration, rateText, shownPattern } from "@holdfast/protocol";
+
+export type LimitWaitText = {
+  /** What it waits for. */
+  readonly detail: string;
+  readonly sentence: string;
+  /** When the rates allow its start, if no others come first. */
+  readonly until?: number;
+  /** The invocation whose end it waits for. */
+  readonly invocationId?: string;
+};
+
+const ORDINALS = ["first", "second", "third", "fourth", "fifth", "sixth", "seventh", "eighth", "ninth"];
+
+export function ordinal(place: number): string {
+  const word = ORDINALS[place - 1];
+  if (word !== undefined) return word;
+  const isTeen = Math.floor(place / 10) % 10 === 1;
+  return `${place}${(isTeen ? undefined : ["th", "st", "nd", "rd"][place % 10]) ?? "th"}`;
+}
+
+export function limitWaitText(tables: Tables, row: Readonly<Invocation>, now: number): LimitWaitText {
+  const wait = limitWaitOf(tables, row, now);
+  if (wait === undefined) return outsideOfQueues(tables, row);
+  const { rule, scope, startAt } = wait;
+  const name = shownPattern(rule.pattern);
+  const within = scope === undefined || scope === name ? "" : ` for ${scope}`;
+  const place = `${wait.isExact ? "" : "about "}${ordinal(wait.place)} in the queue of rule \`${name}\`${within}`;
+  const because = rule.description === "" ? "" : `: ${rule.description.replaceAll(/\s+/g, " ")}`;
+  if (rule.concurrency === 0)
+    return {
+      detail: `the end of the pause of "${name}"${because}`,
+      sentence: `${place}, which is paused${because}`,
+    };
+  const allows = allowedBy(wait);
+  const what = wait.isFull ? `a concurrency slot in ${scope ?? name}` : `its turn in ${scope ?? name}`;
+  const detail = `${what}: the rule "${name}" allows ${allows}`;
+  if (startAt === undefined) return { detail, sentence: `${place} (${allows})` };
+  const time = formatDuration(Math.max(1, Math.round((startAt - now) / 1_000)) * 1_000, 2);
+  return {
+    detail,
+    until: startAt,
+    sentence: `${place} (${allows}), ${wait.isFull ? "at least" : "about"} ${time}`,
+  };
+}
+
+function allowedBy({ rule: { concurrency, rate }, isFull }: LimitWait): string {
+  return isFull || rate === undefined ? `${concurrency} at once` : rateText(rate);
+}
+
+function outsideOfQueues(tables: Tables, row: Readonly<Invocation>): LimitWaitText {
+  const key = groupKeyOf(row);
+  const group = key === undefined ? undefined : tables.groups.get(key);
+  if (group?.next !== row.id)
+    return { detail: "its turn under the limit rules", sentence: "waits for its turn" };
+  const detail = `the end of ${group.active}, which it replaces`;
+  return { detail, sentence: `waits for ${detail}`, invocationId: group.active };
+}

@@ -1,0 +1,45 @@
+/**
+ * What happens to a call before it queues (docs/scopes.md): delay and debounce, then the singleton of its group, then the time in which
+ * it has to begin.
+ */
+
+import { cancel, complete, start } from "./lifecycle.ts";
+import { latest, memberOf, type ModelInvocation, type ModelState } from "./model-state.ts";
+import { engineFailure } from "./texts.ts";
+
+/** When a new call is due. It takes the place of the debounced one of its group. */
+export function debounced(state: ModelState, invocation: ModelInvocation, startAt: number): number {
+  const { debounceMs = 0, debounceMaxMs = Infinity } = invocation.queueing;
+  if (debounceMs === 0) return startAt;
+  const older = memberOf(state, invocation, "debounced");
+  invocation.role = "debounced";
+  invocation.seriesSince = older?.seriesSince ?? state.now;
+  if (older !== undefined) complete(state, older, engineFailure(409, "superseded"));
+  return Math.max(startAt, Math.min(state.now + debounceMs, invocation.seriesSince + debounceMaxMs));
+}
+
+export function becomeDue(state: ModelState, invocation: ModelInvocation): void {
+  const { singleton, expireAfterMs } = invocation.queueing;
+  const active = memberOf(state, invocation, "active");
+  const next = memberOf(state, invocation, "next");
+  invocation.role = undefined;
+  if (singleton === undefined || active === undefined) {
+    if (singleton !== undefined) invocation.role = "active";
+    start(state, invocation);
+  } else if (singleton === "drop") complete(state, invocation, engineFailure(409, "dropped"));
+  else {
+    invocation.role = "next";
+    invocation.status = "ready";
+    if (next !== undefined) complete(state, next, engineFailure(409, "superseded"));
+    if (active.cancel === "none") cancel(state, active);
+  }
+  if (expireAfterMs === undefined || invocation.attempt > 0 || invocation.status === "completed") return;
+  if (expireAfterMs === 0) return expireWaiting(state, invocation);
+  const due = latest(state.now + expireAfterMs);
+  invocation.expiresAt = due;
+  state.setTimer({ kind: "expiry", id: invocation.id, completionId: 0, due: [due, due] });
+}
+
+export function expireWaiting(state: ModelState, invocation: ModelInvocation): void {
+  complete(state, invocation, engineFailure(429, "queue-expired"));
+}

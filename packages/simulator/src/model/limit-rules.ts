@@ -1,0 +1,104 @@
+/** Limit rules: which of them count for a call, and how they change (docs/scopes.md). Buckets have the names of the product's rows. */
+
+import type { LimitRule, LimitRuleChange, RecordBody, Target } from "@holdfast/engine";
+import type { Queueing } from "@holdfast/protocol";
+
+import { Refused, type ModelState } from "./model-state.ts";
+import { textOf } from "./texts.ts";
+
+type Flow = { readonly scope?: string; readonly limitKey?: string };
+type ChangeLimitRules = Extract<RecordBody, { readonly kind: "change-limit-rules" }>;
+
+export const SCOPES = "lanes";
+export const SERVICES = "shares";
+
+/** "a/b", "a/b/c" and "a/b/c/d", for "a/b/c/d". The top one has no limit. */
+export function prefixes(name: string | undefined): string[] {
+  const parts = name?.split("/") ?? [];
+  return parts.slice(1).map((_part, index) => parts.slice(0, index + 2).join("/"));
+}
+
+/** Of "s", "s/a" and "s/a/b", for the limit key "a/b" in the scope "s". None without a scope. */
+export function scopeBuckets({ scope, limitKey }: Flow): string[] {
+  if (scope === undefined) return [];
+  return prefixes([SCOPES, scope, ...(limitKey === undefined ? [] : [limitKey])].join("/"));
+}
+
+/** The rules that match a bucket. They are compared part by part, and a name comes before "*". */
+function rulesOf({ limitRules }: ModelState, bucket: string): LimitRule[] {
+  const [top, ...parts] = bucket.split("/");
+  const inForce = [...limitRules.values()].filter(({ disabled }) => !disabled);
+  if (top === SERVICES) {
+    const [service, name] = parts;
+    const wanted = name === undefined ? "*" : name.startsWith("=") ? `${name.slice(1)}/*` : name;
+    return name === "*" ? [] : inForce.filter(({ pattern }) => pattern === `handler:${service}/${wanted}`);
+  }
+  const matching = inForce.filter(({ pattern }) => {
+    const wanted = pattern.split("/");
+    const isMatch = wanted.every((part, index) => part === "*" || part === parts[index]);
+    return isMatch && wanted.length === parts.length;
+  });
+  const generality = ({ pattern }: LimitRule): string => pattern.replaceAll(/[^*/]+/g, "!");
+  return matching.sort((a, b) => (generality(a) < generality(b) ? -1 : 1));
+}
+
+/** The first rule that sets a limit decides it. One that says "unlimited", or nothing, ends the search for concurrency and rate. */
+export function limitsOf(state: ModelState, bucket: string) {
+  const rules = rulesOf(state, bucket);
+  const lifts = rules.findIndex(
+    ({ unlimited, concurrency, rate, weight, queueing }) =>
+      unlimited === true || [concurrency, rate, weight, queueing].every((each) => each === undefined),
+  );
+  const limiting = lifts < 0 ? rules : rules.slice(0, lifts);
+  return {
+    concurrency: limiting.find((rule) => rule.concurrency !== undefined)?.concurrency ?? Infinity,
+    rate: limiting.find((rule) => rule.rate !== undefined)?.rate,
+    weight: rules.find((rule) => rule.weight !== undefined)?.weight ?? 1,
+  };
+}
+
+/** The lowest bucket of a call by the rules for handlers, if one of them sets a limit. */
+export function handlerBucketFor(state: ModelState, { service, handler, key }: Target): string | undefined {
+  const limiting = (bucket: string) =>
+    rulesOf(state, bucket).find((rule) =>
+      [rule.concurrency, rule.rate, rule.weight].some((each) => each !== undefined),
+    );
+  const top = `${SERVICES}/${service}`;
+  const ofHandler = limiting(`${top}/${handler}`);
+  if (key !== "" && limiting(`${top}/=${key}`) !== undefined && ofHandler?.concurrency !== 0)
+    return `${top}/=${key}`;
+  if (ofHandler !== undefined) return `${top}/${handler}`;
+  return limiting(top) === undefined ? undefined : `${top}/*`;
+}
+
+/** Each option comes from the call, or else from the most specific rule that has it. */
+export function queueingFor(state: ModelState, target: Target, own: Queueing | undefined): Queueing {
+  const top = `${SERVICES}/${target.service}`;
+  const buckets = [...scopeBuckets(target), top, `${top}/${target.handler}`, `${top}/=${target.key}`];
+  const rules = buckets.flatMap((bucket) => rulesOf(state, bucket).reverse());
+  return Object.assign({}, ...rules.map(({ queueing }) => queueing), own) as Queueing;
+}
+
+/** Refuses all changes if one does not find the version that it expects. */
+export function requireVersions(state: ModelState, { changes }: ChangeLimitRules): void {
+  for (const { pattern, expectedVersion } of changes) {
+    const version = state.limitRules.get(pattern)?.version ?? 0;
+    if (expectedVersion !== -1 && expectedVersion !== version) throw new Refused("limit-rule-conflict");
+  }
+}
+
+/** Returns the changed rule, or the deleted one. A rule that stays the same keeps its version. No version is ever used again. */
+export function changeRule(state: ModelState, { pattern, rule }: LimitRuleChange): LimitRule | undefined {
+  const before = state.limitRules.get(pattern);
+  if (rule === undefined) {
+    state.limitRules.delete(pattern);
+    return before;
+  }
+  const said = (each: object | undefined): string =>
+    textOf({ ...each, pattern: 0, description: 0, version: 0, modifiedAt: 0 });
+  const changed = { version: state.limitChanges, modifiedAt: state.now };
+  const { version, modifiedAt } = (said(before) === said(rule) ? before : undefined) ?? changed;
+  const after = { pattern, ...rule, version, modifiedAt };
+  state.limitRules.set(pattern, after);
+  return after;
+}

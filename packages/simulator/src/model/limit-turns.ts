@@ -1,0 +1,123 @@
+/** How invocations enter and leave the queues of limit rules (docs/decisions/engine-limit-buckets.md). */
+
+import type { RecordBody } from "@holdfast/engine";
+
+import { areOpen, isOpen, setTimers } from "./limit-buckets.ts";
+import {
+  byAge,
+  claimTicket,
+  isAtHandler,
+  nextTicket,
+  noteTurns,
+  ownTicket,
+  ticketsIn,
+  type Ticket,
+} from "./limit-queues.ts";
+import { changeRule, handlerBucketFor, prefixes, requireVersions, scopeBuckets } from "./limit-rules.ts";
+import type { ModelInvocation, ModelState } from "./model-state.ts";
+
+type ChangeLimitRules = Extract<RecordBody, { readonly kind: "change-limit-rules" }>;
+
+/** It may not begin any more, and its timer is late. */
+export function isOverdue(state: ModelState, { expiresAt = Infinity }: ModelInvocation): boolean {
+  return expiresAt < state.now;
+}
+
+export function joinQueue(state: ModelState, invocation: ModelInvocation): void {
+  invocation.status = "ready";
+  invocation.readySince = state.turnsTaken;
+  noteTurns(state);
+}
+
+export function leaveQueue(state: ModelState, invocation: ModelInvocation, hadTurn: boolean): void {
+  endClaim(state, invocation, false);
+  const { places } = ownTicket(invocation);
+  invocation.readySince = undefined;
+  noteTurns(state, hadTurn ? places : []);
+}
+
+/** The claim leaves its queue, and then its place at the handler takes turns again. */
+function endClaim(state: ModelState, invocation: ModelInvocation, hadTurn: boolean): void {
+  const { claim, target } = invocation;
+  const [ticket] = claimTicket(invocation);
+  if (claim === undefined || ticket === undefined) return;
+  claim.isOver = true;
+  noteTurns(state, hadTurn && !claim.holdsSlots ? ticket.places : []);
+  invocation.claim = undefined;
+  noteTurns(state);
+  if (claim.holdsSlots) setTimers(state, scopeBuckets(target));
+}
+
+/** Gives out turns until an invocation can start. That one has left the queue. */
+export function nextToStart(state: ModelState): ModelInvocation | undefined {
+  for (let ticket = nextTicket(state); ticket !== undefined; ticket = nextTicket(state))
+    if (takeTurn(state, ticket)) return ticket.invocation;
+  return undefined;
+}
+
+/** True if the invocation starts. */
+function takeTurn(state: ModelState, ticket: Ticket): boolean {
+  const { invocation, places } = ticket;
+  const { claim, target, handlerBucket } = invocation;
+  const isLate = isOverdue(state, invocation);
+  const closed = scopeBuckets(target).findLastIndex((bucket) => !isOpen(state, bucket));
+  if (!isLate && claim === undefined && closed >= 0) {
+    invocation.claim = {
+      parked: places[closed + 2] ?? "",
+      holdsSlots: false,
+      since: state.turnsTaken,
+      isOver: false,
+    };
+    noteTurns(state, places);
+    setTimers(state, scopeBuckets(target));
+    return false;
+  }
+  if (!isLate && claim !== undefined && !areOpen(state, prefixes(handlerBucket))) {
+    invocation.claim = { ...claim, holdsSlots: true, since: state.turnsTaken };
+    noteTurns(state, places);
+    setTimers(state, scopeBuckets(target));
+    return false;
+  }
+  endClaim(state, invocation, true);
+  leaveQueue(state, invocation, claim === undefined && !(isLate && isAtHandler(ticket)));
+  if (isLate) invocation.handlerBucket = undefined;
+  return !isLate;
+}
+
+/**
+ * Applies all changes or none. Claims end, and what runs or waits counts by the new rules. `start` is for those that no rule holds any
+ * more.
+ */
+export function changeLimitRules(
+  state: ModelState,
+  record: ChangeLimitRules,
+  start: (freed: ModelInvocation) => void,
+) {
+  requireVersions(state, record);
+  const all = [...state.invocations.values()];
+  for (const invocation of all.toSorted(byAge)) endClaim(state, invocation, false);
+  state.limitChanges += 1;
+  const rules = record.changes.flatMap((change) => changeRule(state, change) ?? []);
+  const named = record.changes.flatMap(({ running = [] }) => running);
+  for (const invocation of all.filter(({ id, status }) => status === "running" && named.includes(id)))
+    invocation.handlerBucket = handlerBucketFor(state, invocation.target);
+  for (const { invocation } of ticketsIn(state).sort(byArrival)) {
+    const handlerBucket = handlerBucketFor(state, invocation.target);
+    if (handlerBucket === invocation.handlerBucket) continue;
+    leaveQueue(state, invocation, false);
+    invocation.handlerBucket = handlerBucket;
+    if (handlerBucket === undefined && invocation.target.scope === undefined) start(invocation);
+    else joinQueue(state, invocation);
+  }
+  setTimers(
+    state,
+    ticketsIn(state).flatMap(({ places }) => places),
+  );
+  return { rules };
+}
+
+function byArrival(a: Ticket, b: Ticket): number {
+  const due = ({ invocation }: Ticket): number => Math.max(invocation.createdAt, invocation.dueAt);
+  const [one, other] = [a, b].map(({ places, line }) => `${places.at(-2)} ${line}`) as [string, string];
+  return due(a) - due(b) || (one === other ? a.arrival - b.arrival : one < other ? -1 : 1);
+}
