@@ -1,6 +1,11 @@
 /**
- * A shop with thirteen services after a week, on a bad morning: a release has broken payments two hours ago, a customer's calls stand behind an approval, two
- * wallets wait for each other, an import { createServer } from "node:http2";
+ * A shop with thirteen services after a week, on a bad morning: a release has broken payments two hours ago, a customer's calls stand
+ * behind an approval, two wallets wait for each other, an import hangs, one order is poisoned, and reminders are on their way to a
+ * process that is gone.
+ *
+ *   node packages/console/src/testing/bad-morning.ts    prints the console's address, and runs until it is interrupted
+ */
+import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 
 import { connect } from "@holdfast/client";
