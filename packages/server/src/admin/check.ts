@@ -91,6 +91,7 @@ export async function checkInvocations(
       if (services.has(row.target.service) || row.deployment === code.id)
         judge(row).catch((error: unknown) => defects.push(error));
       else tally.addOther(row.target.service);
+      await trials.room();
       while (underWay.count >= trialsMax || underWay.bytes >= TRIAL_BYTES_MAX) await nextEnd();
     }
     while (underWay.count > 0) await nextEnd();

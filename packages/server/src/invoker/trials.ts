@@ -4,6 +4,7 @@ import type { JournalEntry } from "@holdfast/engine";
 import { noAnswer, verdictIn, type StartMessage, type Verdict } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
+import { InProcessWire } from "./in-process-wire.ts";
 import type { Wire } from "./wire.ts";
 
 /** How long a trial may take, ms. The SDK gives up on a handler much earlier, unless the handler keeps its thread. */
@@ -14,22 +15,56 @@ const SILENT = `no answer within ${ANSWER_MS_MAX / 1_000} s. A handler may be in
 const REFUSALS_MAX = 100;
 const REFUSAL_PAUSE_MS = 100;
 
+/**
+ * Most trials that another process may be busy with, because its calls wait behind them. One that has taken longer than `BUSY_MS` no
+ * longer counts: the SDK waits a moment before some verdicts.
+ */
+const BUSY_MAX = 16;
+const BUSY_MS = 10;
+
 const NOT_TRACED = { version: 0, trace: () => ({}) };
 
 export class Trials {
   readonly #wire: Wire | undefined;
-  readonly #clock: Pick<Clock, "after">;
+  readonly #clock: Pick<Clock, "after" | "soon">;
   /** Why no further trial is begun. Each would fail in the same way, and take its time. */
   #givenUp: string | undefined;
+  readonly #busy = new Set<Promise<void>>();
 
   /** `wire` carries nothing else, so that no attempt waits behind a journal. Undefined for a program that does not run here. */
-  constructor(wire: Wire | undefined, clock: Pick<Clock, "after">) {
+  constructor(wire: Wire | undefined, clock: Pick<Clock, "after" | "soon">) {
     this.#wire = wire;
     this.#clock = clock;
   }
 
-  /** Never rejects. */
-  judge(start: StartMessage, journal: readonly JournalEntry[], refusals = 0): Promise<Verdict> {
+  /** Never rejects. Wait for `room` before the next one. */
+  judge(start: StartMessage, journal: readonly JournalEntry[]): Promise<Verdict> {
+    const verdict = this.#ask(start, journal, 0);
+    const busy = new Promise<void>((resolve) => {
+      const end = (): void => {
+        stopTimer?.();
+        this.#busy.delete(busy);
+        resolve();
+      };
+      const stopTimer = this.#isHere ? undefined : this.#clock.after(BUSY_MS, end);
+      if (this.#isHere) this.#clock.soon(end);
+      void verdict.then(end);
+    });
+    this.#busy.add(busy);
+    return verdict;
+  }
+
+  /** Resolves when the code can take another trial. On the engine's own thread that is one at a time, so that it counts as spare time. */
+  async room(): Promise<void> {
+    const [oldest] = this.#busy;
+    if (this.#busy.size >= (this.#isHere ? 1 : BUSY_MAX)) await oldest;
+  }
+
+  get #isHere(): boolean {
+    return this.#wire instanceof InProcessWire;
+  }
+
+  #ask(start: StartMessage, journal: readonly JournalEntry[], refusals: number): Promise<Verdict> {
     const wire = this.#wire;
     if (wire === undefined || this.#givenUp !== undefined)
       return Promise.resolve(noAnswer(this.#givenUp ?? "its program does not run here"));
@@ -48,7 +83,7 @@ export class Trials {
           onLost: (_code, reason, reached) => {
             if (!wire.isReachable || refusals === REFUSALS_MAX) this.#givenUp = reason;
             if (reached || this.#givenUp !== undefined) end(noAnswer(reason));
-            else end(this.#pause().then(() => this.judge(start, journal, refusals + 1)));
+            else end(this.#pause().then(() => this.#ask(start, journal, refusals + 1)));
           },
         },
         NOT_TRACED,

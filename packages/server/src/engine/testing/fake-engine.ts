@@ -181,7 +181,7 @@ export class FakeEngine implements EngineAccess {
 
   /** Fake handlers are functions that cannot be asked. */
   trialsOn(): Trials {
-    return new Trials(undefined, { after: () => () => {} });
+    return new Trials(undefined, { after: () => () => {}, soon: setImmediate });
   }
 
   askToSuspend(): void {}
