@@ -1,4 +1,4 @@
-// `tx` has the type of the driver's own connection, although the SDK imports no driver.
+// The compiler checks here that `tx` has the type of the driver's own connection, although the SDK imports no driver.
 
 import type { DatabaseSync } from "node:sqlite";
 
