@@ -7,6 +7,7 @@ import type { HistoryTheme } from "../../engine/src/testing/history-theme.ts";
 import { ratesHistory } from "../../engine/src/testing/rates-history.ts";
 import type { Random } from "./random.ts";
 import { withRates } from "./world/plan-rates.ts";
+import { withSince } from "./world/plan-since.ts";
 import type { Plan } from "./world/plan.ts";
 
 export type Theme = {
@@ -17,6 +18,7 @@ export type Theme = {
 };
 
 export const THEMES: Readonly<Record<string, Theme>> = {
+  since: { plan: withSince },
   rates: { plan: withRates, history: ratesHistory },
 };
 

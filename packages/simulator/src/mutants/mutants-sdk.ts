@@ -27,6 +27,14 @@ export const sdkMutants: readonly Mutant[] = [
     replace: "const noted = undefined;",
   },
   {
+    name: "since-false-after-a-crash",
+    theme: "since",
+    breaks: "ctx.since is false for a new invocation if a crash has taken its note.",
+    file: "packages/sdk/src/context/since.ts",
+    find: "this.#new.has(name) && session.isWithin",
+    replace: "session.isWithin",
+  },
+  {
     name: "changed-schema-draws-again",
     breaks: "A schema that has changed replaces the recorded value by its own output.",
     file: "packages/sdk/src/context/schema-value.ts",

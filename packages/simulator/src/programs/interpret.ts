@@ -40,6 +40,8 @@ export async function interpretBody(scope: Scope, body: readonly Node[], place: 
   const results: unknown[] = [];
   for (const [index, node] of body.entries()) {
     const own = node.place ?? within(place, index);
+    if (node.asks !== undefined && !scope.ctx.since(node.asks))
+      throw new Error(`ctx.since("${node.asks}") is false in code that has never changed`);
     if (node.since === undefined) results.push(await interpret(scope, node, own));
     else if (scope.ctx.since(node.since)) await interpret(scope, node, own);
   }

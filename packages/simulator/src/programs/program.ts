@@ -40,6 +40,8 @@ export type Node = NodeOfKind & {
   readonly place?: string;
   /** It runs only if `ctx.since` says so of this name, and adds nothing to the results. */
   readonly since?: string;
+  /** Before it, `ctx.since` has to be true for this name. */
+  readonly asks?: string;
 };
 
 type NodeOfKind =

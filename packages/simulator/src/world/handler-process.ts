@@ -34,6 +34,7 @@ export type HandlerMachine = {
   readonly services: readonly Servable[];
   readonly sessionsMax: number;
   readonly creditBytes: number;
+  readonly takesPassed: boolean;
   readonly lifetime: Lifetime;
 };
 
@@ -59,7 +60,7 @@ export class HandlerProcess {
     const definitions = definitionsIn(services);
     // A longer Start would be cut at other places, and so give the seeds whose programs have no `ctx.since` other runs.
     const { takesPassed: _, ...manifest } = endpointManifest(definitions, ["native"]);
-    this.manifest = manifest;
+    this.manifest = machine.takesPassed ? { ...manifest, takesPassed: true } : manifest;
     this.#programs = new ProgramTable(definitions);
     const clock = processClock(scheduler, wall, this.lifetime);
     this.#environment = systemEnvironment(

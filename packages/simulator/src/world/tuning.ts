@@ -25,6 +25,8 @@ export type Tuning = {
   readonly creditBytes: number;
   /** Attempts that one process of handlers takes. */
   readonly sessionsMax: number;
+  /** Handlers are told how far earlier attempts had come, as outside of the simulator. */
+  readonly takesPassed?: true;
   /** Processes behind each address of handlers. Default: one. */
   readonly replicas?: number;
   readonly retentionIntervalMs: number;

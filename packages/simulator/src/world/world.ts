@@ -342,6 +342,7 @@ export class World {
       services: services(this.#host(lifetime, number), version),
       sessionsMax: tuning.sessionsMax,
       creditBytes: tuning.creditBytes,
+      takesPassed: tuning.takesPassed === true,
       lifetime,
     });
     this.#handlers[version].push(process);

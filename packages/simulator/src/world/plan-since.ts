@@ -1,0 +1,27 @@
+/**
+ * Lets programs ask `ctx.since` before their nodes. Their code never changes, so the answer has to be true, whatever crashes take from
+ * the journal. `changes/` has programs that do change.
+ */
+
+import type { Node, Program } from "../programs/program.ts";
+import type { Random } from "../random.ts";
+import type { Plan } from "./plan.ts";
+
+/** So many that most are asked once, and some again. */
+const NAMES = 20;
+
+export function withSince(random: Random, plan: Plan): Plan {
+  const asking = (body: readonly Node[]): readonly Node[] =>
+    body.map((node) => (random.chance(0.5) ? { ...node, asks: `change ${random.below(NAMES)}` } : node));
+  const put = (name: string, value: unknown): unknown => {
+    if (name === "branches") return (value as ReadonlyArray<readonly Node[]>).map(asking);
+    return name === "body" ? asking(value as readonly Node[]) : value;
+  };
+  const operations = plan.operations.map((operation) =>
+    // A key belongs to one request: its program stays as it is.
+    operation.kind === "submit" && operation.idempotencyKey === undefined
+      ? { ...operation, program: JSON.parse(JSON.stringify(operation.program), put) as Program }
+      : operation,
+  );
+  return { ...plan, operations, tuning: { ...plan.tuning, takesPassed: true } };
+}
