@@ -63,7 +63,7 @@ function Since({ since }: { readonly since: SinceName }): JSX.Element {
   return (
     <li>
       <span>
-        <Name>{since.name}</Name> {sinceVerdict(since)}
+        <Name>{since.name}</Name>: {sinceVerdict(since)}
       </span>
       <span class="more">
         in <Name>{since.handlers.join(", ")}</Name>

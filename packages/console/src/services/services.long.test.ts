@@ -107,7 +107,7 @@ describe("services in the console", IN_BROWSER, () => {
         }),
       });
     const first = await rig.deploy([billing(() => "pay")]);
-    for (const customer of ["ada", HOSTILE]) {
+    for (const customer of ["ada", "<img src=x>"]) {
       const id = await rig.send(["billing", "charge"], { customer });
       await until(async () => (await rig.holdfast.admin.invocations.get(id)).status === "suspended");
     }
@@ -128,7 +128,7 @@ describe("services in the console", IN_BROWSER, () => {
       .waitFor();
     await page.getByText(/nobody serves \(deployment removed\)/).waitFor();
     await press(page, "See which are still needed");
-    await page.getByText("rename needed by 1").waitFor();
+    await page.getByText("rename: needed by 1").waitFor();
   });
 
   test("a handler is called with the fields of its schema, and its result is shown", async () => {

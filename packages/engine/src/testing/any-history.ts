@@ -31,6 +31,7 @@ import {
   type LimitRuleChange,
   type RecordBody,
 } from "../record.ts";
+import { anyMove } from "./any-move.ts";
 import { sessionMessage } from "./attempt.ts";
 import { object, service, workflow } from "./handlers.ts";
 import type { Draws, HistoryTheme } from "./history-theme.ts";
@@ -348,25 +349,9 @@ class History {
     ] as const);
     const budget = this.#below(3) === 2;
     if (kind === "expire") this.#apply({ kind, ids: [...this.#ids(), "nobody"], budget }, this.#documents());
-    else if (kind === "move") this.#move();
+    else if (kind === "move")
+      this.#apply(anyMove(this.world.tables, this.#id(), this.#deployment(), this.#below(12)));
     else this.#apply(kind === "keep-documents" ? { kind } : this.#action(kind), this.#documents());
-  }
-
-  /** Mostly as the invocation and the deployment are. */
-  #move(): void {
-    const [id, deployment] = [this.#id(), this.#deployment()];
-    const { invocations, deployments } = this.world.tables;
-    const row = invocations.get(id);
-    const revision = deployments.get(deployment)?.revisions[row?.target.service ?? ""] ?? 0;
-    const stale = this.#below(6);
-    this.#apply({
-      kind: "move",
-      id,
-      deployment,
-      revision: revision + Number(stale === 4),
-      journalLength: (row?.journalLength ?? 0) + Number(stale === 5),
-      resumes: this.#below(2) === 1,
-    });
   }
 
   /** Mostly for an invocation that the action applies to. */

@@ -152,6 +152,6 @@ export function checkSentence({ kind, count, at, place, reason }: CheckGroup): s
   return `${what}${at === undefined ? "" : ` at ${at}`}${place === undefined ? "" : ` (${place})`}: ${reason}.`;
 }
 
-function numberText(count: number): string {
+export function numberText(count: number): string {
   return String(count).replace(/\B(?=(?:\d{3})+$)/g, ",");
 }

@@ -1,6 +1,6 @@
 /** Bodies of the admin API about open invocations and the code that they need. */
 
-import type { CheckReport } from "./check.ts";
+import { numberText, type CheckReport } from "./check.ts";
 import type { RegisterDeploymentResponse } from "./deployments.ts";
 
 /** A name that the newest code passes to `ctx.since`. Its calls can be deleted if both numbers are 0. */
@@ -19,8 +19,8 @@ export type SinceName = {
 /** E.g. "needed by 3". */
 export function sinceVerdict({ neededBy, cannotTell }: SinceName): string {
   const parts = [
-    ...(neededBy > 0 ? [`needed by ${neededBy.toLocaleString("en-US")}`] : []),
-    ...(cannotTell > 0 ? [`cannot tell for ${cannotTell.toLocaleString("en-US")}`] : []),
+    ...(neededBy > 0 ? [`needed by ${numberText(neededBy)}`] : []),
+    ...(cannotTell > 0 ? [`cannot tell for ${numberText(cannotTell)}`] : []),
   ];
   return parts.length === 0 ? "can be deleted" : parts.join(", ");
 }
@@ -35,7 +35,7 @@ export function unservedHeadline(count: number): string {
       ? "No invocation waits"
       : count === 1
         ? "1 invocation waits"
-        : `${count.toLocaleString("en-US")} invocations wait`;
+        : `${numberText(count)} invocations wait`;
   return `${who} for a version that nobody serves`;
 }
 
@@ -56,7 +56,7 @@ export function takeOverSentences(
   const sentences = [];
   if (own > 0)
     sentences.push(
-      `${own.toLocaleString("en-US")} ${own === 1 ? "is" : "are"} bound to this address, where there is no other code.` +
+      `${numberText(own)} ${own === 1 ? "is" : "are"} bound to this address, where there is no other code.` +
         (stop > 0
           ? " What stops there waits untouched, and goes on when fitting code is registered with force."
           : ""),

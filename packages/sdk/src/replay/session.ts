@@ -48,7 +48,6 @@ import {
   readable,
   terminalErrorOf,
   TimeoutError,
-  UnawaitedOperationError,
   type TerminalError,
 } from "../errors.ts";
 import { describeIssues, type validate, type StandardSchema } from "../standard-schema.ts";
@@ -69,6 +68,7 @@ import {
   USER_ERROR,
   withNotUndone,
 } from "./failure.ts";
+import { forgottenOf, refuseForgotten } from "./forgotten.ts";
 import {
   describeOperation,
   Operation,
@@ -965,33 +965,4 @@ function isCancel(message: Incoming): boolean {
 function valueFor(values: ReadonlyArray<readonly [number, number]>, completionId: number): number {
   for (const [id, value] of values) if (id === completionId) return value;
   return 0;
-}
-
-/**
- * Operations that must not be left unfinished without having been awaited: their outcome would be lost, and most likely an
- * `await` is missing.
- */
-const MUST_BE_AWAITED: ReadonlySet<OperationKind> = new Set([
-  "run",
-  "sleep",
-  "call",
-  "promise",
-  "signal",
-  "attach",
-]);
-
-function forgottenOf(unsettled: readonly Operation[]): Operation | undefined {
-  return unsettled.find(({ kind, promise }) => MUST_BE_AWAITED.has(kind) && !promise.awaited);
-}
-
-function refuseForgotten(forgotten: Operation | undefined): void {
-  if (forgotten === undefined) return;
-  const what = describeOperation(forgotten);
-  const instead =
-    forgotten.kind === "call"
-      ? "write `await` before it, or use ctx.send if its result is not needed"
-      : "write `await` before it";
-  throw new UnawaitedOperationError(
-    `the handler returned while ${what} was still running and had never been awaited: ${instead}.`,
-  );
 }

@@ -86,7 +86,8 @@ export class VersionWatch {
   /** What nobody serves, after everything that is due has been done. */
   async unserved(): Promise<CheckReport> {
     this.#askAt = 0;
-    await this.#nextRound();
+    // A round that has not begun serves all who ask.
+    await (this.#roundsAhead > 1 ? this.#round : this.#nextRound());
     return await this.#find(true);
   }
 
@@ -166,12 +167,13 @@ export class VersionWatch {
     this.#registered = registered;
     if (hasChanged) this.#staying.clear();
     if (hasChanged || this.#places.length > 0) this.#places = await placesWithoutCode(this.#engine);
-    if (performance.now() >= this.#askAt) {
+    for (const deployment of Array.from(this.#replaced)) await this.#judgeOwn(deployment);
+    await this.#takeOver();
+    // After the moves, because an address that is off may take long to say so.
+    if (hasChanged || performance.now() >= this.#askAt) {
       this.#askAt = performance.now() + ASK_MS;
       await Promise.all([this.#askOldDeployments(), this.#judgeUnfitAgain()]);
     }
-    for (const deployment of Array.from(this.#replaced)) await this.#judgeOwn(deployment);
-    await this.#takeOver();
     const hadProblem = this.#found !== undefined && this.problems().length > 0;
     this.#found = await this.#find(false);
     if (!hadProblem && !this.#isClosed)

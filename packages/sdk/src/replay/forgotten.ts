@@ -1,0 +1,32 @@
+/** Finds an operation that a handler has begun and never awaited. */
+import { UnawaitedOperationError } from "../errors.ts";
+import { describeOperation, type Operation, type OperationKind } from "./operations.ts";
+
+/**
+ * Operations that must not be left unfinished without having been awaited: their outcome would be lost, and most likely an
+ * `await` is missing.
+ */
+const MUST_BE_AWAITED: ReadonlySet<OperationKind> = new Set([
+  "run",
+  "sleep",
+  "call",
+  "promise",
+  "signal",
+  "attach",
+]);
+
+export function forgottenOf(unsettled: readonly Operation[]): Operation | undefined {
+  return unsettled.find(({ kind, promise }) => MUST_BE_AWAITED.has(kind) && !promise.awaited);
+}
+
+export function refuseForgotten(forgotten: Operation | undefined): void {
+  if (forgotten === undefined) return;
+  const what = describeOperation(forgotten);
+  const instead =
+    forgotten.kind === "call"
+      ? "write `await` before it, or use ctx.send if its result is not needed"
+      : "write `await` before it";
+  throw new UnawaitedOperationError(
+    `the handler returned while ${what} was still running and had never been awaited: ${instead}.`,
+  );
+}
