@@ -53,6 +53,7 @@ import { Retention } from "../partition/retention.ts";
 import { recordsOfTimers } from "../schedules/ticks.ts";
 import { InvocationTracer, type SpanSink } from "../tracing/invocation-tracer.ts";
 import type { Code, EngineAccess, EngineHealth } from "./engine-access.ts";
+import { defaultEngineLimits, type EngineLimits } from "./engine-limits.ts";
 import { measureDeployments, measureDisk, measureSchedules, measureWaiting } from "./measure.ts";
 import { SpareTime } from "./spare-time.ts";
 
@@ -60,32 +61,7 @@ export const RETENTION_INTERVAL_MS = 5_000;
 /** How long the leader of a shared log waits for steps that it can hand over, ms. Callers at all servers wait meanwhile. */
 const SHARED_HAND_OVER_MS = 500;
 
-export type EngineLimits = {
-  /** A batch is closed early at this size. */
-  readonly batchBytesMax: number;
-  /** Most bytes that are accepted and not durable yet. Further proposals are refused as overload. */
-  readonly pendingBytesMax: number;
-  /** Largest message of a session. */
-  readonly messageBytesMax: number;
-  /** Attempts under way at a time. */
-  readonly attemptsMax: number;
-  /** Most bytes of completed invocations on disk. The oldest are removed first. 0: no limit. */
-  readonly diskBudgetBytes: number;
-  /** Crashes in a row, without a finished step, after which an invocation that ran in each is suspected of causing them. */
-  readonly crashesMax: number;
-  /** First delay of the suspects that resume later after a crash, ms. */
-  readonly crashHoldMs: number;
-};
-
-export const defaultEngineLimits: EngineLimits = {
-  batchBytesMax: 1024 * 1024,
-  pendingBytesMax: 64 * 1024 * 1024,
-  messageBytesMax: 32 * 1024 * 1024,
-  attemptsMax: 100_000,
-  diskBudgetBytes: 20 * 1024 * 1024 * 1024,
-  crashesMax: 20,
-  crashHoldMs: 30_000,
-};
+export { defaultEngineLimits, type EngineLimits };
 
 export type EngineOptions = {
   readonly clock: Clock;

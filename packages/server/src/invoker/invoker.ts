@@ -42,6 +42,7 @@ import { AttemptSession, type FailureMessage } from "./attempt-session.ts";
 import { silenceAllowedMs, WAITERS_SEEN_MAX, AWAITED_SLOT_SILENCE_MS } from "./awaited-slot.ts";
 import { AwaitedAnswers } from "./awaited.ts";
 import { boundFailure, type Sent } from "./bounded-failure.ts";
+import { childIdOf } from "./child-id.ts";
 import { inEngineTime } from "./engine-time.ts";
 import { isHeldByPause, mustRetryInTurn } from "./limited-attempts.ts";
 import { RestingKeys } from "./resting-keys.ts";
@@ -324,7 +325,7 @@ export class Invoker implements AttemptEffects {
       attempt.id,
       inEngineTime(boundFailure(message, body), clock),
     );
-    if (attempt.add(sent, bytes, this.#childId(message), clock.elapsed())) {
+    if (attempt.add(sent, bytes, childIdOf(message, this.#options), clock.elapsed())) {
       this.#dirty.push(attempt);
       this.#options.requestTurn();
     }
@@ -333,29 +334,6 @@ export class Invoker implements AttemptEffects {
     this.#count(attempt, outcomeOf(message));
     attempt.span?.ended(sent.message);
     this.#remove(attempt);
-  }
-
-  /** Id of the invocation that a command creates or names. The fold cannot create it, because it must not use randomness. */
-  #childId(message: SdkMessage): string | undefined {
-    const { ids, tables } = this.#options;
-    switch (message.type) {
-      case MessageType.Call:
-      case MessageType.OneWayCall: {
-        const kind = tables.service(message.service)?.handlers.get(message.handler)?.kind;
-        const address = { ...message, idempotencyKey: message.idempotencyKey, isRun: kind === "run" };
-        return ids.forInvocation(address, tables);
-      }
-      case MessageType.AttachInvocation:
-      case MessageType.GetInvocationOutput: {
-        const { target } = message;
-        if (target.kind === "invocation") return target.id;
-        // The fold finds the run of a workflow itself.
-        if (target.kind === "workflow") return "";
-        return ids.forInvocation({ ...target, isRun: false });
-      }
-      default:
-        return undefined;
-    }
   }
 
   flush(): void {

@@ -1,0 +1,29 @@
+import type { Tables } from "@holdfast/engine";
+import { MessageType, type SdkMessage } from "@holdfast/protocol";
+
+import type { InvocationIds } from "../partition/invocation-ids.ts";
+
+/** Id of the invocation that a command creates or names. The fold cannot create it, because it must not use randomness. */
+export function childIdOf(
+  message: SdkMessage,
+  { ids, tables }: { readonly ids: InvocationIds; readonly tables: Tables },
+): string | undefined {
+  switch (message.type) {
+    case MessageType.Call:
+    case MessageType.OneWayCall: {
+      const kind = tables.service(message.service)?.handlers.get(message.handler)?.kind;
+      const address = { ...message, idempotencyKey: message.idempotencyKey, isRun: kind === "run" };
+      return ids.forInvocation(address, tables);
+    }
+    case MessageType.AttachInvocation:
+    case MessageType.GetInvocationOutput: {
+      const { target } = message;
+      if (target.kind === "invocation") return target.id;
+      // The fold finds the run of a workflow itself.
+      if (target.kind === "workflow") return "";
+      return ids.forInvocation({ ...target, isRun: false });
+    }
+    default:
+      return undefined;
+  }
+}
