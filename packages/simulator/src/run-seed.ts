@@ -47,8 +47,9 @@ export function planOf(seed: string): Plan {
     isCluster ? CLUSTER_SPANS : undefined,
   );
   const scoped = withScopes(random.fork("scopes"), plan);
-  if (isCluster) return withServers(random.fork("servers"), scoped);
-  return themeOf(seed)?.plan(random.fork("theme"), scoped) ?? scoped;
+  const theme = themeOf(isCluster ? seed.slice(CLUSTER.length) : seed);
+  const themed = theme?.plan(random.fork("theme"), scoped) ?? scoped;
+  return isCluster ? withServers(random.fork("servers"), themed) : themed;
 }
 
 /** Messages of errors that are retried: those that programs throw, and the SDK's for steps that take too long or do not stop. */

@@ -5,13 +5,15 @@
 
 import type { HistoryTheme } from "../../engine/src/testing/history-theme.ts";
 import { ratesHistory } from "../../engine/src/testing/rates-history.ts";
+import { scheduleHistories } from "./model/history-schedules.ts";
 import type { Random } from "./random.ts";
 import { withRates } from "./world/plan-rates.ts";
+import { withSchedules } from "./world/plan-schedules.ts";
 import { withSince } from "./world/plan-since.ts";
 import type { Plan } from "./world/plan.ts";
 
 export type Theme = {
-  /** Adds to the plan of a single server. `random` is a stream of its own. */
+  /** Adds to a plan. With "cluster-" in front of the seed, several servers carry it out. `random` is a stream of its own. */
   readonly plan: (random: Random, plan: Plan) => Plan;
   /** Adds to the histories in which the fold alone is compared with the model. */
   readonly history?: HistoryTheme;
@@ -20,6 +22,7 @@ export type Theme = {
 export const THEMES: Readonly<Record<string, Theme>> = {
   since: { plan: withSince },
   rates: { plan: withRates, history: ratesHistory },
+  schedules: { plan: withSchedules, history: scheduleHistories },
 };
 
 export function themeOf(seed: string): Theme | undefined {

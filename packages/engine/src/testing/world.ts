@@ -117,7 +117,9 @@ export class World {
     this.#log.push(logged);
     this.#history?.push(logged);
     this.#forgetCompletionIds(record);
-    if (body.kind === "timers-fired") for (const key of body.keys) this.#timers.delete(key);
+    if (body.kind === "timers-fired")
+      for (const key of body.keys) if (!this.#isOfSchedule(key)) this.#timers.delete(key);
+    if (body.kind === "schedules-due") for (const { timer } of body.ticks) this.#timers.delete(timer);
     for (const effect of applied.effects) this.#followTimers(effect);
     if (this.#isMonitored) this.#check();
     this.#watcher?.applied(record, applied, this.tables);
@@ -269,8 +271,13 @@ export class World {
     this.now = until;
   }
 
+  /** Such a timer does not fire by itself: the test brings its times. */
+  #isOfSchedule(key: string): boolean {
+    return this.tables.timers.get(key)?.kind === "schedule";
+  }
+
   nextDue(): number | undefined {
-    const [first] = [...this.#timers].sort();
+    const [first] = [...this.#timers].filter((key) => !this.#isOfSchedule(key)).sort();
     return first === undefined ? undefined : timerDue(first);
   }
 

@@ -20,7 +20,8 @@ it("fixed seeds break no invariant", async () => {
 /** Too few for the batch to ask whether everything was reached. */
 const THEME_SEEDS = 50;
 
-for (const theme of Object.keys(THEMES)) {
+// A change of the leader must not repeat a time of a schedule.
+for (const theme of [...Object.keys(THEMES), "cluster-schedules"]) {
   it(`fixed seeds with the verbs of ${theme} break no invariant`, async () => {
     const seeds = Math.ceil(THEME_SEEDS / TURNS);
     const options = {

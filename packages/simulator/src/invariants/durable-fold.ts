@@ -10,6 +10,7 @@ import {
   Tables,
   type Effect,
   type LogRecord,
+  type RecordBody,
   type Outcome,
   type RecordBody,
 } from "@holdfast/engine";
@@ -105,9 +106,20 @@ export class DurableFold {
       const ids = [...body.childIds];
       return [body.id, ...body.messages.flatMap((sent) => this.#addressedBy(sent, ids))];
     }
+    if (body.kind === "schedules-due" || body.kind === "change-schedule") return this.#ofSchedules(body);
     if (body.kind === "invoke") return this.#runOf(body.target);
     const mayCancel = body.kind === "cancel" || body.kind === "kill" || body.kind === "signal";
     return mayCancel ? this.#treeOf(body.id) : [];
+  }
+
+  /** The runs that the record may start or end. */
+  #ofSchedules(body: RecordBody & { readonly kind: "schedules-due" | "change-schedule" }): string[] {
+    const given = body.kind === "schedules-due" ? body.ticks : "times" in body.change ? [body.change] : [];
+    const known = [...this.tables.schedules.all()].flatMap(({ running, waiting }) => [
+      ...running,
+      ...waiting,
+    ]);
+    return [...given.flatMap(({ times }) => times), ...known].flatMap(({ id }) => this.#treeOf(id));
   }
 
   /** A run that ended before it began is removed by the next call of its workflow, which has another id. */

@@ -17,6 +17,7 @@ import { OperatorMonitor } from "./operators.ts";
 import { OutcomeMonitor } from "./outcomes.ts";
 import { OutsideMonitor } from "./outside.ts";
 import { RecoveryMonitor } from "./recovery.ts";
+import { ScheduleMonitor } from "./schedules.ts";
 import { StateReadMonitor } from "./state-reads.ts";
 import { StepKeyMonitor } from "./step-keys.ts";
 import { StepMonitor } from "./steps.ts";
@@ -47,6 +48,7 @@ export class Invariants {
     this.#log = new LogMonitor(judge);
     this.#monitors = [
       new TimerMonitor(judge),
+      new ScheduleMonitor(judge, this.#fold),
       new StateReadMonitor(judge, this.#fold),
       new AttemptMonitor(judge, this.#fold),
       new StepMonitor(judge, this.#fold),

@@ -6,6 +6,7 @@ import { clusterMutants } from "./mutants-cluster.ts";
 import { foldMutants } from "./mutants-fold.ts";
 import { logMutants } from "./mutants-log.ts";
 import { rateMutants } from "./mutants-rates.ts";
+import { scheduleMutants } from "./mutants-schedules.ts";
 import { sdkMutants } from "./mutants-sdk.ts";
 import { serverMutants } from "./mutants-server.ts";
 
@@ -16,5 +17,6 @@ export const mutants: readonly Mutant[] = [
   ...foldMutants,
   ...bucketMutants,
   ...rateMutants,
+  ...scheduleMutants,
   ...sdkMutants,
 ];

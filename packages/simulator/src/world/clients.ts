@@ -136,6 +136,9 @@ export class Clients {
         this.#askBulk({ method: "POST", path: "/invocations/bulk", body });
         return;
       }
+      case "schedule":
+        this.#ask({ verb: "schedule", to: ADMIN, call: { ...operation, method: "POST" } });
+        return;
       case "list":
         this.#ask({ verb: "view", to: ADMIN, call: get("/invocations?limit=50") });
         return;

@@ -51,6 +51,8 @@ export type OperationBody =
     }
   | { readonly kind: "register"; readonly version: ServicesVersion }
   | { readonly kind: "list" }
+  /** A POST to the admin API about a schedule. */
+  | { readonly kind: "schedule"; readonly path: string; readonly body: string }
   /** Settles a promise of a workflow, which may not have begun. */
   | { readonly kind: "settle"; readonly key: string; readonly name: string }
   /** Restarts everything that has failed, as operators do after an outage. */

@@ -1,0 +1,93 @@
+/**
+ * The server's part in schedules, which the model takes from the records: SCH-1 (no time comes twice), SCH-2 (none is left out, and
+ * none comes early), SCH-3 (those that are called late are, and the others are not).
+ */
+
+import { settingsOfSchedule, type PlannedTime, type ScheduleTick } from "@holdfast/engine";
+import { parseDuration, type ScheduleSettings } from "@holdfast/protocol";
+
+import { periodOf } from "../world/plan-schedules.ts";
+import type { DurableFold, Step } from "./durable-fold.ts";
+import type { Judge, Monitor } from "./monitor.ts";
+
+/** A schedule as it was before a record. */
+type Before = {
+  readonly name: string;
+  readonly settings: ScheduleSettings;
+  readonly since: number;
+  readonly next: PlannedTime | undefined;
+};
+
+export class ScheduleMonitor implements Monitor {
+  /** None is named: only the seeds of the theme come to them. */
+  readonly ids = [];
+  readonly #judge: Judge;
+  readonly #fold: DurableFold;
+  /** By the key of their timers. */
+  #schedules = new Map<string, Before>();
+  /** By name, the last time that has come. */
+  readonly #last = new Map<string, number>();
+
+  constructor(judge: Judge, fold: DurableFold) {
+    this.#judge = judge;
+    this.#fold = fold;
+  }
+
+  follow({ record: { body } }: Step): void {
+    if (body.kind !== "change-schedule" && this.#schedules.size === 0) return;
+    const { schedules, meta } = this.#fold.tables;
+    for (const tick of body.kind === "schedules-due" ? body.ticks : []) {
+      const before = this.#schedules.get(tick.timer);
+      if (before !== undefined) this.#check(before, tick, meta.now);
+    }
+    const going = [...schedules.all()].filter(({ ended }) => ended === undefined);
+    this.#schedules = new Map(
+      going.map((row) => [
+        row.timer,
+        { name: row.name, settings: settingsOfSchedule(row), since: row.since, next: row.next },
+      ]),
+    );
+  }
+
+  #check(before: Before, tick: ScheduleTick, now: number): void {
+    const { name, settings } = before;
+    const { late, times, next } = tick;
+    const told = (): string =>
+      `${name} (${JSON.stringify({ ...before, settings: { ...settings, input: undefined } })}) at ${now}: ${JSON.stringify(tick)}`;
+    const first = late?.first ?? times[0]?.due;
+    if (first !== undefined) this.#judge.holds("SCH-1", first > (this.#last.get(name) ?? 0), told);
+    const last = times.at(-1)?.due ?? late?.last;
+    if (last !== undefined) this.#last.set(name, last);
+
+    const owed = timesOf(before);
+    const lateOnes = owed.filter((due) => due <= (late?.last ?? 0));
+    const given = [...lateOnes, ...times.map(({ due }) => due), next?.due];
+    const isWhole =
+      given.every((due, index) => due === owed[index]) && lateOnes.length === (late?.count ?? 0);
+    const jitterMs = Math.min(parseDuration(settings.jitter ?? "") ?? 1, periodOf(settings));
+    const isInTime = next === undefined || next.at > now;
+    // The jitter of the last time has no next one to end before.
+    const hasItsJitter =
+      next === undefined ||
+      next.due === before.next?.due ||
+      next.due === owed.at(-1) ||
+      next.at - next.due < jitterMs;
+    this.#judge.holds("SCH-2", isWhole && (last ?? 0) <= now && isInTime && hasItsJitter, told);
+
+    const oldest = now - (parseDuration(settings.catchUp ?? "1m") ?? 0);
+    const newest = settings.catchUp === undefined ? owed.findLast((due) => due <= now) : undefined;
+    const mostJitter = parseDuration(settings.jitter ?? "") ?? 0;
+    const areLate = lateOnes.every((due) => due < oldest && due !== newest);
+    const areInTime = times.every(({ due }) => due + mostJitter >= oldest || due === newest);
+    this.#judge.holds("SCH-3", areLate && areInTime, told);
+  }
+}
+
+/** All that it still has: the one that was planned, and the multiples of its period. */
+function timesOf({ settings, since, next }: Before): number[] {
+  const period = periodOf(settings);
+  const times = next === undefined ? [] : [next.due];
+  const first = (Math.floor(Math.max(since, next?.due ?? 0) / period) + 1) * period;
+  for (let due = first; due <= Date.parse(settings.end ?? ""); due += period) times.push(due);
+  return times;
+}

@@ -1,0 +1,117 @@
+/** Adds schedules to random histories: every change of an operator, code that declares and drops them, and ticks, also stale ones. */
+
+import { timerDue, type ScheduleChange, type ScheduleTick } from "@holdfast/engine";
+import { OVERLAPS, type ScheduleFields } from "@holdfast/protocol";
+
+import { object, service } from "../../../engine/src/testing/handlers.ts";
+import type { Draws, HistoryTheme } from "../../../engine/src/testing/history-theme.ts";
+import type { World } from "../../../engine/src/testing/world.ts";
+
+const NAMES = ["a", "a", "b", "mail/send", "mail/send", "mail/send/x"];
+const TARGETS = [
+  { service: "mail", handler: "send" },
+  { service: "mail", handler: "send", scope: "t" },
+  { service: "cart", handler: "add", key: "ada" },
+  { service: "flow", handler: "run" },
+  { service: "hasty", handler: "go" },
+];
+/** More make a history slow. */
+const INVOCATIONS_MAX = 24;
+
+export const scheduleHistories: HistoryTheme = {
+  step(world, draws) {
+    const kind = draws.below(16);
+    if (kind < 3) fire(world, draws);
+    else if (kind < 5)
+      draws.apply({ kind: "change-schedule", name: draws.oneOf(NAMES), change: drawChange(world, draws) });
+    else if (kind === 5 && draws.below(3) === 0) deploy(world, draws);
+  },
+};
+
+function drawFields(draws: Draws): ScheduleFields {
+  return {
+    ...draws.oneOf([{ every: "1s" }, { cron: "* * * * *" }, { cron: "* * * * *", zone: "UTC" }]),
+    overlap: draws.oneOf(OVERLAPS),
+    ...draws.oneOf([{}, { pauseOnFailure: true }, { input: 7 }]),
+  };
+}
+
+function drawTimes(world: World, draws: Draws): ScheduleTick["times"] {
+  const count =
+    [...world.tables.invocations.all()].length > INVOCATIONS_MAX ? 0 : draws.oneOf([1, 1, 1, 2, 3]);
+  // Few different times, so that the run of a workflow is asked for twice.
+  return Array.from({ length: count }, () => ({
+    due: 1_000 * draws.below(6),
+    id: world.idOf({ service: "mail", handler: "send", key: "" }),
+  }));
+}
+
+function drawChange(world: World, draws: Draws): ScheduleChange {
+  const op = draws.oneOf([
+    "create",
+    "create",
+    "create",
+    "update",
+    "update",
+    "pause",
+    "resume",
+    "resume",
+    "delete",
+    "run",
+    "backfill",
+  ] as const);
+  switch (op) {
+    case "create":
+      return {
+        op,
+        settings: { ...draws.oneOf(TARGETS), ...drawFields(draws) },
+        replace: draws.below(3) === 0,
+        paused: draws.below(8) === 7,
+      };
+    case "update":
+      return {
+        op,
+        set: draws.below(3) === 0 ? {} : drawFields(draws),
+        unset: draws.oneOf([[], ["overlap"], ["input", "zone"]] as const),
+      };
+    case "pause":
+      return { op, reason: draws.oneOf(["", "why"]) };
+    case "run":
+    case "backfill":
+      return { op, times: drawTimes(world, draws), ...draws.oneOf([{}, { overlap: draws.oneOf(OVERLAPS) }]) };
+    case "resume":
+    case "delete":
+      return { op };
+  }
+}
+
+function deploy(world: World, draws: Draws): void {
+  const mail = draws.below(8) === 7 ? object("mail", ["send", "list"]) : service("mail", ["send", "list"]);
+  const schedules = draws.oneOf([
+    [],
+    [drawFields(draws)],
+    [drawFields(draws), { ...drawFields(draws), name: "x" }],
+  ]);
+  const handlers = mail.handlers.map((each) => (each.name === "send" ? { ...each, schedules } : each));
+  world.register([{ ...mail, handlers }], { breaking: true });
+}
+
+function fire(world: World, draws: Draws): void {
+  const timers = [...world.tables.schedules.all()].flatMap(({ timer }) => (timer === "" ? [] : timer));
+  if (timers.length === 0) return;
+  const timer = draws.oneOf(timers);
+  if (draws.below(4) > 0) world.advance(Math.max(0, timerDue(timer) - world.now));
+  const due = world.now + draws.oneOf([-5, 10, 200]);
+  const late = { first: 0, last: 5, count: draws.oneOf([1, 4]), isMore: false };
+  const tick: ScheduleTick = {
+    timer,
+    times: drawTimes(world, draws),
+    ...(draws.below(6) === 5 ? { late } : {}),
+    ...(draws.below(12) < 11
+      ? { next: { due, at: due + draws.oneOf([0, 30]) } }
+      : draws.oneOf([{}, { problem: "no such zone" }])),
+  };
+  // A server that has died may have written it too.
+  const again = draws.below(6) === 5 ? [{ ...tick, times: drawTimes(world, draws) }] : [];
+  draws.apply({ kind: "schedules-due", ticks: [tick, ...again] });
+}

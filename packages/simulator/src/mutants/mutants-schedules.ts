@@ -1,0 +1,132 @@
+/** Seeded bugs of schedules, one for each of their rules: in the fold, and in the server that works out their times. */
+
+import type { Mutant } from "./mutant.ts";
+
+const DUE = "packages/engine/src/records/schedules-due.ts";
+const RULES = "packages/engine/src/rules/schedules.ts";
+const DECLARED = "packages/engine/src/rules/declared-schedules.ts";
+const TICKS = "packages/server/src/schedules/ticks.ts";
+
+const all: readonly Mutant[] = [
+  {
+    name: "schedule-fires-twice-after-crash",
+    breaks: "A checkpoint leaves out the next time of a schedule, so after a crash its times come again.",
+    file: "packages/engine/src/tables/schedule-tables.ts",
+    find: "value: encodeJsonRow(row)",
+    replace: "value: encodeJsonRow({ ...row, next: undefined })",
+  },
+  {
+    name: "schedule-repeats-time",
+    breaks: "The last of the times that were too late also runs.",
+    file: TICKS,
+    find: "next = plan.behind(late.last);",
+    replace: "next = plan.behind(late.last - 1);",
+  },
+  {
+    name: "schedule-drops-times-silently",
+    breaks: "Of several times that are due together, only the first has an outcome.",
+    file: TICKS,
+    find: "next = plan.behind(next.due);",
+    replace: "next = plan.behind(now);",
+  },
+  {
+    name: "schedule-ignores-catch-up",
+    breaks: "Times run however late they are.",
+    file: TICKS,
+    find: "if (first.at >= oldest) return undefined;",
+    replace: "return undefined;",
+  },
+  {
+    name: "schedule-jitter-overtakes",
+    breaks: "The jitter of a time reaches beyond the next one.",
+    file: TICKS,
+    find: "% span)",
+    replace: "% this.#jitterMs)",
+  },
+  {
+    name: "schedule-runs-past-end",
+    breaks: "A schedule has one more time behind its end.",
+    file: "packages/server/src/schedules/calendar.ts",
+    find: "return next <= this.#end ? next : undefined;",
+    replace: "return next;",
+  },
+  {
+    name: "schedule-fires-early",
+    breaks: "A tick counts before its timer is due.",
+    file: DUE,
+    find: "timerDue(tick.timer) > fold.at",
+    replace: "false",
+  },
+  {
+    name: "schedule-overlaps",
+    breaks: "With the rule skip, a time waits for the run before it.",
+    file: DUE,
+    find: 'overlap === "skip" ||',
+    replace: "",
+  },
+  {
+    name: "schedule-queues-many",
+    breaks: "With the rule queue-one, any number of times wait.",
+    file: DUE,
+    find: "row.waiting.length > 0",
+    replace: "false",
+  },
+  {
+    name: "schedule-kills-for-cancel",
+    breaks: "With the rule cancel, the earlier run cannot clean up.",
+    file: DUE,
+    find: '"cancel" ? cancelInvocation : killInvocation',
+    replace: '"cancel" ? killInvocation : killInvocation',
+  },
+  {
+    name: "schedule-runs-while-paused",
+    breaks: "A pause stops nothing.",
+    file: DUE,
+    find: "if (row.paused === undefined) admitTime",
+    replace: "if (true) admitTime",
+  },
+  {
+    name: "schedule-queue-stands-still",
+    breaks: "The end of a run does not wake the time that waits for it.",
+    file: RULES,
+    find: "row.waiting.length > 0 && row.running.length === 0",
+    replace: "false",
+  },
+  {
+    name: "schedule-paused-by-cancel",
+    breaks: "A run that is cancelled counts as one that has failed.",
+    file: RULES,
+    find: 'result === "failed" &&',
+    replace: 'result !== "succeeded" &&',
+  },
+  {
+    name: "schedule-miss-uncounted",
+    breaks: "Times that were too late count as skipped, so nobody is told.",
+    file: RULES,
+    find: '["late", "backlog"',
+    replace: '["backlog"',
+  },
+  {
+    name: "schedule-deploy-overwrites",
+    breaks: "A deploy takes back what an operator has set.",
+    file: DECLARED,
+    find: "changeSettings(fold, row, { declared });",
+    replace: "changeSettings(fold, row, { declared, set: {} });",
+  },
+  {
+    name: "schedule-outlives-code",
+    breaks: "A schedule goes on when the newest code no longer declares it.",
+    file: DECLARED,
+    find: "!wanted.has(name) &&",
+    replace: "false &&",
+  },
+  {
+    name: "schedule-stays-ended",
+    breaks: "A roll back does not bring a schedule back.",
+    file: DECLARED,
+    find: 'if (row.ended?.why === "undeclared") planAnew(fold, row);',
+    replace: "",
+  },
+];
+
+export const scheduleMutants: readonly Mutant[] = all.map((mutant) => ({ ...mutant, theme: "schedules" }));

@@ -1,0 +1,74 @@
+/** Adds schedules to a plan. They run its programs a dozen times at most, and operators get in their way. */
+
+import { OVERLAPS, scheduleJson } from "@holdfast/protocol";
+
+import type { Random } from "../random.ts";
+import type { Operation, OperationBody, Plan } from "./plan.ts";
+import { WORLD_START_MS } from "./process-clock.ts";
+
+type Add = (at: number, body: OperationBody) => void;
+type Submit = Operation & { readonly kind: "submit" };
+
+/** Periods that divide a minute, or an hour, so that the monitor knows the times of an expression without a calendar. */
+const CRONS = [
+  ["* * * * * *", 1],
+  ["*/5 * * * * *", 5],
+  ["*/30 * * * * *", 30],
+  ["0 */15 * * * *", 900],
+] as const;
+
+/** Milliseconds between two times of a schedule of this theme. */
+export function periodOf({ cron, every }: { readonly cron?: unknown; readonly every?: string }): number {
+  return 1_000 * (CRONS.find(([text]) => text === cron)?.[1] ?? Number.parseInt(every ?? "", 10));
+}
+
+export function withSchedules(random: Random, plan: Plan): Plan {
+  const operations = [...plan.operations];
+  const add: Add = (at, body) => operations.push({ id: operations.length, at, ...body });
+  const submissions = plan.operations.filter(
+    (each): each is Submit => each.kind === "submit" && each.program.target.service !== "flow",
+  );
+  for (let count = submissions.length === 0 ? 0 : random.between(1, 3); count > 0; count--)
+    drawSchedule(random, `schedule-${count}`, random.pick(submissions), Math.max(plan.healAt, 8_000), add);
+  return { ...plan, operations: operations.sort((a, b) => a.at - b.at || a.id - b.id) };
+}
+
+function drawSchedule(random: Random, name: string, submit: Submit, span: number, add: Add): void {
+  const { program, scope, limitKey } = submit;
+  const { target } = program;
+  const iso = (at: number): string => new Date(WORLD_START_MS + at).toISOString();
+  const drawTiming = (): object => {
+    const seconds = Math.ceil(span / random.between(3, 12) / 1_000);
+    const cron = CRONS.find(([, period]) => period >= seconds)?.[0];
+    return cron !== undefined && random.chance(0.4)
+      ? { cron, zone: "Europe/Berlin" }
+      : { every: `${seconds}s` };
+  };
+  const settings = scheduleJson({
+    name,
+    ...(target.service === "plain" ? { service: "plain", handler: "go" } : target),
+    input: program,
+    scope,
+    limitKey,
+    end: iso(span),
+    overlap: random.pick(OVERLAPS),
+    jitter: random.pick([undefined, undefined, "1s", "1h"]),
+    catchUp: random.pick([undefined, undefined, "1s", "1d"]),
+    pauseOnFailure: random.chance(0.2),
+  });
+  const ask = (at: number, path: string, body: object = {}): void =>
+    add(at, { kind: "schedule", path, body: JSON.stringify(body) });
+  ask(50 + random.below(Math.floor(span / 4)), "/schedules", { ...settings, ...drawTiming() });
+  for (let count = random.below(5); count > 0; count--) {
+    const at = random.below(Math.floor(span));
+    const verb = random.pick(["pause", "run", "backfill", "replace"] as const);
+    if (verb === "replace") ask(at, "/schedules", { ...settings, ...drawTiming(), replace: true });
+    else
+      ask(
+        at,
+        `/schedules/${name}/${verb}`,
+        verb === "backfill" ? { from: iso(at - span / 3), to: iso(at) } : {},
+      );
+    if (verb === "pause") ask(at + random.below(Math.floor(span / 2)), `/schedules/${name}/resume`);
+  }
+}
