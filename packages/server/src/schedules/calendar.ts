@@ -4,7 +4,7 @@
  */
 
 import { parseDuration, parseInstant, type ScheduleFields } from "@holdfast/protocol";
-import { Cron, CronPattern } from "croner";
+import { CronDate, CronPattern } from "croner";
 
 import { DAY_MS, Zone } from "./zone.ts";
 
@@ -69,10 +69,11 @@ function intervalTimes(every: string, origin: number): Next {
 }
 
 function cronTimes(expression: string, zone: Zone): Next {
-  // Read by itself first: `Cron` would take a text with a colon for a single date.
-  const isEveryHour = new CronPattern(expression).hour.every((matches) => matches === 1);
-  const cron = new Cron(expression, { utcOffset: 0 });
-  const nextWall: Next = (wall) => cron.nextRun(new Date(wall))?.getTime() ?? NEVER;
+  const pattern = new CronPattern(expression);
+  const isEveryHour = pattern.hour.every((matches) => matches === 1);
+  // Not through the library's `Cron`, which reads the machine's clock.
+  const nextWall: Next = (wall) =>
+    new CronDate(new Date(wall), 0).increment(pattern, { domAndDow: false }, false)?.getTime() ?? NEVER;
   return isEveryHour ? wheneverShown(nextWall, zone) : onceEach(nextWall, zone);
 }
 

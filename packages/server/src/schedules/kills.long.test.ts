@@ -26,7 +26,14 @@ const ledgerBytes = (): number => (existsSync(ledger) ? statSync(ledger).size : 
 test(`each time of ${COUNT} schedules has one outcome, and at most one run, whenever the process is killed`, async (t) => {
   const start = (Math.ceil(Date.now() / PERIOD_MS) + 2) * PERIOD_MS;
   const end = start + (TIMES - 1) * PERIOD_MS;
-  const args = [PROGRAM, directory.path, COUNT, PERIOD_MS, new Date(start).toISOString(), new Date(end).toISOString()];
+  const args = [
+    PROGRAM,
+    directory.path,
+    COUNT,
+    PERIOD_MS,
+    new Date(start).toISOString(),
+    new Date(end).toISOString(),
+  ];
   let kills = 0;
   for (let isOver = false; !isOver; kills++) {
     const child = new Child({ command: process.execPath, args: args.map(String) });
@@ -53,10 +60,17 @@ test(`each time of ${COUNT} schedules has one outcome, and at most one run, when
   const { tables } = engine.engine;
   for (let number = 0; number < COUNT; number++) {
     const { name, createdAt, counts, times } = await engine.schedules.get(`sync.${number}`);
-    const due = Array.from({ length: TIMES }, (_, index) => start + index * PERIOD_MS).filter((at) => at > Date.parse(createdAt));
-    const told = times.toReversed().flatMap((time) => Array.from({ length: time.count ?? 1 }, (_, index) => Date.parse(time.due) + index * PERIOD_MS));
+    const due = Array.from({ length: TIMES }, (_, index) => start + index * PERIOD_MS).filter(
+      (at) => at > Date.parse(createdAt),
+    );
+    const told = times
+      .toReversed()
+      .flatMap((time) =>
+        Array.from({ length: time.count ?? 1 }, (_, index) => Date.parse(time.due) + index * PERIOD_MS),
+      );
     assert.deepEqual(told, due, name);
-    for (const time of times) assert.equal(runs.get(`${name} ${Date.parse(time.due)}`), time.invocationId, name);
+    for (const time of times)
+      assert.equal(runs.get(`${name} ${Date.parse(time.due)}`), time.invocationId, name);
     if (number % 2 === 0) assert.equal(counts.ran, due.length, name);
   }
   const { ran, skipped, missed } = tables.schedules.totals;

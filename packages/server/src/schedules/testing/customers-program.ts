@@ -47,6 +47,7 @@ for (
     ),
   );
 await wait(Math.max(0, Date.parse(end) - Date.now()));
-const isBusy = ({ ended, running, waiting }: Readonly<ScheduleRow>): boolean => ended === undefined || running.length + waiting.length > 0;
+const isBusy = ({ ended, running, waiting }: Readonly<ScheduleRow>): boolean =>
+  ended === undefined || running.length + waiting.length > 0;
 while ([...engine.engine.tables.schedules.all()].some(isBusy)) await wait(500);
 await engine.close();
