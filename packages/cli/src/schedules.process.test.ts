@@ -29,7 +29,7 @@ test("a schedule is created, run, paused, backfilled and deleted, and the audit 
     "Europe/Berlin",
     "reports/nightly",
   ];
-  await refused(2, "input-invalid", ...create, '{"full":1}');
+  await refused(1, "input-invalid", ...create, '{"full":1}');
   assert.match(await text(...create, '{"full":true}', "--dry-run"), /Next times\n[^]* at 02:00:00/);
   await refused(3, "schedule-not-found", "schedules", "describe", "nightly");
   assert.match(

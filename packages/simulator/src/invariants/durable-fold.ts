@@ -10,7 +10,6 @@ import {
   Tables,
   type Effect,
   type LogRecord,
-  type RecordBody,
   type Outcome,
   type RecordBody,
 } from "@holdfast/engine";

@@ -42,7 +42,7 @@ function drawTimes(world: World, draws: Draws): ScheduleTick["times"] {
   // Few different times, so that the run of a workflow is asked for twice.
   return Array.from({ length: count }, () => ({
     due: 1_000 * draws.below(6),
-    id: world.idOf({ service: "mail", handler: "send", key: "" }),
+    id: world.idOf({ service: "mail", handler: "send", key: "" }, undefined),
   }));
 }
 
