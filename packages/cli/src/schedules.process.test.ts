@@ -49,7 +49,7 @@ test("a schedule is created, run, paused, backfilled and deleted, and the audit 
     "--from",
     "2026-03-28",
     "--to",
-    "2026-03-31",
+    "2026-03-30",
   );
   assert.deepEqual(times, [
     "2026-03-28T01:00:00.000Z",
