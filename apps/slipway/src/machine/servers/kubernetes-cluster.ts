@@ -10,6 +10,8 @@ import { delimiter, join } from "node:path";
 import { takeFreePort } from "../region/free-port.ts";
 import { ServerProcess } from "./server-process.ts";
 
+export const SERVICE_ADDRESSES = "10.96.0.0/24";
+
 const FOLDER = ".cache/slipway/kubernetes";
 const PROGRAMS = [
   "etcd",
@@ -64,6 +66,8 @@ export class KubernetesCluster implements AsyncDisposable {
   readonly #etcdUrl: string;
   readonly #etcd = new ServerProcess();
   readonly #apiServer = new ServerProcess();
+  readonly #scheduler = new ServerProcess();
+  readonly #controllers = new ServerProcess();
   readonly #others: ServerProcess[] = [];
 
   private constructor(folder: string, name: string, url: string, etcdUrl: string) {
@@ -91,7 +95,6 @@ export class KubernetesCluster implements AsyncDisposable {
     try {
       await cluster.#startEtcd();
       await cluster.restartApiServer();
-      await cluster.#startControllers();
     } catch (error) {
       await cluster[Symbol.asyncDispose]();
       throw error;
@@ -112,8 +115,12 @@ export class KubernetesCluster implements AsyncDisposable {
     await this.#etcd.start({ ...commandOf("etcd", flags), health: `${this.#etcdUrl}/health` });
   }
 
-  /** Starts it on the same objects and port. It refuses to resume a watch that has missed a change: 410 Gone. */
+  /**
+   * Starts it on the same objects and port. It refuses to resume a watch that has missed a change: 410 Gone. The controllers are started
+   * anew too: they would pause for up to a minute before they look again, and take the nodes for lost meanwhile.
+   */
   async restartApiServer(): Promise<void> {
+    await this.killApiServer();
     const { hostname, port } = new URL(this.url);
     const flags = {
       "etcd-servers": this.#etcdUrl,
@@ -122,7 +129,7 @@ export class KubernetesCluster implements AsyncDisposable {
       "secure-port": port,
       "cert-dir": this.folder,
       "endpoint-reconciler-type": hostname === "127.0.0.1" ? "none" : "lease",
-      "service-cluster-ip-range": "10.96.0.0/24",
+      "service-cluster-ip-range": SERVICE_ADDRESSES,
       "service-account-issuer": ISSUER,
       "service-account-key-file": this.#keyFile,
       "service-account-signing-key-file": this.#keyFile,
@@ -134,11 +141,12 @@ export class KubernetesCluster implements AsyncDisposable {
       "default-unreachable-toleration-seconds": 1,
     };
     await this.#apiServer.start({ ...commandOf("kube-apiserver", flags), health: () => this.has("/readyz") });
+    await this.#startControllers();
   }
 
   /** As a crash. Pods go on. */
-  killApiServer(): Promise<void> {
-    return this.#apiServer.kill();
+  async killApiServer(): Promise<void> {
+    await Promise.all([this.#scheduler, this.#controllers, this.#apiServer].map((server) => server.kill()));
   }
 
   async #startControllers(): Promise<void> {
@@ -153,16 +161,16 @@ export class KubernetesCluster implements AsyncDisposable {
     };
     const hasAccount = () => this.has("/api/v1/namespaces/default/serviceaccounts/default");
     await Promise.all([
-      this.run("kube-scheduler", alone),
-      this.run("kube-controller-manager", controllers, hasAccount),
+      this.#scheduler.start(commandOf("kube-scheduler", alone)),
+      this.#controllers.start({ ...commandOf("kube-controller-manager", controllers), health: hasAccount }),
     ]);
   }
 
   /** Starts one more of Kubernetes' programs. It ends with the cluster. */
-  run(program: string, flags: Flags, health = () => Promise.resolve(true)): Promise<void> {
+  run(program: string, flags: Flags): Promise<void> {
     const server = new ServerProcess();
     this.#others.push(server);
-    return server.start({ ...commandOf(program, flags), health });
+    return server.start(commandOf(program, flags));
   }
 
   /** Whether the API server answers this path with 200. */
@@ -213,7 +221,8 @@ export class KubernetesCluster implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([...this.#others, this.#apiServer, this.#etcd].map((server) => server.kill()));
+    await this.killApiServer();
+    await Promise.all([...this.#others, this.#etcd].map((server) => server.kill()));
   }
 }
 
@@ -236,7 +245,8 @@ export function kubeconfigOf(
 
 type Flags = Readonly<Record<string, string | number | boolean>>;
 
+/** It counts as started at once. */
 function commandOf(command: string, flags: Flags) {
   const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-  return { command, args, environment: { PATH: KUBERNETES_PATH } };
+  return { command, args, environment: { PATH: KUBERNETES_PATH }, health: () => Promise.resolve(true) };
 }

@@ -1,7 +1,7 @@
 /**
  * A node whose pods really run: a kubelet and containerd. They have mounts, processes and a cgroup of their own, so a node that is killed
  * takes all of its pods with it, as a machine does. The pods' bridge is in the network of this process, which has to be its own
- * (own-network.ts). They pull from registries on loopback without TLS. There is no DNS.
+ * (own-network.ts). It pulls from registries on loopback without TLS, and from those with the API server's certificate. There is no DNS.
  */
 
 import { execFileSync } from "node:child_process";
@@ -23,6 +23,7 @@ import {
   isInstalled,
   KUBERNETES_PATH,
   kubernetesMissing,
+  SERVICE_ADDRESSES,
   type KubernetesCluster,
 } from "./kubernetes-cluster.ts";
 import { isInOwnNetwork, OWN_ADDRESS, ownNetworkMissing } from "./own-network.ts";
@@ -71,7 +72,7 @@ export class KubernetesNode implements AsyncDisposable {
     this.#folder = join(cluster.folder, name);
   }
 
-  /** Resolves when the cluster gives it pods. End it before the cluster. */
+  /** Resolves when the cluster gives it pods. */
   static async start(cluster: KubernetesCluster, name: string): Promise<KubernetesNode> {
     if (!isInOwnNetwork()) throw new Error("A node needs a network namespace of its own: enterOwnNetwork().");
     const node = new KubernetesNode(cluster, name);
@@ -105,7 +106,7 @@ export class KubernetesNode implements AsyncDisposable {
     await this.#server.start({
       command: "unshare",
       args: [...apart, "catatonit", "--", "sh", "-c", START, "sh", ...flags],
-      environment: { PATH: KUBERNETES_PATH },
+      environment: { PATH: KUBERNETES_PATH, SSL_CERT_FILE: this.#cluster.certificateFile },
       health: async () => {
         const node = (await this.#cluster.read(`/api/v1/nodes/${this.name}`)) ?? "";
         return node.includes('"KubeletReady"') && !node.includes('"NoSchedule"');
@@ -122,6 +123,18 @@ export class KubernetesNode implements AsyncDisposable {
   [Symbol.asyncDispose](): Promise<void> {
     return this.kill();
   }
+}
+
+/** Makes the addresses of the cluster's services work, for pods and for this process. One cluster of a network can have that. */
+export async function startKubeProxy(cluster: KubernetesCluster, node: KubernetesNode): Promise<void> {
+  execFileSync("ip", ["route", "add", SERVICE_ADDRESSES, "dev", "lo", "src", OWN_ADDRESS]);
+  // With zeros, it leaves the settings of the whole kernel alone.
+  const untouched = { "conntrack-max-per-core": 0, "oom-score-adj": 0 };
+  await cluster.run("kube-proxy", {
+    kubeconfig: cluster.kubeconfig,
+    "hostname-override": node.name,
+    ...untouched,
+  });
 }
 
 function networkOf(number: number) {

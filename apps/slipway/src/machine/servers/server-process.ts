@@ -15,16 +15,20 @@ export interface ServerCommand {
   readonly health: string | (() => Promise<boolean>);
 }
 
+const running = new Set<ChildProcess>();
+process.once("exit", () => {
+  for (const child of running) child.kill("SIGKILL");
+});
+
 /** A server for tests and demonstrations. It ends with this process at the latest. */
 export class ServerProcess {
   #child: ChildProcess | undefined = undefined;
-  readonly #killAtExit = (): void => void this.#child?.kill("SIGKILL");
 
   async start({ command, args, environment, health }: ServerCommand): Promise<void> {
     await this.kill();
     const child = spawn(command, args, { env: { PATH: process.env["PATH"], ...environment } });
     this.#child = child;
-    process.once("exit", this.#killAtExit);
+    running.add(child.once("exit", () => running.delete(child)));
     let said = "";
     const hear = (text: unknown): void => void (said = `${said}${String(text)}`.slice(-SHOWN_CHARACTERS));
     child.on("error", hear);
@@ -43,7 +47,6 @@ export class ServerProcess {
   /** As a crash. */
   async kill(): Promise<void> {
     const child = this.#child;
-    process.off("exit", this.#killAtExit);
     if (child?.kill("SIGKILL") === true) await once(child, "exit");
   }
 }
