@@ -1,0 +1,17 @@
+# Slipway's own image, from the root of a checkout on Linux after `npm ci`. deploy/kubernetes/slipway.yaml runs it.
+#   docker build --file apps/slipway/Dockerfile --tag registry.example/team/slipway .
+
+# This variant has git, which `git push` to Slipway needs.
+FROM node:24-bookworm
+WORKDIR /opt/slipway
+COPY package.json ./
+COPY node_modules node_modules
+COPY dist dist
+COPY packages packages
+COPY apps/slipway apps/slipway
+RUN ["sh", "-ec", "printf '#!/bin/sh\\nexec node /opt/slipway/apps/slipway/src/main.ts \"$@\"\\n' > /usr/local/bin/slipway; chmod +x /usr/local/bin/slipway"]
+ENV SLIPWAY_CALLED_AS=slipway SLIPWAY_DATA=/data/slipway SLIPWAY_HOST=0.0.0.0 SLIPWAY_API_HOST=0.0.0.0 HOME=/tmp
+USER 65532:65532
+EXPOSE 8000 7070
+ENTRYPOINT ["slipway"]
+CMD ["serve"]
