@@ -10,7 +10,10 @@ const turnsOf = (path) => [1, 2, 3, 4, 5].filter((turn) => isInTurn(path, turn))
 test("a slow file runs in the turn that names it, and in all if none does", () => {
   for (const [index, beginnings] of TURNS.entries()) {
     for (const beginning of beginnings) {
-      const named = slow.filter((path) => path.startsWith(beginning));
+      const within = TURNS.flat().filter((other) => other !== beginning && other.startsWith(beginning));
+      const named = slow.filter(
+        (path) => path.startsWith(beginning) && !within.some((other) => path.startsWith(other)),
+      );
       assert.notEqual(named.length, 0, `tools/test/turns.ts names ${beginning}, where there is no slow test`);
       for (const path of named) assert.deepEqual(turnsOf(path), [index + 1], `two turns name ${path}`);
     }

@@ -1,5 +1,5 @@
-// What is too slow for every change runs in one of five turns. A file of the phases `build` and `long` belongs to the turn that names
-// the beginning of its path, and to all five if none does. A build and the tests of what it builds share a turn.
+// What is too slow for every change runs in one of five turns. A file of the phases `build` and `long` belongs to the last turn that
+// names the beginning of its path, and to all five if none does. A build and the tests of what it builds share a turn.
 //
 // The turns should take about the same time: `npm run test:long -- --results FILE` prints what each file takes.
 
@@ -24,12 +24,18 @@ export const TURNS: readonly (readonly string[])[] = [
     "packages/cli/src/cluster.",
     "examples/src/transactions/",
   ],
-  ["interop/src/java/", "interop/src/kotlin/", "interop/src/rust/"],
+  [
+    "interop/src/java/",
+    "interop/src/kotlin/",
+    "interop/src/rust/",
+    "apps/slipway/src/cli/demo/kubernetes/",
+    "apps/slipway/src/machine/kubernetes/",
+  ],
 ];
 
 /** `turn` counts from 1. */
 export function isInTurn(path: string, turn: number): boolean {
-  const own = TURNS.findIndex((beginnings) => beginnings.some((beginning) => path.startsWith(beginning)));
+  const own = TURNS.findLastIndex((beginnings) => beginnings.some((beginning) => path.startsWith(beginning)));
   return own === -1 || own === turn - 1;
 }
 

@@ -1,3 +1,5 @@
+import { fileURLToPath } from "node:url";
+
 import { reasonOf } from "@holdfast/protocol";
 import type { Command } from "commander";
 
@@ -6,6 +8,7 @@ import type { Demo } from "../demo/demo.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Runner } from "../runner.ts";
 
+const MAIN = fileURLToPath(new URL("../../main.ts", import.meta.url));
 const END_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 const ALL = "all";
 const SOAK_MINUTES = 10;
@@ -28,9 +31,11 @@ export function addDemo(program: Command, run: Runner): void {
         const { soak } = await import("../demo/soak.ts");
         const { month } = await import("../demo/month/month.ts");
         const { connectors } = await import("../demo/connectors/connectors.ts");
-        // These are too long to be among all, and the last one needs other programs.
-        const long = [soak(SOAK_MINUTES), month({ seed: Number(seed), judgesWaits: true }), connectors];
-        const demos = [...DEMOS, ...long];
+        const { kubernetes } = await import("../demo/kubernetes/kubernetes.ts");
+        const network = await import("../../machine/servers/own-network.ts");
+        // These are too long to be among all, and the last two need other programs.
+        const long = [soak(SOAK_MINUTES), month({ seed: Number(seed), judgesWaits: true })];
+        const demos = [...DEMOS, ...long, connectors, kubernetes];
         const print = (line: string): void => context.print(line);
         if (name === undefined) {
           for (const demo of demos) print(`${demo.name.padEnd(20)} ${demo.promise}`);
@@ -39,6 +44,13 @@ export function addDemo(program: Command, run: Runner): void {
         const chosen = name === ALL ? DEMOS : demos.filter((demo) => demo.name === name);
         if (chosen.length === 0)
           throw new UsageError(`There is no demonstration "${name}". ${context.command("demo")} lists them.`);
+        // Where there can be no such network, the demonstration says so itself.
+        if (
+          chosen[0]?.needsOwnNetwork &&
+          !network.isInOwnNetwork() &&
+          network.ownNetworkMissing() === undefined
+        )
+          return (await network.runInOwnNetwork([MAIN, "demo", name])) as ExitCode;
         return playAll(chosen, print);
       }),
     );

@@ -15,6 +15,8 @@ export interface Answer {
   readonly version: string;
   readonly pid: number;
   readonly region: string;
+  /** Of an application in a cluster, in place of `pid`. */
+  readonly pod?: string;
 }
 
 export function writeApp(

@@ -10,5 +10,7 @@ export interface Demo {
   readonly settings?: readonly string[];
   /** It starts Slipway itself, after other programs. */
   readonly startsSlipway?: true;
+  /** It makes bridges, so it is shown in a network namespace of its own. */
+  readonly needsOwnNetwork?: true;
   readonly play: (stage: Stage) => Promise<void>;
 }

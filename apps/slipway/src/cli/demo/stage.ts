@@ -139,6 +139,14 @@ export class Stage implements AsyncDisposable {
     return this.#run(process.execPath, [MAIN, "--data", this.data, ...words], this.folder);
   }
 
+  /** Shows a command line, and runs it as a user would. Fails if that does. */
+  async command(...words: readonly string[]): Promise<void> {
+    const line = `slipway ${words.join(" ")}`;
+    this.tell(`$ ${line}`);
+    const { code, text } = await this.slipway(...words);
+    if (code !== 0) throw new Error(`${line} has failed:\n${text}`);
+  }
+
   git(folder: string, ...words: readonly string[]): Promise<Said> {
     return this.#run("git", ["-c", "user.name=demo", "-c", "user.email=demo@localhost", ...words], folder);
   }

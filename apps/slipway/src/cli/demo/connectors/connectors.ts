@@ -71,10 +71,10 @@ export const connectors: Demo = {
 
 async function deployFirst(scene: Scene): Promise<string> {
   const { stage, orders, database, store, registry } = scene;
-  await command(stage, "env", "set", `PAUSE_URL=${orders.pauseUrl}`, "--plain", "--project", PROJECT);
+  await stage.command("env", "set", `PAUSE_URL=${orders.pauseUrl}`, "--plain", "--project", PROJECT);
   await orders.add("item");
-  await command(stage, "deploy", PROJECT);
-  await command(stage, "domain", "add", DOMAIN);
+  await stage.command("deploy", PROJECT);
+  await stage.command("domain", "add", DOMAIN);
   const { id, image = "" } = await stage.client.deployment((await stage.environment(PROJECT)).live ?? "");
   stage.see("MariaDB has its rows.", (await tablesWith(database, [id])).includes("deployment"));
   stage.see("The bucket has its source.", store.objectsIn(NAME).length > 0);
@@ -159,14 +159,14 @@ async function deployThrough(scene: Scene, crash: Crash): Promise<string> {
 }
 
 async function rollBack(scene: Scene): Promise<void> {
-  await command(scene.stage, "rollback");
+  await scene.stage.command("rollback");
   const version = scene.orders.columns.length - 1;
   await seeServed(scene, `The domain leads to version ${version} again. The table stays as it is.`, version);
 }
 
 async function deleteAll(scene: Scene, deployments: readonly string[]): Promise<void> {
   const { stage, database, store } = scene;
-  await command(stage, "delete", PROJECT, "--after", "1s", "--yes");
+  await stage.command("delete", PROJECT, "--after", "1s", "--yes");
   await stage.awaitThat("The project is gone.", async () => (await stage.client.projects()).length === 0);
   const tables = await tablesWith(database, [PROJECT, ...deployments]);
   stage.see(
@@ -183,7 +183,7 @@ async function deployWithoutFile(scene: Scene): Promise<void> {
   const { stage, database, store, registry, engine } = scene;
   stage.tell("Slipway is stopped.");
   await stage.stop();
-  await command(stage, "move-rows", "sqlite");
+  await stage.command("move-rows", "sqlite");
   await Promise.all([database, store, registry, engine].map((server) => server.kill()));
   stage.see(
     "The four programs are ended, and doctor misses each.",
@@ -193,18 +193,10 @@ async function deployWithoutFile(scene: Scene): Promise<void> {
   stage.tell("config.json is taken away, and Slipway is started.");
   rmSync(join(stage.data, CONFIG_FILE));
   await stage.start();
-  await command(stage, "deploy", PROJECT);
-  await command(stage, "domain", "add", DOMAIN);
+  await stage.command("deploy", PROJECT);
+  await stage.command("domain", "add", DOMAIN);
   const { pid } = await seeServed(scene, "The same folder is built with Go, migrated, and live.");
   stage.see("It runs as a process of this machine.", findAllWithin(stage.data).includes(pid));
-}
-
-/** Runs a command line as a user would. */
-async function command(stage: Stage, ...words: readonly string[]): Promise<void> {
-  const line = `slipway ${words.join(" ")}`;
-  stage.tell(`$ ${line}`);
-  const { code, text } = await stage.slipway(...words);
-  if (code !== 0) throw new Error(`${line} has failed:\n${text}`);
 }
 
 /** Waits for a version at the domain, by default the newest. Its table has to have the column of every migration once. */
