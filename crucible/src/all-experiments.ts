@@ -9,6 +9,7 @@ import { fullDisks } from "./experiments/full-disks.ts";
 import { kills, killsOfApps } from "./experiments/kills.ts";
 import { lyingHandlers } from "./experiments/lying-handlers.ts";
 import { powerCuts } from "./experiments/power-cuts.ts";
+import { rates } from "./experiments/rates.ts";
 import { scarceDescriptors } from "./experiments/scarce-descriptors.ts";
 import { scarceMemory } from "./experiments/scarce-memory.ts";
 import { slowSyncs } from "./experiments/slow-syncs.ts";
@@ -28,6 +29,7 @@ export const allExperiments: readonly Experiment[] = [
   scarceMemory,
   scarceDescriptors,
   lyingHandlers,
+  rates,
   clusters,
   clustersOnNats,
 ];

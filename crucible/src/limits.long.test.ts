@@ -1,4 +1,5 @@
 import { clockJumps } from "./experiments/clock-jumps.ts";
+import { rates } from "./experiments/rates.ts";
 import { scarceDescriptors } from "./experiments/scarce-descriptors.ts";
 import { scarceMemory } from "./experiments/scarce-memory.ts";
 import { slowSyncs } from "./experiments/slow-syncs.ts";
@@ -8,3 +9,4 @@ testShortly(slowSyncs);
 testShortly(clockJumps);
 testShortly(scarceMemory);
 testShortly(scarceDescriptors);
+testShortly(rates);

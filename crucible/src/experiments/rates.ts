@@ -1,0 +1,171 @@
+/** Many tenants queue for one provider: first they get their shares of its rate, then the server is killed again and again. */
+import { readFileSync } from "node:fs";
+import { setTimeout as wait } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+
+import { connect, type AdminClient } from "@holdfast/client";
+import { EngineProcess, until } from "@holdfast/testkit";
+
+import { byLength, vacuous, type Experiment, type Finding, type Scope } from "../experiment.ts";
+import { HandlerProcess } from "../process/handler-process.ts";
+import { inParallel, post } from "../workload/http.ts";
+import { between } from "../workload/random.ts";
+import type { Request } from "../workload/rated-program.ts";
+import type { Violation } from "../workload/violation.ts";
+
+const PROGRAM = fileURLToPath(new URL("../workload/rated-program.ts", import.meta.url));
+const HANDLER = "provider/*";
+const CONCURRENCY = 20;
+const OF_TENANT = 2;
+const BURST = 20;
+/** Every tenth tenant has it. */
+const WEIGHT = 3;
+const TOLERANCE = 0.02;
+const SIZES = {
+  short: { tenants: 50, calls: 2_000, perSecond: 100, seconds: 6, kills: 2 },
+  long: { tenants: 1_000, calls: 100_000, perSecond: 500, seconds: 60, kills: 20 },
+};
+
+type Size = (typeof SIZES)["long"];
+
+export const rates: Experiment = {
+  name: "rates",
+  tries:
+    "100,000 queued calls of 1,000 tenants under a rate, limits and weights: a minute without faults, then kill -9",
+  minutes: 5,
+  needs: [],
+  run,
+};
+
+const tenantOf = (call: number, { tenants, calls }: Size): string =>
+  `t${Math.floor((call * tenants) / calls)}`;
+const weightOf = (tenant: string): number => (tenant.endsWith("0") ? WEIGHT : 1);
+
+async function run(scope: Scope): Promise<Finding> {
+  const size = byLength(scope, SIZES);
+  const [data, ledger] = [scope.directory.file("data"), scope.directory.file("requests")];
+  const handlers = new HandlerProcess({ ledger, program: PROGRAM });
+  await using stack = new AsyncDisposableStack();
+  stack.defer(() => handlers.kill());
+  await handlers.start();
+  let engine = stack.use(await EngineProcess.start({ data }));
+  const admin = (): AdminClient => connect({ url: engine.ingressUrl, adminUrl: engine.adminUrl }).admin;
+  const waiting = async (): Promise<number> => {
+    const rule = (await admin().limitRules.list()).find(({ handler }) => handler === HANDLER);
+    return (rule?.waiting ?? 0) + (rule?.running ?? 0);
+  };
+  await engine.register(handlers.url);
+  await fill(admin(), engine.ingressUrl, size);
+  scope.say(`${size.calls} calls are queued`);
+  const resumedAt = Date.now();
+  await admin().limitRules.resume(`handler:${HANDLER}`);
+  await wait((size.seconds + 1) * 1_000);
+  let faults = 0;
+  for (let kill = 0; kill < size.kills; kill++) {
+    if ((await waiting()) > 0) faults += 1;
+    await engine.kill();
+    engine = stack.use(await EngineProcess.start({ data }));
+    await wait(between(scope.random, 300, 2_000));
+  }
+  await until(async () => (await waiting()) === 0, "the end of the queue", { ms: 900_000, everyMs: 1_000 });
+  const lines = readFileSync(ledger, "utf8").trimEnd().split("\n");
+  const requests = lines.map((line) => JSON.parse(line) as Request);
+  const starts = await startsOf(admin());
+  const shares = measureShares(starts, size);
+  const made = new Set(requests.map(({ call }) => call)).size;
+  const wrong = [...beyondRules(requests, starts, size, resumedAt), ...shares.wrong];
+  // Whether a machine keeps up with the rate is no question for a test of seconds.
+  if (scope.length === "long" && Math.abs(shares.rateError) > TOLERANCE) wrong.push(shares.note);
+  const violations: Violation[] = wrong.map((text) => ({ kind: "wrong", text }));
+  if (made < size.calls)
+    violations.push({ kind: "lost", text: `${size.calls - made} calls were never made` });
+  const largest = { "requests at once": requests.reduce((most, { all }) => Math.max(most, all), 0) };
+  const proves = vacuous([faults === size.kills, "the queue was empty before the last kill"]);
+  return {
+    rounds: size.kills,
+    faults,
+    verified: made,
+    violations,
+    largest,
+    notes: [shares.note],
+    vacuous: proves,
+  };
+}
+
+/** One tenant after the other, so that the order of arrival would be as unfair as can be. */
+async function fill({ limitRules }: AdminClient, ingressUrl: string, size: Size): Promise<void> {
+  await limitRules.set({
+    handler: HANDLER,
+    rate: `${size.perSecond}/1s`,
+    burst: BURST,
+    concurrency: CONCURRENCY,
+  });
+  await limitRules.set({ pattern: "*", concurrency: OF_TENANT });
+  for (let tenant = 0; tenant < size.tenants; tenant += 10)
+    await limitRules.set({ pattern: `t${tenant}`, weight: WEIGHT });
+  await limitRules.pause({ handler: HANDLER, because: "the queue is being filled" });
+  await inParallel(Array.from({ length: size.calls }).keys(), 64, async (call) => {
+    const { status, text } = await post(
+      `${ingressUrl}/restate/scope/${tenantOf(call, size)}/send/provider/request`,
+      { body: call },
+    );
+    if (status !== 202) throw new Error(`A send was answered with ${status} ${text}`);
+  });
+}
+
+type Start = { readonly tenant: string; readonly at: number };
+
+/** The first attempts in their order, by the engine's clock: the handlers hear of them after a sync, and so in bunches. */
+async function startsOf({ invocations }: AdminClient): Promise<Start[]> {
+  const starts: Start[] = [];
+  for await (const { scope = "", startedAt = "" } of invocations.all({ service: "provider" }))
+    starts.push({ tenant: scope, at: Date.parse(startedAt) });
+  return starts.sort((a, b) => a.at - b.at);
+}
+
+function beyondRules(
+  requests: readonly Request[],
+  starts: readonly Start[],
+  { perSecond }: Size,
+  resumedAt: number,
+): string[] {
+  const perMs = perSecond / 1_000;
+  // By how many the starts of any stretch of time that ends here exceed the rate. A late timer may make up for less than one.
+  let ahead = 0;
+  const tooMany = starts.find(({ at }, index) => {
+    ahead = Math.max(0, ahead - (at - (starts[index - 1]?.at ?? at)) * perMs) + 1;
+    return ahead >= BURST + 1;
+  });
+  const findings = {
+    "more requests at once than the handler's rule allows": requests.find(({ all }) => all > CONCURRENCY),
+    "more requests at once than the tenant's rule allows": requests.find(
+      ({ ofTenant }) => ofTenant > OF_TENANT,
+    ),
+    "more requests, with retries, than the rate allows since the pause": requests.find(
+      ({ at }, index) => index + 1 > BURST + (at - resumedAt) * perMs,
+    ),
+    "more starts in a stretch of time than rate and burst allow": tooMany,
+  };
+  return Object.entries(findings).flatMap(([what, found]) =>
+    found === undefined ? [] : [`${what}: ${JSON.stringify(found)}`],
+  );
+}
+
+/** Over the time without faults, after the burst. */
+function measureShares(starts: readonly Start[], { tenants, perSecond, seconds }: Size) {
+  const from = (starts[0]?.at ?? 0) + 500;
+  const measured = starts.filter(({ at }) => at >= from && at < from + seconds * 1_000);
+  const names = Array.from({ length: tenants }, (_, index) => `t${index}`);
+  const perWeight = measured.length / names.reduce((sum, name) => sum + weightOf(name), 0);
+  const counts = Map.groupBy(measured, ({ tenant }) => tenant);
+  const turnsOf = (name: string): number => (counts.get(name)?.length ?? 0) / weightOf(name);
+  const heavy = names.filter((name) => weightOf(name) > 1);
+  const shareError = heavy.reduce((sum, name) => sum + turnsOf(name), 0) / heavy.length / perWeight - 1;
+  const turnError = Math.max(...names.map((name) => Math.abs(turnsOf(name) - perWeight)));
+  const rateError = measured.length / (perSecond * seconds) - 1;
+  const percent = (error: number): string => `${(error * 100).toFixed(2)} %`;
+  const note = `over ${seconds} s the rate was off by ${percent(rateError)}, the share of weight ${WEIGHT} by ${percent(shareError)}, and no tenant by more than ${turnError.toFixed(1)} of ${perWeight.toFixed(0)} turns`;
+  // A turn that the edge of the time cuts weighs more when there are few.
+  const isFair = Math.abs(shareError) <= Math.max(TOLERANCE, 0.5 / perWeight) && turnError <= 2;
+  return { note, rateError, wrong: isFair ? [] : [note] };
+}

@@ -1,0 +1,39 @@
+/**
+ * The process that serves a provider under limit rules: `rated-program.ts PORT LEDGER HOST`. Appends a line of JSON for each request that
+ * a handler begins, before it does.
+ */
+import { openSync, writeSync } from "node:fs";
+import { setTimeout as wait } from "node:timers/promises";
+
+import { serve, service } from "@holdfast/sdk";
+
+export type Request = {
+  readonly call: number;
+  readonly tenant: string;
+  readonly at: number;
+  /** Requests under way with this one: in all, and of its tenant. */
+  readonly all: number;
+  readonly ofTenant: number;
+};
+
+const REQUEST_MS = 5;
+
+const [port = "0", ledger = "", host = "127.0.0.1"] = process.argv.slice(2);
+const file = openSync(ledger, "a");
+const underWay = new Map<number, string>();
+
+const provider = service("provider", {
+  request: (ctx, call: number) =>
+    ctx.run("request", async () => {
+      const tenant = ctx.scope ?? "";
+      underWay.set(call, tenant);
+      const ofTenant = [...underWay.values()].filter((each) => each === tenant).length;
+      const request: Request = { call, tenant, at: Date.now(), all: underWay.size, ofTenant };
+      writeSync(file, `${JSON.stringify(request)}\n`);
+      await wait(REQUEST_MS);
+      underWay.delete(call);
+    }),
+});
+
+const endpoint = await serve({ services: [provider], host, port: Number(port), log: () => {} });
+console.log(`listening ${endpoint.port}`);
