@@ -67,7 +67,10 @@ async function run(scope: Scope): Promise<Finding> {
     engine = stack.use(await EngineProcess.start({ data }));
     await wait(between(scope.random, 300, 2_000));
   }
-  await until(async () => (await waiting()) === 0, "the end of the queue", { ms: 900_000, everyMs: 1_000 });
+  await until(async () => (await waiting()) === 0, "the end of the queue", {
+    msMax: 900_000,
+    pauseMs: 1_000,
+  });
   const lines = readFileSync(ledger, "utf8").trimEnd().split("\n");
   const requests = lines.map((line) => JSON.parse(line) as Request);
   const starts = await startsOf(admin());
@@ -118,7 +121,7 @@ type Start = { readonly tenant: string; readonly at: number };
 /** The first attempts in their order, by the engine's clock: the handlers hear of them after a sync, and so in bunches. */
 async function startsOf({ invocations }: AdminClient): Promise<Start[]> {
   const starts: Start[] = [];
-  for await (const { scope = "", startedAt = "" } of invocations.all({ service: "provider" }))
+  for await (const { scope = "", startedAt = "" } of invocations.each({ service: "provider", limit: 1_000 }))
     starts.push({ tenant: scope, at: Date.parse(startedAt) });
   return starts.sort((a, b) => a.at - b.at);
 }

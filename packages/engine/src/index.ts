@@ -46,7 +46,7 @@ export { occupiesAwaitedSlot, type SearchBudget } from "./rules/deadlock.ts";
 export { groupKeyOf } from "./rules/call-groups.ts";
 export { isAnyWaitingForSlot, isMetered, pausesOf } from "./rules/limit-buckets.ts";
 export { limitWaitOf, type LimitWait } from "./rules/limit-places.ts";
-export { bucketName, ruleFor, scopeBucketFor } from "./rules/limit-rules.ts";
+export { bucketName, bucketOfRule, ruleFor, scopeBucketFor } from "./rules/limit-rules.ts";
 export { keptUnclaimedUntil } from "./rules/unclaimed-promises.ts";
 export type {
   ActionFieldTypes,

@@ -81,6 +81,24 @@ export const executionErrors = {
     message: 'Step "{step}" failed {attempts} times: {reason}',
     hint: "The step's retry policy allows no more attempts. To continue without its result, catch the error.",
   },
+  "queue-expired": {
+    status: 429,
+    source: "invocation",
+    message: "Expired: it could not begin {when}",
+    hint: "Nothing of it was executed. It waited longer than its expireAfter, or that of its rule: holdfast rules list shows what is full.",
+  },
+  superseded: {
+    status: 409,
+    source: "invocation",
+    message: "Superseded by {invocationId}",
+    hint: "Nothing of it was executed. A newer call of its group took its place, by debounce or singleton: attach to that one.",
+  },
+  dropped: {
+    status: 409,
+    source: "invocation",
+    message: "Dropped: {invocationId} of its group has not ended",
+    hint: "Nothing of it was executed, because it is a singleton. Attach to the other one, or call again when that has ended.",
+  },
   deadlock: {
     status: 409,
     source: "invocation",

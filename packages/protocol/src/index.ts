@@ -473,3 +473,4 @@ export {
   type Queueing,
   type QueueOptions,
 } from "./queue-options.ts";
+export { pauseLine } from "./admin/limit-rules.ts";

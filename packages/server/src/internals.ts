@@ -74,3 +74,4 @@ export type { RestateAttempt, Session, SessionListener, WhenLeading, Wire } from
 export type { CheckpointThresholds } from "./partition/checkpointer.ts";
 export { Completions } from "./partition/completions.ts";
 export { IdSecret } from "./partition/id-secret.ts";
+export { changeRules, requireRule } from "./engine/limit-rule-changes.ts";

@@ -1,4 +1,4 @@
-import { shownBytes, type HealthInfo } from "@holdfast/protocol";
+import { pauseLine, shownBytes, type HealthInfo } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -66,6 +66,7 @@ function show(info: HealthInfo, out: Output): void {
     ...Object.entries(invocations ?? {}).map(
       ([name, count]) => [`Invocations ${name}`, String(count)] as const,
     ),
+    ...(info.pauses ?? []).map((rule) => ["Pause", { text: pauseLine(rule), style: "yellow" }] as const),
     ...info.problems.map(({ message }) => ["Problem", { text: message, style: "red" }] as const),
   ]);
 }

@@ -53,10 +53,3 @@ export function shownLimit(rule: LimitRuleInfo): string {
   const pause = ruleText({ concurrency: 0, refuse: rule.refuse === true });
   return rule.afterPause === null ? pause : `${pause}; afterwards ${ruleText(rule.afterPause)}`;
 }
-
-/** "billing/* is paused: gateway is down" */
-export function pauseLine(rule: LimitRuleInfo): string {
-  const what = rule.handler ?? `The scope ${rule.pattern}`;
-  const answer = rule.refuse === true ? ", and callers get 503" : "";
-  return `${what} is paused${answer}${rule.description === undefined ? "" : `: ${rule.description}`}`;
-}

@@ -1,5 +1,6 @@
-/** What is around every page: navigation, the health of the server, and the sign-in. */
 import type { HealthInfo } from "@holdfast/client";
+/** What is around every page: navigation, the health of the server, and the sign-in. */
+import { pauseLine, shownLine } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 
@@ -163,6 +164,13 @@ function Problems({ health }: { readonly health: Answer<HealthInfo> }): JSX.Elem
           <button onClick={askAgain}>Try now</button>
         </p>
       )}
+      {value?.pauses?.map((rule) => (
+        <p key={rule.pattern}>
+          <StateMark mark="pause" tone="stop" />
+          <span>{shownLine(pauseLine(rule))}</span>
+          <a href={linkTo(["limits"])}>See what waits</a>
+        </p>
+      ))}
       {value?.problems.map(({ code, message, deployment }) => (
         <p key={`${code} ${deployment}`}>
           <StateMark mark="fail" tone="stop" />

@@ -160,6 +160,15 @@ function factsOf(detail: InvocationDetail, now: number): readonly Fact[] {
     ["Deployment", deployment === undefined ? undefined : <code>{deployment}</code>],
     ["Scope", named(detail.scope)],
     ["Limit key", named(detail.limitKey)],
+    [
+      "Queue",
+      named(
+        detail.queue &&
+          Object.entries(detail.queue)
+            .map(([name, value]) => `${name}=${value}`)
+            .join(", "),
+      ),
+    ],
     ["Idempotency key", named(detail.idempotencyKey)],
     ["Kept until", time(detail.retentionUntil)],
   ];

@@ -1,5 +1,6 @@
-/** How many invocations of each scope may run at once: the rules, with how many run and wait under each. */
 import type { LimitRuleUse } from "@holdfast/client";
+/** How many invocations may run at once, and how fast: the rules, with how many run and wait under each. */
+import { ruleText } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -9,15 +10,20 @@ import { useMay, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { shownCount } from "../parts/names.tsx";
 import { StateMark, waitState } from "../parts/state-mark.tsx";
+import { Problem, useWork } from "../parts/use-work.tsx";
+import { PauseForm } from "./pause-form.tsx";
 import { RuleForm } from "./rule-form.tsx";
 
 const EVERY_MS = 5_000;
+/** In place of the pattern of a rule that is being changed. No rule has these. */
+const NEW_RULE = "";
+const NEW_PAUSE = " ";
 
 export function LimitsPage(): JSX.Element {
   const { admin } = useSession();
   const answer = useAnswer(() => admin.limitRules.list(), [], EVERY_MS);
   const { value, askAgain } = answer;
-  /** Pattern of the rule that is being changed; "" for one that does not exist. */
+  /** Pattern of the rule that is being changed. */
   const [edited, setEdited] = useState<string>();
   const [said, setSaid] = useState("");
   const mayAct = useMay("operator");
@@ -35,35 +41,29 @@ export function LimitsPage(): JSX.Element {
       same={{
         cli: ["rules", "list"],
         path: "/limits/rules",
-        sql: "SELECT pattern, concurrency, description, disabled FROM sys_rules",
+        sql: "SELECT pattern, limits, description, disabled FROM sys_rules",
       }}
     >
-      <p class="lead">
-        A call can be put under a scope, such as a tenant. If several rules match one, the most specific
-        counts.
-        {value.some(({ waiting }) => waiting > 0) && (
-          <>
-            {" "}
-            <a href={linkTo(["invocations"], { status: "ready" })}>See those that wait</a>
-          </>
-        )}
-      </p>
+      <Lead isWaiting={value.some(({ waiting }) => waiting > 0)} />
       <ul class="lines rules">
         {value.map((rule) => (
           <li key={rule.pattern}>
             {edited === rule.pattern ? (
               <RuleForm rule={rule} onDone={done} onLeave={() => setEdited(undefined)} />
             ) : (
-              <Rule rule={rule} onEdit={mayAct ? () => setEdited(rule.pattern) : undefined} />
+              <Rule rule={rule} onEdit={mayAct ? () => setEdited(rule.pattern) : undefined} onDone={done} />
             )}
           </li>
         ))}
       </ul>
-      {edited === "" ? (
+      {edited === NEW_RULE ? (
         <RuleForm onDone={done} onLeave={() => setEdited(undefined)} />
+      ) : edited === NEW_PAUSE ? (
+        <PauseForm onDone={done} onLeave={() => setEdited(undefined)} />
       ) : (
         <div class="actions">
-          {mayAct && <button onClick={() => setEdited("")}>Add a rule…</button>}
+          {mayAct && <button onClick={() => setEdited(NEW_RULE)}>Add a rule…</button>}
+          {mayAct && <button onClick={() => setEdited(NEW_PAUSE)}>Pause calls…</button>}
           <span role="status">{said}</span>
         </div>
       )}
@@ -75,20 +75,50 @@ function headingOf(rules: readonly LimitRuleUse[]): string {
   if (rules.length === 0) return "Nothing limits how many invocations run at once";
   // An invocation counts under the rules of its scope, and of each part of its limit key.
   const most = Math.max(...rules.map(({ waiting }) => waiting));
-  if (most === 0) return "No invocation waits for room in its scope";
+  if (most === 0) return "No invocation waits for its turn";
   const [fullest] = rules.filter(({ waiting }) => waiting === most);
-  return `${shownCount(most)} ${most === 1 ? "waits" : "wait"} for room under the rule ${fullest?.pattern}`;
+  return `${shownCount(most)} ${most === 1 ? "waits" : "wait"} for room under the rule ${fullest?.handler ?? fullest?.pattern}`;
 }
 
-type RuleProps = { readonly rule: LimitRuleUse; readonly onEdit: (() => void) | undefined };
+function Lead({ isWaiting }: { readonly isWaiting: boolean }): JSX.Element {
+  return (
+    <p class="lead">
+      A rule limits each scope that it matches, such as a tenant. Or it limits a handler for all callers
+      together, whose scopes then take turns.{" "}
+      {isWaiting && <a href={linkTo(["invocations"], { status: "ready" })}>See those that wait</a>}
+    </p>
+  );
+}
 
-function Rule({ rule, onEdit }: RuleProps): JSX.Element {
-  const { pattern, concurrency, description, disabled, running, waiting, lanes } = rule;
+type RuleProps = {
+  readonly rule: LimitRuleUse;
+  readonly onEdit: (() => void) | undefined;
+  readonly onDone: (said: string) => void;
+};
+
+function Rule({ rule, onEdit, onDone }: RuleProps): JSX.Element {
+  const { admin } = useSession();
+  const { isBusy, problem, submitting } = useWork();
+  const { pattern, handler, description, disabled, running, waiting, lanes, afterPause } = rule;
+  const name = handler ?? pattern;
+  const isPause = rule.concurrency === 0 && !disabled;
+  const resume = submitting(async () => {
+    await admin.limitRules.resume(pattern);
+    onDone(`${name} goes on.`);
+  });
   return (
     <>
       <div class="rule">
-        <code>{pattern}</code>
-        <span>{concurrency === undefined ? "any number" : `${shownCount(concurrency)} at once`}</span>
+        <span>
+          {handler === undefined ? "scope" : "handler"}{" "}
+          <code>
+            <bdi>{name}</bdi>
+          </code>
+        </span>
+        <span>
+          {ruleText(afterPause === undefined ? rule : { concurrency: 0, refuse: rule.refuse === true })}
+          {afterPause && `; afterwards ${ruleText(afterPause)}`}
+        </span>
         <span>
           {disabled ? (
             "disabled"
@@ -101,9 +131,16 @@ function Rule({ rule, onEdit }: RuleProps): JSX.Element {
           )}
         </span>
         {onEdit !== undefined && (
-          <button onClick={onEdit} aria-label={`Change the rule ${pattern}`}>
-            Change…
-          </button>
+          <form onSubmit={resume}>
+            {isPause && (
+              <button class="main" disabled={isBusy} aria-label={`Resume ${name}`}>
+                Resume
+              </button>
+            )}
+            <button type="button" onClick={onEdit} aria-label={`Change the rule ${name}`}>
+              Change…
+            </button>
+          </form>
         )}
       </div>
       {description !== undefined && (
@@ -111,6 +148,7 @@ function Rule({ rule, onEdit }: RuleProps): JSX.Element {
           <bdi>{description}</bdi>
         </span>
       )}
+      <Problem text={problem} />
     </>
   );
 }

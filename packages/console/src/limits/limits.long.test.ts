@@ -51,14 +51,33 @@ describe("limits in the console", IN_BROWSER, () => {
     await form.getByText("Somebody has changed the rule since you read it: 2 at once").waitFor();
     await press(form, "Save");
     await until(async () => (await limitRules.list())[0]?.concurrency === 3, "the change");
-    await heading(page, "No invocation waits for room in its scope");
+    await heading(page, "No invocation waits for its turn");
     await press(page, "Change the rule tenant-1");
     await press(page, "Remove the rule");
     await heading(page, "Nothing limits how many invocations run at once");
   });
 
+  test("a handler gets a rate; its service is paused, which every page says, and goes on with that rate", async () => {
+    const page = await rig.open("/limits");
+    await press(page, "Add a rule…");
+    const form = page.getByRole("form", { name: "Add a rule" });
+    await form.getByLabel("Or a handler").fill("builds/*");
+    await form.getByLabel("Rate").first().fill("5/m");
+    await press(form, "Save");
+    await page.getByText("5/1m").waitFor();
+    const other = await rig.open("/services/builds");
+    await press(other, "Pause its calls…");
+    await other.getByLabel("Why").fill("the compiler is broken");
+    await press(other.getByRole("form", { name: "Pause calls" }), "Pause");
+    await other.getByText("builds/* is paused: the compiler is broken").waitFor();
+    await press(page, "Resume builds/*");
+    await page.getByText("builds/* goes on.").waitFor();
+    assert.equal((await rig.holdfast.admin.limitRules.list())[0]?.rate, "5/1m");
+  });
+
   test("no page is hard to read, to hear, or wider than the window", async () => {
     await rig.holdfast.admin.limitRules.set({ pattern: "*/*", concurrency: 5, description: HOSTILE });
+    await rig.holdfast.admin.limitRules.pause({ handler: "builds", because: HOSTILE });
     await rig.checkUse(["/limits"], async (page) => {
       await press(page, "Add a rule…");
     });

@@ -1,11 +1,13 @@
+import { HoldfastClientError, type LimitRuleInfo, type LimitRuleOptions } from "@holdfast/client";
 /** Sets or removes one rule, with the version that was read: nobody's change is lost. */
-import { HoldfastClientError, type LimitRuleInfo, type LimitRuleRequest } from "@holdfast/client";
+import { ruleText, shownPattern } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { useSession } from "../frame/session.ts";
 import { fieldOf } from "../parts/form-field.ts";
 import { Problem, useWork } from "../parts/use-work.tsx";
+import { nameIn, NameFields } from "./rule-name.tsx";
 
 type RuleFormProps = {
   /** Undefined for one that does not exist. */
@@ -22,12 +24,12 @@ export function RuleForm({ rule: first, onDone, onLeave }: RuleFormProps): JSX.E
 
   const submit = submitting(async (event) => {
     const isRemoved = event.submitter?.getAttribute("value") === "remove";
-    const pattern = first?.pattern ?? fieldOf(event, "pattern");
+    const pattern = first?.pattern ?? nameIn(event);
     const expectedVersion = rule?.version ?? 0;
     try {
       if (isRemoved) await admin.limitRules.delete(pattern, { expectedVersion });
-      else await admin.limitRules.set({ ...ruleIn(event), pattern, expectedVersion });
-      onDone(`${pattern} is ${isRemoved ? "removed" : "in force"}.`);
+      else await admin.limitRules.set({ ...ruleIn(event, rule), pattern, expectedVersion });
+      onDone(`${shownPattern(pattern)} is ${isRemoved ? "removed" : "in force"}.`);
     } catch (error) {
       const isConflict = error instanceof HoldfastClientError && error.code === "limit-rule-conflict";
       if (!isConflict || first === undefined) throw error;
@@ -39,7 +41,7 @@ export function RuleForm({ rule: first, onDone, onLeave }: RuleFormProps): JSX.E
   return (
     <form
       class="panel"
-      aria-label={first === undefined ? "Add a rule" : `Change the rule ${first.pattern}`}
+      aria-label={first === undefined ? "Add a rule" : `Change the rule ${shownPattern(first.pattern)}`}
       onSubmit={submit}
     >
       <Fields rule={first} />
@@ -61,26 +63,57 @@ export function RuleForm({ rule: first, onDone, onLeave }: RuleFormProps): JSX.E
   );
 }
 
+const NUMBERS = ["concurrency", "burst", "weight", "priority"];
+const FIELDS = [
+  ["concurrency", "How many run at once", "0 is a pause"],
+  ["rate", "Rate", "100/1s, 5/m"],
+  ["burst", "Burst", "starts at once"],
+  ["weight", "Weight", "starts in each turn"],
+  ["priority", "Priority of calls", "-10 to 10"],
+  ["expireAfter", "Calls expire after", "5m"],
+  ["debounce", "Debounce", "5s, for handlers"],
+  ["debounceMax", "Longest debounce", "1m"],
+] as const;
+
 function Fields({ rule }: { readonly rule: LimitRuleInfo | undefined }): JSX.Element {
+  const isPaused = rule?.afterPause !== undefined;
+  const limits = isPaused ? rule.afterPause : rule;
   return (
     <>
       {rule === undefined ? (
-        <label>
-          Scope <span>tenant-1, or with parts of a limit key: tenant-1/builds; * stands for any</span>
-          <input name="pattern" required spellcheck={false} autocomplete="off" />
-        </label>
+        <NameFields />
       ) : (
         <h3>
-          <code>{rule.pattern}</code>
+          <code>{shownPattern(rule.pattern)}</code> {isPaused && "after its pause"}
         </h3>
       )}
-      <label>
-        How many run at once <span>any number if it is empty</span>
-        <input name="concurrency" inputMode="numeric" autocomplete="off" defaultValue={rule?.concurrency} />
-      </label>
+      <div class="rule-fields">
+        {FIELDS.map(([name, label, hint]) => (
+          <label key={name}>
+            {label} <span>{hint}</span>
+            <input name={name} spellcheck={false} autocomplete="off" defaultValue={limits?.[name]} />
+          </label>
+        ))}
+        <label>
+          Singleton <span>for handlers</span>
+          <select name="singleton">
+            <option value="">no</option>
+            <option value="drop" selected={limits?.singleton === "drop"}>
+              drop further calls
+            </option>
+            <option value="replace" selected={limits?.singleton === "replace"}>
+              replace the one that runs
+            </option>
+          </select>
+        </label>
+      </div>
       <label>
         What it is for <span>may be left out</span>
-        <input name="description" autocomplete="off" defaultValue={rule?.description} />
+        <input name="description" autocomplete="off" defaultValue={isPaused ? "" : rule?.description} />
+      </label>
+      <label class="check">
+        <input type="checkbox" name="unlimited" value="yes" defaultChecked={limits?.unlimited} /> Take no
+        limit from less specific rules, as when all is left empty
       </label>
       <label class="check">
         <input type="checkbox" name="disabled" value="yes" defaultChecked={rule?.disabled} /> Ignore it for
@@ -90,21 +123,30 @@ function Fields({ rule }: { readonly rule: LimitRuleInfo | undefined }): JSX.Ele
   );
 }
 
-function ruleIn(event: SubmitEvent): Omit<LimitRuleRequest, "pattern"> {
-  const [concurrency, description] = [fieldOf(event, "concurrency"), fieldOf(event, "description")];
-  if (!/^[1-9]\d{0,9}$|^$/.test(concurrency))
-    throw new Error(`"${concurrency}" is no whole number from 1 on. Nothing stands for any number.`);
+/** The server checks the limits. */
+function ruleIn(
+  event: SubmitEvent,
+  before: LimitRuleInfo | undefined,
+): LimitRuleOptions & { readonly disabled: boolean } {
+  const given = [...FIELDS.map(([name]) => name), "singleton", "description"].flatMap((name) => {
+    const text = fieldOf(event, name);
+    if (text === "") return [];
+    if (!NUMBERS.includes(name)) return [[name, text] as const];
+    if (!/^-?\d{1,10}$/.test(text))
+      throw new Error(`"${text}" is no whole number. Leave out what has no limit.`);
+    return [[name, Number(text)] as readonly [string, string | number]];
+  });
+  const limits: LimitRuleOptions = Object.fromEntries(given);
   return {
-    ...(concurrency === "" ? {} : { concurrency: Number(concurrency) }),
-    ...(description === "" ? {} : { description }),
+    ...limits,
+    unlimited: fieldOf(event, "unlimited") !== "",
+    refuse: before?.refuse === true && limits.concurrency === 0,
     disabled: fieldOf(event, "disabled") !== "",
   };
 }
 
 function conflictWith(present: LimitRuleInfo | undefined): string {
   if (present === undefined) return "Somebody has removed the rule since you read it. Save creates it again.";
-  const { concurrency, disabled } = present;
-  const limit = concurrency === undefined ? "any number" : `${concurrency} at once`;
-  const ignored = disabled ? ", and it is ignored" : "";
-  return `Somebody has changed the rule since you read it: ${limit}${ignored}. Save replaces that with yours.`;
+  const ignored = present.disabled ? ", and it is ignored" : "";
+  return `Somebody has changed the rule since you read it: ${ruleText(present)}${ignored}. Save replaces that with yours.`;
 }

@@ -58,7 +58,7 @@ const GROUPS: readonly Group[] = [
       },
       {
         reason: "limit",
-        text: "Wait for room within the limits of their scope",
+        text: "Wait for their turn under a limit, a rate or a pause",
         more: { section: "limits", text: "See the limits" },
       },
     ],

@@ -11,9 +11,10 @@ import { useState } from "preact/hooks";
 
 import { Page, unanswered } from "../frame/page.tsx";
 import { linkTo } from "../frame/place.ts";
-import { useSession } from "../frame/session.ts";
+import { useMay, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { ServiceHistory } from "../history/history-plots.tsx";
+import { PauseForm } from "../limits/pause-form.tsx";
 import { Facts, type Fact } from "../parts/facts.tsx";
 import { Name, shownCount } from "../parts/names.tsx";
 import { CallForm } from "./call-form.tsx";
@@ -48,6 +49,7 @@ export function ServicePage({ name }: { readonly name: string }): JSX.Element {
         {kind !== "service" && <a href={linkTo(["objects"], { service: name })}>Its keys</a>}
       </p>
       {documentation !== undefined && <p class="lead">{shownLine(documentation)}</p>}
+      <PauseService service={name} />
       <ServiceHistory service={name} />
       <h2>Handlers</h2>
       <ul class="lines handlers">
@@ -56,6 +58,23 @@ export function ServicePage({ name }: { readonly name: string }): JSX.Element {
         ))}
       </ul>
     </Page>
+  );
+}
+
+function PauseService({ service }: { readonly service: string }): JSX.Element | null {
+  const [isOpen, setIsOpen] = useState(false);
+  const [said, setSaid] = useState("");
+  const done = (text: string): void => {
+    setIsOpen(false);
+    setSaid(text);
+  };
+  if (!useMay("operator")) return null;
+  if (isOpen) return <PauseForm service={service} onDone={done} onLeave={() => done("")} />;
+  return (
+    <div class="actions">
+      <button onClick={() => setIsOpen(true)}>Pause its calls…</button>
+      <span role="status">{said}</span>
+    </div>
   );
 }
 

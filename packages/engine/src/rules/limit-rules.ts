@@ -7,7 +7,14 @@
  * A rule for handlers has one bucket for all callers. The bucket of a service has a bucket below it for each handler and key with a
  * rule, and one for the rest.
  */
-import { HANDLER_RULE, isUnlimited, type Queueing, type Rate, type RuleLimits } from "@holdfast/protocol";
+import {
+  serviceOfRule,
+  HANDLER_RULE,
+  isUnlimited,
+  type Queueing,
+  type Rate,
+  type RuleLimits,
+} from "@holdfast/protocol";
 
 import type { LimitRule, Target } from "../rows.ts";
 import { HANDLERS_BUCKET, ROOT_BUCKET, type Tables } from "../tables/tables.ts";
@@ -112,8 +119,17 @@ export function handlerBucketOf(tables: Tables, target: Target): string | undefi
   return hasBucket(ofService) ? `${service}/${ANY_PART}` : undefined;
 }
 
+/** The bucket of a rule for a service, handler or key. */
+export function bucketOfRule(pattern: string): string {
+  const service = serviceOfRule(pattern);
+  const name = pattern.slice(HANDLER_RULE.length + service.length + 1);
+  if (name === ANY_PART) return `${HANDLERS_BUCKET}/${service}`;
+  const isOfKey = name.endsWith(`/${ANY_PART}`);
+  return `${HANDLERS_BUCKET}/${service}/${isOfKey ? KEY_MARK + escaped(name.slice(0, -2)) : name}`;
+}
+
 /** The rules that match a call, the most specific first: key, handler, service, then limit key and scope. */
-export function rulesOfCall(tables: Tables, target: Target): LimitRule[] {
+function rulesOfCall(tables: Tables, target: Target): LimitRule[] {
   const { scope, limitKey, service } = target;
   const parts = scope === undefined ? [] : [scope, ...(limitKey?.split("/") ?? [])];
   const patterns = parts.flatMap((_, cut) => patternsFor(parts.slice(0, parts.length - cut)));

@@ -54,3 +54,10 @@ export type LimitRuleRequest = LimitRuleOptions &
     /** Refuse the change if the rule has another version; 0: if it exists. */
     readonly expectedVersion?: number;
   };
+
+/** "billing/* is paused: gateway is down" */
+export function pauseLine(rule: LimitRuleInfo): string {
+  const what = rule.handler ?? `The scope ${rule.pattern}`;
+  const answer = rule.refuse === true ? ", and callers get 503" : "";
+  return `${what} is paused${answer}${rule.description === undefined ? "" : `: ${rule.description}`}`;
+}

@@ -1,6 +1,7 @@
 /** Bodies of the admin API about the server itself, and those that share its log. */
 
 import type { InvocationStatus } from "../invocation-filter.ts";
+import type { LimitRuleInfo } from "./limit-rules.ts";
 
 export type VersionInfo = {
   readonly version: string;
@@ -51,6 +52,8 @@ export type HealthInfo = {
   readonly deployments: { readonly total: number; readonly unreachable: number };
   readonly disk?: { readonly usedBytes: number; readonly freeBytes: number; readonly logBytes: number };
   readonly memory: { readonly residentBytes: number };
+  /** The first pauses of services, handlers, keys and scopes. They are no problems: someone has asked for them. */
+  readonly pauses?: readonly LimitRuleInfo[];
   /** Also problems around the server, such as handlers that cannot be reached. Those do not change `status`. */
   readonly problems: ReadonlyArray<{
     readonly code: string;

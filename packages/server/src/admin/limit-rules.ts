@@ -38,6 +38,7 @@ import { boolean, count, invalid, readFields, required, text, type Field } from 
 import { findHandler, findService } from "../ingress/addressing.ts";
 import { jsonOf, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 
+const PAUSES_SHOWN = 20;
 const VERSION_MAX = Number.MAX_SAFE_INTEGER;
 /** Buckets that are looked at in one turn. */
 const BUCKETS_PER_TURN = 10_000;
@@ -154,6 +155,15 @@ export const description: Field<string> = (value, path) => {
   if (given.length <= DESCRIPTION_CHARACTERS_MAX) return given;
   throw invalid(`"${path}" has more than ${DESCRIPTION_CHARACTERS_MAX} characters`, { field: path });
 };
+
+/** For `/health`, which has no field for them while there are none. */
+export function pausesIn({ limits }: Tables): { readonly pauses?: readonly LimitRuleInfo[] } {
+  if (!limits.hasPauses) return {};
+  const paused = [...limits.rules.values()].filter(
+    ({ concurrency, disabled }) => concurrency === 0 && !disabled,
+  );
+  return { pauses: paused.slice(0, PAUSES_SHOWN).map(ruleInfo) };
+}
 
 function ruleInfo(rule: LimitRule): LimitRuleInfo {
   return {

@@ -7,6 +7,7 @@ import type { EngineAccess } from "../engine/engine-access.ts";
 import { allDeployments } from "./deployment-lookup.ts";
 import { queryBoolean, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 import { countInvocations } from "./invocation-counts.ts";
+import { pausesIn } from "./limit-rules.ts";
 import { problemsOf } from "./problems.ts";
 import { restateVersion } from "./restate/server-info.ts";
 
@@ -36,6 +37,7 @@ export async function getHealth(exchange: AdminExchange): Promise<AdminAnswer> {
     },
     memory: { residentBytes: process.memoryUsage.rss() },
     ...(disk === undefined ? {} : { disk }),
+    ...pausesIn(engine.tables),
     problems: settings.problems?.() ?? problemsOf(engine),
   };
   return { status: health.status === "failed" ? 503 : 200, body };

@@ -54,7 +54,13 @@ import { recordsOfTimers } from "../schedules/ticks.ts";
 import { InvocationTracer, type SpanSink } from "../tracing/invocation-tracer.ts";
 import type { Code, EngineAccess, EngineHealth } from "./engine-access.ts";
 import { defaultEngineLimits, type EngineLimits } from "./engine-limits.ts";
-import { measureDeployments, measureDisk, measureSchedules, measureWaiting } from "./measure.ts";
+import {
+  measureDeployments,
+  measureDisk,
+  measureRules,
+  measureSchedules,
+  measureWaiting,
+} from "./measure.ts";
 import { SpareTime } from "./spare-time.ts";
 
 export const RETENTION_INTERVAL_MS = 5_000;
@@ -455,6 +461,7 @@ export class Engine implements EngineAccess {
       ...(await measureWaiting({ tables, store, meters }, clock, this.#invoker.waitingCount)),
       sample("holdfast_running_attempts", this.#invoker.runningCount),
       ...measureSchedules(tables),
+      ...measureRules(tables),
       ...measureDeployments(tables, new Set(deploymentsUnreachable)),
       sample("holdfast_handler_connections", connections),
       ...this.#processor.measure(),

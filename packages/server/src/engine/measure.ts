@@ -1,6 +1,13 @@
 /** Reads what `/metrics` shows of an engine, except for what its parts count by themselves. */
 
-import { IN_PROCESS_SCHEME, type DeploymentRow, type InvocationStatus, type Tables } from "@holdfast/engine";
+import {
+  bucketOfRule,
+  IN_PROCESS_SCHEME,
+  type DeploymentRow,
+  type InvocationStatus,
+  type Tables,
+} from "@holdfast/engine";
+import { HANDLER_RULE, shownPattern } from "@holdfast/protocol";
 import type { CheckpointStore } from "@holdfast/storage";
 
 import type { Clock } from "../base/clock.ts";
@@ -22,6 +29,8 @@ const REASONS: ReadonlyArray<{ readonly reason: string; readonly status: Invocat
 ];
 /** Deployments with a line of their own. Further ones share one. */
 const DEPLOYMENTS_MAX = 100;
+/** Rules for handlers that have lines. */
+const RULES_MAX = 100;
 /** Stored invocations that are looked at to find the oldest of a status. Some have left it since the checkpoint. */
 const OLDEST_SEEN = 20;
 /** Longest wait for them, ms. Lists are searched in the same thread, and Prometheus waits for ten seconds. */
@@ -80,6 +89,20 @@ export function measureSchedules({ schedules: { totals } }: Tables): Sample[] {
       sample("holdfast_schedule_times_total", totals[outcome], outcome),
     ),
     sample("holdfast_schedule_missed_time_seconds", totals.lastMissedAt / 1_000),
+  ];
+}
+
+export function measureRules(tables: Tables): Sample[] {
+  const rules = [...tables.limitRules.values()].filter(({ disabled }) => !disabled);
+  const ofHandlers = rules.filter(({ pattern }) => pattern.startsWith(HANDLER_RULE)).slice(0, RULES_MAX);
+  return [
+    sample("holdfast_pauses", rules.filter(({ concurrency }) => concurrency === 0).length),
+    ...ofHandlers.flatMap(({ pattern }) => {
+      const row = tables.buckets.get(bucketOfRule(pattern));
+      return (["running", "waiting"] as const).map((state) =>
+        sample("holdfast_rule_invocations", row?.[state] ?? 0, shownPattern(pattern), state),
+      );
+    }),
   ];
 }
 

@@ -77,7 +77,8 @@ const invocations = {
   holdfast_ended_invocations_total: {
     kind: "counter",
     labels: [...HANDLER, "outcome"],
-    meaning: "Invocations that ended, with outcome `succeeded`, `failed`, `cancelled` or `killed`",
+    meaning:
+      "Invocations that ended, with outcome `succeeded`, `failed`, `cancelled` (also by a debounce or a singleton) or `killed`",
     advice: "`failed` grows: `holdfast invocations list --result failure` shows the errors",
   },
   holdfast_invocation_duration_seconds: {
@@ -275,6 +276,22 @@ const schedules = {
   },
 } as const satisfies Readonly<Record<string, Family>>;
 
+const rules = {
+  holdfast_rule_invocations: {
+    kind: "gauge",
+    labels: ["rule", "state"],
+    meaning:
+      "Invocations that are `running` and `waiting` under the rule of a service, handler or key; for the first 100 rules",
+    advice:
+      "`waiting` keeps growing: more comes than the rule lets through. `holdfast rules list` also has the rules of scopes",
+  },
+  holdfast_pauses: {
+    kind: "gauge",
+    meaning: "Rules with the limit 0",
+    advice: "`holdfast health` says what is paused and why, and `holdfast services resume` ends it",
+  },
+} as const satisfies Readonly<Record<string, Family>>;
+
 const process = {
   holdfast_problems: {
     kind: "gauge",
@@ -360,6 +377,7 @@ export const FAMILY_GROUPS = {
   Invocations: invocations,
   "Attempts and steps": attempts,
   Schedules: schedules,
+  "Limit rules": rules,
   "Handlers' processes": handlers,
   Callers: callers,
   "Log, checkpoints, disk": storage,
@@ -371,6 +389,7 @@ const all = {
   ...invocations,
   ...attempts,
   ...schedules,
+  ...rules,
   ...handlers,
   ...callers,
   ...storage,

@@ -201,13 +201,16 @@ export function acceptedAt({ createdAt, scheduledAt }: Readonly<Invocation>): nu
   return Math.max(createdAt, scheduledAt);
 }
 
+/** What a debounce or a singleton has ended has not failed. */
+const CANCEL_NAMES = new Set(["CancelledError", "superseded", "dropped"]);
+
 /** A cancel is known by its text (of the engine and of Restate's SDKs), or by the name of the SDK's error. */
 function outcomeOf(result: Result): keyof HandlerMeter["ended"] {
   if (result.kind !== "failure") return "succeeded";
   const { code, message, metadata = [] } = result.failure;
   if (code !== 409) return "failed";
   if (message === KILLED) return "killed";
-  const isCancel = CANCELLED.test(message) || metadata.some(([, value]) => value === "CancelledError");
+  const isCancel = CANCELLED.test(message) || metadata.some(([, value]) => CANCEL_NAMES.has(value));
   return isCancel ? "cancelled" : "failed";
 }
 

@@ -59,7 +59,14 @@ const NAMING: ReadonlySet<number> = new Set([
 ]);
 
 export class DurableFold {
-  readonly #partition = new Partition(new Tables(new MemoryRows()));
+  /** What the present record has created. It may also end it, and then nothing of it may be kept. */
+  readonly #born = new Map<string, Readonly<Invocation>>();
+  readonly #partition = new Partition(new Tables(new MemoryRows()), {
+    created: (row) => this.#born.set(row.id, row),
+    entering() {},
+    stepSucceeded() {},
+    removed() {},
+  });
   readonly #accounts = new Map<string, Account>();
 
   get tables(): Tables {
@@ -76,6 +83,7 @@ export class DurableFold {
 
   apply(record: LogRecord, position: number, isLive: boolean): Step {
     const before = this.#namedBefore(record);
+    this.#born.clear();
     const deployment =
       "id" in record.body ? this.tables.invocations.get(record.body.id)?.deployment : undefined;
     const { outcome, effects } = this.#partition.apply(record);
@@ -85,6 +93,8 @@ export class DurableFold {
     const appended: Array<{ readonly account: Account; readonly entry: JournalEntry }> = [];
     const now = this.tables.meta.now;
     for (const id of touched) {
+      const isGoneAtOnce = this.#born.has(id) && this.tables.invocations.get(id) === undefined;
+      if (isGoneAtOnce) this.#follow(id, created, removed, this.#born.get(id));
       const account = this.#follow(id, created, removed);
       if (account !== undefined) this.#readJournal(account, appended);
     }
@@ -165,8 +175,12 @@ export class DurableFold {
     return [...ids];
   }
 
-  #follow(id: string, created: Account[], removed: Account[]): Account | undefined {
-    const row = this.tables.invocations.get(id);
+  #follow(
+    id: string,
+    created: Account[],
+    removed: Account[],
+    row = this.tables.invocations.get(id),
+  ): Account | undefined {
     const known = this.#accounts.get(id);
     if (row === undefined) {
       if (known !== undefined && !known.isRemoved) {

@@ -13,6 +13,7 @@ import {
   parseAwakeableId,
   type BulkProgress,
   type InvocationAction,
+  type LimitRuleOptions,
 } from "@holdfast/protocol";
 
 import { describeObjectOperation, type ObjectOperation } from "../invariants/linearizability.ts";
@@ -58,6 +59,7 @@ export type ClientsOptions = {
   readonly patchState: (key: string) => void;
   /** Sets, or takes away, the rule of a pattern. False when the engine would not, or is not there. */
   readonly limit: (pattern: string, concurrency: number) => Promise<boolean>;
+  readonly rule: (pattern: string, options: LimitRuleOptions) => Promise<boolean>;
 };
 
 export class Clients {
@@ -111,7 +113,7 @@ export class Clients {
         void this.#limit(operation);
         return;
       case "rule":
-        this.#setRule(operation);
+        void this.#setRule(operation);
         return;
       case "register":
         this.register(operation.version);
@@ -203,21 +205,26 @@ export class Clients {
     if (!isDone) lifetime.after(AGAIN_MS, () => void this.#limit(operation));
   }
 
-  #setRule({ pattern, does }: Operation & { readonly kind: "rule" }): void {
-    const ask = (method: string, verb: string, rest: object, told?: () => void): void => {
-      const call = { method, path: `/limits/rules${verb}`, body: JSON.stringify({ pattern, ...rest }) };
+  async #setRule(operation: Operation & { readonly kind: "rule" }): Promise<void> {
+    const { rule, lifetime } = this.#options;
+    const { pattern, does } = operation;
+    if ("pauseMs" in does) this.#pause(pattern, does.pauseMs);
+    else if (!(await rule(pattern, does))) lifetime.after(AGAIN_MS, () => void this.#setRule(operation));
+  }
+
+  #pause(pattern: string, ms: number): void {
+    const ask = (verb: string, body: object, told?: (answer: HttpAnswer) => void): void => {
+      const call = { method: "POST", path: `/limits/rules/${verb}`, body: JSON.stringify(body) };
       this.#ask({ verb: "rule", to: ADMIN, call, insists: true }, told);
     };
-    if (!("pauseMs" in does)) return ask("PUT", "", does);
-    // The run must not end during the pause.
-    this.#pending += 1;
-    let isOver = false;
-    const resume = (): void => {
-      ask("POST", "/resume", {});
-      if (!isOver) this.#pending -= 1;
-      isOver = true;
-    };
-    ask("POST", "/pause", { because: "a test" }, () => this.#options.lifetime.after(does.pauseMs, resume));
+    // Any answer will do: an earlier request, which got none, may have begun the pause.
+    ask("pause", { pattern, because: "a test" }, () => {
+      this.#pending += 1;
+      this.#options.lifetime.after(ms, () => {
+        this.#pending -= 1;
+        ask("resume", { pattern });
+      });
+    });
   }
 
   #callCell({ cell, does, value }: Operation & { readonly kind: "cell" }): void {

@@ -1,8 +1,8 @@
 /** What an operator does by requests that are not plain, because they change state by other methods than POST. */
 
 import { objectKey } from "@holdfast/engine";
-import { encodeValue } from "@holdfast/protocol";
-import type { Engine } from "@holdfast/server/internals";
+import { encodeValue, type LimitRuleOptions } from "@holdfast/protocol";
+import { changeRules, requireRule, type Engine } from "@holdfast/server/internals";
 
 /** Adds an entry to the state of an object, if that has any. */
 export function patchState(engine: Engine | undefined, key: string): void {
@@ -25,4 +25,15 @@ export async function setLimit(
   const changes = [{ pattern, rule, expectedVersion: -1 }];
   const outcome = await engine?.propose({ kind: "change-limit-rules", changes }).catch(() => undefined);
   return outcome?.ok === true;
+}
+
+/** Sets a rule as the admin API does. Whether it was done. */
+export async function setRule(
+  engine: Engine | undefined,
+  pattern: string,
+  options: LimitRuleOptions,
+): Promise<boolean> {
+  if (engine === undefined) return false;
+  const changes = [{ pattern, rule: requireRule(pattern, options), expectedVersion: -1 }];
+  return (await changeRules(engine, changes).catch(() => undefined)) !== undefined;
 }

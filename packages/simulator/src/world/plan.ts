@@ -43,7 +43,7 @@ export type OperationBody =
   | { readonly kind: "patch-state"; readonly key: string }
   /** How many may run at once from now on, in each bucket that the pattern matches. 0: as many as like. */
   | { readonly kind: "limit"; readonly pattern: string; readonly concurrency: number }
-  /** Sets a rule over the admin API, or pauses a pattern for a while. */
+  /** Sets a rule, or pauses a pattern for a while. */
   | {
       readonly kind: "rule";
       readonly pattern: string;

@@ -20,7 +20,7 @@ import { EngineProcess } from "./engine-process.ts";
 import { HandlerProcess } from "./handler-process.ts";
 import { Lifetime } from "./lifetime.ts";
 import { Network } from "./network.ts";
-import { patchState, setLimit } from "./operator.ts";
+import { patchState, setLimit, setRule } from "./operator.ts";
 import type { Fault } from "./plan.ts";
 import { WallClock } from "./process-clock.ts";
 import { Scheduler } from "./scheduler.ts";
@@ -117,6 +117,7 @@ export class World {
       emit: (event) => this.emit(event),
       patchState: (key) => patchState(this.engine?.engine, key),
       limit: (pattern, concurrency) => setLimit(this.engine?.engine, pattern, concurrency),
+      rule: (pattern, options) => setRule(this.engine?.engine, pattern, options),
     });
     this.cluster = tuning.cluster === undefined ? undefined : this.#makeCluster(tuning.cluster);
   }

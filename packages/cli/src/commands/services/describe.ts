@@ -1,4 +1,12 @@
-import { formatDuration, shownDurations, type HandlerInfo, type ServiceInfo } from "@holdfast/protocol";
+import {
+  pauseLine,
+  ruleText,
+  type LimitRuleInfo,
+  formatDuration,
+  shownDurations,
+  type HandlerInfo,
+  type ServiceInfo,
+} from "@holdfast/protocol";
 
 import { curlLine } from "../../calling/curl-line.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
@@ -18,11 +26,14 @@ export const describe: Command = defineCommand({
       return;
     }
     const { ingressUrl } = await admin.version();
-    show(service, ingressUrl, out);
+    const rules = (await admin.limitRules.list()).filter(({ handler }) =>
+      handler?.startsWith(`${service.name}/`),
+    );
+    show(service, rules, ingressUrl, out);
   },
 });
 
-function show(service: ServiceInfo, ingressUrl: string, out: Output): void {
+function show(service: ServiceInfo, rules: readonly LimitRuleInfo[], ingressUrl: string, out: Output): void {
   const { name, kind, revision, deployment, documentation, metadata, handlers } = service;
   const taking = handlers.filter(({ versioning }) => versioning === "newest").map((handler) => handler.name);
   out.fields([
@@ -33,6 +44,11 @@ function show(service: ServiceInfo, ingressUrl: string, out: Output): void {
     ["Public", service.public ? "yes" : "no: only other handlers may call it"],
     ["Takes over open work", taking.length === 0 ? undefined : taking.join(", ")],
     ["About", documentation],
+    ...rules.map((rule) =>
+      rule.concurrency === 0 && !rule.disabled
+        ? (["Pause", { text: pauseLine(rule), style: "yellow" }] as const)
+        : ([`Rule ${rule.handler}`, rule.disabled ? "disabled" : ruleText(rule)] as const),
+    ),
     ...Object.entries(metadata ?? {}).map(([key, value]) => [`Metadata ${key}`, value] as const),
   ]);
   out.heading("Handlers");

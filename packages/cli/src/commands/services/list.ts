@@ -1,4 +1,4 @@
-import type { ServiceInfo } from "@holdfast/protocol";
+import { pauseLine, type ServiceInfo } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import type { ItemColumn } from "../../output/output.ts";
@@ -9,7 +9,8 @@ export const list: Command = defineCommand({
   options: connectionOptions,
   examples: [{ line: "holdfast services list", help: "what can be called" }],
   async run({ options, out, environment }) {
-    const services = await connectTo(options, environment).admin.services.list();
+    const { admin } = connectTo(options, environment);
+    const services = await admin.services.list();
     const none =
       "There is no service. Register a deployment: holdfast deployments register http://localhost:9080";
     const columns: ReadonlyArray<ItemColumn<ServiceInfo>> = [
@@ -20,5 +21,7 @@ export const list: Command = defineCommand({
       ["HANDLERS", ({ handlers }) => handlers.map(({ name }) => name).join(", "), "shrinks"],
     ];
     out.result(services, () => out.list(services, columns, none));
+    if (out.isJson) return;
+    for (const rule of (await admin.health()).pauses ?? []) out.note(pauseLine(rule));
   },
 });

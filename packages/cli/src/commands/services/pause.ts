@@ -1,7 +1,9 @@
+import { pauseLine } from "@holdfast/protocol";
+
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import { connectTo } from "../../shared/connect-to.ts";
-import { pausedArg, pausedOption, pauseLine, readPaused } from "../../shared/limit-rule.ts";
+import { pausedArg, pausedOption, readPaused } from "../../shared/limit-rule.ts";
 
 export const pause: Command = defineCommand({
   description:

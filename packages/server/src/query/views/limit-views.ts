@@ -1,6 +1,7 @@
 /** Views of limit rules, and of the scopes and limit keys that they apply to. */
 
 import { ROOT_BUCKET, bucketName, ruleFor, type BucketRow, type LimitRule } from "@holdfast/engine";
+import { ruleOptionsOf, ruleText } from "@holdfast/protocol";
 
 import { instantCell } from "../cell.ts";
 import { defineView } from "../view.ts";
@@ -16,9 +17,14 @@ const LEVELS = ["Scope", "Level1", "Level2"];
 
 export const ruleView = defineView<LimitRule>({
   name: "sys_rules",
-  meaning: "Limit rules: how many invocations run at once in the scopes and limit keys that match a pattern.",
+  meaning: "Limit rules: how many invocations run at once, and how fast they start, where a pattern matches.",
   columns: [
-    { name: "pattern", type: "text", meaning: 'as s, s/a or s/a/b; "*" stands for any part', sql: "r.value" },
+    {
+      name: "pattern",
+      type: "text",
+      meaning: 'as s, s/a or s/a/b; "*" stands for any part. Or as handler:mail/*',
+      sql: "r.value",
+    },
     {
       name: "concurrency",
       type: "integer",
@@ -48,6 +54,12 @@ export const ruleView = defineView<LimitRule>({
       type: "instant",
       meaning: "when that was",
       read: ({ modifiedAt }) => instantCell(modifiedAt),
+    },
+    {
+      name: "limits",
+      type: "text",
+      meaning: "all that it sets, in words",
+      read: (rule) => ruleText(ruleOptionsOf(rule)),
     },
   ],
   branches: { whole: { from: "json_each(holdfast_names('rules')) AS r" } },

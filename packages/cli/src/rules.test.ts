@@ -1,0 +1,64 @@
+/** An operator sets a rate, pauses a service and ends the pause; callers give their calls options. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { service } from "@holdfast/sdk";
+
+import { QueryRig } from "../../server/src/query/testing/query-rig.ts";
+import { runHere } from "./testing/run-here.ts";
+
+const mail = service("mail", { send: async () => "sent" });
+
+async function shell(t) {
+  const { server } = await QueryRig.start(t, [mail]);
+  const variables = { HOLDFAST_ADMIN_URL: server.adminUrl, HOLDFAST_INGRESS_URL: server.ingressUrl };
+  const run = (line) => runHere(line.split(" "), { variables, now: Date.now });
+  const text = async (line) => {
+    const { code, stdout, stderr } = await run(line);
+    assert.equal(code, 0, stderr);
+    return stdout;
+  };
+  return { server, run, text };
+}
+
+test("a rule for a handler queues calls, which say where they wait", async (t) => {
+  const { run, text } = await shell(t);
+  const set = await text("rules set --handler mail/* --rate 1/h --concurrency 20 --expire-after 1d");
+  assert.equal(set, "mail/*: 20 at once, 1/1h, expires after 1d\n");
+  await text("call mail/send");
+  await text("send mail/send --scope a");
+  const { invocationId } = JSON.parse(await text("send mail/send --scope a --priority 2 --json"));
+  const described = await text(`invocations describe ${invocationId}`);
+  assert.match(described, /first in the queue of rule `mail\/\*` \(1\/1h\), about (59m|1h)/);
+  assert.match(described, /Queue +priority=2, expireAfter=1d/);
+  assert.match(await text("rules list"), /\nhandler:mail\/\* +20 at once, 1\/1h, expires after 1d +1 +0 +2/);
+  assert.match((await run("call mail/send --expire-after 0")).stderr, /could not begin at once/);
+  for (const [line, complaint] of [
+    ["rules set --handler mail/* --rate fast", /rate takes up to/],
+    ["rules set a --handler mail/* --rate 1/s", /either scopes or a handler/],
+    ["send mail/send --priority 11", /--priority takes a whole number from -10 to 10/],
+    ["send mail/send --debounce-max soon", /--debounce-max takes a duration/],
+  ])
+    assert.match((await run(line)).stderr, complaint);
+  assert.equal(await text("rules delete --handler mail"), "mail/* removed\n");
+  assert.match(await text(`invocations attach ${invocationId}`), /sent/);
+});
+
+test("a pause is said everywhere, may refuse callers, and keeps the rule that was there", async (t) => {
+  const { server, run, text } = await shell(t);
+  await text("rules set --handler mail/* --concurrency 3");
+  assert.match((await run("services pause mail")).stderr, /needs a reason/);
+  assert.match((await run("services pause mial --because typo")).stderr, /"mial" is not registered/);
+  const line = /mail\/\* is paused, and callers get 503: down/;
+  for (const command of ["services pause mail --refuse --because down", "health", "services describe mail"])
+    assert.match(await text(command), line);
+  assert.match((await run("services list")).stderr, line);
+  const refused = await fetch(`${server.ingressUrl}/mail/send`, { method: "POST" });
+  assert.deepEqual([refused.status, (await refused.json()).message], [503, "mail/* is paused: down"]);
+  assert.match(await text("rules set --handler mail/* --concurrency 5"), /paused.*afterwards 5 at once/);
+  assert.equal(await text("services resume mail"), "mail/* goes on: 5\n");
+  await text("call mail/send");
+  assert.match(await text("audit"), /resume calls[^]*pause calls|pause calls[^]*resume calls/);
+  const headers = { "x-holdfast-queue": "priority=high" };
+  assert.equal((await fetch(`${server.ingressUrl}/mail/send`, { method: "POST", headers })).status, 400);
+});

@@ -1,0 +1,50 @@
+/** Pauses a service, handler, key or scope, with the reason that everything which waits then shows. */
+import { HANDLER_RULE } from "@holdfast/protocol";
+import type { JSX } from "preact";
+
+import { useSession } from "../frame/session.ts";
+import { fieldOf } from "../parts/form-field.ts";
+import { withReason } from "../parts/reason-field.tsx";
+import { Problem, useWork } from "../parts/use-work.tsx";
+import { nameIn, NameFields } from "./rule-name.tsx";
+
+type PauseFormProps = {
+  /** Without one, the form asks what to pause. */
+  readonly service?: string;
+  readonly onDone: (said: string) => void;
+  readonly onLeave: () => void;
+};
+
+export function PauseForm({ service, onDone, onLeave }: PauseFormProps): JSX.Element {
+  const { admin } = useSession();
+  const { isBusy, problem, submitting } = useWork();
+  const submit = submitting(async (event) => {
+    const pattern = service === undefined ? nameIn(event) : HANDLER_RULE + service;
+    const [because, refuse] = [fieldOf(event, "because"), fieldOf(event, "refuse") !== ""];
+    const rule = await withReason(admin, because).limitRules.pause({ pattern, because, refuse });
+    onDone(`${rule.handler ?? rule.pattern} is paused.`);
+  });
+  return (
+    <form class="panel" aria-label="Pause calls" onSubmit={submit}>
+      <p>No attempt begins. Handlers that run end their present steps, and nothing is lost.</p>
+      {service === undefined && <NameFields />}
+      <label>
+        Why <span>shown with everything that waits</span>
+        <input name="because" required maxLength={500} autocomplete="off" />
+      </label>
+      <label class="check">
+        <input type="checkbox" name="refuse" value="yes" /> Answer callers with 503 and the reason, instead of
+        queuing their calls
+      </label>
+      <div class="actions">
+        <button class="main" disabled={isBusy}>
+          Pause
+        </button>
+        <button type="button" onClick={onLeave}>
+          Leave it
+        </button>
+      </div>
+      <Problem text={problem} />
+    </form>
+  );
+}

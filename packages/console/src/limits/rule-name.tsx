@@ -1,0 +1,27 @@
+/** The fields that say what a rule or a pause is for. */
+import { HANDLER_RULE } from "@holdfast/protocol";
+import type { JSX } from "preact";
+
+import { fieldOf } from "../parts/form-field.ts";
+
+export function NameFields(): JSX.Element {
+  return (
+    <div class="rule-fields names">
+      <label>
+        Scope <span>tenant-1, or tenant-1/builds; * stands for each</span>
+        <input name="pattern" spellcheck={false} autocomplete="off" />
+      </label>
+      <label>
+        Or a handler, for all callers <span>mail/*, mail/send, cart/ada/*</span>
+        <input name="handler" spellcheck={false} autocomplete="off" />
+      </label>
+    </div>
+  );
+}
+
+/** The pattern of the rule. */
+export function nameIn(event: SubmitEvent): string {
+  const [scope, handler] = [fieldOf(event, "pattern"), fieldOf(event, "handler")];
+  if ((scope === "") === (handler === "")) throw new Error("Name either a scope or a handler.");
+  return scope === "" ? HANDLER_RULE + handler : scope;
+}
