@@ -70,6 +70,7 @@ describe("limits in the console", IN_BROWSER, () => {
     await other.getByLabel("Why").fill("the compiler is broken");
     await press(other.getByRole("form", { name: "Pause calls" }), "Pause");
     await other.getByText("builds/* is paused: the compiler is broken").waitFor();
+    await other.getByRole("link", { name: "See what waits" }).click();
     await press(page, "Resume builds/*");
     await page.getByText("builds/* goes on.").waitFor();
     assert.equal((await rig.holdfast.admin.limitRules.list())[0]?.rate, "5/1m");

@@ -6,7 +6,7 @@ import { fieldOf } from "../parts/form-field.ts";
 
 export function NameFields(): JSX.Element {
   return (
-    <div class="rule-fields names">
+    <div class="rule-fields rule-names">
       <label>
         Scope <span>tenant-1, or tenant-1/builds; * stands for each</span>
         <input name="pattern" spellcheck={false} autocomplete="off" />

@@ -54,7 +54,9 @@ function dropClaims(fold: Fold): void {
 function movesCalls(tables: Tables, { pattern, rule }: LimitRuleChange): boolean {
   if (!pattern.startsWith(HANDLER_RULE)) return false;
   const before = tables.limitRules.get(pattern);
-  return hasBucket(before) !== hasBucket(rule) || (before?.concurrency === 0) !== (rule?.concurrency === 0);
+  if (hasBucket(before) !== hasBucket(rule)) return true;
+  // The pause of one handler takes its calls back from the rules of their keys.
+  return !pattern.endsWith("/*") && (before?.concurrency === 0) !== (rule?.concurrency === 0);
 }
 
 /** Counts a running attempt in the bucket that its handler has now. */

@@ -271,6 +271,7 @@ export class Invoker implements AttemptEffects {
     });
     // With a timeout of 0, the handler suspends at its first wait.
     if (timeouts.inactivityTimeoutMs === 0) attempt.session.requestSuspend();
+    if (isHeldByPause(this.#options.tables, attempt.id)) attempt.session?.requestSuspend(true);
     this.#watch(timeouts.inactivityTimeoutMs);
   }
 
