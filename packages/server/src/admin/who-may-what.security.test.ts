@@ -5,7 +5,7 @@ import { createHash } from "node:crypto";
 import { after, before, describe, it } from "node:test";
 
 import { actionInfo, type Role } from "@holdfast/protocol";
-import { object, service, TerminalError, workflow } from "@holdfast/sdk";
+import { handler, object, service, TerminalError, workflow } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { QueryRig } from "../query/testing/query-rig.ts";
@@ -29,6 +29,7 @@ const shop = service("shop", {
     await ctx.call(cart.fill, "ada", what);
     return what;
   },
+  restock: handler({ schedule: { cron: "@yearly", input: CANARY } }, async (_ctx, what: string) => what),
   refuse: async (_ctx, what: string): Promise<string> => {
     throw new TerminalError("sold out", { code: 409, data: { what } });
   },
@@ -111,6 +112,7 @@ function filled(operation: string): string[] {
   const path = operation
     .replace("{service}", operation.includes("/handlers") ? "shop" : (keyed[0] ?? ""))
     .replace("{key}", keyed[1] ?? "")
+    .replace("/schedules/{name}", "/schedules/shop%2Frestock")
     .replace("{name}", "decision")
     .replace("{handler}", "order")
     .replace("/deployments/{id}", `/deployments/${deployment}`)
@@ -175,6 +177,8 @@ describe("every route", () => {
     assert.deepEqual(
       new Set(shownTo["operator"]),
       new Set([
+        "GET /schedules",
+        "GET /schedules/{name}",
         "GET /invocations/{id}",
         "GET /invocations/{id}/journal",
         "GET /services/{service}/state/{key}",
