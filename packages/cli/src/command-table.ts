@@ -288,6 +288,24 @@ const rules: readonly CommandEntry[] = [
   },
 ];
 
+const tags: readonly CommandEntry[] = [
+  {
+    name: "list",
+    summary: "list the tags that new invocations get",
+    load: async () => (await import("./commands/tags/list.ts")).list,
+  },
+  {
+    name: "set",
+    summary: "say where a tag is in the inputs of a service",
+    load: async () => (await import("./commands/tags/set.ts")).set,
+  },
+  {
+    name: "delete",
+    summary: "stop giving a tag to new invocations",
+    load: async () => (await import("./commands/tags/delete.ts")).deleteTag,
+  },
+];
+
 export const commandGroups: readonly CommandGroup[] = [
   {
     title: "Run",
@@ -383,6 +401,7 @@ export const commandGroups: readonly CommandGroup[] = [
         subcommands: rules,
       },
       { name: "schedules", summary: "calls at regular times", subcommands: schedules },
+      { name: "tags", summary: "fields of inputs by which invocations are found", subcommands: tags },
       { name: "cluster", summary: "servers that share a log", subcommands: cluster },
       {
         name: "sql",

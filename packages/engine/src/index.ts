@@ -57,6 +57,7 @@ export type {
   LimitRuleChange,
   LogRecord,
   RecordBody,
+  MoveRecord,
   RestartRecord,
   SessionMessage,
 } from "./record.ts";

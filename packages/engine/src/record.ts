@@ -188,6 +188,8 @@ type RestartRest = {
   /** Takes the place of the recorded result of the last kept command. */
   readonly result?: Result;
   readonly carryOver?: CarryOver;
+  /** Encoded Input command that takes the place of the recorded one. */
+  readonly input?: Uint8Array;
 };
 
 /** How a restart differs from a copy of the journal up to a command. The server works it out. */

@@ -1,12 +1,14 @@
 /**
  * Every error that users can get, in one table. The code is stable; the message may improve. `docs/errors.md` is generated from
- * this file, `limit-errors.ts` and `execution-errors.ts`.
+ * this file, `action-errors.ts`, `limit-errors.ts` and `execution-errors.ts`.
  *
  * Grammar: a message begins with a capital, has no final period, says what failed and quotes values ("{service}" is replaced by
  * the error's detail of that name). A hint is a sentence that says what to do. A status of 5xx means that the server is at fault
- * or unavailable; errors that the caller can correct are 4xx.
+ * or unavailable; errors that the caller can correct are 4xx. In a command of a hint, <id> and <deployment> are replaced by the
+ * error's own. Each such command has a case in `packages/cli/src/ways-out.test.ts`.
  */
 
+import { actionErrors } from "./action-errors.ts";
 import type { ErrorEntry } from "./error-entry.ts";
 import { executionErrors } from "./execution-errors.ts";
 import { limitErrors } from "./limit-errors.ts";
@@ -248,92 +250,7 @@ export const errorCatalogue = {
     hint: "It may have been done: look before you repeat it. What is sent with an idempotency key can be repeated safely.",
   },
 
-  // -- invocations ---------------------------------------------------------------------------------------------------
-  "invocation-completed": {
-    status: 409,
-    source: "admin",
-    message: 'Invocation "{invocationId}" has already completed',
-    hint: "Only invocations that have not completed can be changed. Restart it as a new one to run it again.",
-  },
-  "invocation-runs-elsewhere": {
-    status: 409,
-    source: "admin",
-    message: 'Invocation "{invocationId}" runs on another deployment at this moment',
-    hint: "Pause it first, then resume it on the deployment you want.",
-  },
-  "invocation-id-ambiguous": {
-    status: 409,
-    source: "admin",
-    message: 'Several invocation ids begin with "{prefix}"',
-    hint: "Use more characters of the id. The details list some of the matching ids.",
-  },
-  "bulk-action-not-found": {
-    status: 404,
-    source: "admin",
-    message: 'There is no bulk action "{id}"',
-    hint: "Only the newest bulk actions are kept. holdfast jobs list shows them.",
-  },
-  "invocation-not-completed": {
-    status: 409,
-    source: "admin",
-    message: 'Invocation "{invocationId}" has not completed yet',
-    hint: "Wait for it, or cancel or kill it first.",
-  },
-  "invocation-not-scheduled": {
-    status: 409,
-    source: "admin",
-    message: 'Invocation "{invocationId}" is not waiting for its start time',
-    hint: "Only an invocation that was sent with a delay and has not started can be rescheduled.",
-  },
-  "invocation-not-paused": {
-    status: 409,
-    source: "admin",
-    message: 'Invocation "{invocationId}" is not paused',
-    hint: "Pause it first, so that the step is not executed meanwhile.",
-  },
-  "step-not-open": {
-    status: 409,
-    source: "admin",
-    message: "{reason}. Steps without a result: {open}",
-    hint: "Only a step of ctx.run that has begun and has no result can be given one. describe shows the journal.",
-  },
-  "step-ambiguous": {
-    status: 409,
-    source: "admin",
-    message: "Several steps have no result: {steps}",
-    hint: "Say which one: by its name with --step, or by its number with --command.",
-  },
-  "invocation-not-started": {
-    status: 425,
-    source: "admin",
-    message: 'Invocation "{invocationId}" has not started yet',
-    hint: "Wait until it has started, or cancel it.",
-  },
-  "journal-gone": {
-    status: 410,
-    source: "admin",
-    message: 'The journal of invocation "{invocationId}" is no longer kept',
-    hint: "Raise journalRetention in the service's options to keep journals for longer.",
-  },
-  "restart-point-invalid": {
-    status: 400,
-    source: "admin",
-    message: 'Invocation "{invocationId}" cannot be restarted from {from}: {reason}',
-    hint: "Choose a command before which every command has its result. 0 repeats everything.",
-  },
-  "restart-unsafe": {
-    status: 409,
-    source: "admin",
-    message:
-      'Invocation "{invocationId}" is not restarted from its failed step, because work could be done twice or be left out: {reason}',
-    hint: "Look at its steps, and choose: --from N keeps all up to command N, and does the rest once more. Without --from, everything is done once more.",
-  },
-  "restart-unsupported": {
-    status: 422,
-    source: "admin",
-    message: 'Invocation "{invocationId}" cannot be restarted: {reason}',
-    hint: "Restart it from 0, which repeats everything. Of a workflow, restart the newest run.",
-  },
+  ...actionErrors,
 
   // -- deployments ---------------------------------------------------------------------------------------------------
   "deployment-not-found": {
@@ -358,7 +275,7 @@ export const errorCatalogue = {
     status: 409,
     source: "admin",
     message: 'The deployment at "{url}" no longer serves what it served when it was registered',
-    hint: "Serve the new version at a new URL, so that running invocations can finish on the old one. Or replace it with force.",
+    hint: "Serve the new version at a new URL, so that running invocations can finish on the old one. Or replace the old one with force: holdfast deployments register <url> --force.",
   },
   "deployment-contended": {
     status: 409,
@@ -395,7 +312,7 @@ export const errorCatalogue = {
     source: "admin",
     message:
       'Deployment "{deploymentId}" does not speak version {version} of Restate\'s protocol, in which this was recorded',
-    hint: "Choose a deployment whose SDK still speaks this version, or restart the invocation from the beginning.",
+    hint: "Choose a deployment whose SDK still speaks this version. Or kill the invocation, and restart it from the beginning.",
   },
   "runtime-unsupported": {
     status: 422,
@@ -407,7 +324,7 @@ export const errorCatalogue = {
     status: 409,
     source: "admin",
     message: 'The deployment at "{url}" would break running work: {reason}',
-    hint: "Keep serving the old handlers, or register with breaking to accept the changes that the details list.",
+    hint: "Keep serving the old handlers, or accept the changes that the details list: holdfast deployments register <url> --force --breaking.",
   },
   "service-name-invalid": {
     status: 400,
@@ -440,6 +357,12 @@ export const errorCatalogue = {
     source: "admin",
     message: 'There is no schedule "{name}"',
     hint: "holdfast schedules list shows all schedules.",
+  },
+  "tag-not-found": {
+    status: 404,
+    source: "admin",
+    message: 'No operator has set a tag "{name}" for {target}',
+    hint: "holdfast tags list shows all tags. Those of a handler are removed in its code.",
   },
   "state-version-conflict": {
     status: 409,

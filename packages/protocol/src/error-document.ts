@@ -51,5 +51,5 @@ export function errorDocumentation(): string {
 }
 
 function describe(code: string, entry: ErrorEntry): string {
-  return `\n### ${code}\n\n**${entry.status}** · ${entry.message.replaceAll(/\{(\w+)\}/g, "‹$1›")}\n\n${entry.hint}\n`;
+  return `\n### ${code}\n\n**${entry.status}** · ${entry.message.replaceAll(/\{(\w+)\}/g, "‹$1›")}\n\n${entry.hint.replaceAll(/<(\w+)>/g, "‹$1›")}\n`;
 }

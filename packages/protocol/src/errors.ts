@@ -48,10 +48,18 @@ export class HoldfastError extends Error {
     );
     this.code = code;
     this.status = entry.status;
-    this.hint = options?.hint ?? entry.hint;
+    this.hint = withIds(options?.hint ?? entry.hint, details);
     this.details = details;
     this.source = options?.source ?? entry.source;
   }
+}
+
+/** Fills the commands of a hint in. A request's text gets into a command only if a shell takes it as one plain word. */
+function withIds(hint: string, { invocationId, deploymentId }: ErrorDetails): string {
+  return hint.replace(/<(id|deployment)>/g, (mark, which) => {
+    const id = which === "id" ? invocationId : deploymentId;
+    return typeof id === "string" && /^\w{1,40}$/.test(id) ? id : mark;
+  });
 }
 
 /** The response body for an error. `source` overrides the usual source of the error. */

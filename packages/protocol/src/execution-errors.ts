@@ -18,7 +18,7 @@ export const executionErrors = {
     status: 500,
     source: "invocation",
     message: "The code no longer matches the journal: entry {index} was {recorded}, now it is {now}",
-    hint: "Serve the code that began the invocation, or restart it as new. Put everything that can vary into ctx.run.",
+    hint: "Serve the code that began the invocation, and resume it. Or execute its steps once more in a new one: holdfast invocations kill <id> && holdfast invocations restart <id>. Put everything that can vary into ctx.run.",
   },
   "protocol-violation": {
     status: 500,

@@ -2,6 +2,7 @@
 
 import type { BulkRequest } from "./admin/actions.ts";
 import type { InvocationFilter } from "./invocation-filter.ts";
+import type { TagValues } from "./tags.ts";
 
 export type FailureReport = {
   /** The time in which failures are counted. */
@@ -35,6 +36,8 @@ export type FailureGroupInfo = {
   readonly open: number;
   /** Those that have ended, and were run again since. */
   readonly repeated: number;
+  /** Who is hit: for each tag of those that are counted, how many values it has, and the five most frequent. */
+  readonly tags?: Readonly<Record<string, TagValues>>;
   /** First and newest failure, also outside of the time. */
   readonly since: string;
   readonly newest: string;

@@ -268,7 +268,9 @@ export type {
   BulkProgress,
   BulkRequest,
   InvocationActionResponse,
+  InputChange,
   RestartPlan,
+  RestartStepCount,
   RestartStep,
 } from "./admin/actions.ts";
 export type {
@@ -346,6 +348,7 @@ export {
   type RestartFrom,
 } from "./invocation-actions.ts";
 export {
+  BY_TAG,
   COUNTED_BY,
   INVOCATION_FILTERS,
   INVOCATION_REASONS,
@@ -379,6 +382,9 @@ export { BusyMap } from "./busy-map.ts";
 export { shownAddress, withShownAddresses } from "./shown-address.ts";
 export {
   formatJsonPath,
+  formatTagFilter,
+  parseTagFilter,
+  tagColumns,
   hasTags,
   isTagValue,
   JSON_PATH_RULE,

@@ -59,7 +59,12 @@ export type ActionValues = {
   readonly value: unknown;
   readonly deployment: "keep" | "latest" | (string & {});
   readonly restartPoint: RestartFrom;
-  readonly editedResult: { readonly command: number; readonly value: unknown };
+  /** Of a command by its number, or of the step with this name. */
+  readonly editedResult: ({ readonly command: number } | { readonly step: string }) & {
+    readonly value: unknown;
+  };
+  /** A JSON Merge Patch: its fields take the place of those with the same names, at any depth, and null removes one. */
+  readonly patch: Readonly<Record<string, unknown>>;
 };
 
 /**
@@ -206,7 +211,7 @@ const INVOCATION_ACTIONS = {
     title: "Run again",
     summary: "start new invocations with the input of completed ones",
     description:
-      "Starts a new invocation with the same input; the old one keeps its outcome. The new one does everything again, or with --from " +
+      "Starts a new invocation with the same input or an edited one; the old one keeps its outcome. The new one does everything again, or with --from " +
       "only a part. Of a workflow it is the next run, with the same state and promises. If you restart several, those are skipped " +
       "that another one of them calls again, those that were restarted before, and those that were cancelled or killed.",
     past: "restarted",
@@ -223,9 +228,14 @@ const INVOCATION_ACTIONS = {
       result: {
         kind: "editedResult",
         option: "edit",
-        only: "one",
-        help: "keep the journal up to command N, and go on as if that had returned this value",
+        help: "keep the journal up to command N, or up to the step with this name, and go on as if that had returned this value",
       },
+      patch: {
+        kind: "patch",
+        option: "patch",
+        help: "change fields of the input: objects are merged, and null removes a field",
+      },
+      input: { kind: "value", option: "input", only: "one", help: "give it this input instead" },
       deployment: {
         kind: "deployment",
         option: "on",
@@ -258,6 +268,10 @@ const INVOCATION_ACTIONS = {
         "everything that failed in the last hour, each from its failed step",
       ],
       [`inv_1bcDe --edit 3='{"ok":true}'`, "from command 3 on, with another result for it"],
+      [
+        `--tag customer=ada --result failure --from failed --patch '{"address":{"zip":"10115"}}' --dry-run`,
+        "what would be kept and done again with a mended input",
+      ],
     ],
     // The console has a dialog of its own, which shows the plan.
     offers: [],
@@ -364,6 +378,40 @@ const INVOCATION_ACTIONS = {
           inputs: { value: "Result, as JSON", step: "Name of the step, if several have no result" },
         },
       },
+    ],
+  },
+  move: {
+    title: "Move",
+    summary: "move waiting invocations to another deployment, if its code fits",
+    description:
+      "The other code first replays each journal, without executing anything. What would stop there stays where it is. Sleeps and " +
+      "waits go on unchanged, one that backs off is tried at once, and a paused one stays paused.",
+    past: "moved",
+    unchanged: "is there already",
+    appliesTo: ["ready", "backing-off", "suspended", "paused"],
+    role: "operator",
+    isBulk: true,
+    fields: {
+      deployment: {
+        kind: "deployment",
+        option: "on",
+        help: "deployment to continue on: latest (default), or an id",
+      },
+      resume: { kind: "flag", option: "resume", help: "let paused ones go on there" },
+      unchecked: {
+        kind: "flag",
+        option: "unchecked",
+        help: "also move those of which the code cannot tell whether they go on, as with Restate's SDKs",
+      },
+    },
+    sample: {},
+    examples: [
+      BY_ID,
+      ["--deployment dp_1cPQ --dry-run", "see what could leave an old deployment"],
+      ["--tag customer=ada --resume -y", "all of one customer, to the newest code"],
+    ],
+    offers: [
+      { name: "Move to the newest code", statuses: ["backing-off", "suspended", "paused"], done: "Moved." },
     ],
   },
 } as const satisfies Readonly<Record<string, ActionInfo>>;

@@ -4,6 +4,8 @@
  * the server has a condition for it.
  */
 
+import type { Tags } from "./tags.ts";
+
 export const INVOCATION_STATUSES = [
   /** Its start is in the future. */
   "scheduled",
@@ -59,6 +61,8 @@ export type InvocationFilter = {
   readonly handler?: string;
   readonly key?: string;
   readonly scope?: string;
+  /** It has all of these tags: `{ customer: "ada" }`. */
+  readonly tags?: Tags;
   readonly status?: readonly InvocationStatus[];
   readonly reason?: readonly WaitReason[];
   readonly deployment?: string;
@@ -77,8 +81,8 @@ export type InvocationFilter = {
   readonly caller?: string;
 };
 
-/** In JSON a list or a text. In a query and on the command line a list is one text with commas. */
-export type FilterKind = "text" | "texts" | "statuses" | "reasons" | "result" | "time" | "duration";
+/** In JSON a text, a list or an object. In a query and on the command line a list is one text with commas. */
+export type FilterKind = "text" | "texts" | "tags" | "statuses" | "reasons" | "result" | "time" | "duration";
 
 export type FilterInfo = {
   readonly kind: FilterKind;
@@ -96,6 +100,7 @@ export const INVOCATION_FILTERS = {
   handler: { kind: "text", option: "handler", value: "NAME", help: "of this handler" },
   key: { kind: "text", option: "key", value: "KEY", help: "of this object or workflow key" },
   scope: { kind: "text", option: "scope", value: "SCOPE", help: "in this scope" },
+  tags: { kind: "tags", option: "tag", value: "NAME=VALUE", help: "with this tag: customer=ada; repeatable" },
   status: {
     kind: "statuses",
     option: "status",
@@ -183,12 +188,16 @@ export function usualDirection(sort: InvocationSort): SortDirection {
 
 /** What `GET /invocations/count` can count by. */
 export const COUNTED_BY = ["status", "service", "handler", "deployment", "reason"] as const;
-export type CountedBy = (typeof COUNTED_BY)[number];
+/** Before the name of a tag, to count by its values. */
+export const BY_TAG = "tag:";
+export type CountedBy = (typeof COUNTED_BY)[number] | `${typeof BY_TAG}${string}`;
 
-/** `GET /invocations/count`: how many invocations match, in groups of one status, service, handler, deployment or reason. */
+/** `GET /invocations/count`: how many invocations match, in groups of one status, service, handler, deployment, reason or value of a tag. */
 export type InvocationCounts = {
   readonly by: CountedBy;
   readonly total: number;
+  /** By a tag: the number of its values. `items` has the thousand most frequent, and last those without the tag. */
+  readonly distinct?: number;
   /** The largest group first. */
   readonly items: readonly InvocationCount[];
 };
@@ -202,6 +211,8 @@ export type InvocationCount = {
   readonly deployment?: string;
   /** By reason; absent for those that have completed. */
   readonly reason?: WaitReason;
+  /** By a tag: its value; absent for those without it. */
+  readonly value?: string;
   readonly count: number;
   /** When the oldest of them was created. */
   readonly oldest: string;

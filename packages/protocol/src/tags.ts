@@ -37,6 +37,29 @@ export function splitTag(text: string): readonly [name: string, value: string] |
   return at > 0 && TAG_NAME.test(text.slice(0, at)) ? [text.slice(0, at), text.slice(at + 1)] : undefined;
 }
 
+/** Tags in a query: "customer=ada,region=eu". A backslash goes before each comma and backslash of a value. */
+export function formatTagFilter(tags: Tags): string {
+  return tagTexts(tags)
+    .map((text) => text.replace(/[\\,]/g, "\\$&"))
+    .join(",");
+}
+
+/** Undefined if a part is no tag, or a name comes twice. */
+export function parseTagFilter(text: string): Tags | undefined {
+  const parts = text.match(/(?:[^\\,]|\\.?)+/gs) ?? [];
+  const tags = new Map(parts.map((part) => splitTag(part.replace(/\\([\\,])/g, "$1")) ?? ["", ""]));
+  return tags.size === 0 || tags.size < parts.length || tags.has("") ? undefined : Object.fromEntries(tags);
+}
+
+/** The names for which a table has columns: the three that most of its rows have. */
+export function tagColumns(rows: ReadonlyArray<{ readonly tags?: object }>): readonly string[] {
+  const counts = new Map<string, number>();
+  for (const { tags = {} } of rows)
+    for (const name of Object.keys(tags)) counts.set(name, (counts.get(name) ?? 0) + 1);
+  const sorted = [...counts].toSorted(([, a], [, b]) => b - a);
+  return sorted.slice(0, 3).map(([name]) => name);
+}
+
 /** Names of fields, from the outside in. A number among them also means a place in an array. */
 export type JsonPath = readonly string[];
 

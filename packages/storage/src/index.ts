@@ -30,8 +30,10 @@ export {
   type RowWrite,
   type ScannedTable,
   type SearchQuery,
+  type TagCounts,
   StoreCorruptError,
   StoreFormatError,
   type StoreTable,
   StoreUpgradeError,
 } from "./store/store.ts";
+export { TagTally, textsOfTags } from "./store/tag-counts.ts";

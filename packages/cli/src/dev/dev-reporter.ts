@@ -131,7 +131,7 @@ export class DevReporter {
   moved(from: number, to: number): void {
     const message =
       `Another program uses port ${from}, so your services are now on port ${to}. Invocations that started on port ${from} wait for it. ` +
-      "To move them: holdfast invocations resume --deployment ID --on latest";
+      "To move them: holdfast invocations move --deployment <deployment>";
     this.warning(message);
   }
 

@@ -17,11 +17,11 @@ import { failureOf } from "../failure.ts";
 import type { Output } from "../output/output.ts";
 import { fullTime } from "../output/time.ts";
 import { readCount } from "../shared/read-option.ts";
-import { noteRest, runBulk, type Report } from "./bulk-run.ts";
+import { noteRest, runBulk, showSteps, type Report } from "./bulk-run.ts";
 import { filterOptions } from "./filter-options.ts";
 import { planText } from "./restart-plan.ts";
 import { selectionOf, type Selection } from "./selection.ts";
-import { summaryColumns, summaryRow } from "./summary-table.ts";
+import { showSummaries } from "./summary-table.ts";
 
 export const selectionOptions = {
   ...filterOptions,
@@ -48,6 +48,7 @@ type Job = {
   readonly unknown: Report["failed"];
   /** True without `--status`: the request then names the statuses that the action is for. */
   readonly hasUsualStatuses?: boolean;
+  readonly isPlanShown?: boolean;
 };
 
 const MATCHES_SHOWN = 10;
@@ -83,14 +84,25 @@ async function onOne(action: Action, id: string, options: SelectionValues): Prom
   const { invocations } = client.admin;
   const isAsked = out.isInteractive && !options.yes;
   const isDryRun = options["dry-run"];
-  const cautions =
+  const planned =
     action.name === "restart" && (isDryRun || isAsked)
-      ? planText(await invocations.restart(id, { ...fieldsFor(action, "one"), dryRun: true }), isDryRun)
-      : [];
+      ? await invocations.restart(id, { ...fieldsFor(action, "one"), dryRun: true })
+      : undefined;
+  const cautions = planned === undefined ? [] : planText(planned, isDryRun);
   for (const caution of cautions) out.note(shownLine(caution));
+  // A request about many cannot have these.
+  const { input, result } = fieldsFor(action, "one");
+  if (isDryRun && planned !== undefined && (input !== undefined || result !== undefined)) {
+    out.result(planned, () => out.print(sentence(action, planned)));
+    return ExitCode.ok;
+  }
   if (isDryRun) {
     const { id: whole } = await invocations.get(id);
-    return dryRun(action, { requests: [requestOf(action, { ids: [whole] })], unknown: [] });
+    return dryRun(action, {
+      requests: [requestOf(action, { ids: [whole] })],
+      unknown: [],
+      isPlanShown: true,
+    });
   }
   if (cautions.length > 0 && !(await out.confirm(`${capitalized(action.name)} it?`))) return declined(out);
   await actOnOne(action, id);
@@ -193,6 +205,7 @@ async function onFilter(action: Action, job: Job, options: SelectionValues): Pro
     if (plan.matched === 0) return nothing(action, job);
     if (out.isInteractive) {
       await showMatches(action, job);
+      showSteps(plan, out);
       noteRest(plan, out);
     }
     if (!(await out.confirm(questionFor(action, plan.done)))) return declined(out);
@@ -211,6 +224,9 @@ async function onEach(action: Action, job: Job): Promise<ExitCode> {
     for (const { id, newInvocationId } of (isNamed ? report.restarted : undefined) ?? [])
       out.print(`${id} ${pastOf(action)} as ${newInvocationId}`);
     out.print(`${report.done} of ${report.matched} ${pastOf(action)}.`);
+    const [first] = report.restarted ?? [];
+    if (first !== undefined && !isNamed)
+      out.note(`To see a new run beside its old one: holdfast invocations compare ${first.newInvocationId}`);
     noteRest(report, out);
   });
   return report.failedCount > 0 || report.stopped !== undefined ? ExitCode.failed : ExitCode.ok;
@@ -227,6 +243,7 @@ async function dryRun(action: Action, job: Job): Promise<ExitCode> {
   if (plan.matched === 0 && !out.isJson) return nothing(action, job);
   if (!out.isJson) await showMatches(action, job);
   out.result(plan, () => {
+    if (job.isPlanShown !== true) showSteps(plan, out);
     out.print(`${plan.done} would be ${pastOf(action)}.`);
     noteRest(plan, out);
   });
@@ -242,10 +259,7 @@ async function showMatches({ client, out }: Action, { requests }: Job): Promise<
     ...(ids === undefined ? {} : { ids: ids.slice(0, MATCHES_SHOWN) }),
     limit: MATCHES_SHOWN,
   });
-  out.table(
-    summaryColumns(),
-    items.map((summary) => summaryRow(summary, out.now)),
-  );
+  showSummaries(items, out);
   if (items.length === MATCHES_SHOWN) out.print("…");
 }
 

@@ -31,7 +31,8 @@ const READERS: Readonly<Record<Exclude<keyof ActionValues, "flag">, Reader>> = {
     placeholder: "N|failed|all-failed",
     read: (text, option) => (text === "failed" || text === "all-failed" ? text : readIndex(text, option)),
   },
-  editedResult: { placeholder: "N=JSON", read: readEdit },
+  editedResult: { placeholder: "N|STEP=JSON", read: readEdit },
+  patch: { placeholder: "JSON", read: (text, _, { environment }) => readJson(text, "patch", environment) },
 };
 
 function withOption(action: InvocationAction): ReadonlyArray<ActionField & { name: string; option: string }> {
@@ -62,6 +63,10 @@ export async function readFields(
     if (isRequired && fields[name] === undefined)
       throw usageError(`holdfast invocations ${action} needs --${option}`, { hint: `--${option}: ${help}.` });
   }
+  if ("input" in fields && !isOneId(given.args))
+    throw usageError("--input is for one invocation: give its id, and no other", {
+      hint: "For many, change fields with --patch.",
+    });
   const [one = "", other = ""] = actionInfo(action).notBoth ?? [];
   if (!(one in fields && other in fields)) return fields;
   const optionOf = (name: string): string => `--${actionInfo(action).fields[name]?.option}`;
@@ -77,17 +82,23 @@ function readTime(text: string, option: string): string {
 }
 
 function readEdit(edit: string, _: string, { args, options }: Given): ActionValues["editedResult"] {
-  const [, number, text = ""] = /^(\d{1,15})=(.*)$/s.exec(edit) ?? [];
-  if (number === undefined) {
+  const [, which, text = ""] = /^([^=]+)=(.*)$/s.exec(edit) ?? [];
+  if (which === undefined) {
     throw usageError(`--edit "${edit}" is not N=JSON`, {
-      hint: `Give the number of a command, as shown by describe, and its new result: --edit 3='{"ok":true}'.`,
+      hint: `Give the number of a command, as shown by describe, or the name of a step, and its new result: --edit 3='{"ok":true}'.`,
     });
   }
-  const [id = "", other] = args;
-  if (other !== undefined || !id.startsWith("inv_"))
-    throw usageError("--edit changes one invocation: give its id, and no other");
-  const value = parseJson(text, `result of command ${number}`);
+  const isNumber = /^\d{1,15}$/.test(which);
+  if (isNumber && !isOneId(args))
+    throw usageError("--edit changes one invocation: give its id, and no other", {
+      hint: `For many, name the step: --edit charge='{"ok":true}'.`,
+    });
+  const value = parseJson(text, `result of ${isNumber ? "command" : "step"} ${which}`);
   if (options["from"] !== undefined)
     throw usageError("--edit N keeps the journal up to command N: leave out --from");
-  return { command: Number(number), value };
+  return isNumber ? { command: Number(which), value } : { step: which, value };
+}
+
+function isOneId([id = "", other]: readonly string[]): boolean {
+  return other === undefined && id.startsWith("inv_");
 }

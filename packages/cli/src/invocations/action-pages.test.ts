@@ -12,7 +12,8 @@ const TYPES = {
   value: "[value](#values)",
   deployment: "text",
   restartPoint: 'number, `"failed"` or `"all-failed"`',
-  editedResult: '`{"command", "value"}`',
+  editedResult: '`{"command", "value"}` or `{"step", "value"}`',
+  patch: "JSON Merge Patch",
 };
 
 function table(head, rows) {

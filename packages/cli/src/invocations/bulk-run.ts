@@ -24,6 +24,7 @@ export async function runBulk(
   const [first] = requests;
   const restarted = done.flatMap((progress) => progress.restarted ?? []);
   const reasons = done.flatMap((progress) => progress.reasons ?? []);
+  const steps = done.flatMap((progress) => progress.steps ?? []);
   const stopped = done.find((progress) => progress.stopped !== undefined)?.stopped;
   return {
     action: first?.action ?? "cancel",
@@ -36,6 +37,7 @@ export async function runBulk(
     leftOut: done.flatMap(({ leftOut }) => leftOut),
     ...(restarted.length === 0 ? {} : { restarted }),
     ...(reasons.length === 0 ? {} : { reasons }),
+    ...(steps.length === 0 ? {} : { steps }),
     finished: true,
     ...(stopped === undefined ? {} : { stopped }),
   };
@@ -51,6 +53,19 @@ async function untilFinished(client: Client, out: Output, begun: BulkProgress): 
   }
   out.endProgress();
   return last;
+}
+
+/** Prints what the restarts of a dry run would keep, and do again. */
+export function showSteps({ steps = [] }: Report, out: Output): void {
+  if (steps.length === 0) return;
+  out.print();
+  out.list(steps, [
+    ["STEP", ({ name }) => name, "shrinks"],
+    ["KEPT", ({ kept }) => kept, "right"],
+    ["DONE AGAIN", ({ again }) => again, "right"],
+    ["WITH THE OLD KEY", ({ sameKey }) => sameKey, "right"],
+  ]);
+  out.print();
 }
 
 /** Prints where restarts begin, and which invocations were left out or failed, and why. */

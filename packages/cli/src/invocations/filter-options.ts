@@ -13,6 +13,7 @@ import {
 import { usageError } from "../cli-error.ts";
 import type { OptionSpecs, ValuesOf } from "../command.ts";
 import { readDuration } from "../shared/read-option.ts";
+import { readTags } from "../shared/tags.ts";
 
 type Filters = typeof INVOCATION_FILTERS;
 type FilterOptions = {
@@ -24,7 +25,7 @@ type FilterOptions = {
     readonly type: "string";
     readonly value: string;
     readonly help: string;
-    readonly multiple: Filters[Name]["kind"] extends "statuses" | "reasons" ? true : false;
+    readonly multiple: Filters[Name]["kind"] extends "statuses" | "reasons" | "tags" ? true : false;
   };
 };
 
@@ -36,7 +37,7 @@ const withOption = Object.entries<FilterInfo>(INVOCATION_FILTERS).flatMap(([name
 export const filterOptions = Object.fromEntries(
   withOption.map(({ option, kind, value, help }) => [
     option,
-    { type: "string", value, help, multiple: kind === "statuses" || kind === "reasons" },
+    { type: "string", value, help, multiple: ["statuses", "reasons", "tags"].includes(kind) },
   ]),
 ) as unknown as FilterOptions satisfies OptionSpecs;
 
@@ -62,6 +63,7 @@ const READERS: Readonly<
 > = {
   text: ([text]) => text,
   texts: (texts) => texts,
+  tags: (texts) => readTags(texts, "--tag customer=ada"),
   statuses: (texts) => choicesOf(texts, INVOCATION_STATUSES, "a status", "statuses"),
   reasons: (texts) => choicesOf(texts, INVOCATION_REASONS, "a reason", "reasons"),
   result: ([text = ""]) => resultOf(text),

@@ -6,12 +6,14 @@ const SHOWN_MAX = 10;
 /** What would be done. Unless in a dry run, only if something that has succeeded would be repeated. */
 export function planText({ reason, plan }: InvocationActionResponse, isDryRun: boolean): readonly string[] {
   if (plan === undefined) return [];
-  const { kept, keptCount, again, againCount } = plan;
+  const { kept, keptCount, again, againCount, changes = [] } = plan;
   if (!isDryRun && !again.some(({ succeeded }) => succeeded)) return [];
   return [
     ...(reason === undefined
       ? []
       : [`Begins ${plan.fromCommand === 0 ? "at the input" : "again"}: ${reason}`]),
+    ...(changes.length === 0 ? [] : ["Input:"]),
+    ...changes.map(({ path, before = "(none)", after = "(none)" }) => `  ${path}  ${before} → ${after}`),
     ...stepLines("Kept:", kept, keptCount),
     ...stepLines("Done again:", again, againCount),
   ];
@@ -22,8 +24,8 @@ function stepLines(title: string, steps: readonly RestartStep[], count: number):
   const lines = steps
     .slice(0, SHOWN_MAX)
     .map(
-      ({ commandIndex, type, name, detail, failure }) =>
-        `  ${commandIndex}  ${detail ?? `${type} ${name ?? ""}`}${failure === undefined ? "" : `  failed: ${failure}`}`,
+      ({ commandIndex, type, name, detail, failure, sameKey }) =>
+        `  ${commandIndex}  ${detail ?? `${type} ${name ?? ""}`}${sameKey === true ? "  with its old idempotency key" : ""}${failure === undefined ? "" : `  failed: ${failure}`}`,
     );
   return [title, ...lines, ...(count > lines.length ? [`  … and ${count - lines.length} more`] : [])];
 }

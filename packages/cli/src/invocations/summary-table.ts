@@ -2,10 +2,13 @@ import {
   formatDuration,
   inOneLine,
   invocationNote,
+  tagColumns,
+  tagOf,
   type InvocationStatus,
   type InvocationSummary,
 } from "@holdfast/protocol";
 
+import type { Output } from "../output/output.ts";
 import type { Style } from "../output/paint.ts";
 import type { Cell, Column } from "../output/table.ts";
 import { relativeTime } from "../output/time.ts";
@@ -24,31 +27,31 @@ const EXTRAS: Readonly<Record<ExtraColumn, Extra>> = {
   deployment: { column: { title: "DEPLOYMENT" }, cell: ({ deployment }) => deployment ?? "" },
 };
 
-export function summaryColumns(extras: readonly ExtraColumn[] = []): readonly Column[] {
-  return [
+export function showSummaries(
+  summaries: readonly InvocationSummary[],
+  out: Output,
+  extras: readonly ExtraColumn[] = [],
+): void {
+  const tags = tagColumns(summaries);
+  const columns: readonly Column[] = [
     { title: "ID" },
     { title: "TARGET", shrinks: true },
+    ...tags.map((name) => ({ title: name.toUpperCase(), shrinks: true })),
     { title: "STATUS" },
     { title: "CREATED" },
     ...extras.map((name) => EXTRAS[name].column),
     { title: "NOTE", shrinks: true },
   ];
-}
-
-export function summaryRow(
-  summary: InvocationSummary,
-  now: number,
-  extras: readonly ExtraColumn[] = [],
-): readonly Cell[] {
-  const { id, target, createdAt } = summary;
-  return [
-    id,
-    target,
+  const rows = summaries.map((summary) => [
+    summary.id,
+    summary.target,
+    ...tags.map((name) => tagOf(summary.tags, name) ?? ""),
     statusCell(summary),
-    relativeTime(createdAt, now) ?? "",
+    relativeTime(summary.createdAt, out.now) ?? "",
     ...extras.map((name) => EXTRAS[name].cell(summary)),
     inOneLine(invocationNote(summary)),
-  ];
+  ]);
+  out.table(columns, rows);
 }
 
 const STYLES: Readonly<Record<InvocationStatus, Style>> = {

@@ -43,6 +43,7 @@ import { LimitRuleAdmin } from "./limit-rule-admin.ts";
 import { itemsOf, type Listed } from "./listed.ts";
 import { scheduleAdmin } from "./schedule-admin.ts";
 import { StateAdmin } from "./state-admin.ts";
+import { TagAdmin } from "./tag-admin.ts";
 
 /** Response format with the names of the columns, and an array for each row. */
 const TABLE_TYPE = "application/vnd.holdfast.table+json";
@@ -68,6 +69,7 @@ export class AdminClient {
   readonly state: StateAdmin;
   readonly limitRules: LimitRuleAdmin;
   readonly schedules: Schedules;
+  readonly tags: TagAdmin;
   readonly #transport: Transport;
 
   constructor(transport: Transport) {
@@ -78,6 +80,7 @@ export class AdminClient {
     this.state = new StateAdmin(transport);
     this.limitRules = new LimitRuleAdmin(transport);
     this.schedules = scheduleAdmin(transport);
+    this.tags = new TagAdmin(transport);
   }
 
   /**

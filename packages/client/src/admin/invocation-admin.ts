@@ -15,7 +15,9 @@ import type {
   JournalEntryInfo,
   Page,
   SortDirection,
+  Tags,
 } from "@holdfast/protocol";
+import { formatTagFilter } from "@holdfast/protocol";
 
 import type { RequestOptions, Transport } from "../transport.ts";
 import { itemsOf, type Listed } from "./listed.ts";
@@ -39,6 +41,7 @@ export interface ListOptions extends InvocationFilter {
 export interface FailureOptions {
   readonly service?: string;
   readonly handler?: string;
+  readonly tags?: Tags;
   readonly after?: Date;
   readonly until?: Date;
 }
@@ -89,6 +92,7 @@ export class InvocationAdmin implements ActionMethods {
    * How many invocations match, in groups.
    *
    * @example const { total, items } = await admin.invocations.count("service", { status: ["paused"] });
+   * @example const { distinct } = await admin.invocations.count("tag:customer", { status: ["queued"] });
    */
   count(by: CountedBy = "status", filter: InvocationFilter = {}): Promise<InvocationCounts> {
     return this.#transport.json(["invocations", "count"], { query: { by, ...queryOf(filter) } });
@@ -101,7 +105,7 @@ export class InvocationAdmin implements ActionMethods {
    */
   failures(options: FailureOptions = {}): Promise<FailureReport> {
     const { after, until, ...rest } = options;
-    const query = { ...rest, after: after?.toISOString(), until: until?.toISOString() };
+    const query = { ...queryOf(rest), after: after?.toISOString(), until: until?.toISOString() };
     return this.#transport.json(["invocations", "failures"], { query });
   }
 
@@ -164,13 +168,18 @@ export class InvocationAdmin implements ActionMethods {
   }
 
   /**
-   * Starts a new invocation with the same input, optionally with the first part of the journal. With `dryRun` it only says what would
+   * Starts a new invocation with the same input or an edited one, optionally with the first part of the journal. With `dryRun` it only says what would
    * be kept and done again.
    *
    * @example await admin.invocations.restart(id, { fromCommand: "failed" });
    */
   restart(id: string, options: InvocationActionRequest<"restart"> = {}): Promise<InvocationActionResponse> {
     return this.act(id, "restart", options);
+  }
+
+  /** Moves a waiting invocation to another deployment, by default the newest, unless its code would stop at the journal. */
+  move(id: string, options: InvocationActionRequest<"move"> = {}): Promise<InvocationActionResponse> {
+    return this.act(id, "move", options);
   }
 
   /** Deletes an invocation that has ended. */
@@ -260,6 +269,12 @@ export class InvocationAdmin implements ActionMethods {
 }
 
 function queryOf(options: ListOptions): NonNullable<RequestOptions["query"]> {
-  const { ids, status, reason, ...rest } = options;
-  return { ...rest, ids: ids?.join(","), status: status?.join(","), reason: reason?.join(",") };
+  const { ids, status, reason, tags, ...rest } = options;
+  return {
+    ...rest,
+    tags: tags === undefined ? undefined : formatTagFilter(tags),
+    ids: ids?.join(","),
+    status: status?.join(","),
+    reason: reason?.join(","),
+  };
 }

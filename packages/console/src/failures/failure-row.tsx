@@ -7,6 +7,7 @@ import { linkTo } from "../frame/place.ts";
 import { Moment, Name, shownCount } from "../parts/names.tsx";
 import { shownMoment } from "../parts/shown-time.ts";
 import { StateMark, type State } from "../parts/state-mark.tsx";
+import { TagCounts } from "../parts/tags.tsx";
 import { TryAgain } from "./try-again.tsx";
 
 /** The command line takes the beginning of an id as well. */
@@ -54,6 +55,11 @@ export function FailureRow({ group, report, now, onDone }: FailureRowProps): JSX
           {open > 0 && open < count && <span>{shownCount(open)} are tried again or paused</span>}
           {repeated > 0 && <span>{shownCount(repeated)} were run again</span>}
         </p>
+        {Object.entries(group.tags ?? {}).map(([name, values]) => (
+          <p key={name}>
+            <TagCounts name={name} values={values} query={{ failureGroup: id }} />
+          </p>
+        ))}
       </div>
       <Parts group={group} report={report} />
       <TryAgain filter={{ failureGroup: id }} count={left} onDone={onDone} />

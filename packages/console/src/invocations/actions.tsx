@@ -137,10 +137,16 @@ function Offers({ detail, onDone, onRestart }: ActionsProps): JSX.Element {
 
 /** What can be done with a completed one. */
 function Restarts({
-  detail: { status, result, journalKept, restartedAs },
+  detail: { status, result, journalKept, restartedAs, journal },
   onRestart,
 }: Omit<ActionsProps, "onDone">): JSX.Element | null {
   if (status !== "completed" || !journalKept) return null;
+  const json = journal[0]?.value?.json;
+  const editing: Restart = {
+    title: "Run this again with another input?",
+    fromCommand: result === "failure" ? "failed" : 0,
+    input: json === undefined ? "" : JSON.stringify(json, null, 2),
+  };
   return (
     <>
       {result === "failure" && (
@@ -149,6 +155,7 @@ function Restarts({
         </button>
       )}
       <button onClick={() => onRestart(FROM_INPUT)}>Run again…</button>
+      <button onClick={() => onRestart(editing)}>Edit the input…</button>
     </>
   );
 }

@@ -1,8 +1,12 @@
 /** The filters of the list: what is on as chips, and a small form to add one. */
 import {
+  formatTagFilter,
   INVOCATION_FILTERS,
   INVOCATION_REASONS,
   INVOCATION_STATUSES,
+  parseTagFilter,
+  splitTag,
+  tagTexts,
   type FilterKind,
   type FilterName,
 } from "@holdfast/protocol";
@@ -23,6 +27,7 @@ const LABELS: Readonly<Record<FilterName, string>> = {
   handler: "Handler",
   key: "Key",
   scope: "Scope",
+  tags: "Tag",
   status: "Status",
   reason: "Reason",
   deployment: "Deployment",
@@ -43,6 +48,12 @@ const CHOICES: Readonly<Partial<Record<FilterKind, readonly string[]>>> = {
   result: ["success", "failure"],
 };
 
+const EXAMPLES: Readonly<Partial<Record<FilterKind, string>>> = {
+  time: "2h, or 2026-01-31T12:00Z",
+  duration: "5s",
+  tags: "customer=ada",
+};
+
 type FilterBarProps = {
   readonly filters: Filters;
   readonly services: readonly string[];
@@ -61,14 +72,7 @@ export function FilterBar({ filters, services, onChange }: FilterBarProps): JSX.
               <span>
                 {LABELS[name]}{" "}
                 <b>
-                  {
-                    <Name>
-                      {value
-                        .split(",")
-                        .map((each) => wordFor(name, each))
-                        .join(", ")}
-                    </Name>
-                  }
+                  <Name>{wordsFor(name, value).join(", ")}</Name>
                 </b>
               </span>
               <button
@@ -82,9 +86,21 @@ export function FilterBar({ filters, services, onChange }: FilterBarProps): JSX.
         </ul>
       )}
       <Find onFind={(found) => onChange({ ...without("key"), ...found })} />
-      <AddFilter services={services} onAdd={(name, value) => onChange({ ...filters, [name]: value })} />
+      <AddFilter services={services} onAdd={(name, value) => onChange(withFilter(filters, name, value))} />
     </div>
   );
+}
+
+/** A tag is added to those with other names. Any other filter takes the place of the one before. */
+function withFilter(filters: Filters, name: FilterName, value: string): Filters {
+  const tag = name === "tags" ? splitTag(value) : undefined;
+  if (tag === undefined) return { ...filters, [name]: value };
+  return { ...filters, tags: formatTagFilter({ ...parseTagFilter(filters.tags ?? ""), [tag[0]]: tag[1] }) };
+}
+
+function wordsFor(name: FilterName, value: string): readonly string[] {
+  const tags = name === "tags" ? parseTagFilter(value) : undefined;
+  return tags === undefined ? value.split(",").map((each) => wordFor(name, each)) : tagTexts(tags);
 }
 
 /** As the list writes it. */
@@ -161,7 +177,7 @@ function AddFilter({ services, onAdd }: AddFilterProps): JSX.Element {
           aria-label={LABELS[name]}
           aria-invalid={problem !== undefined}
           aria-describedby="filter-problem"
-          placeholder={kind === "time" ? "2h, or 2026-01-31T12:00Z" : kind === "duration" ? "5s" : undefined}
+          placeholder={EXAMPLES[kind]}
           list={name === "service" ? "services" : undefined}
           autocomplete="off"
           spellcheck={false}

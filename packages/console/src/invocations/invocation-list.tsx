@@ -1,6 +1,14 @@
 /** The list of invocations. Its filters, order and page are in the address. */
 import type { InvocationSummary, Page as ListPage } from "@holdfast/client";
-import { INVOCATION_SORTS, shownLine, usualDirection, type InvocationSort } from "@holdfast/protocol";
+import {
+  INVOCATION_SORTS,
+  parseTagFilter,
+  shownLine,
+  tagColumns,
+  tagOf,
+  usualDirection,
+  type InvocationSort,
+} from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
@@ -13,7 +21,9 @@ import { Moment, shortIds, shownCount, Target } from "../parts/names.tsx";
 import { sentenceOf } from "../parts/sentence.ts";
 import { shownDuration, shownMoment } from "../parts/shown-time.ts";
 import { StateMark, stateOf } from "../parts/state-mark.tsx";
+import { TagLink } from "../parts/tags.tsx";
 import { Problem } from "../parts/use-work.tsx";
+import { ByTag } from "./by-tag.tsx";
 import { FilterBar } from "./filter-bar.tsx";
 import { ListKeys } from "./list-keys.tsx";
 import {
@@ -100,6 +110,7 @@ export function InvocationList({ query }: { readonly query: Readonly<Record<stri
         onChange={(changed) => show({ filters: changed })}
       />
       <SortBy list={list} onSort={show} />
+      <ByTag names={tagColumns(page.value?.items ?? [])} filters={filters} />
       {page.error !== undefined && <Problem text={errorText(page.error)} />}
       {page.value !== undefined && page.value.items.length > 0 && (
         <Table
@@ -192,6 +203,7 @@ type TableProps = {
 
 function Table({ page: { items }, list, now, onSort, selection, onSelect }: TableProps): JSX.Element {
   const ids = shortIds(items.map(({ id }) => id));
+  const tags = tagColumns(items);
   const isSelected = (id: string): boolean => selection === "all" || selection.has(id);
   const isAll = items.every(({ id }) => isSelected(id));
   const select = (some: readonly string[], isWanted: boolean): void => {
@@ -222,6 +234,11 @@ function Table({ page: { items }, list, now, onSort, selection, onSelect }: Tabl
           </th>
           {heading("reason", "Reason")}
           {heading("service", "Target")}
+          {tags.map((name) => (
+            <th key={name} role="columnheader">
+              {name}
+            </th>
+          ))}
           <th role="columnheader">Why</th>
           {heading("duration", "How long")}
           {heading("created", "Created")}
@@ -233,6 +250,8 @@ function Table({ page: { items }, list, now, onSort, selection, onSelect }: Tabl
           <Row
             key={summary.id}
             summary={summary}
+            tags={tags}
+            filters={list.filters}
             shortId={ids[index] ?? summary.id}
             now={now}
             isSelected={isSelected(summary.id)}
@@ -297,13 +316,16 @@ function SortedHeading({ sort, text, list, onSort }: SortedHeadingProps): JSX.El
 
 type RowProps = {
   readonly summary: InvocationSummary;
+  /** The names that have columns. */
+  readonly tags: readonly string[];
+  readonly filters: Filters;
   readonly shortId: string;
   readonly now: number;
   readonly isSelected: boolean;
   readonly onSelect: (isWanted: boolean) => void;
 };
 
-function Row({ summary, shortId, now, isSelected, onSelect }: RowProps): JSX.Element {
+function Row({ summary, tags, filters, shortId, now, isSelected, onSelect }: RowProps): JSX.Element {
   const { id, target, createdAt, completedAt } = summary;
   const state = stateOf(summary);
   const note = sentenceOf(summary);
@@ -326,6 +348,21 @@ function Row({ summary, shortId, now, isSelected, onSelect }: RowProps): JSX.Ele
           <Target of={summary} />
         </a>
       </td>
+      {tags.map((name) => {
+        const value = tagOf(summary.tags, name);
+        return (
+          <td key={name} role="cell" class="tag" data-name={name}>
+            {value !== undefined && (
+              <TagLink
+                name={name}
+                value={value}
+                query={filters}
+                others={parseTagFilter(filters.tags ?? "")}
+              />
+            )}
+          </td>
+        );
+      })}
       <td role="cell" class="why" title={note}>
         <bdi>{note}</bdi>
       </td>

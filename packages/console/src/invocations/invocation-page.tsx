@@ -17,6 +17,7 @@ import { Moment, Name, shownCount, Target } from "../parts/names.tsx";
 import { sentenceOf } from "../parts/sentence.ts";
 import { shownDuration } from "../parts/shown-time.ts";
 import { StateMark, stateOf } from "../parts/state-mark.tsx";
+import { TagLink } from "../parts/tags.tsx";
 import { Actions } from "./actions.tsx";
 import { Journal } from "./journal.tsx";
 import { RunAgain, type Restart } from "./run-again.tsx";
@@ -134,6 +135,10 @@ function factsOf(detail: InvocationDetail, now: number): readonly Fact[] {
   const time = (at: string | undefined): JSX.Element | undefined =>
     at === undefined ? undefined : <Moment at={at} now={now} />;
   return [
+    ...Object.entries(detail.tags ?? {}).map(([name, value]): Fact => [
+      name,
+      <TagLink key={name} name={name} value={value} />,
+    ]),
     ["Created", time(createdAt)],
     ["Starts", detail.status === "scheduled" ? time(scheduledAt) : undefined],
     ["Started", time(startedAt)],

@@ -5,6 +5,9 @@ import {
   INVOCATION_SORTS,
   parseDuration,
   parseInstant,
+  parseTagFilter,
+  splitTag,
+  tagTexts,
   SORT_DIRECTIONS,
   type FilterInfo,
   type FilterKind,
@@ -62,6 +65,8 @@ export function filterOf(filters: Filters, now: number): InvocationFilter {
     entries.map(([name, value]) => {
       const { kind } = INVOCATION_FILTERS[name];
       if (kind === "time") return [name, timeOf(value, now) ?? value];
+      // The server refuses a tag without a name, and says why.
+      if (kind === "tags") return [name, parseTagFilter(value) ?? { "": value }];
       return [name, LISTS.has(kind) ? value.split(",") : value];
     }),
   ) as InvocationFilter;
@@ -77,6 +82,7 @@ export function checkedFilter(name: FilterName, value: string, now: number): str
   if (value === "") return "Enter a value.";
   if (kind === "time" && timeOf(value, now) === undefined)
     return `"${value}" is no time: write 2h, or a date.`;
+  if (kind === "tags" && !splitTag(value)?.[1]) return `"${value}" is no tag: write customer=ada.`;
   if (kind === "duration" && parseDuration(value) === undefined)
     return `"${value}" is no duration: write 5s, 2m or 1h.`;
   return undefined;
@@ -93,6 +99,7 @@ export function cliWords({ filters, sort, order }: ListQuery): readonly string[]
     ...entries.flatMap(([name, value]) => {
       const option = optionOf(name);
       if (option === undefined) return value.split(",");
+      if (name === "tags") return tagTexts(parseTagFilter(value)).flatMap((tag) => [`--${option}`, tag]);
       return value.startsWith("-") ? [`--${option}=${value}`] : [`--${option}`, value];
     }),
     ...(sort === "created" ? [] : ["--sort", sort]),
@@ -108,7 +115,10 @@ function optionOf(name: FilterName): string | undefined {
 /** The path of the admin API. */
 export function apiPath(query: ListQuery, now: number): string {
   const { filters, sort, order } = query;
-  const filter = Object.entries(filterOf(filters, now)).map(([name, value]) => [name, String(value)]);
+  const filter = Object.entries(filterOf(filters, now)).map(([name, value]) => [
+    name,
+    name === "tags" ? filters.tags : String(value),
+  ]);
   const given = Object.entries(writeListQuery({ filters: {}, sort, order, cursor: undefined })).filter(
     ([, value]) => value !== undefined,
   );

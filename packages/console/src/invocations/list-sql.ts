@@ -1,5 +1,5 @@
 /** The statement that lists the same invocations. */
-import { parseDuration } from "@holdfast/protocol";
+import { parseDuration, parseTagFilter } from "@holdfast/protocol";
 
 import type { ListQuery } from "./list-query.ts";
 
@@ -18,6 +18,7 @@ const CONDITIONS: Readonly<Record<string, Condition>> = {
   handler: equals("target_handler_name"),
   key: equals("target_service_key"),
   scope: equals("scope"),
+  tags: tagsAre,
   status: (value) => statusIs(value.split(",")),
   reason: (value) => reasonIs(value.split(",")),
   deployment: equals("pinned_deployment_id"),
@@ -37,6 +38,13 @@ export function sqlOf({ filters, sort, order }: ListQuery): string | undefined {
   const where = conditions.length === 0 ? "" : ` WHERE ${conditions.join(" AND ")}`;
   const direction = order === "desc" ? " DESC" : "";
   return `SELECT id, target, status, waiting_for, created_at FROM sys_invocation${where} ORDER BY created_at${direction} LIMIT 50`;
+}
+
+function tagsAre(text: string): string | undefined {
+  const tags = Object.entries(parseTagFilter(text) ?? {});
+  return (
+    tags.map(([name, value]) => `tags ->> ${quoted(name)} = ${quoted(value)}`).join(" AND ") || undefined
+  );
 }
 
 /** Restate's word "pending" is for a queue of either kind, so there is one for both statuses or none. */

@@ -1,5 +1,5 @@
 /**
- * Runs an ended invocation again: from its failed step, from its input, from a step, or with another result for a step. Before
+ * Runs an ended invocation again: from its failed step, from its input, from a step, or with another input or result. Before
  * something that has succeeded is repeated, this says so and asks.
  */
 import type { InvocationActionResponse, InvocationDetail, RestartPlan, RestartStep } from "@holdfast/client";
@@ -21,11 +21,13 @@ export type Restart = {
   readonly fromCommand: number | "failed";
   /** The result of that command as JSON, for an operator to change. */
   readonly result?: string;
+  /** The input as JSON, likewise. */
+  readonly input?: string;
   /** Asks only if something that has succeeded would be repeated. */
   readonly isDirect?: boolean;
 };
 
-type RestartOptions = Pick<InvocationActionRequest, "fromCommand" | "result">;
+type RestartOptions = Pick<InvocationActionRequest, "fromCommand" | "result" | "input">;
 
 type RunAgainProps = {
   readonly detail: InvocationDetail;
@@ -38,48 +40,38 @@ export function RunAgain({ detail: { id }, asked, onClose }: RunAgainProps): JSX
   const dialog = useRef<HTMLDialogElement>(null);
   const [plan, setPlan] = useState<InvocationActionResponse>();
   const [problem, setProblem] = useState<string>();
-  const { title, fromCommand, result, isDirect = false } = asked;
+  // What is kept depends on the input, so its plan is shown first.
+  const [isTyped, setIsTyped] = useState(false);
+  const { title, fromCommand, result, input, isDirect = false } = asked;
 
+  const refused = (error: unknown): void => {
+    setProblem(errorText(error));
+    dialog.current?.showModal();
+  };
   const restart = async (options: RestartOptions, reason = ""): Promise<void> => {
-    try {
-      const { newInvocationId = id } = await withReason(admin, reason).invocations.restart(id, options);
-      onClose();
-      goTo(["invocations", newInvocationId]);
-    } catch (error) {
-      setProblem(errorText(error));
-      dialog.current?.showModal();
-    }
+    const { newInvocationId = id } = await withReason(admin, reason).invocations.restart(id, options);
+    onClose();
+    goTo(["invocations", newInvocationId]);
+  };
+  const showPlan = async (options: RestartOptions): Promise<void> => {
+    const response = await admin.invocations.restart(id, { ...options, dryRun: true });
+    setPlan(response);
+    setIsTyped(false);
+    if (!isDirect) return;
+    if (response.plan?.again.some(({ succeeded }) => succeeded) ?? true) dialog.current?.showModal();
+    else await restart(options);
   };
   useEffect(() => {
     if (!isDirect) dialog.current?.showModal();
-    admin.invocations.restart(id, { fromCommand, dryRun: true }).then(
-      (response) => {
-        const isRepeated = response.plan?.again.some(({ succeeded }) => succeeded) ?? true;
-        setPlan(response);
-        if (!isDirect) return;
-        if (isRepeated) dialog.current?.showModal();
-        else void restart({ fromCommand });
-      },
-      (error: unknown) => {
-        setProblem(errorText(error));
-        dialog.current?.showModal();
-      },
-    );
+    showPlan({ fromCommand }).catch(refused);
   }, []);
 
   const submit = (event: SubmitEvent): void => {
     event.preventDefault();
-    const reason = fieldOf(event, REASON_FIELD);
-    if (result === undefined || typeof fromCommand !== "number") {
-      void restart({ fromCommand }, reason);
-      return;
-    }
-    try {
-      const value = JSON.parse(fieldOf(event, "result")) as unknown;
-      void restart({ result: { command: fromCommand, value } }, reason);
-    } catch {
-      setProblem('This is no JSON. A text needs quotation marks: "yes".');
-    }
+    const options = optionsOf(asked, fieldOf(event, "edited"));
+    setProblem(options === undefined ? 'This is no JSON. A text needs quotation marks: "yes".' : undefined);
+    if (options !== undefined)
+      (isTyped ? showPlan(options) : restart(options, fieldOf(event, REASON_FIELD))).catch(refused);
   };
 
   return (
@@ -88,12 +80,13 @@ export function RunAgain({ detail: { id }, asked, onClose }: RunAgainProps): JSX
         <h2 id="run-again">{title}</h2>
         <p>A new invocation does this on the newest deployment. This one stays as it is.</p>
         {plan?.reason !== undefined && <p>{sentenceFrom(shownLine(plan.reason))}</p>}
-        {result !== undefined && <EditedResult before={result} />}
+        {result !== undefined && <Edited what="Result" before={result} />}
+        {input !== undefined && <Edited what="Input" before={input} onInput={() => setIsTyped(true)} />}
         <Plan plan={plan?.plan} />
         <ReasonField />
         <Problem text={problem} />
         <div class="actions">
-          <button class="main">Run it again</button>
+          <button class="main">{isTyped ? "Show what it would do" : "Run it again"}</button>
           <button type="button" onClick={() => dialog.current?.close()}>
             Leave it
           </button>
@@ -103,15 +96,30 @@ export function RunAgain({ detail: { id }, asked, onClose }: RunAgainProps): JSX
   );
 }
 
+/** Undefined if what was typed is no JSON. */
+function optionsOf({ fromCommand, result, input }: Restart, typed: string): RestartOptions | undefined {
+  try {
+    if (result !== undefined && typeof fromCommand === "number")
+      return { result: { command: fromCommand, value: JSON.parse(typed) as unknown } };
+    return input === undefined || input === typed
+      ? { fromCommand }
+      : { fromCommand, input: JSON.parse(typed) as unknown };
+  } catch {
+    return undefined;
+  }
+}
+
 function sentenceFrom(reason: string): string {
   return `${reason.charAt(0).toUpperCase()}${reason.slice(1)}.`;
 }
 
-function EditedResult({ before }: { readonly before: string }): JSX.Element {
+type EditedProps = { readonly what: string; readonly before: string; readonly onInput?: () => void };
+
+function Edited({ what, before, onInput }: EditedProps): JSX.Element {
   return (
     <label>
-      Result <span>as JSON</span>
-      <textarea name="result" rows={6} spellcheck={false} defaultValue={before} />
+      {what} <span>as JSON</span>
+      <textarea name="edited" rows={6} spellcheck={false} defaultValue={before} onInput={onInput} />
     </label>
   );
 }
@@ -120,6 +128,14 @@ function Plan({ plan }: { readonly plan: RestartPlan | undefined }): JSX.Element
   if (plan === undefined) return null;
   return (
     <>
+      {plan.changes !== undefined && <h3>Changed</h3>}
+      <ul>
+        {plan.changes?.map(({ path, before = "(none)", after = "(none)" }) => (
+          <li key={path}>
+            <bdi>{shownLine(`${path}: ${before} → ${after}`)}</bdi>
+          </li>
+        ))}
+      </ul>
       <Steps title="Kept" steps={plan.kept} count={plan.keptCount} />
       <Steps title="Done again" steps={plan.again} count={plan.againCount} />
     </>
@@ -139,10 +155,11 @@ function Steps({ title, steps, count }: StepsProps): JSX.Element | null {
         {title} <span>{shownCount(count)}</span>
       </h3>
       <ul>
-        {shown.map(({ commandIndex, type, name, detail, succeeded }) => (
+        {shown.map(({ commandIndex, type, name, detail, succeeded, sameKey }) => (
           <li key={commandIndex}>
             {!succeeded && <span>not done: </span>}
             <bdi>{shownLine(name ?? detail ?? type)}</bdi>
+            {sameKey === true && <span>, with its old idempotency key</span>}
           </li>
         ))}
         {count > shown.length && <li>and {shownCount(count - shown.length)} more</li>}

@@ -1,5 +1,6 @@
 /** One job: how far it is, who ordered it, and a line for each invocation that was refused. */
 import type { BulkProgress } from "@holdfast/client";
+import { tagTexts } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -73,7 +74,10 @@ function factsOf(job: BulkProgress, now: number): readonly Fact[] {
     ["Why", reason === undefined ? undefined : <Name>{reason}</Name>],
     ["Begun", <Moment at={startedAt} now={now} />],
     ["Ended", finishedAt === undefined ? undefined : <Moment at={finishedAt} now={now} />],
-    ...Object.entries(filter).map(([name, value]): Fact => [name, <Name>{[value].flat().join(", ")}</Name>]),
+    ...Object.entries(filter).map(([name, value]): Fact => [
+      name,
+      <Name>{(name === "tags" ? tagTexts(filter.tags) : [value].flat()).join(", ")}</Name>,
+    ]),
   ];
 }
 

@@ -89,12 +89,32 @@ export const RUN_AGAIN: BulkOffer = {
     "New invocations get the same inputs, and do all steps anew, on the newest deployment. The old ones stay as they are.",
 };
 
+const FROM_FAILED: BulkOffer = {
+  name: "Run again from the failed step",
+  request: { action: "restart", fromCommand: "failed" },
+  statuses: actionInfo("restart").appliesTo,
+  toDo: (what) => `Run ${what} again`,
+  done: "run again",
+  warning:
+    "New invocations keep what has succeeded, and do what is missing, on the newest deployment. The old ones stay as they are.",
+};
+const TO_NEWEST: BulkOffer = {
+  name: "Move to the newest code",
+  request: { action: "move" },
+  statuses: actionInfo("move").appliesTo,
+  toDo: (what) => `Move ${what}`,
+  done: "moved",
+  warning:
+    "The newest code has replayed their journals, without executing anything. What would stop there stays where it is.",
+};
+
 /** The buttons for a selection in the list, from harmless to final. Every action is named, so that a new one is not forgotten. */
 const BY_ACTION: Readonly<Record<InvocationAction, readonly BulkOffer[]>> = {
   resume: [TRY_NOW, RESUME],
   reschedule: [START_NOW, MOVE_START],
   pause: [PAUSE],
-  restart: [RUN_AGAIN],
+  move: [TO_NEWEST],
+  restart: [FROM_FAILED, RUN_AGAIN],
   cancel: [CANCEL],
   kill: [KILL],
   purge: [],

@@ -10,6 +10,7 @@ import { requestFor, type BulkOffer } from "./bulk-offers.ts";
 import { fieldOf } from "./form-field.ts";
 import { Name, shownCount } from "./names.tsx";
 import { REASON_FIELD, ReasonField, withReason } from "./reason-field.tsx";
+import { EditForm, StepCounts, type RestartEdit } from "./restart-edit.tsx";
 
 const REFUSALS_SHOWN = 10;
 
@@ -53,19 +54,21 @@ export function useBulk(onDone: () => void): Bulk {
     await follow(request, (progress) => setJob({ offer, request, progress }), reason);
     onDone();
   };
-  const begin: Bulk["begin"] = (offer, filter, isAsked) => {
-    const request = requestFor(offer, filter);
-    const next = { offer, request };
-    setJob(next);
-    if (!isAsked) {
-      void run(next);
-      return;
-    }
-    dialog.current?.showModal();
+  const ask = (offer: BulkOffer, request: BulkRequest): void => {
+    setJob({ offer, request });
     // An answer may come after someone has closed the question, or asked another one.
     void follow({ ...request, dryRun: true }, (plan) =>
       setJob((last) => (last?.request === request ? { ...last, plan } : last)),
     );
+  };
+  const begin: Bulk["begin"] = (offer, filter, isAsked) => {
+    const request = requestFor(offer, filter);
+    if (isAsked) {
+      dialog.current?.showModal();
+      return ask(offer, request);
+    }
+    setJob({ offer, request });
+    void run({ offer, request });
   };
 
   const { progress, plan, problem } = job ?? {};
@@ -79,8 +82,10 @@ export function useBulk(onDone: () => void): Bulk {
         <dialog ref={dialog} aria-labelledby="bulk-question">
           {job !== undefined && progress === undefined && (
             <Question
+              key={job.offer.name}
               job={job}
               plan={plan}
+              onEdit={(edit) => ask(job.offer, withEdit(job, edit))}
               onYes={(reason, delay) => void run(withDelay(job, delay), reason)}
               onNo={() => {
                 dialog.current?.close();
@@ -107,7 +112,14 @@ export function useBulk(onDone: () => void): Bulk {
 const withDelay = (job: Job, delay: string | undefined): Job =>
   delay === undefined ? job : { ...job, request: { ...job.request, delay } };
 
+/** With another result they go on behind that step, whatever the offer says. */
+function withEdit({ offer, request: { filter } }: Job, edit: RestartEdit): BulkRequest {
+  const { fromCommand: _, ...rest } = offer.request;
+  return { ...(edit.result === undefined ? offer.request : rest), ...edit, filter };
+}
+
 type QuestionProps = {
+  readonly onEdit: (edit: RestartEdit) => void;
   readonly job: Job;
   readonly plan: BulkProgress | undefined;
   /** `delay`: until they start, for those that have not. */
@@ -115,19 +127,14 @@ type QuestionProps = {
   readonly onNo: () => void;
 };
 
-function Question({ job: { offer, problem }, plan, onYes, onNo }: QuestionProps): JSX.Element {
+function Question({ job: { offer, problem }, plan, onEdit, onYes, onNo }: QuestionProps): JSX.Element {
   const [delay, setDelay] = useState(offer.request.delay);
+  const [isTyped, setIsTyped] = useState(false);
   const isNoTime = delay !== undefined && parseDuration(delay) === undefined;
   const count = plan?.finished === true ? plan.done : undefined;
-  const title =
-    count === undefined
-      ? `${offer.toDo("these")}?`
-      : count === 0
-        ? "There is none that this can be done with"
-        : `${offer.toDo(`${shownCount(count)} ${count === 1 ? "invocation" : "invocations"}`)}?`;
   return (
     <>
-      <h2 id="bulk-question">{title}</h2>
+      <h2 id="bulk-question">{titleOf(offer, count)}</h2>
       {count === undefined && problem === undefined && (
         <p role="status">Counting… {plan !== undefined && plan.matched > 0 && shownCount(plan.matched)}</p>
       )}
@@ -148,6 +155,16 @@ function Question({ job: { offer, problem }, plan, onYes, onNo }: QuestionProps)
           />
         </label>
       )}
+      {offer.request.action === "restart" && (
+        <EditForm
+          onTyped={() => setIsTyped(true)}
+          onEdit={(edit) => {
+            setIsTyped(false);
+            onEdit(edit);
+          }}
+        />
+      )}
+      {plan?.steps !== undefined && <StepCounts steps={plan.steps} />}
       {plan?.finished === true && <Rest progress={plan} />}
       <form
         onSubmit={(event) => {
@@ -158,7 +175,10 @@ function Question({ job: { offer, problem }, plan, onYes, onNo }: QuestionProps)
         {count !== undefined && count > 0 && <ReasonField />}
         <div class="actions">
           {count !== undefined && count > 0 && (
-            <button class={offer.request.action === "kill" ? "main final" : "main"} disabled={isNoTime}>
+            <button
+              class={offer.request.action === "kill" ? "main final" : "main"}
+              disabled={isNoTime || isTyped}
+            >
               {offer.toDo(shownCount(count))}
             </button>
           )}
@@ -169,6 +189,12 @@ function Question({ job: { offer, problem }, plan, onYes, onNo }: QuestionProps)
       </form>
     </>
   );
+}
+
+function titleOf({ toDo }: BulkOffer, count: number | undefined): string {
+  if (count === 0) return "There is none that this can be done with";
+  if (count === undefined) return `${toDo("these")}?`;
+  return `${toDo(`${shownCount(count)} ${count === 1 ? "invocation" : "invocations"}`)}?`;
 }
 
 type ProgressProps = {

@@ -413,6 +413,21 @@ const SAMPLES: readonly Sample[] = [
   recordSample(updating, BODIES.length + 1),
   {
     ...recordSample(
+      {
+        kind: "restart",
+        id: "inv_1",
+        newId: "inv_9",
+        fromCommand: 7,
+        deployment: "dp_1",
+        result: { kind: "void" },
+        input: bytesOf("edited"),
+      },
+      0,
+    ),
+    name: "record restart with an input",
+  },
+  {
+    ...recordSample(
       { kind: "set-tag-paths", service: "mail", handler: "send", paths: { to: "$.to", cc: null } },
       0,
     ),

@@ -3,7 +3,8 @@
  *
  * Formats: 1 the first; 2 for records with a scope, which follows the other fields; 3 for a restart with a result, which follows
  * them too; 4 for documents, which a record of another format follows; 5 for a restart with what it carries over, and
- * then its result if it has one; 6 for a call with extras, which follow its scope as one JSON object. An unknown format or kind stops the recovery: a newer
+ * then its result if it has one; 6 for a call with extras, which follow its scope as one JSON object, and for a restart
+ * with an input, which a byte with the format of its rest follows. An unknown format or kind stops the recovery: a newer
  * program wrote it, and skipping a record would change the history.
  */
 import type { EndpointManifest, FlowControl } from "@holdfast/protocol";
@@ -114,11 +115,20 @@ export function encodeRecord(writer: BinaryWriter, record: LogRecord): void {
   }
 }
 
-function formatOf({ result, carryOver }: RestartRecord): number {
+function formatOf(body: RestartRecord): number {
+  return body.input === undefined ? formatOfRest(body) : WITH_EXTRAS;
+}
+
+function formatOfRest({ result, carryOver }: RestartRecord): number {
   return carryOver !== undefined ? WITH_CARRY_OVER : result !== undefined ? WITH_RESULT : FIRST_FORMAT;
 }
 
-function writeRestartRest(writer: BinaryWriter, { result, carryOver }: RestartRecord): void {
+function writeRestartRest(writer: BinaryWriter, body: RestartRecord): void {
+  const { result, carryOver, input } = body;
+  if (input !== undefined) {
+    writer.bytes(input);
+    writer.byte(formatOfRest(body));
+  }
   if (carryOver !== undefined) {
     writer.string(JSON.stringify(carryOver));
     writer.bool(result !== undefined);
@@ -127,6 +137,8 @@ function writeRestartRest(writer: BinaryWriter, { result, carryOver }: RestartRe
 }
 
 function withRestartRest(reader: BinaryReader, body: RestartRecord, version: number): RestartRecord {
+  if (version === WITH_EXTRAS && body.input === undefined)
+    return withRestartRest(reader, { ...body, input: reader.bytes() }, reader.byte());
   if (version === WITH_RESULT) return { ...body, result: readResult(reader) };
   if (version !== WITH_CARRY_OVER) return body;
   const carryOver = reader.json() as CarryOver;

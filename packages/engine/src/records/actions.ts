@@ -3,12 +3,13 @@
  * check before it changes something.
  */
 import type { Outcome } from "../effect.ts";
-import type { ActionRecord, ActionRecords } from "../record.ts";
+import type { ActionRecord, ActionRecords, MoveRecord } from "../record.ts";
 import type { Fold } from "../rules/fold.ts";
 import type { Tables } from "../tables/tables.ts";
 import { cancelInvocation, previewCancel } from "./cancel.ts";
 import { completeStep, previewCompleteStep } from "./complete-step.ts";
 import { killInvocation, previewKill } from "./kill.ts";
+import { previewMove } from "./move.ts";
 import { pauseRunning, previewPause } from "./pause.ts";
 import { previewPurge, purgeInvocation } from "./purge.ts";
 import { previewReschedule, rescheduleInvocation } from "./reschedule.ts";
@@ -43,7 +44,8 @@ const RULES: { readonly [Kind in keyof ActionRecords]: Rule<ActionRecords[Kind]>
   "complete-step": { preview: previewCompleteStep, apply: completeStep },
 };
 
-export function previewRecord(tables: Tables, record: ActionRecord): Outcome {
+export function previewRecord(tables: Tables, record: ActionRecord | MoveRecord): Outcome {
+  if (record.kind === "move") return previewMove(tables, record);
   const rule: Rule<ActionRecord> = RULES[record.kind];
   return rule.preview(tables, record);
 }

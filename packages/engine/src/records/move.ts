@@ -4,14 +4,25 @@
  */
 import type { Outcome } from "../effect.ts";
 import type { MoveRecord } from "../record.ts";
+import type { Invocation } from "../rows.ts";
 import { pin } from "../rules/attempt-start.ts";
 import { refuseDeployment } from "../rules/deployments.ts";
 import type { Fold } from "../rules/fold.ts";
 import { hasCompleted, notFound } from "../rules/refusals.ts";
+import type { Tables } from "../tables/tables.ts";
 import { resumeInvocation } from "./resume.ts";
 
 export function moveInvocation(fold: Fold, record: MoveRecord): Outcome {
-  const { tables } = fold;
+  const outcome = previewMove(fold.tables, record);
+  if (!outcome.ok || outcome.detail?.unchanged === true) return outcome;
+  const { id, deployment } = record;
+  const row = fold.tables.invocations.edit(id);
+  if (starts(row, record)) return resumeInvocation(fold, { kind: "resume", id, deployment });
+  pin(fold, row, deployment);
+  return outcome;
+}
+
+export function previewMove(tables: Tables, record: MoveRecord): Outcome {
   const { id, deployment } = record;
   const known = tables.invocations.get(id);
   if (known === undefined) return notFound(id);
@@ -21,15 +32,12 @@ export function moveInvocation(fold: Fold, record: MoveRecord): Outcome {
   const isAsJudged =
     known.journalLength === record.journalLength &&
     tables.deployments.get(deployment)?.revisions[known.target.service] === record.revision;
-  if (!isAsJudged || known.status === "running") return { ok: true, detail: { unchanged: true } };
-  // A suspended one gets an attempt too, because the new code may wait for more than the old one did.
-  const starts =
-    known.status === "suspended" ||
-    known.status === "backing-off" ||
-    (known.status === "paused" && record.resumes);
-  if (starts) return resumeInvocation(fold, { kind: "resume", id, deployment });
-  if (known.deployment === deployment) return { ok: true, detail: { unchanged: true } };
-  const row = tables.invocations.edit(id);
-  pin(fold, row, deployment);
-  return { ok: true };
+  const changes =
+    isAsJudged && known.status !== "running" && (starts(known, record) || known.deployment !== deployment);
+  return changes ? { ok: true } : { ok: true, detail: { unchanged: true } };
+}
+
+/** A suspended one gets an attempt too, because the new code may wait for more than the old one did. */
+function starts({ status }: Readonly<Invocation>, { resumes }: MoveRecord): boolean {
+  return status === "suspended" || status === "backing-off" || (status === "paused" && resumes);
 }

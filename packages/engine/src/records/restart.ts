@@ -20,6 +20,7 @@ import {
   type GetPromiseCommand,
   type Message,
   type RunCommand,
+  type SignalNotification,
 } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
@@ -38,6 +39,7 @@ import { editObject } from "../rules/locks.ts";
 import { runOf } from "../rules/promises.ts";
 import { notFound } from "../rules/refusals.ts";
 import { refuseUnseeded, refuseVersion } from "../rules/restate.ts";
+import { newestSchemaStamp } from "../rules/schema-stamp.ts";
 import { newInvocation } from "../rules/submit.ts";
 import { pickTags } from "../rules/tags.ts";
 import type { Tables } from "../tables/tables.ts";
@@ -55,24 +57,26 @@ export function restartInvocation(fold: Fold, record: RestartRecord): Outcome {
   const known = fold.tables.invocations.get(record.id);
   const kept = known === undefined ? notFound(record.id) : keptFor(fold.tables, known, record);
   if (known === undefined || "ok" in kept) return kept as Outcome;
+  const entries = record.input === undefined ? kept.entries : withInput(fold, known, kept, record.input);
   const row: Invocation = {
     ...newInvocation(fold, {
       id: record.newId,
       target: known.target,
       source: { kind: "restart", id: record.id },
       idempotencyKey: undefined,
-      inputHash: known.inputHash,
+      inputHash: record.input === undefined ? known.inputHash : 0,
       inherited: record.carryOver?.inherited,
     }),
     // Replayed commands can depend on random numbers that were drawn before them.
     seedId: record.fromCommand === 0 ? (record.carryOver?.inherited.seedId ?? record.newId) : known.seedId,
     restateVersion: record.fromCommand === 0 ? 0 : known.restateVersion,
   };
-  pickTags(fold.tables, row, must(kept.entries[0], "input").body, known.extras?.tags);
+  const tags = record.input === undefined ? known.extras?.tags : undefined;
+  pickTags(fold.tables, row, must(entries[0], "input").body, tags);
   fold.tables.invocations.insert(record.newId, row, true);
   fold.watcher?.created(row);
   if (row.target.kind === "run") editObject(fold.tables, row.target).runId = row.id;
-  for (const entry of kept.entries) {
+  for (const entry of entries) {
     appendEntry(row, { ...entry, attempt: 0 });
     if (isCommandType(entry.type)) row.commandCount += 1;
     else countSignal(row, entry);
@@ -239,6 +243,21 @@ function copyPrefix(journal: readonly JournalEntry[], lastCommand: number): Kept
     noteCallee(unanswered, answered, message);
   }
   return { entries: kept, unanswered };
+}
+
+/** Puts another input in front of the kept entries, and leaves out what a schema made of the old one. */
+function withInput(
+  fold: Fold,
+  { target }: Readonly<Invocation>,
+  { entries }: Kept,
+  body: Uint8Array,
+): readonly JournalEntry[] {
+  const [input, ...rest] = entries;
+  const isNote = (entry: JournalEntry): boolean =>
+    entry.type === MessageType.Signal &&
+    (decodeMessage(entry.type, entry.body) as SignalNotification).note?.subject === "input";
+  const cause = newestSchemaStamp(fold.tables, target);
+  return [{ ...must(input, "input"), body, cause }, ...rest.filter((entry) => !isNote(entry))];
 }
 
 /** Gives the last kept command another result, as if it had come with the old one, or last of all if there was none. */

@@ -31,12 +31,28 @@ export type RestartPlan = {
   readonly kept: readonly RestartStep[];
   readonly againCount: number;
   readonly again: readonly RestartStep[];
+  /** What an edit changes in the input: the first twenty places. */
+  readonly changes?: readonly InputChange[];
+};
+
+/** The values are JSON texts, shortened. One is absent if the field is added or removed. */
+export type InputChange = { readonly path: string; readonly before?: string; readonly after?: string };
+
+/** How often the restarts of a bulk action would keep a step, and do it again. */
+export type RestartStepCount = {
+  readonly name: string;
+  readonly kept: number;
+  readonly again: number;
+  /** Those among `again` that keep their idempotency key. */
+  readonly sameKey: number;
 };
 
 /** A step, call or wait of a journal. */
 export type RestartStep = Pick<JournalEntryInfo, "type" | "name" | "detail"> & {
   readonly commandIndex: number;
   readonly succeeded: boolean;
+  /** A step that is executed again with the idempotency key that it had. */
+  readonly sameKey?: true;
   /** Message of its failure. */
   readonly failure?: string;
 };
@@ -44,7 +60,7 @@ export type RestartStep = Pick<JournalEntryInfo, "type" | "name" | "detail"> & {
 /**
  * `POST /invocations/bulk`. The response comes at once, with the progress so far; `/invocations/bulk/{id}` has later progress.
  */
-export type BulkRequest = Omit<InvocationActionRequest, "result"> & {
+export type BulkRequest = Omit<InvocationActionRequest, "input"> & {
   readonly action: InvocationAction;
   /** Needs at least one condition. */
   readonly filter: InvocationFilter;
@@ -79,6 +95,8 @@ export type BulkProgress = {
   readonly leftOut: ReadonlyArray<{ readonly id: string; readonly reason: string }>;
   /** restart from the failed step: why they begin where they do, and how many. The most frequent first, up to a hundred. */
   readonly reasons?: ReadonlyArray<{ readonly reason: string; readonly count: number }>;
+  /** restart with `dryRun`: what would be kept and done again, for the first hundred names. */
+  readonly steps?: readonly RestartStepCount[];
   /** restart: the first hundred restarted invocations, with the new ones. */
   readonly restarted?: ReadonlyArray<{ readonly id: string; readonly newInvocationId: string }>;
   readonly finished: boolean;

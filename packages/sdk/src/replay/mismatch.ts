@@ -101,7 +101,7 @@ function waysOut({ invocationId, recordedOn, deployment }: StartMessage): readon
         ]
       : [
           `  1. finish it on the code that recorded it: ${resume} --on ${recordedOn}`,
-          "  2. make the code issue the recorded command again at this place, deploy that, and resume the invocation on it",
+          `  2. make the code issue the recorded command again at this place, and deploy that: ${resume} --on latest`,
         ];
   return [
     "Ways out:",

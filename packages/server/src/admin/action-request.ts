@@ -8,6 +8,7 @@ import {
   type ActionFieldKinds,
   type ActionValues,
   type InvocationAction,
+  type Verdict,
 } from "@holdfast/protocol";
 
 import {
@@ -23,6 +24,17 @@ import {
   type Field,
 } from "../http/json-request.ts";
 
+/** By the id of an invocation: what the code of a deployment has said of its journal. */
+export type Verdicts = Map<
+  string,
+  {
+    readonly deployment: string;
+    readonly revision: number;
+    readonly journalLength: number;
+    readonly verdict: Verdict;
+  }
+>;
+
 /** What the kinds of fields are read as. Times and durations are milliseconds. */
 type ReadValues = Omit<ActionValues, "time" | "duration"> & {
   readonly time: number;
@@ -34,6 +46,8 @@ export type ActionRequest = {
   readonly action: InvocationAction;
   /** Restarts it from the failed step although it was restarted before. */
   readonly repeat?: boolean;
+  /** For a move: what `judgeMoves` has found. Never stored. */
+  readonly verdicts?: Verdicts;
 } & {
   readonly [
     Each in ActionFieldKinds as Each["kind"] extends "duration" ? `${Each["name"]}Ms` : Each["name"]
@@ -56,9 +70,16 @@ const READERS: { readonly [Kind in keyof ActionValues]: Field<ReadValues[Kind]> 
   restartPoint: (value, path) =>
     typeof value === "string" ? oneOf("failed", "all-failed")(value, path) : count(value, path),
   editedResult: (given, path) => {
-    const { command } = readFields(given, { command: count, value: storable }, path);
-    const { value } = given as { readonly value?: unknown };
-    return { command: required(command, `${path}.command`), value: required(value, `${path}.value`) };
+    const { command, step } = readFields(given, { command: count, step: text, value: storable }, path);
+    const value = required((given as { readonly value?: unknown }).value, `${path}.value`);
+    if (step === undefined) return { command: required(command, `${path}.command`), value };
+    if (command === undefined) return { step, value };
+    throw invalid(`give "${path}.command" or "${path}.step", not both`, { field: path });
+  },
+  patch: (value, path) => {
+    if (typeof value === "object" && !Array.isArray(value))
+      return storable(value, path) as ReadValues["patch"];
+    throw invalid(`"${path}" must be an object with the fields to change`, { field: path });
   },
 };
 
@@ -82,5 +103,6 @@ export function readAction(action: InvocationAction, body: unknown): ActionReque
   const [one = "", other = "", why] = actionInfo(action).notBoth ?? [];
   if (one in read && other in read)
     throw invalid(`give "${one}" or "${other}", not both${why === undefined ? "" : `: ${why}`}`);
+  if ("input" in request && "patch" in request) throw invalid('give "input" or "patch", not both');
   return request as ActionRequest;
 }

@@ -12,7 +12,7 @@ import { boolean, count, invalid, oneOf, readFields, required } from "../http/js
 import { pathNotFound } from "../http/request-path.ts";
 import { actionShape, readAction } from "./action-request.ts";
 import { jsonOf, param, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
-import { performAction } from "./invocation-actions.ts";
+import { actOn } from "./invocation-actions.ts";
 import { requireInvocation, withWholeIds } from "./invocation-lookup.ts";
 import { readFilter } from "./invocation-search.ts";
 import { requireRole } from "./route-roles.ts";
@@ -37,11 +37,8 @@ export async function actOnInvocation(exchange: AdminExchange): Promise<AdminAns
   );
   const action = actionInPath(exchange);
   requireRole(exchange.operator, actionInfo(action).role);
-  const row = requireInvocation(exchange.engine, param(exchange, "id"));
-  const response = await performAction(exchange.engine, row, {
-    ...query,
-    ...readAction(action, jsonOf(exchange)),
-  });
+  const { id } = requireInvocation(exchange.engine, param(exchange, "id"));
+  const response = await actOn(exchange.engine, id, { ...query, ...readAction(action, jsonOf(exchange)) });
   return { status: response.outcome === "requested" ? 202 : 200, body: response };
 }
 
@@ -80,6 +77,10 @@ export async function startBulk(exchange: AdminExchange): Promise<AdminAnswer> {
     action,
     fieldsWhere(value, (name) => !Object.hasOwn(BULK_FIELDS, name)),
   );
+  if (request.result !== undefined && "command" in request.result) {
+    const reason = 'a number may be another command in each invocation: name the step in "result.step"';
+    throw invalid(reason, { field: "result.command" });
+  }
   const { dryRun = false, limit = BULK_LIMIT_DEFAULT, repeat = false, includeCancelled = false } = given;
   const progress = await exchange.bulk.start({
     request: repeat ? { ...request, repeat } : request,

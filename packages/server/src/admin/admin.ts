@@ -49,6 +49,7 @@ import { getConfig, getHealth, getIdentity, getLimits, getVersion } from "./serv
 import { getService, listServices } from "./services.ts";
 import { clearState, getState, listState, patchState, putState } from "./state.ts";
 import { getUnserved, listSinceNames } from "./versions/routes.ts";
+import { deleteTag, listTags, putTags } from "./tags.ts";
 
 /** Responses to requests for paths that begin so may be streams, which only Node's server can send. */
 export const STREAMED_PATHS: readonly string[] = ["/backup", "/changes", "/journals", "/services/"];
@@ -97,6 +98,9 @@ export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("POST", "/schedules/:name/resume", scheduleRoutes.resume)
   .on("POST", "/schedules/:name/run", scheduleRoutes.run)
   .on("POST", "/schedules/:name/backfill", scheduleRoutes.backfill)
+  .on("GET", "/tags", listTags)
+  .on("PUT", "/tags", putTags)
+  .on("DELETE", "/tags", deleteTag)
   .on("GET", "/objects", listObjects)
   .on("GET", "/decisions", listDecisions)
   .on("POST", "/awakeables/:id/:verb", settleAwakeable)

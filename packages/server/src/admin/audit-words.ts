@@ -32,6 +32,8 @@ type Part = string | false | undefined;
 const VALUE_BYTES_MAX = 200;
 const MESSAGE_LENGTH_MAX = 200;
 
+const EDITED_INPUT = "with an edited input";
+
 const utf8 = new TextDecoder();
 
 /** Undefined for what is no change by an operator. */
@@ -91,9 +93,16 @@ export function entryTextOf(tables: Tables, body: RecordBody): AuditEntryText | 
 export function orderDetail({
   action: _action,
   at,
+  patch,
+  result,
   ...options
-}: ActionRequest): Pick<AuditEntryText, "detail"> {
-  return detail(at !== undefined && `to ${iso(at)}`, ...pairs(options));
+}: ActionRequest): Pick<AuditEntryText, "detail" | "value"> {
+  const edited = result !== undefined && "step" in result && `with another result of ${result.step}`;
+  const values = [patch, result?.value].flatMap((each) => (each === undefined ? [] : JSON.stringify(each)));
+  return {
+    ...detail(at !== undefined && `to ${iso(at)}`, ...pairs(options), edited, patch && EDITED_INPUT),
+    ...(values.length === 0 ? {} : { value: beginningOf(Buffer.from(values.join(", "))) }),
+  };
 }
 
 function ofInvocation(tables: Tables, action: string, id: string): AuditEntryText {
@@ -138,7 +147,7 @@ function ofRestart(tables: Tables, body: Of<"restart">): AuditEntryText {
       : `with another result of command ${fromCommand}`;
   return {
     ...ofInvocation(tables, "restart", id),
-    ...detail(`as ${newId}`, kept, movedTo(tables, id, body.deployment)),
+    ...detail(`as ${newId}`, kept, body.input && EDITED_INPUT, movedTo(tables, id, body.deployment)),
     ...(result?.kind === "value" ? { value: beginningOf(result.value) } : {}),
   };
 }

@@ -9,6 +9,7 @@ import { HoldfastError, type BulkProgress } from "@holdfast/protocol";
 import { iso } from "../base/shown-time.ts";
 import { auditDocument } from "../engine/audit-entry.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
+import type { ActionRequest, Verdicts } from "./action-request.ts";
 import { auditLink } from "./audit-links.ts";
 import type { AuditLog } from "./audit-log.ts";
 import { orderDetail } from "./audit-words.ts";
@@ -32,8 +33,10 @@ import {
 import { planBulk, restartOf } from "./bulk-plan.ts";
 import { performAction, previewAction } from "./invocation-actions.ts";
 import { eachMatch, newestMatchFirst, type Match } from "./invocation-search.ts";
+import { judgeMoves } from "./move.ts";
 import { bulkAction, changeAction, type OperatorAction } from "./operator-actions.ts";
 import type { Operator } from "./operators.ts";
+import { StepTally } from "./restart/plan-view.ts";
 
 /** Number of records proposed at a time. */
 const SLICE = 50;
@@ -55,6 +58,8 @@ export class BulkActions {
   readonly #engine: EngineAccess;
   /** In the order of their start. */
   readonly #jobs = new Map<string, Job>();
+  /** Of the moves that are under way. */
+  readonly #verdicts = new Map<Job, Verdicts>();
 
   /** Goes on with what an earlier process has not finished. */
   constructor(deps: BulkDeps) {
@@ -176,6 +181,7 @@ export class BulkActions {
       progress.stopped = error instanceof HoldfastError ? error.message : "the server failed";
       if (!(error instanceof HoldfastError)) this.#deps.onDefect(error);
     }
+    this.#verdicts.delete(job);
     progress.finished = true;
     progress.finishedAt = iso(this.#engine.now());
     if (order.dryRun) return;
@@ -203,7 +209,9 @@ export class BulkActions {
     const leftovers = leftoverRemovals(tables, progress.id);
     if (leftovers.length > 0) await this.#keep(leftovers);
     const found = await this.#find(job);
+    if (order.request.action === "move") await this.#judge(job, found.keys());
     const reasons = new Map<string, number>();
+    const tally = order.dryRun ? new StepTally() : undefined;
     let looked = 0;
     const plan = await planBulk(new Set(found.keys()), {
       tables,
@@ -213,11 +221,12 @@ export class BulkActions {
       keepsSends: typeof order.request.fromCommand === "string",
       isRefused: (id) => {
         const hasGoneOn = found.get(id) !== "completed" && this.#hasGoneOn(job, id);
-        return !hasGoneOn && this.#isRefused(job, id, reasons);
+        return !hasGoneOn && this.#isRefused(job, id, reasons, tally);
       },
       pause: () => (++looked % SLICE === 0 ? this.#engine.pause() : undefined),
     });
     if (reasons.size > 0) progress.reasons = mostFrequent(reasons);
+    if (tally !== undefined && tally.steps.length > 0) progress.steps = tally.steps;
     progress.leftOutCount = plan.leftOut.length;
     progress.leftOut = plan.leftOut.slice(0, SHOWN_MAX);
     const steps = { alone: plan.alone, through: plan.through };
@@ -242,6 +251,17 @@ export class BulkActions {
     return new Map(newest.toReversed().map(({ id, columns }) => [id, columns.status]));
   }
 
+  async #judge(job: Job, ids: Iterable<string>): Promise<void> {
+    const verdicts = this.#verdicts.get(job) ?? new Map();
+    this.#verdicts.set(job, verdicts);
+    await judgeMoves(this.#engine, job.order.request, ids, verdicts);
+  }
+
+  #requestOf(job: Job): ActionRequest {
+    const verdicts = this.#verdicts.get(job);
+    return verdicts === undefined ? job.order.request : { ...job.order.request, verdicts };
+  }
+
   /** Whether there is nothing left to resume: it went on by itself, and has ended, since it was found. */
   #hasGoneOn({ order }: Job, id: string): boolean {
     if (order.request.action !== "resume") return false;
@@ -250,9 +270,11 @@ export class BulkActions {
   }
 
   /** Counts the reasons of those that are not refused. */
-  #isRefused(job: Job, id: string, reasons: Map<string, number>): boolean {
+  #isRefused(job: Job, id: string, reasons: Map<string, number>, tally: StepTally | undefined): boolean {
     try {
-      const { reason } = previewAction(this.#engine, this.#rowOf(id), job.order.request);
+      const request = { ...this.#requestOf(job), dryRun: tally !== undefined };
+      const { reason, plan } = previewAction(this.#engine, this.#rowOf(id), request);
+      if (plan !== undefined) tally?.add(plan);
       if (reason !== undefined) reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
       return false;
     } catch (error) {
@@ -286,6 +308,7 @@ export class BulkActions {
   ): Promise<void> {
     for (let at = from; at < ids.length && job.progress.stopped === undefined; at += SLICE) {
       const slice = ids.slice(at, at + SLICE);
+      if (job.order.request.action === "move") await this.#judge(job, slice);
       await Promise.all(
         slice.map((id, index) => this.#perform(job, id, offset + at + index + 1, below.get(id) ?? 0)),
       );
@@ -294,18 +317,19 @@ export class BulkActions {
 
   /** `next`: the place behind this one. Proposes in the same turn, so that the places in the log are in order. */
   async #perform(job: Job, id: string, next: number, reached: number): Promise<void> {
-    const { progress, order } = job;
+    const { progress } = job;
+    const request = this.#requestOf(job);
     // Counted first, because the record of the change holds the numbers.
     progress.done += 1 + reached;
     if (this.#hasGoneOn(job, id)) return;
     try {
       const row = this.#rowOf(id);
-      if (previewAction(this.#engine, row, order.request).outcome === "unchanged") return;
+      if (previewAction(this.#engine, row, request).outcome === "unchanged") return;
       const { done, failedCount } = progress;
       const documents = [placeDocument(progress.id, { next, done, failedCount }), auditLink(job.audit, id)];
       // What was refused so far is kept with the place that is behind it.
       if (job.hasNewLines) documents.push(jobDocument(job));
-      const { newInvocationId } = await performAction(this.#engine, row, order.request, documents);
+      const { newInvocationId } = await performAction(this.#engine, row, request, documents);
       if (newInvocationId !== undefined) noteRestart(progress, id, newInvocationId);
     } catch (error) {
       progress.done -= 1 + reached;

@@ -10,6 +10,7 @@
 import { documentKey, type DocumentChange, type Tables } from "@holdfast/engine";
 import {
   formatDuration,
+  tagTexts,
   type AuditEntry,
   type BulkProgress,
   type InvocationFilter,
@@ -157,8 +158,9 @@ export function shownFilter(filter: ReadFilter): InvocationFilter {
 
 /** "service cart, status paused" */
 export function filterText(filter: ReadFilter): string {
-  const conditions = Object.entries(shownFilter(filter));
-  return conditions.map(([name, value]) => `${name} ${String(value)}`).join(", ");
+  const { tags, ...rest } = shownFilter(filter);
+  const conditions = Object.entries(rest).map(([name, value]) => `${name} ${String(value)}`);
+  return [...conditions, ...tagTexts(tags).map((tag) => `tag ${tag}`)].join(", ");
 }
 
 function read(

@@ -10,6 +10,7 @@ import { instant, invalid } from "../http/json-request.ts";
 import { allDeployments } from "./deployment-lookup.ts";
 import { readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 import { bringUpToDate } from "./invocation-counts.ts";
+import { readQueryTags } from "./invocation-search.ts";
 
 const DAY_MS = 86_400_000;
 const PARTS = 24;
@@ -18,7 +19,7 @@ const LOOKED_MAX = 50_000;
 
 export async function getFailures(exchange: AdminExchange): Promise<AdminAnswer> {
   const { engine } = exchange;
-  const query = readQuery(exchange, "after", "until", "service", "handler");
+  const query = readQuery(exchange, "after", "until", "service", "handler", "tags");
   const until = query.until === undefined ? engine.now() : instant(query.until, "until");
   const after = query.after === undefined ? until - DAY_MS : instant(query.after, "after");
   if (after >= until) throw invalid('"after" must be before "until"', { field: "after" });
@@ -26,6 +27,7 @@ export async function getFailures(exchange: AdminExchange): Promise<AdminAnswer>
   const found = await engine.store.findFailures({
     ...(query.service === undefined ? {} : { service: query.service }),
     ...(query.handler === undefined ? {} : { handler: query.handler }),
+    ...readQueryTags(query.tags),
     after,
     until,
     parts: PARTS,
@@ -37,7 +39,10 @@ export async function getFailures(exchange: AdminExchange): Promise<AdminAnswer>
   const body: FailureReport = {
     after: iso(after),
     until: iso(until),
-    items: found.groups.map((group) => groupInfo(group, beginning.of(group))),
+    // The failures of one customer do not show with which deployment a failure began.
+    items: found.groups.map((group) =>
+      groupInfo(group, query.tags === undefined ? beginning.of(group) : undefined),
+    ),
     ...(last === undefined || before === undefined
       ? {}
       : { lastDeployment: { id: last.id, at: iso(last.createdAt) } }),

@@ -5,11 +5,13 @@ import {
   type ActionRecord,
   type DocumentChange,
   type Invocation,
+  type MoveRecord,
   type Outcome,
 } from "@holdfast/engine";
 import {
   formatDuration,
   HoldfastError,
+  type InputChange,
   type InvocationAction,
   type InvocationActionResponse,
 } from "@holdfast/protocol";
@@ -18,18 +20,22 @@ import { TIME_MAX } from "../base/clock.ts";
 import { listed } from "../base/shown-length.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { refusalOf } from "../ingress/outcome.ts";
-import type { ActionRequest } from "./action-request.ts";
+import type { ActionRequest, Verdicts } from "./action-request.ts";
 import { prepareCompleteStep } from "./complete-step.ts";
 import { deploymentFor } from "./deployment-lookup.ts";
+import { requireInvocation } from "./invocation-lookup.ts";
+import { judgeMoves, movedBefore, prepareMove } from "./move.ts";
 import { planOf } from "./restart/plan-view.ts";
 import { prepareRestart, restartedBefore } from "./restart/prepare-restart.ts";
 
 type Prepared = {
-  readonly record: ActionRecord;
+  readonly record: ActionRecord | MoveRecord;
   /** For the operator, beside the outcome. */
   readonly reason?: string;
   /** Restarts of callees, which go first. */
   readonly callees?: readonly ActionRecord[];
+  /** What a restart changes in the input. */
+  readonly changes?: readonly InputChange[];
 };
 
 type Prepare = (engine: EngineAccess, row: Readonly<Invocation>, request: ActionRequest) => Prepared;
@@ -48,6 +54,7 @@ const PREPARE: Readonly<Record<InvocationAction, Prepare>> = {
     record: { kind: "reschedule", id, startAt: engineTime(engine, at, delayMs) },
   }),
   "complete-step": prepareCompleteStep,
+  move: prepareMove,
 };
 
 /**
@@ -61,6 +68,19 @@ function engineTime(engine: EngineAccess, at: number | undefined, afterMs = 0): 
   return now + afterMs;
 }
 
+/** The action on one invocation, given by its id or the beginning of that. */
+export async function actOn(
+  engine: EngineAccess,
+  given: string,
+  request: ActionRequest,
+): Promise<InvocationActionResponse> {
+  const row = requireInvocation(engine, given);
+  if (request.action !== "move") return performAction(engine, row, request);
+  const verdicts: Verdicts = new Map();
+  await judgeMoves(engine, request, [row.id], verdicts);
+  return performAction(engine, requireInvocation(engine, row.id), { ...request, verdicts });
+}
+
 /** Proposes the action and returns its result. Throws if the fold refuses it. `documents`: kept with the change. */
 export async function performAction(
   engine: EngineAccess,
@@ -69,7 +89,7 @@ export async function performAction(
   documents?: readonly DocumentChange[],
 ): Promise<InvocationActionResponse> {
   if (request.dryRun === true) return previewAction(engine, row, request);
-  const done = restartedBefore(engine, row, request);
+  const done = restartedBefore(engine, row, request) ?? movedBefore(engine, row, request);
   if (done !== undefined) return done;
   const { record, reason, callees = [] } = PREPARE[request.action](engine, row, request);
   if (callees.length > 0) preview(engine, row, request, { record, callees });
@@ -85,7 +105,7 @@ export function previewAction(
   row: Readonly<Invocation>,
   request: ActionRequest,
 ): InvocationActionResponse {
-  const done = restartedBefore(engine, row, request);
+  const done = restartedBefore(engine, row, request) ?? movedBefore(engine, row, request);
   if (done !== undefined) return done;
   const prepared = PREPARE[request.action](engine, row, request);
   const { record } = prepared;
@@ -94,7 +114,8 @@ export function previewAction(
   const { newInvocationId: _, ...rest } = answer;
   const dry = { ...rest, outcome: "unchanged", dryRun: true } as const;
   if (record.kind !== "restart") return dry;
-  return { ...dry, plan: planOf(engine.tables, engine.tables.invocations.get(record.id) ?? row, record) };
+  const plan = planOf(engine.tables, engine.tables.invocations.get(record.id) ?? row, record);
+  return { ...dry, plan: prepared.changes === undefined ? plan : { ...plan, changes: prepared.changes } };
 }
 
 function preview(
@@ -104,7 +125,7 @@ function preview(
   { record, reason, callees = [] }: Prepared,
 ): InvocationActionResponse {
   // The restarts of callees do not exist yet, so each record is tried with the old callees.
-  const tried = (each: ActionRecord): Outcome =>
+  const tried = (each: Prepared["record"]): Outcome =>
     previewRecord(
       tables,
       each.kind === "restart" && each.carryOver !== undefined

@@ -3,8 +3,8 @@
 import { setTimeout as wait } from "node:timers/promises";
 
 import type { InvocationColumns } from "@holdfast/engine";
-import { COUNTED_BY, type CountedBy, type InvocationCount, type InvocationCounts } from "@holdfast/protocol";
-import { meets, present, type CountedConditions } from "@holdfast/storage";
+import { BY_TAG, COUNTED_BY, tagOf, type InvocationCount, type InvocationCounts } from "@holdfast/protocol";
+import { meets, present, TagTally, type CountedConditions, type TagCounts } from "@holdfast/storage";
 
 import { iso } from "../base/shown-time.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
@@ -20,7 +20,9 @@ import {
   type Wanted,
 } from "./invocation-search.ts";
 import { presentColumns } from "./present-reasons.ts";
+import { tagName } from "./tags.ts";
 
+type CountedBy = (typeof COUNTED_BY)[number];
 type Counted = Pick<InvocationColumns, CountedBy>;
 /** `oldest`: when the oldest of them was created. */
 type Add = (columns: Counted, count: number, oldest: number) => void;
@@ -36,6 +38,11 @@ const LOOK_MS = 500;
 export async function getInvocationCounts(exchange: AdminExchange): Promise<AdminAnswer> {
   const { engine } = exchange;
   const { by: given, ...query } = readQuery(exchange, "by", ...FILTER_NAMES);
+  if (given?.startsWith(BY_TAG) === true) {
+    const name = tagName(given.slice(BY_TAG.length), "by");
+    const counts = await countByTag(engine, withWholeIds(engine, readQueryFilter(query)), name);
+    return { body: tagCountsOf(name, counts) };
+  }
   const by = oneOf(...COUNTED_BY)(given ?? "status", "by");
   const filter = await withReasons(
     engine,
@@ -65,6 +72,29 @@ export async function getInvocationCounts(exchange: AdminExchange): Promise<Admi
     })),
   };
   return { body };
+}
+
+function tagCountsOf(name: string, { total, distinct, values, without }: TagCounts): InvocationCounts {
+  const groups = without === undefined ? values : [...values, without];
+  const items = groups.map((group) => ({ ...group, oldest: iso(group.oldest) }));
+  return { by: `${BY_TAG}${name}`, total, distinct, items };
+}
+
+/** Counts the matching invocations by the values of a tag. The store does it in its own thread, unless the filter needs more than it knows. */
+export async function countByTag(engine: EngineAccess, filter: Wanted, name: string): Promise<TagCounts> {
+  const { tags = {}, ...rest } = filter;
+  const conditions = filter.reason === undefined ? countedConditions(rest) : undefined;
+  if (conditions !== undefined && (await bringUpToDate(engine)))
+    return engine.store.countByTag({ ...conditions, tags, name });
+  const tally = new TagTally();
+  for await (const matches of eachMatch(engine, filter)) {
+    for (const { id } of matches) {
+      await engine.pause();
+      const row = engine.tables.invocations.get(id);
+      if (row !== undefined) tally.add(tagOf(row.extras?.tags, name), row.createdAt);
+    }
+  }
+  return tally.counts();
 }
 
 function mostFirst(services: ReadonlyMap<string, number>): readonly string[] {

@@ -14,21 +14,26 @@ import {
   type Tables,
 } from "@holdfast/engine";
 import {
+  hasTags,
   HoldfastError,
   INVOCATION_FILTERS,
   INVOCATION_REASONS,
   INVOCATION_STATUSES,
   parseDuration,
+  parseTagFilter,
+  TAGS_MAX,
   type FilterKind,
   type FilterName,
   type InvocationFilter,
   type Page,
+  type Tags,
 } from "@holdfast/protocol";
 import {
   compare,
   comparePlaces,
   meets,
   placeOf,
+  textsOfTags,
   type InvocationConditions,
   type InvocationOrder,
   type InvocationPlace,
@@ -38,9 +43,20 @@ import {
 import { PAGE_BYTES_MAX } from "../base/shown-length.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import type { WaitContext } from "../engine/waiting-for.ts";
-import { count, instant, invalid, list, oneOf, readFields, text, type Field } from "../http/json-request.ts";
+import {
+  count,
+  instant,
+  invalid,
+  list,
+  oneOf,
+  readFields,
+  record,
+  text,
+  type Field,
+} from "../http/json-request.ts";
 import { waitContextOf } from "./invocation-view.ts";
 import { presentColumns, reasonContextOf, type ReasonContext } from "./present-reasons.ts";
+import { tagName } from "./tags.ts";
 
 /** A filter with times and durations in milliseconds. */
 export type ReadFilter = Omit<InvocationFilter, ReadAsNumber> & {
@@ -66,6 +82,13 @@ const STEP_ROWS = 20;
 const READERS: Readonly<Record<FilterKind, Field<unknown>>> = {
   text,
   texts: list(text),
+  tags: (value, path) => {
+    const tags = [...record(text)(value, path)];
+    // Without any it would be a condition that selects everything. An invocation has those of its handler, and those of operators.
+    if (tags.length === 0 || tags.length > 2 * TAGS_MAX)
+      throw invalid(`"${path}" must have from 1 to ${2 * TAGS_MAX} tags`, { field: path });
+    return Object.fromEntries(tags.map(([name, wanted]) => [tagName(name, path), wanted]));
+  },
   statuses: list(oneOf(...INVOCATION_STATUSES)),
   reasons: list(oneOf(...INVOCATION_REASONS)),
   result: oneOf("success", "failure"),
@@ -84,11 +107,21 @@ const FILTER_FIELDS = Object.fromEntries(
 
 /** Reads a filter from query parameters, where lists are separated by commas. */
 export function readQueryFilter(query: Readonly<Partial<Record<FilterName, string>>>): ReadFilter {
-  const { ids, status, reason, ...rest } = query;
+  const { ids, status, reason, tags, ...rest } = query;
   const lists = Object.entries({ ids, status, reason }).flatMap(([name, given]) =>
     given === undefined ? [] : [[name, given.split(",")]],
   );
-  return readFilter({ ...rest, ...Object.fromEntries(lists) }, "");
+  return readFilter({ ...rest, ...Object.fromEntries(lists), ...readQueryTags(tags) }, "");
+}
+
+export function readQueryTags(given: string | undefined): { readonly tags?: Tags } {
+  if (given === undefined) return {};
+  const tags = parseTagFilter(given);
+  if (tags !== undefined) return { tags };
+  throw invalid(
+    '"tags" must be like customer=ada,region=eu, with each name once, and a backslash before a comma in a value',
+    { field: "tags" },
+  );
 }
 
 export function readFilter(value: unknown, path: string): ReadFilter {
@@ -350,8 +383,19 @@ function storeQuery(
   after: InvocationPlace | undefined,
   limit: number,
 ): SearchQuery {
-  const { ids: _ids, awaited: _awaited, scope, idempotencyKey, failureContains, caller, ...query } = filter;
-  const texts = [scope, idempotencyKey, failureContains, caller].filter((text) => text !== undefined);
+  const {
+    ids: _ids,
+    awaited: _awaited,
+    tags,
+    scope,
+    idempotencyKey,
+    failureContains,
+    caller,
+    ...query
+  } = filter;
+  const texts = [scope, idempotencyKey, failureContains, caller, ...textsOfTags(tags)].filter(
+    (text) => text !== undefined,
+  );
   return {
     ...query,
     ...(after === undefined ? {} : { after }),
@@ -374,6 +418,7 @@ const ON_ROW: {
   readonly [Name in Exclude<FilterName, keyof InvocationConditions | "ids">]: Condition<Name>;
 } = {
   scope: (scope, { target }) => scope === target.scope,
+  tags: (tags, { extras }) => hasTags(extras?.tags, tags),
   idempotencyKey: (key, { idempotencyKey }) => key === idempotencyKey,
   failureContains: (wanted, row) => columnsOf(row).result !== "success" && failureText(row).includes(wanted),
   failureGroup: (id, row, tables) => {

@@ -35,6 +35,7 @@ const VIEWER = [
   "GET /schedules",
   "GET /schedules/{name}",
   "GET /history",
+  "GET /tags",
   "GET /objects",
   "GET /decisions",
   "GET /invocations",
@@ -63,6 +64,8 @@ const OPERATOR = [
   // It sends journals to an address.
   "POST /check",
   "GET /journals",
+  "PUT /tags",
+  "DELETE /tags",
   "POST /deployments",
   "PATCH /deployments/{id}",
   "DELETE /deployments/{id}",

@@ -41,8 +41,7 @@ import {
 } from "@holdfast/protocol";
 
 import { readAction } from "../admin/action-request.ts";
-import { performAction } from "../admin/invocation-actions.ts";
-import { requireInvocation } from "../admin/invocation-lookup.ts";
+import { actOn } from "../admin/invocation-actions.ts";
 import { TIME_MAX } from "../base/clock.ts";
 import { outcomeError, type Engine } from "../engine/engine.ts";
 import {
@@ -263,12 +262,7 @@ export class LocalClient {
       },
       cancel: () => this.#propose({ kind: "cancel", id: invocationId }),
       resume: () => this.#propose({ kind: "resume", id: invocationId, deployment: undefined }),
-      act: async (action, request) =>
-        performAction(
-          this.#engine,
-          requireInvocation(this.#engine, invocationId),
-          readAction(action, request),
-        ),
+      act: async (action, request) => actOn(this.#engine, invocationId, readAction(action, request)),
     };
   }
 

@@ -76,7 +76,8 @@ export function defineView<Row>(view: ViewOf<Row>): View {
       if (column === undefined || !("read" in column)) return undefined;
       const value = column.read(find(snapshot, ...row), snapshot);
       // Who names a payload wants all of it, and JSON has shortened the texts within it.
-      const isWhole = column.type !== "text" || column.isPayload === true || column.name.endsWith("_json");
+      const isWhole =
+        column.type !== "text" || column.isPayload === true || /_json$|^tags$/.test(column.name);
       return typeof value === "string" && !isWhole ? detailed(value) : value;
     },
   };

@@ -9,13 +9,16 @@ type Drawn =
   | { readonly kind: "submit"; readonly mode: "send"; readonly program: Program; readonly delayMs: number }
   | { readonly kind: InvocationAction; readonly of: number };
 
+/** The world has one deployment, so there is nowhere to move to. Random histories of the model have the record of a move. */
+export const DRAWN_ACTIONS: readonly InvocationAction[] = ACTION_NAMES.filter((name) => name !== "move");
+
 const STEP = { kind: "run", plan: "value", times: 1, ms: 1 } as const;
 const SLOW_STEP = { ...STEP, plan: "slow", ms: 4_000 } as const;
 
 /** In a sixth of the runs. */
 export function drawActions(random: Random, span: number, add: (at: number, body: Drawn) => number): void {
   if (random.chance(5 / 6)) return;
-  for (const kind of ACTION_NAMES) {
+  for (const kind of DRAWN_ACTIONS) {
     const at = random.below(span);
     const status = random.pick(actionInfo(kind).appliesTo);
     const body = status === "completed" ? [STEP] : [STEP, SLOW_STEP, STEP];

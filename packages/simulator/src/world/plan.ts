@@ -4,7 +4,6 @@
  */
 
 import {
-  ACTION_NAMES,
   type FlowControl,
   type InvocationAction,
   type LimitRuleOptions,
@@ -14,7 +13,7 @@ import { FRESH_KEY, PROMISE_NAMES, THING_KEYS, type Program, type Target } from 
 import type { ServicesVersion } from "../programs/services.ts";
 import type { Random } from "../random.ts";
 import type { ClusterFault } from "./cluster/cluster-fault.ts";
-import { drawActions } from "./plan-actions.ts";
+import { drawActions, DRAWN_ACTIONS } from "./plan-actions.ts";
 import { drawAgain } from "./plan-again.ts";
 import { drawTuning, SMALL_JOURNAL_ENTRIES, type Tuning } from "./tuning.ts";
 
@@ -398,7 +397,7 @@ function drawFollowUps(
   if (random.chance(0.5)) add(later(), { kind: random.pick(["attach", "output", "status"] as const), of });
   if (random.chance(0.08)) drawPolls(random, later(), of, add);
   if (random.chance(0.35)) {
-    const kind = random.pick(ACTION_NAMES);
+    const kind = random.pick(DRAWN_ACTIONS);
     const at = later();
     const how = random.fork("how").pick([undefined, "from the failed step", "with another result"] as const);
     add(at, { kind, of, ...(kind !== "restart" || how === undefined ? {} : { how }) });

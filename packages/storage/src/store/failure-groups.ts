@@ -7,11 +7,15 @@ import {
   failureSeen,
   type Invocation,
 } from "@holdfast/engine";
+import { hasTags, type Tags, type TagValues } from "@holdfast/protocol";
 
 import type { FailureGroup, FailureQuery } from "./store.ts";
+import { TagTally } from "./tag-counts.ts";
 
 /** Groups in an answer, the largest. More than these nobody reads, and if every failure has a text of its own, there are many. */
 const GROUPS_MAX = 500;
+/** Values of each tag that a group names. */
+const VALUES_MAX = 5;
 
 /** What the failures of a group have in common. `message` and `at` are those of the newest one that was read. */
 export type FailureCause = Pick<FailureGroup, "id" | "service" | "handler" | "where" | "byRequest"> & {
@@ -28,6 +32,7 @@ export type ReadFailure = {
   readonly isOpen: boolean;
   /** It has ended, and was run again. */
   readonly isRepeated: boolean;
+  readonly tags: Tags | undefined;
 };
 
 /** `chunkAt` reads a chunk of the invocation's journal. */
@@ -46,6 +51,7 @@ export function readFailure(
     at: seen.at,
     isOpen,
     isRepeated: !isOpen && row.events.some(({ kind }) => kind === "restarted"),
+    tags: row.extras?.tags,
   };
 }
 
@@ -65,7 +71,13 @@ type Counted = {
   newest: number;
   readonly parts: number[];
   readonly deployments: Map<string, Deployment>;
+  readonly tags: Map<string, TagTally>;
 };
+
+function valuesOf([name, tally]: readonly [string, TagTally]): readonly [string, TagValues] {
+  const { distinct, values } = tally.counts(VALUES_MAX);
+  return [name, { distinct, top: values.map(({ value, count }) => ({ value, count })) }];
+}
 
 export class FailureTally {
   readonly #query: FailureQuery;
@@ -75,7 +87,8 @@ export class FailureTally {
     this.#query = query;
   }
 
-  add({ cause, since, at, isOpen, isRepeated }: ReadFailure, deployment: string): void {
+  add({ cause, since, at, isOpen, isRepeated, tags }: ReadFailure, deployment: string): void {
+    if (!hasTags(tags, this.#query.tags ?? {})) return;
     const group = this.#groupOf(cause);
     group.first = Math.min(group.first, since);
     group.newest = Math.max(group.newest, at);
@@ -86,6 +99,11 @@ export class FailureTally {
     const { after, until, parts } = this.#query;
     if (at < after || at > until) return;
     group.count += 1;
+    for (const [name, value] of Object.entries(tags ?? {})) {
+      const tally = group.tags.get(name) ?? new TagTally();
+      group.tags.set(name, tally);
+      tally.add(value, at);
+    }
     if (isOpen) group.open += 1;
     if (isRepeated) group.repeated += 1;
     const part = Math.min(parts - 1, Math.floor((parts * (at - after)) / Math.max(1, until - after)));
@@ -98,10 +116,11 @@ export class FailureTally {
       .filter(({ count }) => count > 0)
       .toSorted((a, b) => b.count - a.count || b.newest - a.newest)
       .slice(0, GROUPS_MAX)
-      .map(({ cause: { at: _at, ...cause }, deployments, ...group }) => ({
+      .map(({ cause: { at: _at, ...cause }, deployments, tags, ...group }) => ({
         ...cause,
         ...group,
         deployments: [...deployments.values()],
+        ...(tags.size === 0 ? {} : { tags: Object.fromEntries([...tags].map(valuesOf)) }),
       }));
   }
 
@@ -120,6 +139,7 @@ export class FailureTally {
       newest: 0,
       parts: Array.from({ length: this.#query.parts }, () => 0),
       deployments: new Map<string, Deployment>(),
+      tags: new Map<string, TagTally>(),
     };
     this.#groups.set(cause.id, group);
     return group;

@@ -1,11 +1,14 @@
-/** Counts invocations in an index, without reading their rows. A million entries take about a tenth of a second. */
+/** Counts invocations in the thread for searches. */
 
 import type { StatementSync } from "node:sqlite";
 
-import { rangesOf } from "./invocation-search.ts";
+import { contains, rangesOf } from "./invocation-search.ts";
+import type { StoreRows } from "./store-rows.ts";
 import type { StoredGroup } from "./store-state.ts";
-import type { CountedConditions, MatchingCount } from "./store.ts";
+import type { CountedConditions, MatchingCount, TagCounts, TagQuery } from "./store.ts";
+import { TagTally, textsOfTags } from "./tag-counts.ts";
 
+/** Counts in an index, without reading rows. A million entries take about a tenth of a second. */
 export function countMatching(
   prepare: (sql: string) => StatementSync,
   groups: readonly StoredGroup[],
@@ -27,4 +30,30 @@ export function countMatching(
     const count = isWhole ? group.count : Number(found?.["count"]);
     return count === 0 ? [] : [{ ...group, count, oldest: Number(found?.["oldest"]) }];
   });
+}
+
+/** Decodes only the rows that have the texts of the tags. */
+export function countByTag(
+  prepare: (sql: string) => StatementSync,
+  rows: StoreRows,
+  groups: readonly StoredGroup[],
+  query: TagQuery,
+): TagCounts {
+  const tally = new TagTally();
+  const wanted = textsOfTags(query.tags).map(contains);
+  const named = contains(`${JSON.stringify(query.name)}:"`);
+  for (const range of rangesOf({ ...query, order: "oldest", limit: 1 }, groups)) {
+    const conditions = [...range.conditions, ...wanted];
+    const sql = `
+      SELECT number, created_at, ${named.sql} AS is_named FROM invocations INDEXED BY ${range.index}
+      WHERE ${conditions.map((each) => each.sql).join(" AND ")}`;
+    const parameters = [named, ...conditions].flatMap((each) => each.parameters);
+    for (const { number, created_at, is_named } of prepare(sql).iterate(...parameters)) {
+      const stored =
+        is_named === 0 && wanted.length === 0 ? undefined : rows.invocationByNumber(Number(number));
+      if (stored === undefined) tally.add(undefined, Number(created_at));
+      else tally.addRow(query, stored);
+    }
+  }
+  return tally.counts();
 }

@@ -301,7 +301,7 @@ function upTo({ order }: IndexQuery, range: Range, { sortValue }: InvocationPlac
 }
 
 /** Values are compared as bytes, which have texts as UTF-8. */
-function contains(text: string): Condition {
+export function contains(text: string): Condition {
   return condition(`(instr(value, ?) > 0 OR ${IS_COMPRESSED})`, new TextEncoder().encode(text));
 }
 

@@ -17,7 +17,10 @@ import type {
   ScannedTable,
   SearchQuery,
   StoreTable,
+  TagCounts,
+  TagQuery,
 } from "./store.ts";
+import { TagTally } from "./tag-counts.ts";
 
 type Row = { readonly value: Uint8Array; readonly columns: InvocationColumns | undefined };
 
@@ -104,6 +107,13 @@ export class MemoryStore implements CheckpointStore {
 
   countMatching(conditions: CountedConditions): Promise<MatchingCount[]> {
     return Promise.resolve(this.#counted(conditions));
+  }
+
+  countByTag(query: TagQuery): Promise<TagCounts> {
+    const tally = new TagTally();
+    for (const [id, { columns, value }] of this.#memory.tables.get("invocations") ?? [])
+      if (columns !== undefined && meets(query, id, columns)) tally.addRow(query, value);
+    return Promise.resolve(tally.counts());
   }
 
   findFailures(query: FailureQuery): Promise<FoundFailures> {

@@ -11,6 +11,8 @@ import {
   type InvocationHit,
   type MatchingCount,
   type SearchQuery,
+  type TagCounts,
+  type TagQuery,
 } from "./store.ts";
 
 type Waiting = { readonly resolve: (reply: SearchReply) => void; readonly reject: (reason: Error) => void };
@@ -41,6 +43,12 @@ export class SearchThread {
     const reply = await this.#ask({ kind: "failures", query });
     if (reply.kind !== "failures") throw this.#failure(`it answered "${reply.kind}"`);
     return reply.found;
+  }
+
+  async countByTag(query: TagQuery): Promise<TagCounts> {
+    const reply = await this.#ask({ kind: "tag", query });
+    if (reply.kind !== "tag") throw this.#failure(`it answered "${reply.kind}"`);
+    return reply.counts;
   }
 
   async close(): Promise<void> {

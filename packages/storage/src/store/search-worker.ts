@@ -4,7 +4,7 @@ import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { parentPort, workerData } from "node:worker_threads";
 
 import { FailureSearch } from "./failure-search.ts";
-import { countMatching } from "./invocation-count.ts";
+import { countByTag, countMatching } from "./invocation-count.ts";
 import { InvocationSearch } from "./invocation-search.ts";
 import { asDamage, messageOf, UnreadableValueError } from "./store-damage.ts";
 import { statementsOf } from "./store-file.ts";
@@ -20,12 +20,15 @@ import {
   type MatchingCount,
   type SearchQuery,
   type StoreDamageReport,
+  type TagCounts,
+  type TagQuery,
 } from "./store.ts";
 
 export type SearchRequest =
   | { readonly kind: "find"; readonly query: SearchQuery }
   | { readonly kind: "count"; readonly conditions: CountedConditions }
   | { readonly kind: "failures"; readonly query: FailureQuery }
+  | { readonly kind: "tag"; readonly query: TagQuery }
   | { readonly kind: "close" };
 
 /** One for each request but "close", in their order. */
@@ -33,6 +36,7 @@ export type SearchReply =
   | { readonly kind: "found"; readonly hits: readonly InvocationHit[] }
   | { readonly kind: "counted"; readonly counts: readonly MatchingCount[] }
   | { readonly kind: "failures"; readonly found: FoundFailures }
+  | { readonly kind: "tag"; readonly counts: TagCounts }
   /** Has a report if the store is damaged. */
   | { readonly kind: "failed"; readonly message: string; readonly damage?: StoreDamageReport };
 
@@ -43,6 +47,7 @@ class Searcher {
   readonly #database: DatabaseSync;
   readonly #statement: (sql: string) => StatementSync;
   readonly #search: InvocationSearch;
+  readonly #rows: StoreRows;
   readonly #failures: FailureSearch;
   #state: StoreState | undefined;
 
@@ -55,7 +60,8 @@ class Searcher {
       prepare: this.#statement,
       groups: () => this.#currentState().groups,
     });
-    this.#failures = new FailureSearch(this.#database, new StoreRows(this.#database, path));
+    this.#rows = new StoreRows(this.#database, path);
+    this.#failures = new FailureSearch(this.#database, this.#rows);
   }
 
   answer(request: Exclude<SearchRequest, { kind: "close" }>): SearchReply {
@@ -67,6 +73,8 @@ class Searcher {
       const { groups } = this.#currentState();
       if (request.kind === "failures")
         return { kind: "failures", found: this.#failures.find(request.query, groups) };
+      if (request.kind === "tag")
+        return { kind: "tag", counts: countByTag(this.#statement, this.#rows, groups, request.query) };
       return { kind: "counted", counts: countMatching(this.#statement, groups, request.conditions) };
     } catch (error) {
       throw asDamage(error, this.#path, { table: "invocations" });

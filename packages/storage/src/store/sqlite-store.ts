@@ -30,6 +30,8 @@ import {
   type SearchQuery,
   type StoreFileCopy,
   type StoreTable,
+  type TagCounts,
+  type TagQuery,
 } from "./store.ts";
 
 const FILE_NAME = "checkpoint.db";
@@ -166,6 +168,10 @@ export class SqliteStore implements CheckpointStore {
 
   async countMatching(conditions: CountedConditions): Promise<readonly MatchingCount[]> {
     return this.#searched(this.#searches.count(conditions));
+  }
+
+  async countByTag(query: TagQuery): Promise<TagCounts> {
+    return this.#searched(this.#longSearches.countByTag(query));
   }
 
   async findFailures(query: FailureQuery): Promise<FoundFailures> {

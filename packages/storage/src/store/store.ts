@@ -12,6 +12,7 @@
  */
 
 import type { InvocationColumns } from "@holdfast/engine";
+import type { Tags, TagValues } from "@holdfast/protocol";
 
 export type StoreTable =
   | "invocations"
@@ -110,10 +111,25 @@ export type SearchQuery = InvocationQuery & {
   readonly failureGroup?: string;
 };
 
+/** Counts the invocations that meet the conditions and have `tags` by the values of the tag `name`. */
+export type TagQuery = CountedConditions & { readonly name: string; readonly tags?: Tags };
+
+/** `oldest`: `createdAt` of the oldest. */
+type Counted = { readonly count: number; readonly oldest: number };
+
+export type TagCounts = {
+  readonly total: number;
+  readonly distinct: number;
+  /** The most frequent, in that order. */
+  readonly values: ReadonlyArray<Counted & { readonly value: string }>;
+  readonly without: Counted | undefined;
+};
+
 /** Which failures to group. */
 export type FailureQuery = {
   readonly service?: string;
   readonly handler?: string;
+  readonly tags?: Tags;
   /** Failures in this time are counted, epoch ms. */
   readonly after: number;
   readonly until: number;
@@ -140,6 +156,8 @@ export type FailureGroup = {
   /** Those that have ended and were run again. */
   readonly repeated: number;
   readonly parts: readonly number[];
+  /** Of those that are counted, by name. */
+  readonly tags?: Readonly<Record<string, TagValues>>;
   /** Times of the first and the newest failure, also outside of the time of the query. */
   readonly first: number;
   readonly newest: number;
@@ -209,6 +227,8 @@ export interface CheckpointStore {
   searchInvocations(query: SearchQuery): Promise<readonly InvocationHit[]>;
   /** How many invocations of each group meet the conditions, as of the last resolved commit or a later one. */
   countMatching(conditions: CountedConditions): Promise<readonly MatchingCount[]>;
+  /** Reads the rows that may have the tag, without keeping the caller's thread: as of the last resolved commit or a later one. */
+  countByTag(query: TagQuery): Promise<TagCounts>;
   /** What went wrong, in groups, as of the last resolved commit or a later one. */
   findFailures(query: FailureQuery): Promise<FoundFailures>;
   /** Path of the SQLite file, for queries that open it themselves. Absent if there is no file. */

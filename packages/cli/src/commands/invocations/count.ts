@@ -1,4 +1,4 @@
-import { COUNTED_BY, type CountedBy, type InvocationCount } from "@holdfast/protocol";
+import { BY_TAG, COUNTED_BY, type CountedBy, type InvocationCount } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
@@ -10,7 +10,11 @@ import { showWhile, watchOption } from "../../shared/watch.ts";
 export const count: Command = defineCommand({
   args: [{ name: "address", help: ADDRESS_HELP, optional: true }],
   options: {
-    by: { type: "string", value: "GROUP", help: `${COUNTED_BY.join(", ")}; default status` },
+    by: {
+      type: "string",
+      value: "GROUP",
+      help: `${COUNTED_BY.join(", ")}, or ${BY_TAG}NAME; default status`,
+    },
     ...filterOptions,
     ...watchOption,
     ...connectionOptions,
@@ -19,6 +23,7 @@ export const count: Command = defineCommand({
     { line: "holdfast invocations count", help: "how many there are in each status" },
     { line: "holdfast invocations count --by reason", help: "what open work waits for" },
     { line: "holdfast invocations count --by service --status paused", help: "where work stands still" },
+    { line: "holdfast invocations count --by tag:customer --status queued", help: "whose calls wait" },
     { line: "holdfast invocations count --by handler --result failure --after 1h", help: "what fails now" },
   ],
   async run({ args, options, out, environment }) {
@@ -34,23 +39,31 @@ export const count: Command = defineCommand({
       out.result(counts, () => {
         const rows = counts.items.map((item) => [groupName(item), String(item.count)]);
         if (rows.length > 0)
-          out.table([{ title: by.toUpperCase(), shrinks: true }, { title: "COUNT" }], rows);
-        out.note(counts.total === 0 ? "No invocation matches." : `${counts.total} in all`);
+          out.table(
+            [{ title: by.replace(BY_TAG, "").toUpperCase(), shrinks: true }, { title: "COUNT" }],
+            rows,
+          );
+        const { total, distinct } = counts;
+        const values =
+          distinct === undefined ? "" : `, with ${distinct} ${distinct === 1 ? "value" : "values"}`;
+        const cut = (distinct ?? 0) > rows.length ? ", of which these are the most frequent" : "";
+        out.note(total === 0 ? "No invocation matches." : `${total} in all${values}${cut}`);
       });
     });
   },
 });
 
 function groupingOf(text: string): CountedBy {
+  if (text.startsWith(BY_TAG)) return text as CountedBy;
   const by = COUNTED_BY.find((each) => each === text);
   if (by !== undefined) return by;
   throw usageError(`Invocations cannot be counted by "${text}"`, {
     meant: { word: text, candidates: COUNTED_BY },
-    hint: `Write one of ${COUNTED_BY.join(", ")}.`,
+    hint: `Write one of ${COUNTED_BY.join(", ")}, or for a tag ${BY_TAG}${text}.`,
   });
 }
 
-function groupName({ status, service, handler, deployment, reason }: InvocationCount): string {
+function groupName({ status, service, handler, deployment, reason, value }: InvocationCount): string {
   if (handler !== undefined) return `${service}/${handler}`;
-  return status ?? service ?? deployment ?? reason ?? "(none)";
+  return status ?? service ?? deployment ?? reason ?? value ?? "(none)";
 }

@@ -5,6 +5,7 @@ import {
   executedTimes,
   formatDuration,
   shownLine,
+  tagTexts,
   shownLines,
   TIME_WORDS,
   TIMED_ENTRIES_MAX,
@@ -144,6 +145,7 @@ function show(detail: InvocationDetail, audit: readonly AuditEntry[], out: Outpu
     ["Attempt", attempt > 0 ? `${attempt}${retries}` : undefined],
     ["Next retry", fullTime(detail.nextRetryAt, now)],
     ["Deployment", detail.deployment],
+    ...tagTexts(detail.tags).map((tag) => ["Tag", shownLine(tag)] as const),
     ["Scope", detail.scope],
     ["Limit key", detail.limitKey],
     [

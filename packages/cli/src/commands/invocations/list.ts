@@ -12,8 +12,7 @@ import {
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import { filterOptions } from "../../invocations/filter-options.ts";
 import { ADDRESS_HELP, selectionOf, type Selection } from "../../invocations/selection.ts";
-import { summaryColumns, summaryRow, type ExtraColumn } from "../../invocations/summary-table.ts";
-import type { Cell } from "../../output/table.ts";
+import { showSummaries, type ExtraColumn } from "../../invocations/summary-table.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 import { choiceOf, readCount } from "../../shared/read-option.ts";
 
@@ -42,6 +41,7 @@ export const list: Command = defineCommand({
       help: "what waits for someone's decision",
     },
     { line: "holdfast invocations list --sort duration --after 1d", help: "what took longest today" },
+    { line: "holdfast invocations list --tag customer=ada", help: "all of one customer" },
     { line: "holdfast invocations list deploy/shop@42", help: "one key of an object or workflow" },
     {
       line: "holdfast invocations list --after 1h --result failure --json",
@@ -59,7 +59,7 @@ export const list: Command = defineCommand({
       ...(order === undefined ? {} : { order: choiceOf(SORT_DIRECTIONS, order, "--order") }),
     };
     const extras = extrasOf(selection, sorting.sort);
-    const rows: Array<readonly Cell[]> = [];
+    const rows: InvocationSummary[] = [];
     let shown = 0;
     let isCut = false;
     for await (const summary of selected(client, selection, { ...sorting, limit })) {
@@ -67,11 +67,14 @@ export const list: Command = defineCommand({
       if (isCut) break;
       shown += 1;
       if (out.isJson) out.jsonLine(summary);
-      else rows.push(summaryRow(summary, out.now, extras));
+      else rows.push(summary);
     }
     if (out.isJson) return;
-    if (shown === 0) out.note(`No invocation matches.${await unknownService(client, selection)}`);
-    else out.table(summaryColumns(extras), rows);
+    if (shown === 0)
+      out.note(
+        `No invocation matches.${await unknownService(client, selection)}${await unknownTag(client, selection)}`,
+      );
+    else showSummaries(rows, out, extras);
     if (isCut) out.note("There are more: --limit N shows more, --all shows all.");
   },
 });
@@ -95,6 +98,17 @@ async function unknownService(client: Client, selection: Selection): Promise<str
   if (names.includes(service)) return "";
   const meant = closestName(service, names);
   return ` There is no service "${service}"${meant === undefined ? "." : `: did you mean "${meant}"?`}`;
+}
+
+/** Nor is a misspelt tag a mistake to the server: older invocations may have it. */
+async function unknownTag(client: Client, selection: Selection): Promise<string> {
+  const wanted = Object.keys((selection.kind === "filter" ? selection.filter.tags : undefined) ?? {});
+  if (wanted.length === 0) return "";
+  const names = (await client.admin.tags.list()).map(({ name }) => name);
+  const unknown = wanted.find((name) => !names.includes(name));
+  if (unknown === undefined) return "";
+  const meant = closestName(unknown, names);
+  return ` holdfast tags list has no tag "${unknown}"${meant === undefined ? "." : `: did you mean "${meant}"?`}`;
 }
 
 /** Yields one more than the limit if possible, so that the caller knows whether the list is complete. */

@@ -32,6 +32,7 @@ import {
   type History,
   type Step,
 } from "./history.ts";
+import type { InputEdit } from "./input-edit.ts";
 import { diagnose, type Diagnosis } from "./restart-point.ts";
 import { StateCheck } from "./state-check.ts";
 import { withoutUndo } from "./taken-back.ts";
@@ -54,6 +55,8 @@ type Cut = {
   readonly budget: { used: number };
   /** Also the steps that follow get the keys that they would have had. */
   readonly isSeamless?: boolean;
+  /** Of the input of the outermost invocation. Any call below it may have another input then. */
+  readonly edit: InputEdit | undefined;
 };
 
 /** For a restart from the failed step: only what was refused or taken back gets a new key. Throws UnsafeRestart. */
@@ -64,7 +67,8 @@ export function inheritanceOf(tables: Tables, diagnosis: Diagnosis, cut: Cut): I
   const repeated = work.slice(cut.before).filter((step) => hasEffect(step) && !isNew(step));
   refuseSecondCommit(work, repeated, cut.before);
   const isOrdered = orderedIn(diagnosis);
-  refuseAmbiguous(work.slice(cut.before), new Set(repeated), isOrdered);
+  refuseAmbiguous(work.slice(cut.before), new Set(repeated), isOrdered, cut);
+  refuseMixedUp(cut, work, (step) => !isNew(step));
   const calls = callsOf(tables, repeated, isOrdered, (step, callee) => {
     const isOpen = failed.has(step) || (step.command.type === MessageType.Call && step.doneAt === Infinity);
     if (!isOpen || failureOf(callee) === undefined)
@@ -92,9 +96,11 @@ export function inheritanceOf(tables: Tables, diagnosis: Diagnosis, cut: Cut): I
 function sameWorkAs(tables: Tables, row: Readonly<Invocation>, cut: Cut): Inheritance {
   const { bases = [], steps = [] } = keptKeysOf(row) ?? {};
   const inner = below(cut);
+  const work = readHistory(tables, row).steps;
+  refuseMixedUp(cut, work, () => true);
   const calls = callsOf(
     tables,
-    readHistory(tables, row).steps,
+    work,
     () => true,
     (_, callee) => ({ callee: callee.id, inherited: sameWorkAs(tables, callee, inner) }),
   );
@@ -107,9 +113,9 @@ function sameWorkAs(tables: Tables, row: Readonly<Invocation>, cut: Cut): Inheri
 }
 
 /** The cut of a callee that is created when its call is issued again. */
-function below({ depth, budget }: Cut): Cut {
+function below({ depth, budget, edit }: Cut): Cut {
   if (depth >= DEPTH_MAX) throw new UnsafeRestart(`its calls are nested deeper than ${DEPTH_MAX}`);
-  return { before: 1, newId: "", depth: depth + 1, budget };
+  return { before: 1, newId: "", depth: depth + 1, budget, edit };
 }
 
 function spend({ budget }: Cut, count: number): void {
@@ -129,17 +135,19 @@ export function unknownOutcomesOf(tables: Tables, history: History, cut: Cut): I
     .filter((step) => hasEffect(step) && !hasSucceeded(step) && !wasRefused(step) && !undone.has(step))
     .slice(0, INHERITED_MAX);
   const once = Map.groupBy(work, nameOf);
-  const calls = callsOf(
-    tables,
-    unknown,
-    (step) => once.get(nameOf(step))?.length === 1,
-    (_, callee) => {
-      if (cut.depth >= DEPTH_MAX || callee.result?.kind === "value") return undefined;
-      const inherited = unknownOutcomesOf(tables, readHistory(tables, callee), below(cut));
-      if (callee.status !== "completed") return { callee: callee.id, inherited: inherited ?? NOTHING };
-      return inherited === undefined ? undefined : { inherited };
-    },
-  ).filter((call) => call.inherited.seedId === undefined);
+  const isOrdered = (step: Step): boolean => once.get(nameOf(step))?.length === 1;
+  if (cut.edit !== undefined) {
+    const isUnknown = new Set(unknown);
+    const unknownCalls = unknown.filter(({ command }) => "parameter" in command);
+    refuseAmbiguous(unknownCalls, isUnknown, isOrdered, cut);
+    refuseMixedUp(cut, work, (step) => step.index < cut.before || isUnknown.has(step));
+  }
+  const calls = callsOf(tables, unknown, isOrdered, (_, callee) => {
+    if (cut.depth >= DEPTH_MAX || callee.result?.kind === "value") return undefined;
+    const inherited = unknownOutcomesOf(tables, readHistory(tables, callee), below(cut));
+    if (callee.status !== "completed") return { callee: callee.id, inherited: inherited ?? NOTHING };
+    return inherited === undefined ? undefined : { inherited };
+  }).filter((call) => call.inherited.seedId === undefined);
   const keys = keysOf(history, cut, (step) => undone.has(step), unknown);
   return keys.bases.length + keys.steps.length + calls.length === 0 ? undefined : { keys, calls };
 }
@@ -223,13 +231,14 @@ function orderedIn({ cause, work }: Diagnosis): (step: Step) => boolean {
     namesakes.get(nameOf(step))?.length === 1 || (step.issuedAt < cause.since && !raced.has(nameOf(step)));
 }
 
-/** Refuses where one step would get the key of another, or a call whose input may hold the time could not be recognized. */
+/** Refuses where one step would get the key of another, or a call whose input may hold the time or an edit could not be recognized. */
 function refuseAmbiguous(
   tail: readonly Step[],
   repeated: ReadonlySet<Step>,
   isOrdered: (step: Step) => boolean,
+  { edit }: Cut,
 ): void {
-  const clockAt = tail.find(readsClock)?.index ?? Infinity;
+  const clockAt = edit === undefined ? (tail.find(readsClock)?.index ?? Infinity) : 0;
   const ambiguous = tail.find((step) => {
     if (!repeated.has(step) || isOrdered(step) || wasRefused(step)) return false;
     return step.command.type === MessageType.Run || ("parameter" in step.command && step.index > clockAt);
@@ -238,4 +247,9 @@ function refuseAmbiguous(
     throw new UnsafeRestart(
       `${nameOf(ambiguous)} would come again, and cannot be told from others with this name`,
     );
+}
+
+function refuseMixedUp({ edit }: Cut, steps: readonly Step[], isTakenOver: (step: Step) => boolean): void {
+  const reason = edit?.whyMixedUp(steps, isTakenOver);
+  if (reason !== undefined) throw new UnsafeRestart(reason);
 }

@@ -1,8 +1,16 @@
 /** Tells what a restart would keep, and what it would do again. */
 import type { Invocation, RestartRecord, Tables } from "@holdfast/engine";
-import type { JournalEntryInfo, RestartPlan, RestartStep } from "@holdfast/protocol";
+import {
+  MessageType,
+  StepKeys,
+  type JournalEntryInfo,
+  type RestartPlan,
+  type RestartStep,
+  type RestartStepCount,
+} from "@holdfast/protocol";
 
 import { journalView } from "../journal-view.ts";
+import { readHistory } from "./history.ts";
 import { undoneBy } from "./taken-back.ts";
 
 const SHOWN_MAX = 100;
@@ -25,6 +33,7 @@ export function planOf(tables: Tables, row: Readonly<Invocation>, record: Restar
   const { fromCommand, carryOver } = record;
   const dropped = new Set(carryOver?.dropped);
   const journal = journalView(row, tables.journal(row));
+  const sameKeys = withSameKeys(tables, row, record);
   const kept: RestartStep[] = [];
   const again: RestartStep[] = [];
   for (const entry of journal) {
@@ -35,7 +44,9 @@ export function planOf(tables: Tables, row: Readonly<Invocation>, record: Restar
     // What is kept without a result is executed or waited for again.
     const isKept =
       commandIndex <= fromCommand && entry.completed !== false && !dropped.has(entry.completedBy ?? -1);
-    (isKept ? kept : again).push(stepOf(journal, { ...entry, commandIndex }));
+    const step = stepOf(journal, { ...entry, commandIndex });
+    if (isKept) kept.push(step);
+    else again.push(sameKeys.has(commandIndex) ? { ...step, sameKey: true } : step);
   }
   return {
     fromCommand,
@@ -44,6 +55,44 @@ export function planOf(tables: Tables, row: Readonly<Invocation>, record: Restar
     againCount: again.length,
     again: again.slice(0, SHOWN_MAX),
   };
+}
+
+/** Numbers of the steps that get their old idempotency keys, if the handler comes to them in the same order. */
+function withSameKeys(
+  tables: Tables,
+  row: Readonly<Invocation>,
+  { newId, carryOver }: RestartRecord,
+): ReadonlySet<number> {
+  if (carryOver === undefined) return new Set();
+  const keys = new StepKeys(newId, carryOver.inherited.keys);
+  const same = readHistory(tables, row).steps.filter(
+    ({ command, key }) =>
+      command.type === MessageType.Run && keys.next(command.name ?? "", command.completionId) === key,
+  );
+  return new Set(same.map(({ index }) => index));
+}
+
+/** Adds up the plans of many restarts, by the names of their steps. */
+export class StepTally {
+  readonly #steps = new Map<string, { -readonly [Name in keyof RestartStepCount]: RestartStepCount[Name] }>();
+
+  get steps(): readonly RestartStepCount[] {
+    return [...this.#steps.values()];
+  }
+
+  add(plan: RestartPlan): void {
+    const all = (["kept", "again"] as const).flatMap((fate) => plan[fate].map((step) => ({ ...step, fate })));
+    for (const { type, name: own, detail, fate, sameKey } of all.toSorted(
+      (a, b) => a.commandIndex - b.commandIndex,
+    )) {
+      // The detail of a wait has its time.
+      const name = own ?? (type === "Call" || type === "OneWayCall" ? detail : undefined) ?? type;
+      const counted = this.#steps.get(name) ?? { name, kept: 0, again: 0, sameKey: 0 };
+      if (this.#steps.size < SHOWN_MAX) this.#steps.set(name, counted);
+      counted[fate] += 1;
+      if (sameKey === true) counted.sameKey += 1;
+    }
+  }
 }
 
 function stepOf(

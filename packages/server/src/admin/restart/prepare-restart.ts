@@ -3,11 +3,13 @@
 import type { Invocation } from "@holdfast/engine";
 import { HoldfastError, type InvocationActionResponse } from "@holdfast/protocol";
 
+import { listed } from "../../base/shown-length.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import type { ActionRequest } from "../action-request.ts";
 import { deploymentFor } from "../deployment-lookup.ts";
-import { failureOf, newestOf } from "./history.ts";
-import { restartFrom, restartFromFailure, type Restart } from "./restart-records.ts";
+import { failureOf, newestOf, readHistory } from "./history.ts";
+import { InputEdit } from "./input-edit.ts";
+import { restartFrom, restartFromFailure, type How, type Restart } from "./restart-records.ts";
 
 const utf8 = new TextEncoder();
 
@@ -16,23 +18,45 @@ export function prepareRestart(
   given: Readonly<Invocation>,
   request: ActionRequest,
 ): Restart {
-  const { fromCommand = 0, result } = request;
+  const { fromCommand = 0 } = request;
   const deployment = deploymentFor(engine.tables, given, request.deployment ?? "latest");
-  if (result !== undefined) {
-    const edited = { kind: "value", value: utf8.encode(JSON.stringify(result.value)) } as const;
-    return restartFrom(engine, given, { deployment, fromCommand: result.command, result: edited });
-  }
-  if (typeof fromCommand === "number") return restartFrom(engine, given, { deployment, fromCommand });
-  const row = toContinue(engine, given, request);
+  const row = typeof fromCommand === "number" ? given : toContinue(engine, given, request);
   // Without a failure or a journal there is no failed step. The fold says why it cannot be restarted at all.
   if (row.status !== "completed" || row.journalLength === 0)
-    return restartFrom(engine, row, { deployment, fromCommand: 0 });
-  if (failureOf(row) !== undefined)
-    return restartFromFailure(engine, row, deployment, fromCommand === "all-failed");
+    return restartFrom(engine, row, { deployment, fromCommand: 0, edit: undefined });
+  const edit = InputEdit.of(engine.tables, row, request, deployment);
+  const restart = restartOf(engine, row, request, { deployment, edit });
+  if (edit === undefined) return restart;
+  return { ...restart, record: { ...restart.record, input: edit.command }, changes: edit.changes };
+}
+
+function restartOf(
+  engine: EngineAccess,
+  row: Readonly<Invocation>,
+  { fromCommand = 0, result }: ActionRequest,
+  how: How,
+): Restart {
+  if (result !== undefined) {
+    const edited = { kind: "value", value: utf8.encode(JSON.stringify(result.value)) } as const;
+    const command = "command" in result ? result.command : commandNamed(engine, row, result.step);
+    return restartFrom(engine, row, { ...how, fromCommand: command, result: edited });
+  }
+  if (typeof fromCommand === "number") return restartFrom(engine, row, { ...how, fromCommand });
+  if (failureOf(row) !== undefined) return restartFromFailure(engine, row, how, fromCommand === "all-failed");
   throw new HoldfastError("restart-point-invalid", {
     invocationId: row.id,
     from: "its failed step",
     reason: "it did not fail",
+  });
+}
+
+function commandNamed({ tables }: EngineAccess, row: Readonly<Invocation>, name: string): number {
+  const [only, other] = readHistory(tables, row).steps.filter(({ command }) => command.name === name);
+  if (only !== undefined && other === undefined) return only.index;
+  throw new HoldfastError("restart-point-invalid", {
+    invocationId: row.id,
+    from: `step \`${listed(name)}\``,
+    reason: only === undefined ? "it has no step with this name" : "several of its steps have this name",
   });
 }
 

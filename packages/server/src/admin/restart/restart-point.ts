@@ -16,6 +16,7 @@ import {
   type History,
   type Step,
 } from "./history.ts";
+import type { InputEdit } from "./input-edit.ts";
 import { StateCheck } from "./state-check.ts";
 import { withoutUndo } from "./taken-back.ts";
 import { transactionsIn } from "./transactions.ts";
@@ -55,7 +56,12 @@ export function diagnose(history: History, takesAll: boolean): Diagnosis {
   return { history, cause, work, takenBack, takesAll };
 }
 
-export function restartPointOf(tables: Tables, diagnosis: Diagnosis): RestartPoint {
+/** With an edited input, a failed call is made again, so that its callee gets what the handler passes on now. */
+export function restartPointOf(
+  tables: Tables,
+  diagnosis: Diagnosis,
+  edit: InputEdit | undefined,
+): RestartPoint {
   const { history, cause, work, takenBack } = diagnosis;
   const judged = takenBack.size === 0 ? judgedStep(diagnosis) : undefined;
   const again = new Set([...cause.failed, ...takenBack, ...(judged === undefined ? [] : [judged])]);
@@ -75,6 +81,10 @@ export function restartPointOf(tables: Tables, diagnosis: Diagnosis): RestartPoi
       why: "has to be done again",
     },
     { step: firstWithId(kept, idsOf(history.row, calls)), why: "passes on an id that a restart changes" },
+    {
+      step: edit && kept.find((step) => calls.has(step) || edit.isPassedOnBy(step)),
+      why: "gets the edited input",
+    },
     { step: state.firstOutdated(cause.since), why: "uses state that has changed" },
   ];
   const first = [...takenBack].toSorted((a, b) => a.index - b.index)[0];

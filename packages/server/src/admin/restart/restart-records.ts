@@ -1,10 +1,11 @@
 /** Makes the records of a restart: that of the invocation, and before it those of the callees that go on with it. */
-import { refuseUnseeded, type Invocation, type RestartRecord } from "@holdfast/engine";
-import { HoldfastError, MessageType, type Result } from "@holdfast/protocol";
+import { refuseUnseeded, type Inheritance, type Invocation, type RestartRecord } from "@holdfast/engine";
+import { HoldfastError, MessageType, type InputChange, type Result } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { failureOf, hasEffect, nameOf, newestOf, readHistory, UnsafeRestart, wasRefused } from "./history.ts";
 import { DEPTH_MAX, inheritanceOf, unknownOutcomesOf } from "./inheritance.ts";
+import type { InputEdit } from "./input-edit.ts";
 import { diagnose, firstWithId, idsOf, restartPointOf, type Diagnosis } from "./restart-point.ts";
 
 export type Restart = {
@@ -13,7 +14,10 @@ export type Restart = {
   readonly callees: readonly RestartRecord[];
   /** Why it begins where it does. */
   readonly reason?: string;
+  readonly changes?: readonly InputChange[];
 };
+
+export type How = { readonly deployment: string | undefined; readonly edit: InputEdit | undefined };
 
 const ALL_FAILED = "If that made up for no failure and took nothing back, use --from all-failed";
 
@@ -32,7 +36,8 @@ export function restartFrom(
     deployment,
     fromCommand,
     result,
-  }: Pick<RestartRecord, "deployment" | "fromCommand"> & { readonly result?: Result },
+    edit,
+  }: How & Pick<RestartRecord, "fromCommand"> & { readonly result?: Result },
 ): Restart {
   const { tables } = engine;
   const record = {
@@ -43,22 +48,28 @@ export function restartFrom(
   // The fold says why such an invocation cannot be restarted.
   if (row.status !== "completed" || row.journalLength === 0) return { record, callees: [] };
   const history = readHistory(tables, row);
-  const own =
-    result === undefined ? undefined : firstWithId(history.steps.slice(0, fromCommand + 1), idsOf(row));
-  if (own !== undefined) {
-    const reason = `command ${own.index} passes the invocation's own id on, and a new one has another`;
-    throw new HoldfastError("restart-point-invalid", {
+  const kept = history.steps.slice(0, fromCommand + 1);
+  const refusal = (reason: string): HoldfastError =>
+    new HoldfastError("restart-point-invalid", {
       invocationId: row.id,
       from: `command ${fromCommand}`,
       reason,
     });
+  const own = result === undefined ? undefined : firstWithId(kept, idsOf(row));
+  if (own !== undefined)
+    throw refusal(`command ${own.index} passes the invocation's own id on, and a new one has another`);
+  const outdated = kept.find((step) => edit?.isPassedOnBy(step));
+  if (outdated !== undefined)
+    throw refusal(
+      `command ${outdated.index} passes on what the edit changes, so at most --from ${outdated.index - 1} can be kept`,
+    );
+  let inherited: Inheritance | undefined;
+  try {
+    const cut = { before: fromCommand + 1, newId: record.newId, depth: 0, budget: { used: 0 } };
+    inherited = unknownOutcomesOf(tables, history, { ...cut, edit });
+  } catch (error) {
+    throw error instanceof UnsafeRestart ? refusal(error.message) : error;
   }
-  const inherited = unknownOutcomesOf(tables, history, {
-    before: fromCommand + 1,
-    newId: record.newId,
-    depth: 0,
-    budget: { used: 0 },
-  });
   if (inherited === undefined) return { record, callees: [] };
   return { record: { ...record, carryOver: { dropped: [], callees: [], inherited } }, callees: [] };
 }
@@ -67,12 +78,12 @@ export function restartFrom(
 export function restartFromFailure(
   engine: Engine,
   row: Readonly<Invocation>,
-  deployment: string | undefined,
+  { deployment, edit }: How,
   takesAll: boolean,
 ): Restart {
   const restarted = new Map<string, RestartRecord>();
   try {
-    const { record, reason } = continuationOf(engine, row, { restarted, takesAll }, 0);
+    const { record, reason } = continuationOf(engine, row, { restarted, takesAll, edit }, 0);
     return { record: { ...record, deployment }, callees: [...restarted.values()], reason };
   } catch (error) {
     if (!(error instanceof UnsafeRestart)) throw error;
@@ -85,11 +96,11 @@ export function restartFromFailure(
 function continuationOf(
   engine: Engine,
   row: Readonly<Invocation>,
-  plan: { readonly restarted: Map<string, RestartRecord>; readonly takesAll: boolean },
+  plan: { readonly restarted: Map<string, RestartRecord>; readonly takesAll: boolean } & Pick<How, "edit">,
   depth: number,
 ): { readonly record: RestartRecord; readonly reason: string } {
   const { tables } = engine;
-  const { restarted, takesAll } = plan;
+  const { restarted, takesAll, edit } = plan;
   const record = fromInput(engine, row);
   if (row.attempt === 0 && row.inherited === undefined && row.commandCount === 1)
     return { record, reason: "it had not begun" };
@@ -99,7 +110,7 @@ function continuationOf(
       reason: "its SDK draws other random numbers for a new invocation, so it begins at the input",
     };
   const diagnosis = diagnose(readHistory(tables, row), takesAll);
-  const { before, dropped, calls, reason } = restartPointOf(tables, diagnosis);
+  const { before, dropped, calls, reason } = restartPointOf(tables, diagnosis, edit);
   if (hasLeftNothing(diagnosis)) return { record, reason };
   const callees = new Map<string, string>();
   for (const step of calls) {
@@ -123,6 +134,7 @@ function continuationOf(
     newId: record.newId,
     depth,
     budget: { used: 0 },
+    edit,
   });
   return {
     record: { ...record, fromCommand: before - 1, carryOver: { dropped, callees: [...callees], inherited } },

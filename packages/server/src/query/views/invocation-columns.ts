@@ -257,6 +257,13 @@ export const waitingFor: Column = read(
   (row, { tables }) => reasonFor({ ...NOTHING, tables, now: Date.now() }, row)?.text,
 );
 
+export const tags: Column = read(
+  "tags",
+  "text",
+  "its tags as a JSON object, NULL without any: tags ->> 'customer'",
+  ({ extras }) => (extras?.tags === undefined ? undefined : JSON.stringify(extras.tags)),
+);
+
 export const failureGroup: Column = read(
   "failure_group",
   "text",

@@ -13,6 +13,7 @@ import {
   outcomeColumns,
   partitionKey,
   reason,
+  tags,
   waitingFor,
   type InvocationRow,
 } from "./invocation-columns.ts";
@@ -91,6 +92,7 @@ export const invocationView = defineView<InvocationRow>({
     reason,
     failureGroup,
     ...outcomeColumns,
+    tags,
   ],
   branches: statusBranches({ pending: ["queued"] }, { fresh: "pending", begun: "ready" }),
   row: ["i.number"],

@@ -1,0 +1,18 @@
+import { changeOptions, defineCommand, type Command } from "../../command.ts";
+import { connectTo } from "../../shared/connect-to.ts";
+import { tagTarget, TARGET_HELP } from "../../shared/tags.ts";
+
+export const deleteTag: Command = defineCommand({
+  description: "Invocations that have the tag keep it.",
+  args: [
+    { name: "address", help: `${TARGET_HELP}, as it was set` },
+    { name: "name", help: "of the tag" },
+  ],
+  options: changeOptions,
+  examples: [{ line: "holdfast tags delete billing customer", help: "new invocations do not get it" }],
+  async run({ args: [address = "", name = ""], options, out, environment }) {
+    const target = tagTarget(address);
+    await connectTo(options, environment).admin.tags.delete(target, name);
+    out.result({ ...target, name, removed: true }, () => out.print(`${name} removed from ${address}`));
+  },
+});

@@ -1,0 +1,42 @@
+/** Reads and prints tags. */
+import { splitTag, TAG_NAME_RULE, type TagInfo, type Tags } from "@holdfast/protocol";
+
+import { usageError } from "../cli-error.ts";
+import type { Output } from "../output/output.ts";
+
+export const TARGET_HELP = "service, or service/handler";
+
+/** Reads words of the form NAME=VALUE. `example` is one. */
+export function readTags(words: readonly string[], example: string): Tags {
+  const tags = new Map<string, string>();
+  for (const word of words) {
+    const [name, value] = splitTag(word) ?? [];
+    if (name === undefined || value === undefined || value === "")
+      throw usageError(`"${word}" is not a tag`, { hint: `Write ${example}. A name is ${TAG_NAME_RULE}.` });
+    if (tags.has(name)) throw usageError(`The tag "${name}" is given twice, and it has only one value`);
+    tags.set(name, value);
+  }
+  return Object.fromEntries(tags);
+}
+
+export function tagTarget(address: string): { readonly service: string; readonly handler?: string } {
+  const [service = "", handler, more] = address.split("/");
+  if (service === "" || handler === "" || more !== undefined)
+    throw usageError(`"${address}" is not a ${TARGET_HELP}`);
+  return handler === undefined ? { service } : { service, handler };
+}
+
+export function showTagInfos(infos: readonly TagInfo[], out: Output): void {
+  out.result(infos, () =>
+    out.list(
+      infos,
+      [
+        ["OF", ({ service, handler }) => (handler === undefined ? service : `${service}/${handler}`)],
+        ["TAG", ({ name }) => name],
+        ["FROM", ({ path }) => path ?? "computed, at the first attempt", "shrinks"],
+        ["SET BY", ({ setBy }) => setBy],
+      ],
+      "There are no tags. Give a handler the option tags, or see holdfast help tags set.",
+    ),
+  );
+}

@@ -1,0 +1,49 @@
+/** Counts the invocations of the list by a tag. Only on request, because the server reads all of them for it. */
+import { BY_TAG, parseTagFilter } from "@holdfast/protocol";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import { errorText, useSession } from "../frame/session.ts";
+import { TagCounts } from "../parts/tags.tsx";
+import { filterOf, type Filters } from "./list-query.ts";
+
+const VALUES_SHOWN = 20;
+
+type ByTagProps = { readonly names: readonly string[]; readonly filters: Filters };
+
+export function ByTag({ names, filters }: ByTagProps): JSX.Element | null {
+  const { admin } = useSession();
+  const asked = JSON.stringify(filters);
+  const [shown, setShown] = useState<{ readonly asked: string; readonly what: JSX.Element | string }>();
+  if (names.length === 0) return null;
+
+  const count = async (name: string): Promise<void> => {
+    const counting = { asked, what: "Counting…" };
+    setShown(counting);
+    const what = await admin.invocations
+      .count(`${BY_TAG}${name}`, filterOf(filters, Date.now()))
+      .then(({ distinct = 0, items }) => {
+        const top = items.flatMap(({ value, count }) => (value === undefined ? [] : { value, count }));
+        const values = { distinct, top: top.slice(0, VALUES_SHOWN) };
+        return (
+          <TagCounts
+            name={name}
+            values={values}
+            query={filters}
+            others={parseTagFilter(filters.tags ?? "")}
+          />
+        );
+      }, errorText);
+    setShown((last) => (last === counting ? { asked, what } : last));
+  };
+  return (
+    <p class="by-tag">
+      {names.map((name) => (
+        <>
+          <button onClick={() => void count(name)}>Count by {name}</button>{" "}
+        </>
+      ))}
+      <span role="status">{shown?.asked === asked && shown.what}</span>
+    </p>
+  );
+}

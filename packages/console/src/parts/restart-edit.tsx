@@ -1,0 +1,85 @@
+/** What an operator changes for many restarts, and what they would then keep and do again. */
+import type { BulkRequest } from "@holdfast/client";
+import type { RestartStepCount } from "@holdfast/protocol";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import { fieldOf } from "./form-field.ts";
+import { Name, shownCount } from "./names.tsx";
+import { Problem } from "./use-work.tsx";
+
+export type RestartEdit = Pick<BulkRequest, "patch" | "result">;
+
+type EditFormProps = {
+  /** Something was typed that is not in the plan yet. */
+  readonly onTyped: () => void;
+  readonly onEdit: (edit: RestartEdit) => void;
+};
+
+export function EditForm({ onTyped, onEdit }: EditFormProps): JSX.Element {
+  const [problem, setProblem] = useState<string>();
+  const submit = (event: SubmitEvent): void => {
+    event.preventDefault();
+    const [patch = "", step = "", result = ""] = ["patch", "step", "result"].map((name) =>
+      fieldOf(event, name),
+    );
+    if ((step === "") !== (result === ""))
+      return setProblem("Another result needs both the name of the step and a value.");
+    try {
+      onEdit({
+        ...(patch === "" ? {} : { patch: JSON.parse(patch) as Record<string, unknown> }),
+        ...(step === "" ? {} : { result: { step, value: JSON.parse(result) as unknown } }),
+      });
+      setProblem(undefined);
+    } catch {
+      setProblem('This is no JSON. A text needs quotation marks: "yes".');
+    }
+  };
+  return (
+    <details class="run-again">
+      <summary>Edit the input, or the result of a step</summary>
+      <form onSubmit={submit} onInput={onTyped}>
+        <label>
+          Fields of the input to change <span>as JSON; null removes one</span>
+          <textarea name="patch" rows={3} spellcheck={false} placeholder='{"address": {"zip": "10115"}}' />
+        </label>
+        <label>
+          Go on behind the step <input name="step" type="text" autocomplete="off" spellcheck={false} />
+        </label>
+        <label>
+          as if it had returned <span>JSON</span>
+          <textarea name="result" rows={2} spellcheck={false} />
+        </label>
+        <Problem text={problem} />
+        <button>Show what it would do</button>
+      </form>
+    </details>
+  );
+}
+
+export function StepCounts({ steps }: { readonly steps: readonly RestartStepCount[] }): JSX.Element {
+  return (
+    <table class="step-counts" aria-label="Steps">
+      <thead>
+        <tr>
+          <th>Step</th>
+          <th>Kept</th>
+          <th>Done again</th>
+          <th>With the old key</th>
+        </tr>
+      </thead>
+      <tbody>
+        {steps.map(({ name, kept, again, sameKey }) => (
+          <tr key={name}>
+            <td>
+              <Name>{name}</Name>
+            </td>
+            <td>{shownCount(kept)}</td>
+            <td>{shownCount(again)}</td>
+            <td>{shownCount(sameKey)}</td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}

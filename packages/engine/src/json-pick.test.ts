@@ -1,0 +1,62 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { formatJsonPath, formatTagFilter, parseJsonPath, parseTagFilter } from "@holdfast/protocol";
+import fc from "fast-check";
+
+import { pickJson } from "./json-pick.ts";
+
+const pick = (text, path) => pickJson(new TextEncoder().encode(text), parseJsonPath(path));
+
+/** Every path of a value, with what is there. */
+function* placesIn(value, path = []) {
+  yield [path, value];
+  if (typeof value === "object" && value !== null)
+    for (const [name, inner] of Object.entries(value)) yield* placesIn(inner, [...path, name]);
+}
+
+test("it finds at every path what a parser finds there", () => {
+  fc.assert(
+    fc.property(
+      fc.jsonValue({ stringUnit: "grapheme", maxDepth: 4 }),
+      fc.constantFrom(0, 2),
+      (value, spaces) => {
+        for (const [path, inner] of placesIn(value)) {
+          const expected = typeof inner === "object" || inner === "" ? undefined : String(inner);
+          assert.equal(pick(JSON.stringify(value, null, spaces), formatJsonPath(path)), expected);
+        }
+      },
+    ),
+  );
+});
+
+test("numbers keep their digits, and dates and big integers have their text", () => {
+  assert.equal(pick('{"\\u0069d":9007199254740993}', "id"), "9007199254740993");
+  assert.equal(pick('{"id":{"$bigint":"5"}}', "id"), "5");
+  assert.equal(pick('[{"$date":"2030-01-01T00:00:00.000Z"}]', "[0]"), "2030-01-01T00:00:00.000Z");
+  assert.equal(pick('{"idx":1,"a":{"id":2}}', "id"), undefined);
+});
+
+test("any bytes may come", () => {
+  const pieces = fc.array(fc.constantFrom("{", "}", "[", "]", '"a"', '"', "\\", ":", ",", "1", " ", "é"));
+  fc.assert(
+    fc.property(
+      pieces,
+      fc.constantFrom("$", "a", "a[1].a", "[2]"),
+      (all, path) => void pick(all.join(""), path),
+    ),
+  );
+});
+
+test("a path names one value, and a filter holds any", () => {
+  for (const path of ["", "$..a", "$.a[*]", "a[", "$.a[?(@.b)]", "a b"])
+    assert.equal(parseJsonPath(path), undefined, path);
+  const value = fc.string({ minLength: 1, unit: fc.constantFrom("a", ",", "\\", "=", "\n") });
+  fc.assert(
+    fc.property(value, value, (a, b) =>
+      assert.deepEqual(parseTagFilter(formatTagFilter({ a, b })), { a, b }),
+    ),
+  );
+  for (const filter of ["", "a", "a=1,2", "a=1,a=2", "=1"])
+    assert.equal(parseTagFilter(filter), undefined, filter);
+});

@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { tagPathsOf } from "./tag-paths.ts";
+
+const CASES = [
+  [
+    (order) => ({ a: order.customer.id, b: order.items[0]["s k u"] }),
+    { a: "$.customer.id", b: '$.items[0]["s k u"]' },
+  ],
+  [(customer) => ({ customer }), { customer: "$" }],
+  [({ id, to }) => ({ a: String(id), b: `${to?.id ?? "nobody"}` }), { a: "$.id", b: "$.to.id" }],
+  [
+    ({ id, mail }) => ({ id, a: mail.split("@")[1], b: `x-${id}`, c: "same" }),
+    { id: "$.id", a: null, b: null, c: null },
+  ],
+  // Which field it is depends on the input, so none is certain.
+  [({ kind, a, b }) => ({ who: kind === "x" ? a : b }), { who: null }],
+  [({ sum, a, b }) => ({ who: sum > 100 ? sum : (a ?? b), b }), { who: null, b: null }],
+  [(order) => ({ who: order.mail.includes("@") ? order.a : order.b }), { who: null }],
+  [(order) => ({ who: "a" in order ? order.a : order.b }), { who: null }],
+  [(order) => ({ ...order }), {}],
+  [([first]) => ({ first }), {}],
+];
+
+test("the paths that a function picks are found, and none is guessed", () => {
+  for (const [tags, paths] of CASES) assert.deepEqual(tagPathsOf(tags, "it"), paths, String(tags));
+});
+
+test("names that no tag can have are refused with the definition", () => {
+  assert.throws(() => tagPathsOf((id) => ({ "a b": id }), "it"), /"a b" cannot be the name of a tag of it/);
+  const many = (id) => Object.fromEntries(Array.from({ length: 17 }, (_, index) => [`t${index}`, id]));
+  assert.throws(() => tagPathsOf(many, "it"), /17 tags, and the limit is 16/);
+});

@@ -1,0 +1,168 @@
+/** The edited input of a restart: what it is, what differs from the old one, and which recorded commands that concerns. */
+import { isDeepStrictEqual } from "node:util";
+
+import type { Invocation, Tables } from "@holdfast/engine";
+import {
+  decodeMessage,
+  encodeMessage,
+  formatJsonPath,
+  HoldfastError,
+  MessageType,
+  shortText,
+  type InputChange,
+  type InputCommand,
+} from "@holdfast/protocol";
+
+import { checkEncoded } from "../../ingress/input-check.ts";
+import type { ActionRequest } from "../action-request.ts";
+import { hasEffect, nameOf, type Step } from "./history.ts";
+
+const CHANGES_SHOWN = 20;
+const VALUE_LENGTH_MAX = 100;
+
+type Json = Readonly<Record<string, unknown>>;
+/** `field`: its name in the object that holds it. */
+type Value = { readonly field: string | undefined; readonly value: unknown };
+
+export class InputEdit {
+  /** The encoded Input command. */
+  readonly command: Uint8Array;
+  /** The first ones. */
+  readonly changes: InputChange[] = [];
+  /** The old values that have changed, and the objects and lists that held them. */
+  readonly #outdated: Value[] = [];
+  /** Path of a list in which items have other places now. */
+  #shifted: string | undefined;
+
+  /** Undefined if the request has no edit, or one that changes nothing. Throws if the handler's schema is certain to refuse it. */
+  static of(
+    tables: Tables,
+    row: Readonly<Invocation>,
+    { input, patch }: ActionRequest,
+    deployment: string | undefined,
+  ): InputEdit | undefined {
+    const [entry] = input === undefined && patch === undefined ? [] : tables.journal(row, 1);
+    if (entry === undefined) return undefined;
+    const old = decodeMessage(MessageType.Input, entry.body) as InputCommand;
+    const before = parsed(old.value);
+    if (input === undefined && !isObject(before))
+      throw new HoldfastError("input-not-patchable", { invocationId: row.id });
+    const after = input === undefined ? merged(before, patch) : input;
+    if (isDeepStrictEqual(before, after)) return undefined;
+    const value = new TextEncoder().encode(JSON.stringify(after));
+    const { service, handler } = row.target;
+    const certain = tables.deployments
+      .get(deployment ?? "")
+      ?.manifest.services.find(({ name }) => name === service)
+      ?.handlers.find(({ name }) => name === handler)?.certain?.input;
+    // What replaces an encrypted input may be encrypted too, and then only the handler can judge it.
+    if (!(Array.isArray(before) && Array.isArray(after)))
+      checkEncoded(value, { what: { service, handler }, certain });
+    return new InputEdit(encodeMessage({ ...old, value }), before, after);
+  }
+
+  private constructor(command: Uint8Array, before: unknown, after: unknown) {
+    this.command = command;
+    this.#compare([], before, after);
+  }
+
+  #compare(path: readonly string[], before: unknown, after: unknown): void {
+    if (isDeepStrictEqual(before, after)) return;
+    if (before !== undefined) this.#outdated.push({ field: path.at(-1), value: before });
+    const areLists = Array.isArray(before) && Array.isArray(after);
+    if (areLists && hasShifted(before, after)) this.#shifted ??= formatJsonPath(path);
+    if (areLists || (isObject(before) && isObject(after))) {
+      const [old, now] = [new Map(Object.entries(before)), new Map(Object.entries(after))];
+      for (const name of new Set([...old.keys(), ...now.keys()]))
+        this.#compare([...path, name], old.get(name), now.get(name));
+    } else if (this.changes.length < CHANGES_SHOWN) {
+      this.changes.push({
+        path: formatJsonPath(path),
+        ...(before === undefined ? {} : { before: shown(before) }),
+        ...(after === undefined ? {} : { after: shown(after) }),
+      });
+    }
+  }
+
+  /**
+   * True if the command holds an old value, so that the handler would issue another one now. This misses what the handler computes from
+   * the value: the replay then finds the difference, and pauses before it executes anything.
+   */
+  isPassedOnBy({ command, index }: Step): boolean {
+    if (index === 0 || command.type === MessageType.GetEagerState) return false;
+    const holder = "result" in command ? command.result : command;
+    const bytes = "parameter" in holder ? holder.parameter : "value" in holder ? holder.value : undefined;
+    const values =
+      bytes instanceof Uint8Array ? [...valuesIn({ field: undefined, value: parsed(bytes) })] : [];
+    if ("key" in command) values.push({ field: undefined, value: command.key });
+    // A number or a flag is too common to be recognized under another name.
+    const isSame = (old: Value, { field, value }: Value): boolean =>
+      isDeepStrictEqual(old.value, value) &&
+      (field === undefined ||
+        field === old.field ||
+        typeof value === "string" ||
+        typeof value === "object") &&
+      ((value !== null && value !== "") || field === old.field);
+    return values.some((each) => this.#outdated.some((old) => isSame(old, each)));
+  }
+
+  /**
+   * Steps with one name are told apart by their order. If items of a list have other places now, one would get the result or the key of
+   * another. `steps`: all of the run. `isTakenOver`: the restart keeps its result or its key.
+   */
+  whyMixedUp(steps: readonly Step[], isTakenOver: (step: Step) => boolean): string | undefined {
+    if (this.#shifted === undefined) return undefined;
+    const namesakes = Map.groupBy(steps.filter(hasEffect), nameOf);
+    const [name] = [...namesakes].find(([, same]) => same.length > 1 && same.some(isTakenOver)) ?? [];
+    return name === undefined
+      ? undefined
+      : `the edit moves items of ${this.#shifted} to other places, and ${name} is told from others with this name only by its place`;
+  }
+}
+
+/** Items may be changed in their places, added at the end, or taken from it. */
+function hasShifted(before: readonly unknown[], after: readonly unknown[]): boolean {
+  const [old, now] = [before.map((item) => JSON.stringify(item)), after.map((item) => JSON.stringify(item))];
+  const known = new Set(old);
+  return now.some(
+    (item, at) => at < old.length && item !== old[at] && (old.length !== now.length || known.has(item)),
+  );
+}
+
+/** JSON Merge Patch (RFC 7396): objects are merged, null removes a field, and anything else takes the place of the old value. */
+function merged(target: unknown, patch: unknown): unknown {
+  if (!isObject(patch)) return patch;
+  const fields = new Map(Object.entries(isObject(target) ? target : {}));
+  for (const [name, value] of Object.entries(patch)) {
+    if (value === null) fields.delete(name);
+    else fields.set(name, merged(fields.get(name), value));
+  }
+  return Object.fromEntries(fields);
+}
+
+const exact = JSON as typeof JSON & { rawJSON(text: string): unknown; isRawJSON(value: unknown): boolean };
+
+/** Undefined if it is no JSON. A number that a double would change, such as a 64-bit id, keeps its text. */
+function parsed(bytes: Uint8Array): unknown {
+  const keep = (_: string, value: unknown, { source = "" }: { source?: string } = {}): unknown =>
+    typeof value === "number" && String(value) !== source ? exact.rawJSON(source) : value;
+  try {
+    return JSON.parse(new TextDecoder().decode(bytes), keep);
+  } catch {
+    return undefined;
+  }
+}
+
+function isObject(value: unknown): value is Json {
+  return typeof value === "object" && value !== null && !Array.isArray(value) && !exact.isRawJSON(value);
+}
+
+function* valuesIn(whole: Value): Generator<Value> {
+  yield whole;
+  if (!isObject(whole.value) && !Array.isArray(whole.value)) return;
+  for (const [field, value] of Object.entries(whole.value)) yield* valuesIn({ field, value });
+}
+
+function shown(value: unknown): string {
+  return shortText(JSON.stringify(value), VALUE_LENGTH_MAX);
+}

@@ -1,0 +1,172 @@
+/** A restart with an edited input does what is missing with the new values, and moves no money twice. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { handler, service, TerminalError } from "@holdfast/sdk";
+import { z } from "zod";
+
+import { createTestEngine } from "./test-engine.ts";
+import { Bank, FROM_FAILED, restart, restartFailures } from "./testing/bank.ts";
+import { rowOf, statusOf } from "./testing/semantics-rig.ts";
+
+const ORDER = { account: "ada", address: { zip: "bad", town: "Ulm" } };
+const MENDED = { ...FROM_FAILED, patch: { address: { zip: "89073" } } };
+
+/** One run of `order`, which has ended. */
+async function ran(t, order, input = ORDER) {
+  const bank = new Bank();
+  const shipped = [];
+  const ship = (ctx, address) =>
+    ctx.run("ship", () => {
+      if (address.zip === "bad") throw new TerminalError("no such place");
+      shipped.push(address);
+    });
+  const parts = service("parts", {
+    charge: (ctx, { account }) => bank.charge(ctx, account, {}, "charge"),
+    both: async (ctx, { account, address }) =>
+      void [await bank.charge(ctx, account), await ship(ctx, address)],
+  });
+  const shop = service("shop", { order: order({ bank, ship, parts }) });
+  const engine = await createTestEngine({ services: [shop, parts], log: () => {} });
+  t.after(() => engine.close());
+  const send = async (each) => {
+    const { invocationId } = await engine.send(shop.order, each);
+    await engine.advance("1m");
+    return invocationId;
+  };
+  const again = async (id, request) => {
+    const made = await restart(engine, id, request);
+    return rowOf(engine, made).result?.kind ?? statusOf(engine, made);
+  };
+  return { engine, bank, shipped, send, again, id: input === null ? "" : await send(input) };
+}
+
+const WAYS = {
+  steps:
+    ({ bank, ship }) =>
+    async (ctx, { account, address }) =>
+      void [await bank.charge(ctx, account), await ship(ctx, address)],
+  "a schema that has noted the old input": ({ bank, ship }) =>
+    handler(
+      { input: z.object({ account: z.string(), address: z.any(), at: z.number().default(() => 1) }) },
+      async (ctx, { account, address }) => void [await bank.charge(ctx, account), await ship(ctx, address)],
+    ),
+  "a call that succeeded with the old input":
+    ({ parts, ship }) =>
+    async (ctx, order) =>
+      void [await ctx.call(parts.charge, order), await ship(ctx, order.address)],
+  "a send that succeeded with the old input":
+    ({ parts, ship }) =>
+    async (ctx, order) =>
+      void [await ctx.send(parts.charge, order), await ship(ctx, order.address)],
+  "a call that charged and then failed":
+    ({ parts }) =>
+    (ctx, order) =>
+      ctx.call(parts.both, order),
+};
+
+for (const [name, order] of Object.entries(WAYS)) {
+  test(`the mended address is shipped to, and the card is charged once: ${name}`, async (t) => {
+    const { bank, shipped, again, id } = await ran(t, order);
+    assert.equal(await again(id, MENDED), "value");
+    assert.equal(await again(id, MENDED), "value", "asking twice restarts once");
+    assert.deepEqual([bank.charged, shipped], [["ada"], [{ zip: "89073", town: "Ulm" }]]);
+  });
+}
+
+test("a refused charge gets a new key; one whose outcome is unknown keeps its key, whatever the edit", async (t) => {
+  const { bank, send, again } = await ran(
+    t,
+    ({ bank: own }) =>
+      (ctx, { account }) =>
+        own.charge(ctx, account, {}, "charge"),
+    null,
+  );
+  bank.refused.add("ada");
+  assert.equal(await again(await send(ORDER), { ...FROM_FAILED, patch: { account: "bob" } }), "value");
+  bank.silent.add("cy");
+  await again(await send({ account: "cy" }), { ...FROM_FAILED, patch: { account: "dan" } });
+  await again(await send({ account: "cy" }), { action: "restart", input: { account: "dan" } });
+  assert.deepEqual(bank.charged, ["bob", "cy", "cy"]);
+});
+
+test("an item of a list may be mended in its place, but not take the place of one that was paid", async (t) => {
+  const pays =
+    ({ bank }) =>
+    async (ctx, { to }) => {
+      for (const account of to) await bank.charge(ctx, account, {}, "pay");
+    };
+  const { bank, send, again } = await ran(t, pays, null);
+  bank.refused.add("bob");
+  const id = await send({ to: ["ada", "bob", "cy"] });
+  for (const to of [
+    ["dan", "cy"],
+    ["cy", "ada", "dan"],
+  ]) {
+    await assert.rejects(again(id, { ...FROM_FAILED, patch: { to } }), {
+      code: "restart-unsafe",
+      message: /moves items of \$\.to/,
+    });
+    await assert.rejects(again(id, { action: "restart", fromCommand: 1, patch: { to } }), {
+      code: "restart-point-invalid",
+    });
+  }
+  assert.equal(await again(id, { ...FROM_FAILED, patch: { to: ["ada", "dan", "cy"] } }), "value");
+  assert.deepEqual(bank.charged, ["ada", "dan", "cy"]);
+});
+
+test("calls that only their inputs tell apart are not given other inputs", async (t) => {
+  const twice =
+    ({ parts }) =>
+    (ctx, order) =>
+      Promise.allSettled([1, 2].map((n) => ctx.call(parts.charge, { ...order, n }))).then(() =>
+        Promise.reject(new TerminalError("no answer")),
+      );
+  const { bank, send, again } = await ran(t, twice, null);
+  bank.silent.add("ada");
+  const id = await send(ORDER);
+  await assert.rejects(again(id, { action: "restart", patch: MENDED.patch }), /cannot be told from others/);
+});
+
+test("a kept command with the old value is refused, and one with a computed value pauses before anything runs", async (t) => {
+  const plain = await ran(t, WAYS["a call that succeeded with the old input"]);
+  await assert.rejects(
+    plain.again(plain.id, { ...MENDED, fromCommand: 1 }),
+    /command 1 passes on what the edit changes/,
+  );
+  const computed = await ran(
+    t,
+    ({ parts, ship }) =>
+      async (ctx, { account, address }) =>
+        void [
+          await ctx.call(parts.charge, { account, to: address.zip.toUpperCase() }),
+          await ship(ctx, address),
+        ],
+  );
+  assert.match(await computed.again(computed.id, MENDED), /paused|backing-off/);
+  assert.deepEqual([computed.bank.asked, computed.shipped], [["ada"], []]);
+});
+
+test("one patch mends many, each keeps its own fields, and what the schema refuses is left as it is", async (t) => {
+  const input = z.object({ account: z.string(), address: z.object({ zip: z.string(), town: z.string() }) });
+  const { engine, bank, shipped, send } = await ran(t, (given) => handler({ input }, WAYS.steps(given)));
+  await send({ account: "bob", address: { zip: "bad", town: "Neu-Ulm" } });
+  const refused = await restartFailures(engine, { request: { ...MENDED, patch: { address: { zip: 5 } } } });
+  assert.deepEqual(
+    refused.failed.map(({ code }) => code),
+    ["input-invalid", "input-invalid"],
+  );
+  const { steps } = await restartFailures(engine, { request: MENDED, dryRun: true });
+  assert.deepEqual(
+    steps.find(({ name }) => name === "ship"),
+    { name: "ship", kept: 0, again: 2, sameKey: 0 },
+  );
+  assert.equal((await restartFailures(engine, { request: MENDED })).done, 2);
+  assert.deepEqual(
+    [bank.asked, shipped.map(({ town }) => town)],
+    [
+      ["ada", "bob"],
+      ["Ulm", "Neu-Ulm"],
+    ],
+  );
+});

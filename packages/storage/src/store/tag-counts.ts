@@ -1,0 +1,43 @@
+/** Counts invocations by the values of their tags. A tag has no column in the store: it is read from the row. */
+
+import { decodeInvocation } from "@holdfast/engine";
+import { hasTags, tagOf, type Tags } from "@holdfast/protocol";
+
+import type { TagCounts, TagQuery } from "./store.ts";
+
+/** Values in an answer, the most frequent. A tag such as the order has a value for each invocation. */
+const VALUES_MAX = 1_000;
+
+/** Texts that the row of an invocation with these tags has. */
+export function textsOfTags(tags: Tags = {}): string[] {
+  return Object.entries(tags).map(([name, value]) => `${JSON.stringify(name)}:${JSON.stringify(value)}`);
+}
+
+export class TagTally {
+  readonly #values = new Map<string | undefined, { count: number; oldest: number }>();
+  #total = 0;
+
+  /** `value`: undefined for an invocation without the tag. */
+  add(value: string | undefined, createdAt: number): void {
+    const known = this.#values.get(value) ?? { count: 0, oldest: createdAt };
+    this.#values.set(value, known);
+    known.count += 1;
+    known.oldest = Math.min(known.oldest, createdAt);
+    this.#total += 1;
+  }
+
+  /** Adds a stored row, if it has the tags of the query. */
+  addRow({ name, tags = {} }: TagQuery, stored: Uint8Array): void {
+    const { extras, createdAt } = decodeInvocation(stored);
+    if (hasTags(extras?.tags, tags)) this.add(tagOf(extras?.tags, name), createdAt);
+  }
+
+  counts(valuesMax = VALUES_MAX): TagCounts {
+    const without = this.#values.get(undefined);
+    const values = [...this.#values].flatMap(([value, each]) =>
+      value === undefined ? [] : { value, ...each },
+    );
+    values.sort((a, b) => b.count - a.count || (a.value < b.value ? -1 : 1));
+    return { total: this.#total, distinct: values.length, values: values.slice(0, valuesMax), without };
+  }
+}
