@@ -166,6 +166,7 @@ test("a move takes those that the new code goes on with, and leaves the others w
   const version = (number) =>
     service(
       "shop",
+      { inactivityTimeout: "10ms" },
 
       {
         order: handler({ tags }, async (ctx, { isLarge }) => {

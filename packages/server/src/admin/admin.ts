@@ -48,8 +48,8 @@ import { scheduleRoutes } from "./schedule-routes.ts";
 import { getConfig, getHealth, getIdentity, getLimits, getVersion } from "./server-info.ts";
 import { getService, listServices } from "./services.ts";
 import { clearState, getState, listState, patchState, putState } from "./state.ts";
-import { getUnserved, listSinceNames } from "./versions/routes.ts";
 import { deleteTag, listTags, putTags } from "./tags.ts";
+import { getUnserved, listSinceNames } from "./versions/routes.ts";
 
 /** Responses to requests for paths that begin so may be streams, which only Node's server can send. */
 export const STREAMED_PATHS: readonly string[] = ["/backup", "/changes", "/journals", "/services/"];

@@ -3,11 +3,7 @@
  * seed. A failing plan is shrunk by removing parts, which changes nothing about the others.
  */
 
-import {
-  type FlowControl,
-  type InvocationAction,
-  type LimitRuleOptions,
-} from "@holdfast/protocol";
+import { type FlowControl, type InvocationAction, type LimitRuleOptions } from "@holdfast/protocol";
 
 import { FRESH_KEY, PROMISE_NAMES, THING_KEYS, type Program, type Target } from "../programs/program.ts";
 import type { ServicesVersion } from "../programs/services.ts";

@@ -1,0 +1,160 @@
+/** Reaches the state in which a message names a command, takes the command from the message, and runs it. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { handler, service, TerminalError } from "@holdfast/sdk";
+import { z } from "zod";
+
+import { errorCatalogue } from "../../protocol/src/error-catalogue.ts";
+import { Operator } from "./testing/operator.ts";
+
+const COMMAND = /holdfast((?: [a-z-]+){2}(?: (?:inv_\w+|dp_\w+|<\w+>|--[a-z-]+|latest))*)/g;
+const CHANGES = /holdfast (invocations|deployments) (?!list|describe)/;
+const ONCE = { retry: { attempts: 1 }, inactivityTimeout: "10ms" };
+
+/** `go` takes a step with this name, and then does what its input says. */
+const shopOf = (step = "a", spec = {}) =>
+  service("shop", ONCE, {
+    go: handler(spec, async (ctx, input) => {
+      await ctx.run(step, () => 1);
+      if (input === "fail") throw new TerminalError("no");
+      if (input === "sleep") await ctx.sleep("1d");
+    }),
+  });
+
+async function sent(op, input, status, options = {}) {
+  const { invocationId } = await op.client.send(shopOf().go, input, options);
+  await op.reaches(invocationId, status);
+  return invocationId;
+}
+
+const hintOf = async (op, code, ...words) => {
+  const { error, hint } = JSON.parse((await op.run(...words, "--json")).stderr);
+  assert.equal(error, code);
+  return hint;
+};
+
+/** The action is refused for an invocation in this state. Afterwards it has the status `then`. */
+const refusal = (code, input, status, [action, ...more], then, values = {}) => ({
+  code,
+  async reach(op) {
+    const id = await sent(op, input, status, status === "scheduled" ? { delay: "1d" } : {});
+    return { id, then, values, text: await hintOf(op, code, "invocations", action, id, ...more) };
+  },
+});
+
+/** A sleeping invocation is resumed on other code, and stops there. */
+async function stopped(op, shop) {
+  const id = await sent(op, "sleep", "suspended");
+  await op.deploy([shop]);
+  await op.text("invocations", "resume", id, "--on", "latest");
+  return { id, ...(await op.reaches(id, "paused")).lastFailure };
+}
+
+/** Other code is served at the address of the first deployment. */
+const replaced = (code, shop, ...more) => ({
+  code,
+  async reach(op) {
+    await op.first.close();
+    const { url } = await op.serve([shop], op.first.port);
+    return { values: { url }, text: await hintOf(op, code, "deployments", "register", url, ...more) };
+  },
+});
+
+const lineOf = (message, number) => message.split("\n").find((line) => line.startsWith(`  ${number}.`));
+
+const CASES = [
+  refusal("invocation-completed", "", "completed", ["pause"], "completed"),
+  refusal("invocation-not-paused", "sleep", "suspended", ["complete-step", "--value", "1"], "paused"),
+  refusal("invocation-not-started", "", "scheduled", ["pause"], "completed"),
+  refusal("input-not-patchable", "fail", "completed", ["restart", "--patch", "{}"], "completed", {
+    json: "1",
+  }),
+  ...[0, 1].map((which) => ({
+    code: "invocation-not-completed",
+    async reach(op) {
+      const way = await refusal(this.code, "sleep", "suspended", ["restart"], "completed").reach(op);
+      return { ...way, text: way.text.match(COMMAND)[which] };
+    },
+  })),
+  replaced("deployment-changed", shopOf("a", { documentation: "new" })),
+  replaced("breaking-change", service("shop", { other: async () => {} }), "--force"),
+  {
+    code: "service-not-found",
+    async reach(op) {
+      const { url } = await op.serve([service("mail", { send: async () => {} })]);
+      return { values: { url }, text: await hintOf(op, this.code, "call", "mail/send") };
+    },
+  },
+  ...["resume", "move"].map((action) => ({
+    code: "invocation-runs-elsewhere",
+    async reach(op) {
+      const busy = (work) => service("busy", { go: (ctx) => ctx.run("work", work) });
+      await op.deploy([
+        busy(({ signal }) => new Promise((_, reject) => signal.addEventListener("abort", reject))),
+      ]);
+      const { invocationId: id } = await op.client.send(busy(() => 1).go);
+      await op.reaches(id, "running");
+      await op.deploy([busy(() => 1)]);
+      return {
+        id,
+        then: "completed",
+        text: await hintOf(op, this.code, "invocations", action, id, "--on", "latest"),
+      };
+    },
+  })),
+  {
+    code: "journal-mismatch",
+    async reach(op) {
+      const { id, hint } = await stopped(op, shopOf("renamed"));
+      return { id, text: hint, values: { id }, then: "completed" };
+    },
+  },
+  ...["suspended", "suspended", "completed"].map((then, index) => ({
+    code: `way ${index + 1} of a mismatch`,
+    async reach(op) {
+      const { id, message } = await stopped(op, shopOf("renamed"));
+      if (index === 1) await op.deploy([shopOf()]);
+      return { id, text: lineOf(message, index + 1), then };
+    },
+  })),
+  {
+    code: "a value that no longer fits its schema",
+    async reach(op) {
+      const { id, message } = await stopped(op, shopOf("a", { input: z.number() }));
+      return { id, text: message.match(COMMAND).at(-1), then: "completed" };
+    },
+  },
+];
+
+/** Hints whose states no case reaches so far. Nothing may be added here without a reason. */
+const WITHOUT_CASE = {
+  "crash-loop": "needs several crashes of a server",
+  "move-unchecked": "needs handlers of another SDK",
+  "restart-unsafe": "its command needs a number that a person chooses",
+};
+
+for (const each of CASES) {
+  test(`the way out of ${each.code} works`, async (t) => {
+    const op = await Operator.start(t, [shopOf()]);
+    const { id, text, then, values = {} } = await each.reach(op);
+    const commands = [...text.matchAll(COMMAND)];
+    assert.ok(commands.length > 0, text);
+    for (const [, words] of commands)
+      await op.text(
+        ...words
+          .trim()
+          .replace(/<(\w+)>/g, (_, name) => values[name])
+          .split(" "),
+      );
+    if (id !== undefined) await op.reaches(id, then);
+  });
+}
+
+test("every hint that names a change of invocations or deployments has a case", () => {
+  const named = Object.entries(errorCatalogue).flatMap(([code, { hint }]) =>
+    CHANGES.test(hint) ? code : [],
+  );
+  const missing = named.filter((code) => !CASES.some((each) => each.code === code));
+  assert.deepEqual(missing.toSorted(), Object.keys(WITHOUT_CASE));
+});
