@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
-import { handler, object, service, TerminalError } from "@holdfast/sdk";
+import { aesGcmCodec, handler, object, serve, service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { Operator } from "./testing/operator.ts";
@@ -225,4 +225,29 @@ test("the commands of the manual run", async (t) => {
     const words = line.match(/'[^']*'|"[^"]*"|\S+/g).map((word) => word.replace(/^(['"])(.*)\1$/, "$2"));
     await op.text(...words.slice(1));
   }
+});
+
+test("an encrypted input has its tags from the first attempt on", async (t) => {
+  const codec = aesGcmCodec({ keys: { a: new Uint8Array(32) }, current: "a" });
+  const shop = shopOf();
+  const front = service("front", {
+    send: async (ctx) => (await ctx.send(shop.order, { customer: "ada" }, { delay: "1h" })).invocationId,
+  });
+  const op = await Operator.start(t, [shop]);
+  const endpoint = await serve({ services: [shop, front], port: 0, codec, log: () => {} });
+  t.after(() => endpoint.close());
+  await op.client.admin.deployments.register({ url: endpoint.url });
+  const input = codec.encode(undefined, "input", {
+    kind: "input",
+    service: "front",
+    handler: "send",
+    key: "",
+  });
+  await op.client.call(
+    front.send,
+    input.length === 0 ? undefined : JSON.parse(new TextDecoder().decode(input)),
+  );
+  const [{ id, tags: waiting }] = await op.lines("invocations", "list", "shop");
+  await op.text("invocations", "reschedule", id);
+  assert.deepEqual([waiting, (await op.reaches(id, "completed")).tags], [undefined, { customer: "ada" }]);
 });

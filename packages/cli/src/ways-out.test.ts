@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { errorCatalogue } from "@holdfast/protocol";
 import { handler, service, TerminalError } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { errorCatalogue } from "../../protocol/src/error-catalogue.ts";
 import { Operator } from "./testing/operator.ts";
 
 const COMMAND = /holdfast((?: [a-z-]+){2}(?: (?:inv_\w+|dp_\w+|<\w+>|--[a-z-]+|latest))*)/g;

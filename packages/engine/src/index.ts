@@ -126,3 +126,4 @@ export type {
   ScheduleRow,
   ScheduleTick,
 } from "./schedule-rows.ts";
+export { hasTags, tagOf, type Tags, type TagValues } from "@holdfast/protocol";

@@ -57,8 +57,8 @@ export class Operator {
 
   async deploy(services: readonly Servable[]): Promise<Version> {
     const endpoint = await this.serve(services);
-    const { id } = await this.client.admin.deployments.register({ url: endpoint.url });
-    return { ...endpoint, id };
+    const { deployment } = await this.client.admin.deployments.register({ url: endpoint.url });
+    return { ...endpoint, id: deployment.id };
   }
 
   get(id: string): Promise<InvocationDetail> {

@@ -70,7 +70,7 @@ export function useBulk(onDone: () => void): Bulk {
     setJob({ offer, request });
     void run({ offer, request });
   };
-
+  const leave = (): void => setJob(void dialog.current?.close());
   const { progress, plan, problem } = job ?? {};
   const isRunning = progress !== undefined && !progress.finished && problem === undefined;
   return {
@@ -87,10 +87,7 @@ export function useBulk(onDone: () => void): Bulk {
               plan={plan}
               onEdit={(edit) => ask(job.offer, withEdit(job, edit))}
               onYes={(reason, delay) => void run(withDelay(job, delay), reason)}
-              onNo={() => {
-                dialog.current?.close();
-                setJob(undefined);
-              }}
+              onNo={leave}
             />
           )}
         </dialog>

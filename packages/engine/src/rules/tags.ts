@@ -14,10 +14,10 @@ import {
   type Tags,
 } from "@holdfast/protocol";
 
-import { pickJson } from "../json-pick.ts";
 import type { Invocation } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import { setExtras } from "./fold.ts";
+import { pickJson } from "./json-pick.ts";
 
 type Tag = readonly [name: string, value: string];
 

@@ -12,9 +12,9 @@ import { boolean, count, invalid, oneOf, readFields, required } from "../http/js
 import { pathNotFound } from "../http/request-path.ts";
 import { actionShape, readAction } from "./action-request.ts";
 import { jsonOf, param, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
-import { actOn } from "./invocation-actions.ts";
 import { requireInvocation, withWholeIds } from "./invocation-lookup.ts";
 import { readFilter } from "./invocation-search.ts";
+import { actOn } from "./judge-moves.ts";
 import { requireRole } from "./route-roles.ts";
 
 const BULK_LIMIT_DEFAULT = 1_000_000;

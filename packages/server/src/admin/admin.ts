@@ -29,6 +29,7 @@ import { getHistory } from "./history-route.ts";
 import { getInvocationCounts } from "./invocation-counts.ts";
 import { getInvocation, getJournal, getPayload, listInvocations } from "./invocations.ts";
 import { getJournals } from "./journals-route.ts";
+import { judgeMoves } from "./judge-moves.ts";
 import { deleteLimitRule, listLimitRules, pauseLimitRule, resumeLimitRule } from "./limit-rules.ts";
 import { getMetrics } from "./metrics-route.ts";
 import { getQueue, listObjects } from "./objects.ts";
@@ -142,7 +143,13 @@ export function createAdmin(
   const scope: AdminScope = {
     settings,
     audit,
-    bulk: new BulkActions({ engine, audit, onDefect, onAction: (action) => settings.onAction?.(action) }),
+    bulk: new BulkActions({
+      judgeMoves,
+      engine,
+      audit,
+      onDefect,
+      onAction: (action) => settings.onAction?.(action),
+    }),
     deployments: new DeploymentChanges(),
     onDefect,
   };

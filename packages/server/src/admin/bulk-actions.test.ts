@@ -61,8 +61,9 @@ function comesTo({ matched, done, failedCount, failed, leftOutCount, leftOut }: 
 
 const histories = fc.array(fc.noBias(fc.nat(99_999)), { minLength: 200, maxLength: 1_500, size: "max" });
 
-const SAMPLES = ACTION_NAMES.filter((action) => actionInfo(action).isBulk).map((action) =>
-  readAction(action, actionInfo(action).sample),
+// A move needs a second deployment with code that judges: see cli/src/tags-and-repair.test.ts.
+const SAMPLES = ACTION_NAMES.filter((action) => actionInfo(action).isBulk && action !== "move").map(
+  (action) => readAction(action, actionInfo(action).sample),
 );
 
 const requests = fc.constantFrom(

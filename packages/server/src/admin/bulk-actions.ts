@@ -33,7 +33,6 @@ import {
 import { planBulk, restartOf } from "./bulk-plan.ts";
 import { performAction, previewAction } from "./invocation-actions.ts";
 import { eachMatch, newestMatchFirst, type Match } from "./invocation-search.ts";
-import { judgeMoves } from "./move.ts";
 import { bulkAction, changeAction, type OperatorAction } from "./operator-actions.ts";
 import type { Operator } from "./operators.ts";
 import { StepTally } from "./restart/plan-view.ts";
@@ -47,6 +46,13 @@ const SHOWN_MAX = 100;
 const ENDINGS: ReadonlySet<string> = new Set(["shutting-down", "outcome-unknown"]);
 
 export type BulkDeps = {
+  /** Without it, a move has no verdicts and takes only what may be moved unchecked. */
+  readonly judgeMoves?: (
+    engine: EngineAccess,
+    request: ActionRequest,
+    ids: Iterable<string>,
+    verdicts: Verdicts,
+  ) => Promise<void>;
   readonly engine: EngineAccess;
   readonly audit: AuditLog;
   readonly onDefect: (error: unknown) => void;
@@ -254,7 +260,7 @@ export class BulkActions {
   async #judge(job: Job, ids: Iterable<string>): Promise<void> {
     const verdicts = this.#verdicts.get(job) ?? new Map();
     this.#verdicts.set(job, verdicts);
-    await judgeMoves(this.#engine, job.order.request, ids, verdicts);
+    await this.#deps.judgeMoves?.(this.#engine, job.order.request, ids, verdicts);
   }
 
   #requestOf(job: Job): ActionRequest {

@@ -20,11 +20,10 @@ import { TIME_MAX } from "../base/clock.ts";
 import { listed } from "../base/shown-length.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { refusalOf } from "../ingress/outcome.ts";
-import type { ActionRequest, Verdicts } from "./action-request.ts";
+import type { ActionRequest } from "./action-request.ts";
 import { prepareCompleteStep } from "./complete-step.ts";
 import { deploymentFor } from "./deployment-lookup.ts";
-import { requireInvocation } from "./invocation-lookup.ts";
-import { judgeMoves, movedBefore, prepareMove } from "./move.ts";
+import { movedBefore, prepareMove } from "./move.ts";
 import { planOf } from "./restart/plan-view.ts";
 import { prepareRestart, restartedBefore } from "./restart/prepare-restart.ts";
 
@@ -66,19 +65,6 @@ function engineTime(engine: EngineAccess, at: number | undefined, afterMs = 0): 
   const now = engine.now();
   if (now + afterMs > TIME_MAX) throw new HoldfastError("delay-invalid", { delay: formatDuration(afterMs) });
   return now + afterMs;
-}
-
-/** The action on one invocation, given by its id or the beginning of that. */
-export async function actOn(
-  engine: EngineAccess,
-  given: string,
-  request: ActionRequest,
-): Promise<InvocationActionResponse> {
-  const row = requireInvocation(engine, given);
-  if (request.action !== "move") return performAction(engine, row, request);
-  const verdicts: Verdicts = new Map();
-  await judgeMoves(engine, request, [row.id], verdicts);
-  return performAction(engine, requireInvocation(engine, row.id), { ...request, verdicts });
 }
 
 /** Proposes the action and returns its result. Throws if the fold refuses it. `documents`: kept with the change. */

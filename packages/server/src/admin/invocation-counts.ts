@@ -20,7 +20,7 @@ import {
   type Wanted,
 } from "./invocation-search.ts";
 import { presentColumns } from "./present-reasons.ts";
-import { tagName } from "./tags.ts";
+import { tagName } from "./tag-name.ts";
 
 type CountedBy = (typeof COUNTED_BY)[number];
 type Counted = Pick<InvocationColumns, CountedBy>;

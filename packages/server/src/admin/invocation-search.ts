@@ -56,7 +56,7 @@ import {
 } from "../http/json-request.ts";
 import { waitContextOf } from "./invocation-view.ts";
 import { presentColumns, reasonContextOf, type ReasonContext } from "./present-reasons.ts";
-import { tagName } from "./tags.ts";
+import { tagName } from "./tag-name.ts";
 
 /** A filter with times and durations in milliseconds. */
 export type ReadFilter = Omit<InvocationFilter, ReadAsNumber> & {

@@ -5,43 +5,7 @@ import { HoldfastError, type InvocationActionResponse, type Verdict } from "@hol
 
 import type { EngineAccess } from "../engine/engine-access.ts";
 import type { ActionRequest, Verdicts } from "./action-request.ts";
-import { checkInvocations } from "./check.ts";
 import { deploymentFor, requireDeployment } from "./deployment-lookup.ts";
-
-/** Most ids in one check: a filter looks through them for each row. */
-const IDS_MAX = 1_000;
-
-/** Adds the verdicts that a move needs and does not have yet. */
-export async function judgeMoves(
-  engine: EngineAccess,
-  request: ActionRequest,
-  ids: Iterable<string>,
-  verdicts: Verdicts,
-): Promise<void> {
-  const { tables } = engine;
-  const wanted: Array<{ readonly id: string; readonly deployment: string; readonly service: string }> = [];
-  for (const id of ids) {
-    await engine.pause();
-    const row = tables.invocations.get(id);
-    if (row === undefined || tables.service(row.target.service) === undefined) continue;
-    const deployment = targetOf(engine, row, request);
-    if (deployment !== row.deployment && verdictFor(engine, row, deployment, verdicts) === undefined)
-      wanted.push({ id, deployment, service: row.target.service });
-  }
-  for (const [deployment, some] of Map.groupBy(wanted, (each) => each.deployment)) {
-    for (let at = 0; at < some.length; at += IDS_MAX) {
-      const code = requireDeployment(tables, deployment);
-      const services = new Map(some.slice(at, at + IDS_MAX).map(({ id, service }) => [id, service]));
-      await checkInvocations(engine, code, {
-        filter: { ids: [...services.keys()] },
-        onVerdict: ({ id, journalLength, verdict }) => {
-          const revision = code.revisions[services.get(id) ?? ""] ?? 0;
-          verdicts.set(id, { deployment, revision, journalLength, verdict });
-        },
-      });
-    }
-  }
-}
 
 /** The answer if it is there already, or would begin there. */
 export function movedBefore(
@@ -92,7 +56,7 @@ export function prepareMove(
   throw new HoldfastError("move-unchecked", { ...about, reason: verdict?.reason ?? "it went on meanwhile" });
 }
 
-function targetOf(
+export function targetOf(
   { tables }: EngineAccess,
   row: Readonly<Invocation>,
   { deployment = "latest" }: ActionRequest,
@@ -101,7 +65,7 @@ function targetOf(
 }
 
 /** Undefined if the journal or the code has changed since. */
-function verdictFor(
+export function verdictFor(
   { tables }: EngineAccess,
   { id, journalLength, target }: Readonly<Invocation>,
   deployment: string,

@@ -7,8 +7,6 @@ import {
   JSON_PATH_RULE,
   parseJsonPath,
   shortText,
-  TAG_NAME,
-  TAG_NAME_RULE,
   type TagInfo,
 } from "@holdfast/protocol";
 
@@ -16,6 +14,7 @@ import { invalid, readFields, record, required, text } from "../http/json-reques
 import { findHandler, findService } from "../ingress/addressing.ts";
 import { refusalOf } from "../ingress/outcome.ts";
 import { jsonOf, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
+import { tagName } from "./tag-name.ts";
 
 const SHOWN_LENGTH = 100;
 
@@ -54,11 +53,6 @@ export async function deleteTag(exchange: AdminExchange): Promise<AdminAnswer> {
     name: shortText(name, SHOWN_LENGTH),
     target: shortText(handler === undefined ? service : `${service}/${handler}`, SHOWN_LENGTH),
   });
-}
-
-export function tagName(name: string, field: string): string {
-  if (TAG_NAME.test(name)) return name;
-  throw invalid(`"${shortText(name, SHOWN_LENGTH)}" is not the name of a tag: ${TAG_NAME_RULE}`, { field });
 }
 
 /** Answers with all tags of the service. */

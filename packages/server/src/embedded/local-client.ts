@@ -41,7 +41,7 @@ import {
 } from "@holdfast/protocol";
 
 import { readAction } from "../admin/action-request.ts";
-import { actOn } from "../admin/invocation-actions.ts";
+import { actOn } from "../admin/judge-moves.ts";
 import { TIME_MAX } from "../base/clock.ts";
 import { outcomeError, type Engine } from "../engine/engine.ts";
 import {

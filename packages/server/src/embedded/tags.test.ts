@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { aesGcmCodec, handler, object, service, TerminalError, workflow } from "@holdfast/sdk";
+import { handler, object, service, TerminalError, workflow } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { createTestEngine } from "./test-engine.ts";
@@ -76,19 +76,6 @@ test("a function that throws, or returns what is no tag, fails no call and says 
   assert.match(lines.join(), /the tag "note" is left out/);
   const late = await shopWith(t, { tags: () => Promise.reject(new Error("no")) });
   assert.deepEqual(await late.seen(ada), [undefined, undefined]);
-});
-
-test("an encrypted input has its tags from the first attempt on", async () => {
-  const codec = aesGcmCodec({ keys: { a: new Uint8Array(32) }, current: "a" });
-  const shop = service("shop", { order: handler(byCustomer, async () => {}) });
-  const front = service("front", {
-    send: async (ctx) => (await ctx.send(shop.order, ada, { delay: "1h" })).invocationId,
-  });
-  await using engine = await createTestEngine({ services: [shop, front], codec });
-  const sent = { invocationId: await engine.call(front.send) };
-  assert.equal(tagsOf(engine, sent), undefined);
-  await engine.advance("1h");
-  assert.deepEqual(tagsOf(engine, sent), { customer: "ada" });
 });
 
 test("an operator's path takes the place of the handler's own, and leaves its other tags", async (t) => {

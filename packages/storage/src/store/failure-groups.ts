@@ -7,7 +7,7 @@ import {
   failureSeen,
   type Invocation,
 } from "@holdfast/engine";
-import { hasTags, type Tags, type TagValues } from "@holdfast/protocol";
+import { hasTags, type Tags, type TagValues } from "@holdfast/engine";
 
 import type { FailureGroup, FailureQuery } from "./store.ts";
 import { TagTally } from "./tag-counts.ts";

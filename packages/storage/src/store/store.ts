@@ -12,7 +12,7 @@
  */
 
 import type { InvocationColumns } from "@holdfast/engine";
-import type { Tags, TagValues } from "@holdfast/protocol";
+import type { Tags, TagValues } from "@holdfast/engine";
 
 export type StoreTable =
   | "invocations"

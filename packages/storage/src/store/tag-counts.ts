@@ -1,7 +1,7 @@
 /** Counts invocations by the values of their tags. A tag has no column in the store: it is read from the row. */
 
 import { decodeInvocation } from "@holdfast/engine";
-import { hasTags, tagOf, type Tags } from "@holdfast/protocol";
+import { hasTags, tagOf, type Tags } from "@holdfast/engine";
 
 import type { TagCounts, TagQuery } from "./store.ts";
 
