@@ -58,7 +58,7 @@ export class Operator {
   async deploy(services: readonly Servable[]): Promise<Version> {
     const endpoint = await this.serve(services);
     const { deployment } = await this.client.admin.deployments.register({ url: endpoint.url });
-    return { ...endpoint, id: deployment.id };
+    return { ...endpoint, id: deployment?.id ?? "" };
   }
 
   get(id: string): Promise<InvocationDetail> {
