@@ -24,10 +24,18 @@ rules:
   - { apiGroups: [""], resources: [secrets, pods], verbs: [list, watch, create, patch, delete] }
   - { apiGroups: [apps], resources: [deployments], verbs: [list, watch, create, patch, delete] }
   - { apiGroups: [batch], resources: [jobs], verbs: [list, watch, create, patch, delete] }
-  - { apiGroups: [autoscaling], resources: [horizontalpodautoscalers], verbs: [list, watch, create, patch, delete] }
+  - {
+      apiGroups: [autoscaling],
+      resources: [horizontalpodautoscalers],
+      verbs: [list, watch, create, patch, delete],
+    }
   - { apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [list, watch, create, patch, delete] }
   # To see whether an application's patch may name them.
-  - { apiGroups: [""], resources: [secrets, configmaps, serviceaccounts, persistentvolumeclaims], verbs: [get] }
+  - {
+      apiGroups: [""],
+      resources: [secrets, configmaps, serviceaccounts, persistentvolumeclaims],
+      verbs: [get],
+    }
   # For `slipway logs` and `slipway run`.
   - { apiGroups: [""], resources: [pods/log], verbs: [get] }
   - { apiGroups: [""], resources: [pods/attach], verbs: [get, create] }
