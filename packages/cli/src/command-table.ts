@@ -69,6 +69,11 @@ const services: readonly CommandEntry[] = [
     load: async () => (await import("./commands/services/describe.ts")).describe,
   },
   {
+    name: "roll-back",
+    summary: "lead new calls and open invocations back to the version before",
+    load: async () => (await import("./commands/services/roll-back.ts")).rollBack,
+  },
+  {
     name: "pause",
     summary: "let no call of a service, handler, key or scope go on",
     load: async () => (await import("./commands/services/pause.ts")).pause,

@@ -70,6 +70,8 @@ export type {
   Schedules,
   ScheduleTime,
   ServiceInfo,
+  RollBack,
+  RollBackRequest,
   SinceName,
   StateChangeRequest,
   StateChangeResponse,

@@ -61,7 +61,7 @@ export type {
   RestartRecord,
   SessionMessage,
 } from "./record.ts";
-export { deploymentAt } from "./rules/deployments.ts";
+export { deploymentAt, refuseDeployment } from "./rules/deployments.ts";
 export { previewRecord } from "./records/actions.ts";
 export { ACTION_KINDS, ACTION_RECORDS, actionFieldsOf, actionRecord, isActionRecord } from "./record.ts";
 export { canWaitAgain } from "./records/restart-waits.ts";

@@ -259,6 +259,12 @@ export const errorCatalogue = {
     message: 'Deployment "{deploymentId}" does not exist',
     hint: "holdfast deployments list shows all deployments.",
   },
+  "no-earlier-deployment": {
+    status: 409,
+    source: "admin",
+    message: 'No other deployment serves "{service}"',
+    hint: "Start the earlier version at an address of its own, register it, and roll back with --to and its id.",
+  },
   "deployment-id-ambiguous": {
     status: 409,
     source: "admin",

@@ -411,7 +411,16 @@ export {
   type CheckReport,
   type CheckRequest,
   type JournalLine,
+  TagTally,
 } from "./admin/check.ts";
+export {
+  rollBackCautions,
+  rollBackFailures,
+  rollBackSentences,
+  uncheckable,
+  type RollBack,
+  type RollBackRequest,
+} from "./admin/roll-back.ts";
 export {
   mayConcernOpenWork,
   sinceVerdict,

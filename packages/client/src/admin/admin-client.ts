@@ -28,6 +28,8 @@ import {
   type Schedules,
   type SendResponse,
   type ServiceInfo,
+  type RollBack,
+  type RollBackRequest,
   type SinceName,
   type VersionInfo,
 } from "@holdfast/protocol";
@@ -372,6 +374,15 @@ class ServiceAdmin {
 
   get(name: string): Promise<ServiceInfo> {
     return this.#transport.json(["services", name]);
+  }
+
+  /**
+   * Leads new calls back to the deployment that served the service before, and moves the open invocations there that fit.
+   *
+   * @example const { going, staying } = await admin.services.rollBack("billing", { because: "payments fail" });
+   */
+  rollBack(name: string, request: RollBackRequest): Promise<RollBack> {
+    return this.#transport.exchange("POST", ["services", name, "roll-back"], request);
   }
 
   /**

@@ -1,13 +1,15 @@
-import type { HealthInfo } from "@holdfast/client";
 /** What is around every page: navigation, the health of the server, and the sign-in. */
+import type { HealthInfo } from "@holdfast/client";
 import { pauseLine, shownLine } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 
+import { ResumeButton } from "../limits/resume-button.tsx";
 import { Name } from "../parts/names.tsx";
 import { OPEN_STATUSES } from "../parts/open-statuses.ts";
 import { shownMoment } from "../parts/shown-time.ts";
 import { StateMark } from "../parts/state-mark.tsx";
+import { WaysOut } from "../services/ways-out.tsx";
 import { Live } from "./live.ts";
 import { Page } from "./page.tsx";
 import { PAGES } from "./pages.tsx";
@@ -104,7 +106,9 @@ function Frame(): JSX.Element {
     <IdentityProvider value={identity}>
       <Shell name="Holdfast" place={place} pages={PAGES} status={healthText(health)} account={account}>
         <Problems health={health} />
-        <Shown place={place} key={place.path.join("/")} />
+        <WaysOut onChange={health.askAgain}>
+          <Shown place={place} key={place.path.join("/")} />
+        </WaysOut>
       </Shell>
     </IdentityProvider>
   );
@@ -169,6 +173,7 @@ function Problems({ health }: { readonly health: Answer<HealthInfo> }): JSX.Elem
           <StateMark mark="pause" tone="stop" />
           <span>{shownLine(pauseLine(rule))}</span>
           <a href={linkTo(["limits"])}>See what waits</a>
+          <ResumeButton rule={rule} onDone={askAgain} />
         </p>
       ))}
       {value?.problems.map(({ code, message, deployment }) => (

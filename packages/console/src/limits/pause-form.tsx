@@ -9,7 +9,7 @@ import { Problem, useWork } from "../parts/use-work.tsx";
 import { nameIn, NameFields } from "./rule-name.tsx";
 
 type PauseFormProps = {
-  /** Without one, the form asks what to pause. */
+  /** Or a handler or key of one. Without it, the form asks what to pause. */
   readonly service?: string;
   readonly onDone: (said: string) => void;
   readonly onLeave: () => void;

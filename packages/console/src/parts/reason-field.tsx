@@ -4,11 +4,11 @@ import type { JSX } from "preact";
 
 export const REASON_FIELD = "why";
 
-export function ReasonField(): JSX.Element {
+export function ReasonField({ isRequired = false }: { readonly isRequired?: boolean }): JSX.Element {
   return (
     <label class="why-field">
-      Why <span>for the record, may be empty</span>
-      <input name={REASON_FIELD} autocomplete="off" />
+      Why <span>for the record{!isRequired && ", may be empty"}</span>
+      <input name={REASON_FIELD} required={isRequired} autocomplete="off" />
     </label>
   );
 }

@@ -6,7 +6,7 @@ import { useState } from "preact/hooks";
 import { useMay, useSession } from "../frame/session.ts";
 import { Problem, useWork } from "../parts/use-work.tsx";
 import { DeploymentQuestion, type Question } from "./deployment-question.tsx";
-import { tryRegistration } from "./trial.ts";
+import { RollBackButton } from "./ways-out.tsx";
 
 type DeploymentActionsProps = {
   readonly deployment: DeploymentInfo;
@@ -36,10 +36,10 @@ export function DeploymentActions({
   return (
     <>
       <div class="actions">
-        {replaced.length > 0 && url !== undefined && (
-          <button disabled={isBusy} onClick={() => void go(() => leadCallsTo(admin, id, url, replaced))}>
-            Lead new calls here…
-          </button>
+        {replaced[0] !== undefined && url !== undefined && (
+          <RollBackButton service={replaced[0]} to={id}>
+            Roll back to this…
+          </RollBackButton>
         )}
         {url !== undefined && (
           <button disabled={isBusy} onClick={() => setQuestion({ kind: "move" })}>
@@ -62,16 +62,6 @@ export function DeploymentActions({
       <Problem text={problem} />
     </>
   );
-}
-
-async function leadCallsTo(
-  admin: AdminClient,
-  id: string,
-  url: string,
-  services: readonly string[],
-): Promise<Question> {
-  const said = `New calls of ${services.join(", ")} go to ${id} again.`;
-  return { kind: "activate", trial: await tryRegistration(admin, { url, force: true }), said };
 }
 
 async function remove({ deployments }: AdminClient, id: string): Promise<string | Question> {

@@ -5,13 +5,8 @@ import type { ComponentChildren, JSX } from "preact";
 import { useMay, useSession } from "../frame/session.ts";
 import { fieldOf } from "../parts/form-field.ts";
 import { REASON_FIELD, ReasonField, withReason } from "../parts/reason-field.tsx";
-import { Changes } from "./changes.tsx";
-import type { Trial } from "./trial.ts";
 
-export type Question =
-  | { readonly kind: "activate"; readonly trial: Trial; readonly said: string }
-  | { readonly kind: "remove"; readonly losses: string }
-  | { readonly kind: "move" };
+export type Question = { readonly kind: "remove"; readonly losses: string } | { readonly kind: "move" };
 
 type QuestionProps<Of extends Question = Question> = {
   readonly question: Of;
@@ -25,32 +20,11 @@ type QuestionProps<Of extends Question = Question> = {
 export function DeploymentQuestion(props: QuestionProps): JSX.Element {
   const { question } = props;
   switch (question.kind) {
-    case "activate":
-      return <Activation {...props} question={question} />;
     case "remove":
       return <Removal {...props} question={question} />;
     case "move":
       return <Move {...props} question={question} />;
   }
-}
-
-function Activation({
-  question: { trial, said },
-  deployment: { id },
-  ...rest
-}: QuestionProps<Extract<Question, { readonly kind: "activate" }>>): JSX.Element {
-  const breaking = trial.objections.length > 0;
-  const activate: Work = async ({ deployments }) => {
-    await deployments.activate(id, { breaking });
-    return said;
-  };
-  return (
-    <Panel title={`Lead new calls to ${id}?`} work={activate} more={<Changes trial={trial} />} {...rest}>
-      <button class={breaking ? "main final" : "main"} disabled={rest.isBusy}>
-        {breaking ? "Lead them here anyway" : "Lead them here"}
-      </button>
-    </Panel>
-  );
 }
 
 function Removal({

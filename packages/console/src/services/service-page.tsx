@@ -11,17 +11,19 @@ import { useState } from "preact/hooks";
 
 import { Page, unanswered } from "../frame/page.tsx";
 import { linkTo } from "../frame/place.ts";
-import { useMay, useSession } from "../frame/session.ts";
+import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { ServiceHistory } from "../history/history-plots.tsx";
-import { PauseForm } from "../limits/pause-form.tsx";
 import { Facts, type Fact } from "../parts/facts.tsx";
 import { Name, shownCount } from "../parts/names.tsx";
 import { CallForm } from "./call-form.tsx";
+import { PauseButton, RollBackButton } from "./ways-out.tsx";
+
+const EVERY_MS = 5_000;
 
 export function ServicePage({ name }: { readonly name: string }): JSX.Element {
   const { admin } = useSession();
-  const answer = useAnswer(() => admin.services.get(name), [name]);
+  const answer = useAnswer(() => admin.services.get(name), [name], EVERY_MS);
   const { value } = answer;
   if (value === undefined)
     return unanswered(answer, { title: name, heading: "Service", failed: "This service cannot be shown" });
@@ -49,7 +51,10 @@ export function ServicePage({ name }: { readonly name: string }): JSX.Element {
         {kind !== "service" && <a href={linkTo(["objects"], { service: name })}>Its keys</a>}
       </p>
       {documentation !== undefined && <p class="lead">{shownLine(documentation)}</p>}
-      <PauseService service={name} />
+      <div class="actions">
+        <PauseButton handler={name} />
+        {value.deployments.length > 1 && <RollBackButton service={name}>Roll back…</RollBackButton>}
+      </div>
       <ServiceHistory service={name} />
       <h2>Handlers</h2>
       <ul class="lines handlers">
@@ -58,23 +63,6 @@ export function ServicePage({ name }: { readonly name: string }): JSX.Element {
         ))}
       </ul>
     </Page>
-  );
-}
-
-function PauseService({ service }: { readonly service: string }): JSX.Element | null {
-  const [isOpen, setIsOpen] = useState(false);
-  const [said, setSaid] = useState("");
-  const done = (text: string): void => {
-    setIsOpen(false);
-    setSaid(text);
-  };
-  if (!useMay("operator")) return null;
-  if (isOpen) return <PauseForm service={service} onDone={done} onLeave={() => done("")} />;
-  return (
-    <div class="actions">
-      <button onClick={() => setIsOpen(true)}>Pause its calls…</button>
-      <span role="status">{said}</span>
-    </div>
   );
 }
 
@@ -103,6 +91,11 @@ function Handler({ service, handler }: HandlerProps): JSX.Element {
         {isOpen && (
           <div class="inside">
             <Facts facts={optionsOf(handler)} />
+            {service.handlers.length > 1 && (
+              <div class="actions">
+                <PauseButton handler={`${service.name}/${name}`}>Pause this handler…</PauseButton>
+              </div>
+            )}
             <CallForm service={service} handler={handler} />
           </div>
         )}

@@ -53,18 +53,19 @@ describe("services in the console", IN_BROWSER, () => {
 
   test("new calls are led back to the earlier version, and what is lost by that is said first", async () => {
     const page = await rig.open("/services");
-    await press(page, "Lead new calls here…");
-    const question = page.getByRole("region", { name: /^Lead new calls to dp_1/ });
-    await question.getByText("no longer has: extra").waitFor();
+    await press(page, "Roll back to this…");
+    const question = page.getByRole("dialog");
+    await question.getByText("Handler mail/extra would disappear.").waitFor();
     await question.getByLabel("Why").fill("mails bounce");
-    await press(question, "Lead them here anyway");
-    await page.getByText(/^New calls of mail go to dp_1.* again\.$/).waitFor();
+    await press(question, "Roll back anyway");
+    await question.getByRole("heading", { name: "mail is rolled back" }).waitFor();
     const { handlers } = await rig.holdfast.admin.services.get("mail");
     assert.ok(!handlers.some(({ name }) => name === "extra"));
     assert.equal((await rig.holdfast.admin.audit()).items[0]?.reason, "mails bounce");
     // The other way there is nothing to lose.
-    await press(page, "Lead new calls here…");
-    await press(question, "Lead them here");
+    await press(question, "Undo…");
+    await question.getByLabel("Why").fill("it was the provider");
+    await press(question, "Roll back");
     await until(
       async () =>
         (await rig.holdfast.admin.services.get("mail")).handlers.some(({ name }) => name === "extra"),

@@ -32,13 +32,15 @@ export type CheckGroup = Objection & {
   readonly count: number;
   /** At most 1,000. */
   readonly invocations: readonly CheckedInvocation[];
-  /** For each tag its values, the most frequent first, and at most 1,000. `distinct` counts them all. */
-  readonly tags: ReadonlyArray<{
-    readonly name: string;
-    readonly distinct: number;
-    readonly values: ReadonlyArray<{ readonly value: string; readonly count: number }>;
-  }>;
+  readonly tags: TagCounts;
 };
+
+/** For each tag its values, the most frequent first, and at most 1,000. `distinct` counts them all. */
+export type TagCounts = ReadonlyArray<{
+  readonly name: string;
+  readonly distinct: number;
+  readonly values: ReadonlyArray<{ readonly value: string; readonly count: number }>;
+}>;
 
 export type CheckedInvocation = {
   readonly id: string;
@@ -61,7 +63,7 @@ type Gathered = Objection & {
   readonly handler: string;
   count: number;
   readonly invocations: CheckedInvocation[];
-  readonly tags: Map<string, Map<string, number>>;
+  readonly tags: TagTally;
 };
 
 /** Gathers verdicts. */
@@ -96,13 +98,12 @@ export class CheckTally {
       handler,
       count: 0,
       invocations: [],
-      tags: new Map(),
+      tags: new TagTally(),
     };
     this.#groups.set(name, group);
     group.count += 1;
     if (group.invocations.length < LISTED_MAX) group.invocations.push(invocation);
-    for (const [tag, value] of Object.entries(invocation.tags ?? {}))
-      group.tags.set(tag, counted(group.tags.get(tag) ?? new Map<string, number>(), value));
+    group.tags.add(invocation.tags);
   }
 
   /** Counts an invocation of a service that the code does not serve. */
@@ -127,14 +128,27 @@ function counted(counts: Map<string, number>, name: string): Map<string, number>
 }
 
 function groupOf(group: Gathered): CheckGroup {
-  const tags = Array.from(group.tags, ([name, counts]) => ({
-    name,
-    distinct: counts.size,
-    values: Array.from(counts, ([value, count]) => ({ value, count }))
-      .toSorted((a, b) => b.count - a.count || (a.value < b.value ? -1 : 1))
-      .slice(0, LISTED_MAX),
-  }));
-  return { ...group, tags };
+  return { ...group, tags: group.tags.counts() };
+}
+
+/** Counts the values of the tags of invocations. */
+export class TagTally {
+  readonly #tags = new Map<string, Map<string, number>>();
+
+  add(tags: CheckedInvocation["tags"] = {}): void {
+    for (const [tag, value] of Object.entries(tags))
+      this.#tags.set(tag, counted(this.#tags.get(tag) ?? new Map<string, number>(), value));
+  }
+
+  counts(): TagCounts {
+    return Array.from(this.#tags, ([name, counts]) => ({
+      name,
+      distinct: counts.size,
+      values: Array.from(counts, ([value, count]) => ({ value, count }))
+        .toSorted((a, b) => b.count - a.count || (a.value < b.value ? -1 : 1))
+        .slice(0, LISTED_MAX),
+    }));
+  }
 }
 
 /** E.g. "1,204 of 1,210 go on." */

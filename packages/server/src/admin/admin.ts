@@ -50,6 +50,8 @@ import { getConfig, getHealth, getIdentity, getLimits, getVersion } from "./serv
 import { getService, listServices } from "./services.ts";
 import { clearState, getState, listState, patchState, putState } from "./state.ts";
 import { deleteTag, listTags, putTags } from "./tags.ts";
+import { rollBackService } from "./versions/roll-back.ts";
+import { RollBacks, type RollBackDeps } from "./versions/roll-backs.ts";
 import { getUnserved, listSinceNames } from "./versions/routes.ts";
 
 /** Responses to requests for paths that begin so may be streams, which only Node's server can send. */
@@ -89,6 +91,7 @@ export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("GET", "/journals", getJournals)
   .on("GET", "/services", listServices)
   .on("GET", "/services/:service", getService)
+  .on("POST", "/services/:service/roll-back", rollBackService)
   .on("POST", "/services/:service/handlers/:handler/send", sendToHandler)
   .on("GET", "/schedules", scheduleRoutes.list)
   .on("POST", "/schedules", scheduleRoutes.create)
@@ -140,16 +143,12 @@ export function createAdmin(
   const rules: AccessRules = { hosts: settings.hosts, refuseCrossSite: true, origins: [] };
   const audit = new AuditLog(engine, settings.audit ?? KEPT);
   settings.hourly?.(() => audit.sweep());
+  const deps: RollBackDeps = { engine, audit, onDefect, onAction: (action) => settings.onAction?.(action) };
   const scope: AdminScope = {
     settings,
     audit,
-    bulk: new BulkActions({
-      judgeMoves,
-      engine,
-      audit,
-      onDefect,
-      onAction: (action) => settings.onAction?.(action),
-    }),
+    bulk: new BulkActions({ ...deps, judgeMoves }),
+    rollBacks: new RollBacks(deps, settings.closing),
     deployments: new DeploymentChanges(),
     onDefect,
   };

@@ -156,11 +156,11 @@ export const description: Field<string> = (value, path) => {
   throw invalid(`"${path}" has more than ${DESCRIPTION_CHARACTERS_MAX} characters`, { field: path });
 };
 
-/** For `/health`, which has no field for them while there are none. */
-export function pausesIn({ limits }: Tables): { readonly pauses?: readonly LimitRuleInfo[] } {
+/** For `/health`, which has no field for them while there are none. `prefix`: of their patterns. */
+export function pausesIn({ limits }: Tables, prefix = ""): { readonly pauses?: readonly LimitRuleInfo[] } {
   if (!limits.hasPauses) return {};
   const paused = [...limits.rules.values()].filter(
-    ({ concurrency, disabled }) => concurrency === 0 && !disabled,
+    (rule) => rule.concurrency === 0 && !rule.disabled && rule.pattern.startsWith(prefix),
   );
   return { pauses: paused.slice(0, PAUSES_SHOWN).map(ruleInfo) };
 }

@@ -66,6 +66,7 @@ const OPERATOR = [
   "GET /journals",
   "PUT /tags",
   "DELETE /tags",
+  "POST /services/{service}/roll-back",
   "POST /deployments",
   "PATCH /deployments/{id}",
   "DELETE /deployments/{id}",

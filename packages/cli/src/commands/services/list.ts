@@ -1,4 +1,4 @@
-import { pauseLine, type ServiceInfo } from "@holdfast/protocol";
+import { pauseLine, shownLine, type ServiceInfo } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import type { ItemColumn } from "../../output/output.ts";
@@ -22,6 +22,6 @@ export const list: Command = defineCommand({
     ];
     out.result(services, () => out.list(services, columns, none));
     if (out.isJson) return;
-    for (const rule of (await admin.health()).pauses ?? []) out.note(pauseLine(rule));
+    for (const rule of (await admin.health()).pauses ?? []) out.note(shownLine(pauseLine(rule)));
   },
 });

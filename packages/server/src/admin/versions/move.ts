@@ -7,7 +7,7 @@
 import { setTimeout as wait } from "node:timers/promises";
 
 import type { Invocation } from "@holdfast/engine";
-import { HoldfastError, type CheckReport } from "@holdfast/protocol";
+import { HoldfastError, type CheckReport, type Verdict } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { checkInvocations, type CheckOptions } from "../check.ts";
@@ -18,8 +18,10 @@ import { hasStoppedAtCode } from "./unserved.ts";
 const AGAIN_MS = [50, 250, 1_000];
 
 export type MoveOptions = CheckOptions & {
-  /** Also resumes what was paused by an operator, or for a failure. Default: only what was paused for want of fitting code. */
-  readonly resumesAll?: boolean;
+  /** Whether a paused invocation goes on after its move. Default: if it was paused for want of fitting code. */
+  readonly resumes?: (row: Readonly<Invocation>) => boolean;
+  /** Whether an invocation moves with this verdict. Default: if it goes on. */
+  readonly takes?: (row: Readonly<Invocation>, verdict: Verdict) => boolean;
 };
 
 export type Moves = {
@@ -57,7 +59,7 @@ async function moveOnce(engine: EngineAccess, to: string, options: MoveOptions):
   let moved = 0;
   const move = async (row: Readonly<Invocation>, journalLength: number): Promise<void> => {
     const { id, status, target } = row;
-    const resumes = options.resumesAll === true || hasStoppedAtCode(row);
+    const resumes = (options.resumes ?? hasStoppedAtCode)(row);
     if (row.deployment === deployment && !(resumes && (status === "paused" || status === "backing-off")))
       return;
     if (status === "running") {
@@ -77,7 +79,8 @@ async function moveOnce(engine: EngineAccess, to: string, options: MoveOptions):
     onVerdict: (judged) => {
       options.onVerdict?.(judged);
       const row = engine.tables.invocations.get(judged.id);
-      if (row === undefined || judged.verdict.kind !== "goes-on" || options.isStopped?.() === true) return;
+      if (row === undefined || options.isStopped?.() === true) return;
+      if (!(options.takes?.(row, judged.verdict) ?? judged.verdict.kind === "goes-on")) return;
       const done: Promise<void> = move(row, judged.journalLength)
         // An engine that is overloaded takes the record later.
         .catch(

@@ -35,10 +35,13 @@ const STOPPED_AT_CODE =
 
 /** True if the last attempt failed because the code did not fit, or was not there, and no operator has paused the invocation since. */
 export function hasStoppedAtCode(row: Readonly<Invocation>): boolean {
-  if (row.status === "paused" && row.events.findLast(({ kind }) => kind === "paused")?.code === "paused")
-    return false;
+  if (isPausedByHand(row)) return false;
   const { code, message = "" } = newestFailure(row) ?? {};
   return code === "journal-mismatch" || code === "deployment-not-found" || STOPPED_AT_CODE.test(message);
+}
+
+export function isPausedByHand({ status, events }: Readonly<Invocation>): boolean {
+  return status === "paused" && events.findLast(({ kind }) => kind === "paused")?.code === "paused";
 }
 
 export function placeOf({ target: { service, handler }, deployment = "" }: Readonly<Invocation>): Place {

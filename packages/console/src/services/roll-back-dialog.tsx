@@ -1,0 +1,171 @@
+/** One roll back: the server says what would go back and what would stay, someone decides, and the answer names the way to undo it. */
+import type { RollBack } from "@holdfast/client";
+import {
+  rollBackCautions,
+  rollBackFailures,
+  rollBackSentences,
+  shownLine,
+  uncheckable,
+} from "@holdfast/protocol";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import { errorText, useSession } from "../frame/session.ts";
+import { useAnswer } from "../frame/use-answer.ts";
+import { ResumeButton } from "../limits/resume-button.tsx";
+import { fieldOf } from "../parts/form-field.ts";
+import { shownCount } from "../parts/names.tsx";
+import { REASON_FIELD, ReasonField } from "../parts/reason-field.tsx";
+import { StateMark } from "../parts/state-mark.tsx";
+import { Problem, useWork } from "../parts/use-work.tsx";
+import { CheckGroups } from "./check-groups.tsx";
+
+export type RollBackAsked = { readonly service: string; readonly to?: string | undefined };
+
+type Props = {
+  readonly asked: RollBackAsked;
+  readonly onAsk: (asked: RollBackAsked) => void;
+  readonly onChange: () => void;
+  readonly onEnd: () => void;
+};
+
+export function RollBackDialog({ asked: { service, to }, onAsk, onChange, onEnd }: Props): JSX.Element {
+  const { admin } = useSession();
+  const [unchecked, setUnchecked] = useState(false);
+  const [done, setDone] = useState<{ readonly rollBack: RollBack; readonly because: string }>();
+  const { isBusy, problem, submitting } = useWork();
+  const { value: plan, error } = useAnswer(
+    () => admin.services.rollBack(service, { dryRun: true, unchecked, ...(to !== undefined && { to }) }),
+    [service, to, String(unchecked)],
+  );
+  if (done !== undefined) return <Done {...done} onAsk={onAsk} onChange={onChange} onEnd={onEnd} />;
+  const isBreaking = plan !== undefined && plan.breaks.length > 0;
+  const rollBack = submitting(async (event) => {
+    if (plan === undefined) return;
+    const because = fieldOf(event, REASON_FIELD);
+    const confirmed = { to: plan.to.id, from: plan.services[0]?.from ?? "", breaking: isBreaking, unchecked };
+    setDone({ rollBack: await admin.services.rollBack(service, { ...confirmed, because }), because });
+    onChange();
+  });
+  return (
+    <form onSubmit={rollBack}>
+      <h2 id="way-out">Roll back {service}?</h2>
+      <div aria-live="polite">
+        {plan === undefined ? error === undefined && <p>Checking what fits…</p> : <Told rollBack={plan} />}
+        {plan !== undefined && plan.failed.count > 0 && (
+          <p>
+            <bdi>{shownLine(rollBackFailures(plan) ?? "")}</bdi> Afterwards you can run them again.
+          </p>
+        )}
+      </div>
+      {plan !== undefined && (unchecked || uncheckable(plan) > 0) && (
+        <label class="choice">
+          <input type="checkbox" checked={unchecked} onChange={() => setUnchecked(!unchecked)} /> Move those
+          too that cannot be checked: both versions make the same calls
+        </label>
+      )}
+      <ReasonField isRequired />
+      <Problem text={error === undefined ? problem : errorText(error)} />
+      <div class="actions">
+        <button
+          class={isBreaking ? "main final" : "main"}
+          disabled={isBusy || plan === undefined || error !== undefined}
+        >
+          {isBreaking ? "Roll back anyway" : "Roll back"}
+        </button>
+        <button type="button" onClick={onEnd}>
+          Leave it
+        </button>
+      </div>
+    </form>
+  );
+}
+
+function Told({ rollBack }: { readonly rollBack: RollBack }): JSX.Element {
+  return (
+    <>
+      {rollBackSentences(rollBack).map((sentence) => (
+        <p key={sentence}>
+          <bdi>{shownLine(sentence)}</bdi>
+        </p>
+      ))}
+      {rollBack.staying.length > 0 && <CheckGroups groups={rollBack.staying} />}
+      {rollBackCautions(rollBack).map((caution) => (
+        <p key={caution}>
+          <StateMark mark="fail" tone="stop" /> <bdi>{shownLine(caution)}</bdi>
+        </p>
+      ))}
+    </>
+  );
+}
+
+type DoneProps = Omit<Props, "asked"> & { readonly rollBack: RollBack; readonly because: string };
+
+function Done({ rollBack, because, onAsk, onChange, onEnd }: DoneProps): JSX.Element {
+  const { services, failed, undo } = rollBack;
+  const [pauses, setPauses] = useState(rollBack.pauses);
+  return (
+    <>
+      {/* The button that had the focus is gone. */}
+      <h2 id="way-out" tabIndex={-1} ref={focus}>
+        {services.map(({ service }) => service).join(", ")} {services.length === 1 ? "is" : "are"} rolled back
+      </h2>
+      <Told rollBack={{ ...rollBack, pauses }} />
+      {failed.count > 0 && <Failed rollBack={rollBack} because={because} />}
+      <div class="actions">
+        {pauses.map((rule) => (
+          <ResumeButton
+            key={rule.pattern}
+            rule={rule}
+            onDone={() => {
+              setPauses((last) => last.filter((each) => each !== rule));
+              onChange();
+            }}
+          />
+        ))}
+        {undo.map((each) => (
+          <button key={each.to} onClick={() => onAsk(each)}>
+            {undo.length === 1 ? "Undo…" : `Undo for ${each.service}…`}
+          </button>
+        ))}
+        <button onClick={onEnd}>Close</button>
+      </div>
+    </>
+  );
+}
+
+function focus(element: HTMLElement | null): void {
+  element?.focus();
+}
+
+function Failed({ rollBack, because }: Pick<DoneProps, "rollBack" | "because">): JSX.Element {
+  const { admin } = useSession();
+  const { ids, count } = rollBack.failed;
+  const [said, setSaid] = useState<string>();
+  const { isBusy, problem, perform } = useWork();
+  const runAgain = async (): Promise<void> => {
+    let last = await admin
+      .because(because)
+      .invocations.bulk({ action: "restart", fromCommand: "failed", filter: { ids } });
+    for await (const progress of admin.invocations.followBulk(last)) last = progress;
+    const why = last.failed[0]?.message ?? last.leftOut[0]?.reason ?? "roll back once more for those";
+    setSaid(
+      `${shownCount(last.done)} of ${shownCount(count)} run again.${last.done < count ? ` The rest: ${why}.` : ""}`,
+    );
+  };
+  return (
+    <>
+      <p role="status">
+        <bdi>{shownLine(said ?? rollBackFailures(rollBack) ?? "")}</bdi>
+      </p>
+      {said === undefined && (
+        <div class="actions">
+          <button disabled={isBusy} onClick={() => void perform(runAgain)}>
+            Run {shownCount(ids.length)} again from the failed step
+          </button>
+        </div>
+      )}
+      <Problem text={problem} />
+    </>
+  );
+}

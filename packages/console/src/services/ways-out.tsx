@@ -1,0 +1,93 @@
+/**
+ * The buttons for a roll back and a pause, for any page. Their dialog belongs to the frame, because what they mend, and the button with
+ * it, may leave the page while the dialog still says what was done.
+ */
+import { createContext, type ComponentChildren, type JSX } from "preact";
+import { useContext, useEffect, useRef, useState } from "preact/hooks";
+
+import { useMay } from "../frame/session.ts";
+import { PauseForm } from "../limits/pause-form.tsx";
+import { Name } from "../parts/names.tsx";
+import { RollBackDialog, type RollBackAsked } from "./roll-back-dialog.tsx";
+
+/** "billing", "billing/charge" or "cart/ada/*". */
+type PauseAsked = { readonly handler: string };
+type Asked = { readonly rollBack: RollBackAsked } | { readonly pause: PauseAsked };
+
+const Ask = createContext<(asked: Asked) => void>(() => {});
+
+type WaysOutProps = { readonly onChange: () => void; readonly children: ComponentChildren };
+
+export function WaysOut({ onChange, children }: WaysOutProps): JSX.Element {
+  const [asked, setAsked] = useState<Asked>();
+  const dialog = useRef<HTMLDialogElement>(null);
+  const onEnd = (): void => dialog.current?.close();
+  useEffect(() => {
+    if (asked === undefined) return undefined;
+    dialog.current?.showModal();
+    dialog.current?.querySelector("input")?.focus();
+    // The dialog has links.
+    addEventListener("hashchange", onEnd);
+    return () => removeEventListener("hashchange", onEnd);
+  }, [asked]);
+  return (
+    <Ask.Provider value={setAsked}>
+      {children}
+      {asked !== undefined && (
+        <dialog class="way-out" ref={dialog} aria-labelledby="way-out" onClose={() => setAsked(undefined)}>
+          {"pause" in asked ? (
+            <>
+              <h2 id="way-out">
+                Pause <Name>{asked.pause.handler}</Name>?
+              </h2>
+              <PauseForm
+                service={asked.pause.handler}
+                onLeave={onEnd}
+                onDone={() => {
+                  onChange();
+                  onEnd();
+                }}
+              />
+            </>
+          ) : (
+            <RollBackDialog
+              key={asked.rollBack.to}
+              asked={asked.rollBack}
+              onAsk={(rollBack) => setAsked({ rollBack })}
+              onChange={onChange}
+              onEnd={onEnd}
+            />
+          )}
+        </dialog>
+      )}
+    </Ask.Provider>
+  );
+}
+
+type ButtonProps = { readonly isMain?: boolean; readonly children?: ComponentChildren };
+
+export function RollBackButton({ isMain, children, ...rollBack }: RollBackAsked & ButtonProps): JSX.Element {
+  return (
+    <AskButton asked={{ rollBack }} isMain={isMain === true}>
+      {children ?? `Roll back ${rollBack.service}…`}
+    </AskButton>
+  );
+}
+
+export function PauseButton({ isMain, children, ...pause }: PauseAsked & ButtonProps): JSX.Element {
+  return (
+    <AskButton asked={{ pause }} isMain={isMain === true}>
+      {children ?? "Pause its calls…"}
+    </AskButton>
+  );
+}
+
+function AskButton({ asked, isMain, children }: { readonly asked: Asked } & ButtonProps): JSX.Element | null {
+  const ask = useContext(Ask);
+  if (!useMay("operator")) return null;
+  return (
+    <button class={isMain === true ? "main" : undefined} onClick={() => ask(asked)}>
+      {children}
+    </button>
+  );
+}

@@ -1,0 +1,68 @@
+/** Finds what a broken release has made fail for good, as the invocations that have to be run again. */
+
+import { restartOf, type Invocation, type Tables } from "@holdfast/engine";
+import { shortText, TagTally, type RollBack } from "@holdfast/protocol";
+
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import { releasesOf } from "../../history/releases.ts";
+import { checkedInvocation } from "../check.ts";
+import { eachMatch } from "../invocation-search.ts";
+import { failureOf } from "../restart/history.ts";
+import { Sends, whyCalledOff } from "../restart/left-out.ts";
+
+/** As many as one filter takes. */
+const IDS_MAX = 1_000;
+const MESSAGE_LENGTH_MAX = 200;
+
+export async function failedSinceRelease(
+  engine: EngineAccess,
+  sources: RollBack["services"],
+): Promise<RollBack["failed"]> {
+  const { tables } = engine;
+  const releases = releasesOf(engine);
+  const sends = new Sends(tables);
+  const ids = new Set<string>();
+  const tags = new TagTally();
+  let example: string | undefined;
+  for (const { service, from: deployment } of sources) {
+    const since =
+      releases.findLast((each) => each.service === service && each.deployment === deployment)?.at ?? 0;
+    for await (const matches of eachMatch(engine, { service, deployment, result: "failure" })) {
+      for (const { id } of matches) {
+        await engine.pause();
+        const row = tables.invocations.get(id);
+        if (row === undefined || row.completedAt < since) continue;
+        const top = toRunAgain(tables, row, sends);
+        if (top === undefined || ids.has(top.id) || whyCalledOff(tables, top) !== undefined) continue;
+        ids.add(top.id);
+        tags.add({ ...checkedInvocation(row).tags, ...checkedInvocation(top).tags });
+        example ??= shortText(failureOf(row)?.message ?? "", MESSAGE_LENGTH_MAX);
+      }
+    }
+  }
+  return {
+    count: ids.size,
+    ids: [...ids].slice(0, IDS_MAX),
+    tags: tags.counts(),
+    ...(example && { example }),
+  };
+}
+
+/**
+ * The topmost caller that has failed with it, because a callee that is run again alone charges for an order that stays failed. Undefined
+ * if a caller has dealt with the failure, or is not kept any more, or if it has been run again.
+ */
+function toRunAgain(
+  tables: Tables,
+  failed: Readonly<Invocation>,
+  sends: Sends,
+): Readonly<Invocation> | undefined {
+  for (let row: Readonly<Invocation> | undefined = failed; row !== undefined;) {
+    if (failureOf(row) === undefined || restartOf(row) !== undefined) return undefined;
+    let first: Readonly<Invocation> | undefined = row;
+    while (first?.source.kind === "restart") first = tables.invocations.get(first.source.id);
+    if (first?.source.kind !== "invocation" || sends.has(first.source.id, first.id)) return row;
+    row = tables.invocations.get(first.source.id);
+  }
+  return undefined;
+}

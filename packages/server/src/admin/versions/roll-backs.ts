@@ -1,0 +1,215 @@
+/**
+ * Carries out roll backs. The record that leads new calls back also holds the order to move the open invocations, and the entry of the
+ * audit. So after a crash either nothing has happened, or the next process finds the order and goes on. The order is removed when no
+ * invocation that may fit is left, or when new calls go elsewhere.
+ */
+
+import { setTimeout as wait } from "node:timers/promises";
+
+import { documentKey, refuseDeployment, type Invocation, type RecordBody } from "@holdfast/engine";
+import {
+  CheckTally,
+  HoldfastError,
+  TagTally,
+  type AuditEntry,
+  type Objection,
+  type RollBack,
+  type Verdict,
+} from "@holdfast/protocol";
+
+import { auditDocument } from "../../engine/audit-entry.ts";
+import type { Code, EngineAccess } from "../../engine/engine-access.ts";
+import { refusalOf } from "../../ingress/outcome.ts";
+import type { BulkDeps } from "../bulk-actions.ts";
+import { checkedInvocation, checkInvocations, type CheckOptions } from "../check.ts";
+import { changeAction } from "../operator-actions.ts";
+import type { Operator } from "../operators.ts";
+import { moveInvocations } from "./move.ts";
+import { isPausedByHand } from "./unserved.ts";
+
+export type RollBackDeps = Pick<BulkDeps, "engine" | "audit" | "onDefect" | "onAction">;
+export type Source = RollBack["services"][number];
+type Wanted = { readonly to: string; readonly sources: readonly Source[]; readonly unchecked: boolean };
+type Order = Wanted & { readonly audit: AuditEntry };
+type Judged = Pick<RollBack, "going" | "staying">;
+
+const ORDERS = "roll-back/";
+const ORDERS_MAX = 1_000;
+/** Time between two rounds for invocations that were executing a step, or whose check got no answer, ms. It doubles. */
+const AGAIN_MS_MIN = 500;
+const AGAIN_MS_MAX = 10_000;
+
+/** Gathers what goes back and what stays. */
+class Tally {
+  readonly #engine: EngineAccess;
+  readonly #to: string;
+  readonly #isUnchecked: boolean;
+  readonly #seen = new Set<string>();
+  readonly #staying = new CheckTally();
+  readonly #tags = new TagTally();
+  readonly #going = { count: 0, waiting: 0, running: 0, held: 0, unchecked: 0 };
+  /** Those whose check got no answer. */
+  readonly unanswered: string[] = [];
+
+  constructor(engine: EngineAccess, to: string, isUnchecked: boolean) {
+    this.#engine = engine;
+    this.#to = to;
+    this.#isUnchecked = isUnchecked;
+  }
+
+  readonly takes = (row: Readonly<Invocation>, verdict: Verdict): boolean =>
+    verdict.kind === "goes-on" || this.#objection(row, verdict) === undefined;
+
+  readonly onVerdict: NonNullable<CheckOptions["onVerdict"]> = ({ id, verdict }) => {
+    const row = this.#engine.tables.invocations.get(id);
+    if (row === undefined || row.status === "completed" || this.#seen.has(id)) return;
+    this.#seen.add(id);
+    const objection = verdict.kind === "goes-on" ? undefined : this.#objection(row, verdict);
+    if (objection !== undefined) {
+      if (objection.cause === "unreachable") this.unanswered.push(id);
+      this.#staying.add(row.target, checkedInvocation(row), objection);
+      return;
+    }
+    const going = this.#going;
+    going.count += 1;
+    if (verdict.kind !== "goes-on") going.unchecked += 1;
+    if (row.status === "suspended") going.waiting += 1;
+    else if (row.status === "running") going.running += 1;
+    else if (isPausedByHand(row)) going.held += 1;
+    this.#tags.add(checkedInvocation(row).tags);
+  };
+
+  #objection(row: Readonly<Invocation>, verdict: Objection): Objection | undefined {
+    // The edits of a check are for code that is still being written.
+    const { edit: _edit, ...objection } = verdict;
+    if (verdict.cause !== "sdk") return objection;
+    const refusal = refuseDeployment(this.#engine.tables, this.#to, row);
+    if (refusal?.ok === false) return { kind: "stops", cause: "handler-gone", reason: refusal.message };
+    return this.#isUnchecked ? undefined : objection;
+  }
+
+  result(): Judged {
+    return { going: { ...this.#going, tags: this.#tags.counts() }, staying: this.#staying.report().groups };
+  }
+}
+
+/** What a roll back to this code would move. It changes nothing. */
+export async function judgeBack(
+  engine: EngineAccess,
+  code: Code,
+  { sources, unchecked }: Omit<Wanted, "to">,
+  isStopped: () => boolean,
+): Promise<Judged> {
+  const tally = new Tally(engine, code.id, unchecked);
+  for (const { service, from } of sources)
+    await checkInvocations(engine, code, {
+      filter: { service, deployment: from },
+      onVerdict: tally.onVerdict,
+      isStopped,
+    });
+  return tally.result();
+}
+
+export class RollBacks {
+  readonly #deps: RollBackDeps;
+  readonly #closing: AbortSignal | undefined;
+
+  /** Goes on with what an earlier process has not finished. */
+  constructor(deps: RollBackDeps, closing: AbortSignal | undefined) {
+    this.#deps = deps;
+    this.#closing = closing;
+    const rows = deps.engine.tables.documents.scan(
+      documentKey(ORDERS),
+      documentKey(`${ORDERS}~`),
+      ORDERS_MAX,
+    );
+    for (const [, { text }] of rows) void this.#finish(JSON.parse(text) as Order, undefined);
+  }
+
+  /** Resolves when the order is durable. `registration`: absent if new calls go to the deployment already. */
+  async begin(wanted: Wanted, operator: Operator, registration: RecordBody | undefined): Promise<Order> {
+    const { engine, audit, onAction } = this.#deps;
+    const { to, sources, unchecked } = wanted;
+    const from = [...new Set(sources.map((source) => source.from))].join(", ");
+    const entry = audit.entryOf(operator, {
+      action: "roll back",
+      target: sources.map(({ service }) => service).join(", "),
+      detail: `from ${from} to ${to}${unchecked ? "; also what cannot be checked" : ""}`,
+    });
+    const order = { ...wanted, audit: entry };
+    const documents = [{ key: ORDERS + entry.id, text: JSON.stringify(order) }, auditDocument(entry)];
+    const outcome = await engine.propose(registration ?? { kind: "keep-documents" }, documents);
+    if (!outcome.ok) throw refusalOf(outcome, { url: engine.tables.deployments.get(to)?.url ?? "" });
+    onAction(changeAction(entry));
+    return order;
+  }
+
+  /** Moves what can move now, and sees to the rest in the background. */
+  async carryOut(order: Order): Promise<Judged> {
+    let left: readonly string[] | undefined;
+    try {
+      const round = await this.#round(order, undefined);
+      left = round.left;
+      const { going, staying } = round.judged;
+      const stay = staying.reduce((sum, { count }) => sum + count, 0);
+      const detail = `${order.audit.detail}; open invocations: ${going.count} moved, ${stay} stayed`;
+      await this.#deps.engine.propose({ kind: "keep-documents" }, [
+        auditDocument({ ...order.audit, detail }),
+      ]);
+      return round.judged;
+    } finally {
+      void this.#finish(order, left);
+    }
+  }
+
+  /** `ids`: those that are left; undefined if that is not known. Never rejects. */
+  async #finish(order: Order, ids: readonly string[] | undefined): Promise<void> {
+    let left = ids;
+    for (let ms = AGAIN_MS_MIN; !this.#isClosing(); ms = Math.min(2 * ms, AGAIN_MS_MAX)) {
+      try {
+        if (left?.length === 0) {
+          await this.#deps.engine.propose({ kind: "keep-documents" }, [
+            { key: ORDERS + order.audit.id, text: undefined },
+          ]);
+          return;
+        }
+        await wait(ms, undefined, { ref: false, ...(this.#closing && { signal: this.#closing }) });
+        ({ left } = await this.#round(order, left));
+      } catch (error) {
+        if (this.#isClosing()) return;
+        if (!(error instanceof HoldfastError)) return this.#deps.onDefect(error);
+        // The engine takes no records now.
+        left = undefined;
+      }
+    }
+  }
+
+  #isClosing(): boolean {
+    return this.#closing?.aborted === true;
+  }
+
+  async #round(
+    { to, sources, unchecked }: Order,
+    ids: readonly string[] | undefined,
+  ): Promise<{ readonly judged: Judged; readonly left: readonly string[] | undefined }> {
+    const { engine } = this.#deps;
+    const tally = new Tally(engine, to, unchecked);
+    const busy: Array<readonly string[]> = [];
+    for (const { service, from } of sources) {
+      const isStopped = (): boolean => this.#isClosing() || engine.tables.service(service)?.deployment !== to;
+      if (isStopped()) continue;
+      const moves = await moveInvocations(engine, to, {
+        filter: { service, deployment: from, ...(ids && { ids }) },
+        onVerdict: tally.onVerdict,
+        takes: tally.takes,
+        resumes: (row) => !isPausedByHand(row),
+        isStopped,
+      });
+      busy.push(moves.busy);
+    }
+    return {
+      judged: tally.result(),
+      left: this.#isClosing() ? undefined : [...busy.flat(), ...tally.unanswered],
+    };
+  }
+}
