@@ -34,12 +34,12 @@ const hintOf = async (op, code, ...words) => {
   return hint;
 };
 
-/** The action is refused for an invocation in this state. Afterwards it has the status `then`. */
-const refusal = (code, input, status, [action, ...more], then, values = {}) => ({
+/** The action is refused for an invocation in this state. Afterwards it has the status `after`. */
+const refusal = (code, input, status, [action, ...more], after, values = {}) => ({
   code,
   async reach(op) {
     const id = await sent(op, input, status, status === "scheduled" ? { delay: "1d" } : {});
-    return { id, then, values, text: await hintOf(op, code, "invocations", action, id, ...more) };
+    return { id, after, values, text: await hintOf(op, code, "invocations", action, id, ...more) };
   },
 });
 
@@ -98,7 +98,7 @@ const CASES = [
       await op.deploy([busy(() => 1)]);
       return {
         id,
-        then: "completed",
+        after: "completed",
         text: await hintOf(op, this.code, "invocations", action, id, "--on", "latest"),
       };
     },
@@ -107,22 +107,22 @@ const CASES = [
     code: "journal-mismatch",
     async reach(op) {
       const { id, hint } = await stopped(op, shopOf("renamed"));
-      return { id, text: hint, values: { id }, then: "completed" };
+      return { id, text: hint, values: { id }, after: "completed" };
     },
   },
-  ...["suspended", "suspended", "completed"].map((then, index) => ({
+  ...["suspended", "suspended", "completed"].map((after, index) => ({
     code: `way ${index + 1} of a mismatch`,
     async reach(op) {
       const { id, message } = await stopped(op, shopOf("renamed"));
       if (index === 1) await op.deploy([shopOf()]);
-      return { id, text: lineOf(message, index + 1), then };
+      return { id, text: lineOf(message, index + 1), after };
     },
   })),
   {
     code: "a value that no longer fits its schema",
     async reach(op) {
       const { id, message } = await stopped(op, shopOf("a", { input: z.number() }));
-      return { id, text: message.match(COMMAND).at(-1), then: "completed" };
+      return { id, text: message.match(COMMAND).at(-1), after: "completed" };
     },
   },
 ];
@@ -137,7 +137,7 @@ const WITHOUT_CASE = {
 for (const each of CASES) {
   test(`the way out of ${each.code} works`, async (t) => {
     const op = await Operator.start(t, [shopOf()]);
-    const { id, text, then, values = {} } = await each.reach(op);
+    const { id, text, after, values = {} } = await each.reach(op);
     const commands = [...text.matchAll(COMMAND)];
     assert.ok(commands.length > 0, text);
     for (const [, words] of commands)
@@ -147,7 +147,7 @@ for (const each of CASES) {
           .replace(/<(\w+)>/g, (_, name) => values[name])
           .split(" "),
       );
-    if (id !== undefined) await op.reaches(id, then);
+    if (id !== undefined) await op.reaches(id, after);
   });
 }
 

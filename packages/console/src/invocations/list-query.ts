@@ -115,10 +115,9 @@ function optionOf(name: FilterName): string | undefined {
 /** The path of the admin API. */
 export function apiPath(query: ListQuery, now: number): string {
   const { filters, sort, order } = query;
-  const filter = Object.entries(filterOf(filters, now)).map(([name, value]) => [
-    name,
-    name === "tags" ? filters.tags : String(value),
-  ]);
+  const filter = Object.entries({ ...filterOf(filters, now), tags: filters.tags })
+    .filter(([, value]) => value !== undefined)
+    .map(([name, value]) => [name, String(value)]);
   const given = Object.entries(writeListQuery({ filters: {}, sort, order, cursor: undefined })).filter(
     ([, value]) => value !== undefined,
   );

@@ -74,10 +74,9 @@ function factsOf(job: BulkProgress, now: number): readonly Fact[] {
     ["Why", reason === undefined ? undefined : <Name>{reason}</Name>],
     ["Begun", <Moment at={startedAt} now={now} />],
     ["Ended", finishedAt === undefined ? undefined : <Moment at={finishedAt} now={now} />],
-    ...Object.entries(filter).map(([name, value]): Fact => [
-      name,
-      <Name>{(name === "tags" ? tagTexts(filter.tags) : [value].flat()).join(", ")}</Name>,
-    ]),
+    ...Object.entries({ ...filter, tags: filter.tags && tagTexts(filter.tags) })
+      .filter(([, value]) => value !== undefined)
+      .map(([name, value]): Fact => [name, <Name>{[value].flat().join(", ")}</Name>]),
   ];
 }
 

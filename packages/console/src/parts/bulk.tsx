@@ -40,7 +40,6 @@ export function useBulk(onDone: () => void): Bulk {
   const [job, setJob] = useState<Job>();
   const dialog = useRef<HTMLDialogElement>(null);
   const isAllowed = useMay("operator");
-
   const follow = async (request: BulkRequest, see: See, reason = ""): Promise<void> => {
     try {
       const begun = await withReason(admin, reason).invocations.bulk(request);
@@ -63,14 +62,15 @@ export function useBulk(onDone: () => void): Bulk {
   };
   const begin: Bulk["begin"] = (offer, filter, isAsked) => {
     const request = requestFor(offer, filter);
-    if (isAsked) {
-      dialog.current?.showModal();
-      return ask(offer, request);
-    }
     setJob({ offer, request });
-    void run({ offer, request });
+    if (!isAsked) return void run({ offer, request });
+    dialog.current?.showModal();
+    ask(offer, request);
   };
-  const leave = (): void => setJob(void dialog.current?.close());
+  const leave = (): void => {
+    dialog.current?.close();
+    setJob(undefined);
+  };
   const { progress, plan, problem } = job ?? {};
   const isRunning = progress !== undefined && !progress.finished && problem === undefined;
   return {

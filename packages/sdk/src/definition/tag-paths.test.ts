@@ -24,7 +24,7 @@ const CASES = [
 ];
 
 test("the paths that a function picks are found, and none is guessed", () => {
-  for (const [tags, paths] of CASES) assert.deepEqual(tagPathsOf(tags, "it"), paths, String(tags));
+  for (const [tags, paths] of CASES) assert.deepEqual(tagPathsOf(tags, "it"), paths);
 });
 
 test("names that no tag can have are refused with the definition", () => {
