@@ -102,20 +102,25 @@ test("a step is renamed, one inserted and a schema changed while runs sleep, and
 });
 
 test("runs whose version nobody serves are a problem, a metric and a list, until fitting code takes them", async () => {
-  const napping = (options = {}) => service("nap", options, { run: (ctx) => ctx.sleep("30d") });
+  const napping = (options = {}) =>
+    service("nap", options, { run: (ctx) => ctx.sleep("30d"), doze: (ctx) => ctx.sleep("30d") });
   const older = await served([napping()]);
   const { deployment } = await json("deployments", "register", older.url);
   const { invocationId: id } = await rig.client.send(napping().run);
-  await sleeps(id);
+  const { invocationId: other } = await rig.client.send(napping().doze);
+  await Promise.all([id, other].map(sleeps));
   await using pinned = await served([napping()]);
-  assert.match(await text("deployments", "register", pinned.url), /1 of 1 goes on\.[^]*They are pinned/);
+  assert.match(await text("deployments", "register", pinned.url), /2 of 2 go on\.[^]*They are pinned/);
   await older.close();
   assert.match(
     await text("deployments", "unserved"),
-    new RegExp(`^1 invocation waits[^]*cannot be reached[^]*${id}`),
+    new RegExp(`^2 invocations wait[^]*cannot be reached[^]*${id}`),
   );
   await text("deployments", "remove", deployment.id, "--force", "--yes");
-  assert.match(await text("deployments", "unserved"), /was removed/);
+  // The way out that the list names, for one of them.
+  const [, wayOut] = /was removed[^]*then: holdfast (.*)/.exec(await text("deployments", "unserved"));
+  await text(...wayOut.split(" "), "--service", "nap", "--handler", "doze", "--yes");
+  assert.match(await text("deployments", "unserved"), /^1 invocation waits/);
   const health = await run("health");
   assert.equal(health.code, 1);
   assert.match(health.stdout, /1 invocation waits for a version that nobody serves \(deployment removed\)/);
