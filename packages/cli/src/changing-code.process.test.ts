@@ -116,6 +116,7 @@ test("runs whose version nobody serves are a problem, a metric and a list, until
     await text("deployments", "unserved"),
     new RegExp(`^2 invocations wait[^]*cannot be reached[^]*${id}`),
   );
+  assert.match(await text("deployments", "list"), /draining, unreachable +2 /);
   await text("deployments", "remove", deployment.id, "--force", "--yes");
   // The way out that the list names, for one of them.
   const [, wayOut] = /was removed[^]*then: holdfast (.*)/.exec(await text("deployments", "unserved"));

@@ -91,7 +91,7 @@ export class DevReporter {
       "yellow",
     );
     const { paint } = this.#out;
-    printGroups({ paint, print: (line = "") => this.#say(line) }, report.groups);
+    printGroups({ paint, print: (line?: string) => this.#say(line ?? "") }, report.groups);
   }
 
   changed(files: readonly string[]): void {

@@ -52,6 +52,8 @@ export type AdminSettings = {
     /** Call when other code may answer at the address of a deployment. */
     codeReplaced(deployment: string): void;
     unserved(): Promise<CheckReport>;
+    /** Deployments that do not answer, also those that no attempt has asked. */
+    away(): ReadonlySet<string>;
   };
   /** Makes a backup. Absent if there can be none. */
   readonly backup?: () => Promise<PackedBackup>;

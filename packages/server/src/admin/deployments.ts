@@ -6,7 +6,6 @@ import { deploymentAt, IN_PROCESS_SCHEME, type DeploymentRow, type Tables } from
 import {
   HoldfastError,
   type DeploymentInfo,
-  type DeploymentReachability,
   type RegisterDeploymentResponse,
   type ServiceChange,
   type ServiceManifest,
@@ -25,14 +24,16 @@ import { restateDeployment } from "./restate/deployment-view.ts";
 export function listDeployments(exchange: AdminExchange): AdminAnswer {
   readQuery(exchange);
   const rows = allDeployments(exchange.engine.tables);
-  const items = rows.map((row) => deploymentInfo(exchange.engine, row));
+  const away = exchange.settings.versions?.away();
+  const items = rows.map((row) => deploymentInfo(exchange.engine, row, away));
   return { body: { items, deployments: rows.map(restateDeployment) } };
 }
 
 export function getDeployment(exchange: AdminExchange): AdminAnswer {
   readQuery(exchange);
   const row = requireDeployment(exchange.engine.tables, param(exchange, "id"));
-  return { body: { ...restateDeployment(row), ...deploymentInfo(exchange.engine, row) } };
+  const info = deploymentInfo(exchange.engine, row, exchange.settings.versions?.away());
+  return { body: { ...restateDeployment(row), ...info } };
 }
 
 export async function registerDeployment(exchange: AdminExchange): Promise<AdminAnswer> {
@@ -106,7 +107,12 @@ export async function removeDeployment(exchange: AdminExchange): Promise<AdminAn
   return { body: { id: row.id, removed: true, invocationsLeft: row.live } };
 }
 
-export function deploymentInfo(engine: EngineAccess, row: Readonly<DeploymentRow>): DeploymentInfo {
+/** `away`: the deployments that do not answer. */
+export function deploymentInfo(
+  engine: EngineAccess,
+  row: Readonly<DeploymentRow>,
+  away: ReadonlySet<string> = new Set(engine.health().deploymentsUnreachable),
+): DeploymentInfo {
   const { manifest } = row;
   const isInProcess = row.url.startsWith(IN_PROCESS_SCHEME);
   const isLatest = manifest.services.some(({ name }) => engine.tables.service(name)?.deployment === row.id);
@@ -125,14 +131,10 @@ export function deploymentInfo(engine: EngineAccess, row: Readonly<DeploymentRow
       handlers: handlers.map((handler) => handler.name).toSorted(),
     })),
     activeInvocations: row.live,
-    reachability: reachability(engine, row.id),
+    reachability: { status: away.has(row.id) ? "unreachable" : "reachable" },
     ...(headers.length === 0 ? {} : { additionalHeaders: headers }),
     ...(Object.keys(row.metadata).length === 0 ? {} : { metadata: row.metadata }),
   };
-}
-
-function reachability(engine: EngineAccess, id: string): DeploymentReachability {
-  return { status: engine.health().deploymentsUnreachable.includes(id) ? "unreachable" : "reachable" };
 }
 
 /**

@@ -33,7 +33,7 @@ export async function getHealth(exchange: AdminExchange): Promise<AdminAnswer> {
     ...(queryBoolean(counts, "counts") ? { invocations: await countByStatus(engine) } : {}),
     deployments: {
       total: allDeployments(engine.tables).length,
-      unreachable: health.deploymentsUnreachable.length,
+      unreachable: settings.versions?.away().size ?? health.deploymentsUnreachable.length,
     },
     memory: { residentBytes: process.memoryUsage.rss() },
     ...(disk === undefined ? {} : { disk }),

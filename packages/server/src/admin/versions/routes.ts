@@ -16,12 +16,11 @@ export async function getUnserved(exchange: AdminExchange): Promise<AdminAnswer>
       listsAway: true,
     }));
   if (seesPayloads(operator)) return { body: report };
-  // Details and tags hold values of the invocations.
-  const groups = report.groups.map(({ detail: _, invocations, ...group }) => ({
-    ...group,
-    invocations: invocations.map(({ tags: _tags, ...invocation }) => invocation),
-    tags: [],
-  }));
+  const groups = report.groups.map((group) => {
+    // It may hold values of an invocation.
+    const { detail: _detail, ...shown } = group;
+    return shown;
+  });
   return { body: { ...report, groups } };
 }
 

@@ -57,12 +57,16 @@ export function missingAt(tables: Tables, place: Place): Objection | undefined {
       kind: "stops",
       cause: "deployment-removed",
       reason: `deployment ${place.deployment} was removed`,
-      edit: `Register fitting code, then: holdfast invocations resume --deployment ${place.deployment} --on latest`,
+      edit: `Register fitting code, then: ${toLatest(place.deployment)}`,
     };
   const service = row?.manifest.services.find(({ name }) => name === place.service);
   return service?.handlers.some(({ name }) => name === place.handler) === true
     ? undefined
     : handlerGone(place);
+}
+
+function toLatest(deployment: string): string {
+  return `holdfast invocations resume --deployment ${deployment} --status suspended,backing-off,paused --on latest`;
 }
 
 /** The places of open invocations that lack their handler. It reads no stored row, and may name places that have been left. */
@@ -123,7 +127,7 @@ function objectionTo(
       kind: "stops",
       cause: "unreachable",
       reason: `deployment ${deployment} cannot be reached`,
-      edit: `Start its handlers again, or: holdfast invocations resume --deployment ${deployment} --on latest`,
+      edit: `Start its handlers again. Or, if the newest code fits: ${toLatest(deployment)}`,
     };
   const judged = unfit.get(row.id);
   const isCurrent = judged?.deployment === deployment && judged.commandCount === row.commandCount;

@@ -108,10 +108,11 @@ export class VersionWatch {
   }
 
   #counts(): UnservedCounts {
-    return countsOf(this.#found, this.#liveOn([...this.#away()]));
+    return countsOf(this.#found, this.#liveOn([...this.away()]));
   }
 
-  #away(): ReadonlySet<string> {
+  /** Deployments that do not answer, also those that no attempt has asked. */
+  away(): ReadonlySet<string> {
     const away = [...this.#silent, ...this.#engine.health().deploymentsUnreachable];
     return new Set(away.filter((id) => this.#engine.tables.deployments.get(id) !== undefined));
   }
@@ -124,7 +125,7 @@ export class VersionWatch {
     return findUnserved(this.#engine, {
       places: this.#places,
       unfit: this.#unfit,
-      away: this.#away(),
+      away: this.away(),
       listsAway,
     });
   }
