@@ -13,7 +13,11 @@ export function transactionsIn(steps: readonly Step[]): ReadonlyMap<Step, Step> 
   for (const step of steps) {
     if (step.command.type !== MessageType.Run) continue;
     const { name = "" } = step.command;
-    const ticket = unused.get(TICKET_PREFIX + name)?.shift();
+    // Transactions of one name that run side by side go on in the order in which they get their tickets.
+    const ticket = unused
+      .get(TICKET_PREFIX + name)
+      ?.sort((a, b) => a.doneAt - b.doneAt)
+      .shift();
     if (ticket !== undefined) found.set(step, ticket);
     else if (name.startsWith(TICKET_PREFIX) && hasSucceeded(step)) {
       if (!unused.has(name)) unused.set(name, []);
