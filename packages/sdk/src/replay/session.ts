@@ -32,7 +32,7 @@ import {
   type ErrorMessage,
   type InputCommand,
   type Notification,
-  type RunAckMessage,
+  type Result,
   type SdkEnd,
   type SdkMessage,
   type StartMessage,
@@ -69,6 +69,7 @@ import {
   withNotUndone,
 } from "./failure.ts";
 import { forgottenOf, refuseForgotten } from "./forgotten.ts";
+import { isCancel, isIncoming, mayAnswer, type Incoming } from "./incoming.ts";
 import {
   describeOperation,
   Operation,
@@ -94,12 +95,6 @@ export interface Program {
   /** Calls the handler, and then `session.handlerStarted` at once. May throw, or return a promise. */
   invoke(session: Session, input: InputCommand): unknown;
 }
-
-/**
- * Messages that are delivered in order. The acknowledgement of a step's result takes the place that the step's completion has in
- * a replay.
- */
-type Incoming = Notification | RunAckMessage;
 
 type Outcome =
   | { readonly kind: "returned"; readonly value: unknown }
@@ -650,6 +645,8 @@ export class Session implements SdkEnd {
 
   // -- 5. the end of the handler ----------------------------------------------------------------------------------------
 
+  /** Waits for cleaning up that has to come before the output, because no replay follows that could make up for it. */
+  beforeOutput: (() => Promise<void>) | undefined = undefined;
   /** Steps with an undo function, in the order in which they started. */
   readonly #undoables: Undoable[] = [];
   /** The handler has returned, and its result is being recorded. Abandoned branches of the handler can issue nothing any more. */
@@ -713,8 +710,7 @@ export class Session implements SdkEnd {
       );
     }
     const bytes = this.values.encode(checked.value, "result of the handler", this.values.output());
-    this.issue({ type: MessageType.Output, result: { kind: "value", value: bytes } });
-    this.#complete();
+    this.#output({ kind: "value", value: bytes });
   }
 
   #checkResult(output: StandardSchema, value: unknown): ReturnType<typeof validate> {
@@ -732,11 +728,7 @@ export class Session implements SdkEnd {
     }
     const failure = failureOf(error);
     if (notUndone.length > 0) this.warn(`not undone, and left as it is: ${notUndone.join("; ")}`);
-    this.issue({
-      type: MessageType.Output,
-      result: { kind: "failure", failure: withNotUndone(failure, notUndone) },
-    });
-    this.#complete();
+    this.#output({ kind: "failure", failure: withNotUndone(failure, notUndone) });
   }
 
   /** Undoes a step. Resolves with the error if the undo function threw a TerminalError, else with undefined. */
@@ -756,6 +748,20 @@ export class Session implements SdkEnd {
   /** Drops all waits: the handler has returned, so nothing continues when they end. */
   #forgetWaits(): void {
     for (const operation of this.#operations.unsettled()) operation.withdraw();
+  }
+
+  #output(result: Result): void {
+    const { beforeOutput } = this;
+    this.beforeOutput = undefined;
+    if (beforeOutput === undefined) {
+      this.issue({ type: MessageType.Output, result });
+      this.#complete();
+    } else {
+      this.#steps.close(RETURNED, false);
+      beforeOutput()
+        .then(() => this.#output(result))
+        .catch((error: unknown) => this.failWith(error));
+    }
   }
 
   /** Ends the attempt, and the invocation with its recorded output. */
@@ -945,21 +951,6 @@ export class Session implements SdkEnd {
 // Created once, because recording a stack would cost more than the rest of an attempt.
 const SUSPENDED = new Error("the attempt was suspended");
 const RETURNED = new Error("the handler has returned");
-
-const FIRST_NOTIFICATION = 0x8000;
-
-function isIncoming(message: EngineMessage): message is Incoming {
-  return message.type === MessageType.RunAck || message.type >= FIRST_NOTIFICATION;
-}
-
-/** True if delivering the message can make the session send something at once. */
-function mayAnswer(message: Incoming): boolean {
-  return isCancel(message) || message.type === MessageType.CallInvocationIdCompletion;
-}
-
-function isCancel(message: Incoming): boolean {
-  return message.type === MessageType.Signal && message.index === CANCEL_SIGNAL;
-}
 
 /** The number that a list of the Start has for a step; 0 if it has none. */
 function valueFor(values: ReadonlyArray<readonly [number, number]>, completionId: number): number {

@@ -195,6 +195,8 @@ type StepState =
 
 export type StepOptions = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout"> & {
   readonly undo?: StepUndo;
+  /** A timeout of the last of its `attempts` is no outcome. The function is called once more, without a timeout, to find that out. */
+  readonly asksAfterTimeout?: boolean;
 };
 
 /** Key on an error that ends the attempt whatever the step's `retry` says, because the step must not be given up yet. */
@@ -247,6 +249,7 @@ export class RunStep {
   readonly #timeoutMs: number | undefined;
   readonly #stopTimeoutMs: number;
   readonly #retryPolicy: StepRetryPolicy | undefined;
+  readonly #asksAfterTimeout: boolean;
   readonly #undoes: RunStep | undefined;
   readonly #keptKey: string | undefined;
   #execution: Execution | undefined = undefined;
@@ -277,6 +280,7 @@ export class RunStep {
       intervalMs(options?.stopTimeout, "stopTimeout") ??
       (options?.undo === undefined ? STOP_TIMEOUT_MS : STOP_TIMEOUT_BEFORE_UNDO_MS);
     this.#retryPolicy = options?.retry === undefined ? undefined : stepRetryPolicy(options.retry);
+    this.#asksAfterTimeout = options?.asksAfterTimeout === true;
     this.#undoes = step.undoes;
     this.#keptKey = step.keptKey;
   }
@@ -452,13 +456,14 @@ export class RunStep {
   #retry(policy: StepRetryPolicy, error: unknown): void {
     this.failures += 1;
     const { failures } = this;
-    if (failures >= policy.attempts) {
+    const isLast = failures >= policy.attempts;
+    if (isLast && !(this.#asksAfterTimeout && error instanceof TimeoutError)) {
       const times = failures === 1 ? "once" : `${failures} times`;
       const message = `step ${JSON.stringify(this.name)} failed ${times}, at last with: ${messageOf(error)}`;
       this.#proposeFailure(new StepExhaustedError(message, { cause: error }));
       return;
     }
-    const delay = this.#retryAfterMs(error) ?? retryDelayMs(policy, failures);
+    const delay = isLast ? 0 : (this.#retryAfterMs(error) ?? retryDelayMs(policy, failures));
     this.#steps.send({
       type: MessageType.RunAttemptFailed,
       completionId: this.completionId,
@@ -522,6 +527,7 @@ export class RunStep {
   #startClock(execution: Execution, elapsedMs: number): void {
     const timeout = this.#timeoutMs;
     if (timeout === undefined) return;
+    if (this.#asksAfterTimeout && this.failures >= (this.#retryPolicy?.attempts ?? Infinity)) return;
     this.#stopTimer = this.#steps.environment.timers.set(Math.max(0, timeout - elapsedMs), () => {
       this.#stopTimer = undefined;
       if (this.#execution !== execution || this.state !== "running") return;

@@ -10,7 +10,7 @@ import type { StoredValues } from "./stored-values.ts";
 export type RunUndoStep = (
   name: string,
   run: (step: StepContext) => unknown,
-  options: RunOptions<unknown>,
+  options: RunOptions<unknown> & { readonly asksAfterTimeout?: boolean },
 ) => Promise<unknown>;
 
 /** Key of an undo that runs its steps itself, as that of a transaction does. All installed copies of the SDK share it. */

@@ -2,7 +2,7 @@
 import { TICKET_USED } from "@holdfast/protocol";
 
 import type { StepContext } from "../context.ts";
-import { isPauseError, terminalErrorOf, TerminalError, UsageError } from "../errors.ts";
+import { isPauseError, StepExhaustedError, terminalErrorOf, TerminalError, UsageError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { messageOf } from "../replay/failure.ts";
 import type { Session } from "../replay/session.ts";
@@ -25,6 +25,8 @@ export async function useTicket(use: TicketUse, step: StepContext): Promise<unkn
   const { tickets, isolationLevel } = use;
   const mode = { isolationLevel, readOnly: false, signal: step.signal };
   try {
+    // The last attempt has timed out, perhaps in its COMMIT. This execution only asks what has become of it.
+    if (step.attempt > use.attempts) throw timedOut(use);
     return await tickets.db.transaction((tx) => workOnce(use, tx, step), mode);
   } catch (error) {
     if (step.signal.aborted || isPauseError(error) || isTicketUsed(error)) throw error;
@@ -91,6 +93,11 @@ function placeOf(ticket: string): ValuePlace {
 
 export function isTicketUsed(error: unknown): boolean {
   return terminalErrorOf(error)?.message === TICKET_USED;
+}
+
+function timedOut({ name, attempts }: TicketUse): StepExhaustedError {
+  const times = attempts === 1 ? "once" : `${attempts} times`;
+  return new StepExhaustedError(`step ${JSON.stringify(name)} failed ${times}, at last by its timeout`);
 }
 
 function committedInPart(name: string): UsageError {

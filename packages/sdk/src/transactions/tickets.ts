@@ -40,8 +40,10 @@ const known = new WeakMap<object, Tickets>();
 export class Tickets {
   readonly db: DatabaseAdapter<unknown>;
   /** Tickets whose results the engine has, and whose rows may still be there. */
-  readonly #recorded: string[] = [];
-  #isDeleting = false;
+  readonly #recorded = new Set<string>();
+  /** The newest round of deletes. Rounds take turns, and each takes the tickets that are there when it begins. */
+  #round: Promise<void> = Promise.resolve();
+  #hasRoundBegun = true;
 
   private constructor(db: DatabaseAdapter<unknown>) {
     this.db = db;
@@ -123,35 +125,38 @@ export class Tickets {
   /** For an undo: deletes the ticket together with what `tx` changes, and returns what it was. */
   async revoke(id: string, tx: unknown): Promise<TicketState> {
     const state = await this.read(id, tx);
-    if (state.kind !== "gone") await this.db.query(`DELETE FROM ${TABLE} WHERE ${among([id])}`, tx);
+    if (state.kind !== "gone") await this.db.query(this.#delete([id]), tx);
     return state;
   }
 
   /** Deletes those that are open, and waits for transactions that have one. Afterwards each is committed, or can never be. */
   async close(ids: readonly string[]): Promise<void> {
-    await this.db.query(`DELETE FROM ${TABLE} WHERE ${among(ids)} AND result IS NULL`);
+    await this.db.query(`${this.#delete(ids)} AND result IS NULL`);
   }
 
-  /** Deletes a ticket whose result the engine has, in the background. A replay calls this again, in case the process died before. */
-  forget(id: string): void {
-    this.#recorded.push(id);
-    if (!this.#isDeleting) this.#deleteRecorded().catch(leaveRows);
+  /** Deletes a ticket whose result the engine has. Never rejects: after a failure, the row goes with the next one. */
+  forget(id: string): Promise<void> {
+    this.#recorded.add(id);
+    if (this.#hasRoundBegun) this.#round = this.#round.then(() => this.#deleteRecorded()).catch(leaveRows);
+    this.#hasRoundBegun = false;
+    return this.#round;
   }
 
   async #deleteRecorded(): Promise<void> {
-    this.#isDeleting = true;
-    try {
-      while (this.#recorded.length > 0) {
-        const ids = this.#recorded.splice(0, IDS_PER_STATEMENT);
-        await this.db.query(`DELETE FROM ${TABLE} WHERE ${among(ids)}`).catch((error: unknown) => {
-          // They go with the next ticket. Replays add the same ids again while the database is away, so the rest is dropped.
-          this.#recorded.splice(0, Infinity, ...ids);
-          throw error;
-        });
-      }
-    } finally {
-      this.#isDeleting = false;
+    this.#hasRoundBegun = true;
+    const all = [...this.#recorded];
+    while (all.length > 0) {
+      const ids = all.splice(0, IDS_PER_STATEMENT);
+      await this.db.query(this.#delete(ids));
+      for (const id of ids) this.#recorded.delete(id);
     }
+  }
+
+  /** With a list of ids, MySQL and MariaDB may read all of so small a table: they then wait for every open transaction, and hold up new ones. */
+  #delete(ids: readonly string[]): string {
+    if (this.db.dialect !== "mysql" || ids.length === 1) return `DELETE FROM ${TABLE} WHERE ${among(ids)}`;
+    const wanted = ids.map((id) => `SELECT _binary'${requireTicket(id)}' AS id`).join(" UNION ALL ");
+    return `DELETE t FROM (${wanted}) w STRAIGHT_JOIN ${TABLE} t FORCE INDEX (PRIMARY) WHERE t.id = w.id`;
   }
 }
 

@@ -35,6 +35,11 @@ export interface TransactionOptions<Tx, Output> extends Limits {
 
 /** A step needs another ticket after a restart by an operator, or a crash at its failure. So many mean that the rows get lost. */
 const TICKETS_MAX = 100;
+/** How long the end of an invocation waits for the deletion of its rows, ms. */
+const CLEAN_UP_MS_MAX = 1_000;
+
+/** Resolves when all deletions that an attempt has begun so far are over. */
+const removals = new WeakMap<Session, Promise<void>>();
 
 /**
  * Runs `work` in a transaction of your database, and commits it exactly once: also if the process dies behind the commit, or an old
@@ -104,7 +109,11 @@ function start(plan: Plan, limits: Limits, undo: Options["undo"]): Promise<unkno
   const steps = withTicket(plan, limits, {
     issue: (run) => runStep(TICKET_PREFIX + name, run, limits),
     use: (run, one) =>
-      runStep(name, run, undo === undefined ? limits : { ...limits, undo: undoOf(plan, one, undo) }),
+      runStep(name, run, {
+        ...limits,
+        asksAfterTimeout: true,
+        ...(undo && { undo: undoOf(plan, one, undo) }),
+      }),
   });
   steps.then(resolve, reject);
   // Not by its own `then`, which would count as awaiting it.
@@ -123,7 +132,7 @@ type StepRunner = {
 
 /** This is code of the handler: it awaits only steps, so that a replay takes the same way. */
 async function withTicket(plan: Plan, { retry }: Limits, steps: StepRunner): Promise<unknown> {
-  const { tickets } = plan;
+  const { session, tickets } = plan;
   const attempts = retry === undefined ? Infinity : stepRetryPolicy(retry).attempts;
   for (let count = 0; count < TICKETS_MAX; count++) {
     const ticket = requireTicket(await steps.issue(() => tickets.issue()));
@@ -131,18 +140,41 @@ async function withTicket(plan: Plan, { retry }: Limits, steps: StepRunner): Pro
     try {
       const value = await steps.use((step) => useTicket({ ...plan, ticket, attempts }, step), one);
       one.recorded = { value };
-      tickets.forget(ticket);
+      cleanUp(session, () => tickets.forget(ticket));
       return value;
     } catch (error) {
       if (isTicketUsed(error)) continue;
       // After a cancel or a timeout it may have been committed. Then the row stays, for the undo or for a restart.
-      tickets.close([ticket]).catch(leaveRows);
+      cleanUp(session, () => tickets.close([ticket]).catch(leaveRows));
       throw error;
     }
   }
   throw new UsageError(
     `transaction ${JSON.stringify(plan.name)} has not found ${TICKETS_MAX} of its tickets. All its statements have to reach the same database.`,
   );
+}
+
+/**
+ * Deletes a row while the handler goes on. The invocation ends only behind that: if the process dies before, the replay comes here
+ * again. A trial does not touch the database.
+ */
+function cleanUp(session: Session, remove: () => Promise<void>): void {
+  if (session.start.isTrial === true) return;
+  const all = Promise.all([removals.get(session), remove()]);
+  removals.set(
+    session,
+    all.then(() => undefined),
+  );
+  session.beforeOutput ??= async () => {
+    const late = Promise.withResolvers<void>();
+    const { timers, awaitedSchemas } = session.environment;
+    const stop = timers.set(CLEAN_UP_MS_MAX, late.resolve);
+    // As for a schema, a test engine waits for this before it moves its clock.
+    awaitedSchemas?.add(late);
+    await Promise.race([removals.get(session), late.promise]);
+    awaitedSchemas?.delete(late);
+    stop();
+  };
 }
 
 function undoOf(plan: Plan, one: Try, given: NonNullable<Options["undo"]>): StepUndo {
@@ -158,7 +190,7 @@ function undoOf(plan: Plan, one: Try, given: NonNullable<Options["undo"]>): Step
   const steps = async (runStep: RunUndoStep): Promise<void> => {
     await withTicket({ ...plan, name: UNDO_PREFIX + name, work }, limits, {
       issue: (run) => runStep(`${UNDO_PREFIX}ticket: ${name}`, run, limits),
-      use: (run) => runStep(UNDO_PREFIX + name, run, limits),
+      use: (run) => runStep(UNDO_PREFIX + name, run, { ...limits, asksAfterTimeout: true }),
     });
   };
   return { [OWN_STEPS]: steps };

@@ -7,6 +7,7 @@ import { after, before, describe, it } from "node:test";
 import { aesGcmCodec, fetchHandler, service, TerminalError, toNodeHandler, transaction } from "@holdfast/sdk";
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
+import { sinceNames } from "../admin/versions/since-names.ts";
 import { loadConfig } from "../server/config.ts";
 import { startServer } from "../server/server.ts";
 import { createTestEngine } from "./test-engine.ts";
@@ -56,11 +57,12 @@ export function transactionContract(kind) {
       const tickets = () => run("SELECT result FROM holdfast_transactions");
       const cleaned = () => until(async () => (await tickets()).length === 0);
       /** Starts the handler. `ended` moves the clock until an invocation has ended or paused, and resolves with its outcome. */
-      const start = async (handler) => {
+      const start = async (handler, options = {}) => {
         const shop = service("shop", { pay: handler });
         const logged = [];
         const engine = await createTestEngine({
           services: [shop],
+          ...options,
           log: ({ message }) => logged.push(message),
         });
         t.after(() => engine.close());
@@ -263,6 +265,40 @@ export function transactionContract(kind) {
       );
     });
 
+    it("transactions side by side replay, and each is undone with its own result", async (t) => {
+      const { db, book, ledger, cleaned, start } = await open(t);
+      const undo = (tx, cents) => book(tx, -cents);
+      const { ended } = await start(
+        async (ctx) => {
+          const pay = (n) => transaction(ctx, db, "book", (tx) => book(tx, n).then(() => n), { undo });
+          const twice = async (n) => [await pay(n), ctx.since("more") ? await pay(10 * n) : 0];
+          throw new TerminalError(String(await Promise.all([1, 2, 3].map(twice))));
+        },
+        { replay: "always" },
+      );
+      assert.equal(await ended(), "failed: 1,10,2,20,3,30");
+      assert.deepEqual(await ledger(), [-30, -20, -10, -3, -2, -1, 1, 2, 3, 10, 20, 30]);
+      await cleaned();
+    });
+
+    it("a check of the journal sends no statement", async (t) => {
+      const { pool, cleaned, start } = await open(t);
+      const sent = [];
+      const db = intercepted(pool, (text, send) => (sent.push(text), send()));
+      const { engine, id } = await start(async (ctx) => {
+        await transaction(ctx, db, "book", () => {});
+        if (ctx.since("wait")) await ctx.sleep("1d");
+      });
+      await until(() => statusOf(engine, id) === "suspended");
+      await cleaned();
+      sent.length = 0;
+      assert.deepEqual(
+        (await sinceNames(engine.engine)).map(({ name }) => name),
+        ["wait"],
+      );
+      assert.deepEqual(sent, []);
+    });
+
     it("with readOnly, the database refuses changes", async (t) => {
       const { db, run, book, ledger, outcome } = await open(t);
       const options = { readOnly: true, retry: { attempts: 1 } };
@@ -327,6 +363,63 @@ export function transactionContract(kind) {
     });
 
     if (kind.name === "SQLite") return;
+
+    for (const isCommitted of [true, false])
+      it(`a timeout in the last COMMIT is ${isCommitted ? "no failure if it arrived" : "a failure if it did not arrive"}`, async (t) => {
+        const { pool, book, ledger, cleaned, start } = await open(t);
+        const [hangs, over] = [Promise.withResolvers(), Promise.withResolvers()];
+        const db = intercepted(pool, async (text, send) => {
+          if (text !== "COMMIT") return send();
+          if (isCommitted) await send();
+          hangs.resolve();
+          return over.promise;
+        });
+        let calls = 0;
+        const work = (tx) => book(tx, 5).then(() => ++calls);
+        const options = { timeout: "1h", retry: { attempts: 1 } };
+        const { engine, ended } = await start((ctx) => transaction(ctx, db, "book", work, options));
+        await hangs.promise;
+        await engine.advance("1h");
+        over.reject(new Error("connection closed"));
+        const failure = 'failed: step "book" failed once, at last by its timeout';
+        assert.deepEqual(
+          [await ended(), await ledger(), calls],
+          isCommitted ? [1, [5], 1] : [failure, [], 1],
+        );
+        await cleaned();
+      });
+
+    it("an invocation ends behind the deletion of its row, but waits for that only a second", async (t) => {
+      const { pool, start } = await open(t);
+      const sent = Promise.withResolvers();
+      const db = intercepted(pool, (text, send) =>
+        text.startsWith("DELETE") ? (sent.resolve(), new Promise(() => {})) : send(),
+      );
+      const { engine, id, ended } = await start((ctx) => transaction(ctx, db, "book", () => 1));
+      await sent.promise;
+      await engine.settle();
+      assert.equal(statusOf(engine, id), "running");
+      assert.equal(await ended(), 1);
+    });
+
+    it("a long transaction holds up no deletion of other rows", async (t) => {
+      const { db, book, tickets, start } = await open(t);
+      const [inside, goOn] = [Promise.withResolvers(), Promise.withResolvers()];
+      const slow = await start((ctx) => transaction(ctx, db, "slow", () => (inside.resolve(), goOn.promise)));
+      await inside.promise;
+      try {
+        const { ended } = await start((ctx) =>
+          Promise.all(
+            Array.from({ length: 40 }, (_, n) => transaction(ctx, db, "book", (tx) => book(tx, n))),
+          ),
+        );
+        await ended();
+        await until(async () => (await tickets()).length === 1);
+      } finally {
+        goOn.resolve();
+      }
+      await slow.ended();
+    });
 
     for (const isolationLevel of ["read committed", "serializable"])
       it(`repeats the victim of a deadlock by its retry, at ${isolationLevel}`, async (t) => {

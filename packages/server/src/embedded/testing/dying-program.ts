@@ -3,6 +3,7 @@
  * driver sends. Arguments: address of the database, data directory, "step" or "outbox", number of the point. It first finishes what
  * its predecessor has left. If it gets past the last point, it prints their number.
  */
+import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 
 import { service, TerminalError, transaction, workflow } from "@holdfast/sdk";
@@ -106,6 +107,10 @@ if (what === "outbox") {
   await failure(point);
 }
 await rest();
+assert.ok(
+  await isEmpty("holdfast_transactions WHERE result IS NOT NULL"),
+  "a kill has left a row that stays",
+);
 await engine.close();
 await end();
 console.log(passed);

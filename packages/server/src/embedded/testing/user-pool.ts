@@ -12,7 +12,7 @@ export async function openPool(url: string) {
     return { dialect: "sqlite", db, run, end: async () => db.close() };
   }
   if (url.startsWith("mysql:")) {
-    const db = (await import("mysql2/promise")).createPool(url);
+    const db = (await import("mysql2/promise")).createPool({ uri: url, allowPublicKeyRetrieval: true });
     return {
       dialect: "mysql",
       db,

@@ -1,0 +1,29 @@
+/** The messages of the engine that a session delivers to its handler. */
+import {
+  CANCEL_SIGNAL,
+  MessageType,
+  type EngineMessage,
+  type Notification,
+  type RunAckMessage,
+} from "@holdfast/protocol";
+
+/**
+ * Messages that are delivered in order. The acknowledgement of a step's result takes the place that the step's completion has in
+ * a replay.
+ */
+export type Incoming = Notification | RunAckMessage;
+
+const FIRST_NOTIFICATION = 0x8000;
+
+export function isIncoming(message: EngineMessage): message is Incoming {
+  return message.type === MessageType.RunAck || message.type >= FIRST_NOTIFICATION;
+}
+
+/** True if delivering the message can make the session send something at once. */
+export function mayAnswer(message: Incoming): boolean {
+  return isCancel(message) || message.type === MessageType.CallInvocationIdCompletion;
+}
+
+export function isCancel(message: Incoming): boolean {
+  return message.type === MessageType.Signal && message.index === CANCEL_SIGNAL;
+}
