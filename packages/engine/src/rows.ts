@@ -72,8 +72,8 @@ export type Waiter = {
 };
 
 export type InvocationSource = {
-  readonly kind: "ingress" | "invocation" | "restart" | "schedule";
-  /** The calling invocation, the one that was restarted, or the schedule. For the ingress, the principal; "" without authentication. */
+  readonly kind: "ingress" | "invocation" | "restart" | "schedule" | "outbox";
+  /** The calling invocation, the restarted one, the schedule, or the row's id. For the ingress, the principal; "" without authentication. */
   readonly id: string;
 };
 

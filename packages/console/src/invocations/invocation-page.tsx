@@ -151,6 +151,7 @@ function factsOf(detail: InvocationDetail, now: number): readonly Fact[] {
         <a href={linkTo(["schedules", invokedBy.name])}>{invokedBy.name}</a>
       ) : undefined,
     ],
+    ["Row of the outbox", invokedBy?.kind === "outbox" ? invokedBy.row : undefined],
     ["Restarted from", restartedFrom === undefined ? undefined : <Link id={restartedFrom} />],
     ["Restarted as", detail.restartedAs === undefined ? undefined : <Link id={detail.restartedAs} />],
     ["Has called", callees.length === 0 ? undefined : <Called by={detail} />],

@@ -112,6 +112,7 @@ function Queue({ value: { queue, queued }, now }: { readonly value: KeyQueue; re
 /** Who waits for the answer. */
 function Caller({ of: { invokedBy } }: { readonly of: InvocationSummary }): JSX.Element {
   if (invokedBy?.kind === "schedule") return <>called by the schedule {invokedBy.name}</>;
+  if (invokedBy?.kind === "outbox") return <>called by a row of the outbox</>;
   if (invokedBy?.kind !== "invocation") return <>called from outside</>;
   return (
     <>

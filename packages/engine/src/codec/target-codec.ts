@@ -12,6 +12,7 @@ const SOURCE_KINDS: ReadonlyArray<InvocationSource["kind"]> = [
   "invocation",
   "restart",
   "schedule",
+  "outbox",
 ];
 
 /** Writes a word as its position in a fixed, append-only list. */

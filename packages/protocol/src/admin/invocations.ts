@@ -65,7 +65,8 @@ export type InvokedBy =
       readonly entryIndex?: number;
     }
   | { readonly kind: "restart"; readonly id: string }
-  | { readonly kind: "schedule"; readonly name: string };
+  | { readonly kind: "schedule"; readonly name: string }
+  | { readonly kind: "outbox"; readonly row: string };
 
 export type InvocationSummary = {
   readonly id: string;

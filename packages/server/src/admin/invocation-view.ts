@@ -141,6 +141,8 @@ function invokedBy({ source }: Readonly<Invocation>): InvokedBy {
       return { kind: "restart", id: source.id };
     case "schedule":
       return { kind: "schedule", name: source.id };
+    case "outbox":
+      return { kind: "outbox", row: source.id };
   }
 }
 

@@ -4,7 +4,7 @@
  * because one has the operator's token.
  */
 
-import type { DocumentChange } from "@holdfast/engine";
+import type { DocumentChange, InvocationSource } from "@holdfast/engine";
 import { IngressHeader, type FlowControl, type SendResponse } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
@@ -37,7 +37,7 @@ export async function operatorSend(
   engine: EngineAccess,
   settings: Pick<IngressSettings, "keyBytesMax" | "jsonDepthMax" | "idempotencyKeyBytesMax">,
   { service, handler: name, key, idempotencyKey, delay, body, contentType, queue, ...flow }: OperatorSend,
-  documents?: readonly DocumentChange[],
+  ofRow?: { readonly source: InvocationSource; readonly documents: readonly DocumentChange[] },
 ): Promise<SendResponse> {
   const row = findService(engine.tables, service);
   const handler = findHandler(row, name);
@@ -57,7 +57,10 @@ export async function operatorSend(
     address,
     { idempotencyKey, startAt, body, flow: requireFlow(flow) },
   );
-  const outcome = await engine.propose(record, documents);
+  const outcome = await engine.propose(
+    { ...record, source: ofRow?.source ?? record.source },
+    ofRow?.documents,
+  );
   if (!outcome.ok) throw refusalFor(outcome, record);
   return sendResponse(engine, record, outcome.detail);
 }

@@ -90,6 +90,8 @@ function readAddress(text: string): ConnectionOptions & { readonly host: string;
     user,
     password,
     database,
+    // Without TLS, MySQL 8 has the password encrypted with a key that it sends. Anybody on the way could send another.
+    allowPublicKeyRetrieval: isLoopbackAddress(host),
     ...(tls === "off" ? {} : { ssl }),
   };
 }

@@ -19,6 +19,8 @@ export type OutboxRow = RowName & {
   readonly scope: string | undefined;
   readonly limitKey: string | undefined;
   readonly idempotencyKey: string | undefined;
+  /** As in the header `x-holdfast-queue`. */
+  readonly queue: string | undefined;
   readonly error: string | undefined;
   /** By the clock of the database. */
   readonly ageMs: number;
@@ -30,7 +32,7 @@ export const ROWS_PER_ROUND = 500;
 const ERROR_LENGTH = 500;
 
 const TEXTS =
-  "handler text NOT NULL, object_key text, delay text, scope text, limit_key text, idempotency_key text";
+  "handler text NOT NULL, object_key text, delay text, scope text, limit_key text, idempotency_key text, queue text";
 
 type Sql = {
   readonly quote: string;
@@ -124,12 +126,13 @@ export class OutboxTable {
       `UPDATE ${this.#table} SET claim = ${literal(claim)} WHERE ${among(ids)} AND claim IS NULL`,
     );
     const rows = await this.#connection.query(
-      `SELECT ${this.#id}, claim, ${inputBytes}, ${ageMs}, handler, object_key, delay, scope, limit_key, idempotency_key, error, ` +
+      `SELECT ${this.#id}, claim, ${inputBytes}, ${ageMs}, handler, object_key, delay, scope, limit_key, idempotency_key, queue, error, ` +
         `CASE WHEN ${inputBytes} <= ${bytesMax} THEN CAST(input AS ${text}) END ` +
         `FROM ${this.#table} WHERE ${among(ids)} AND ${claimedBy(engine)} ORDER BY id`,
     );
     return rows.map(([id, claimed, bytes, age, ...texts]) => {
-      const [handler = "", key, delay, scope, limitKey, idempotencyKey, error, input] = texts.map(textOf);
+      const [handler = "", key, delay, scope, limitKey, idempotencyKey, queue, error, input] =
+        texts.map(textOf);
       const numbers = { inputBytes: Number(bytes), ageMs: Math.max(0, Math.floor(Number(age))) };
       return {
         id: String(id),
@@ -140,6 +143,7 @@ export class OutboxTable {
         scope,
         limitKey,
         idempotencyKey,
+        queue,
         error,
         input,
         ...numbers,
@@ -149,8 +153,12 @@ export class OutboxTable {
 
   async delete(rows: readonly RowName[]): Promise<void> {
     for (const [claim, same] of Map.groupBy(rows, (row) => row.claim)) {
-      const them = `FROM ${this.#table} WHERE ${among(same.map(({ id }) => id))} AND claim = ${literal(claim)}`;
-      await this.#connection.query(`DELETE ${them}`);
+      const ids = same.map(({ id }) => whole(id));
+      const them = `FROM ${this.#table} WHERE ${among(ids)} AND claim = ${literal(claim)}`;
+      // With a list of ids, MySQL and MariaDB may read the whole table, and wait for every insert that is not committed yet.
+      const wanted = ids.map((id) => `SELECT ${id} AS id`).join(" UNION ALL ");
+      const byKey = `t FROM (${wanted}) w STRAIGHT_JOIN ${this.#table} t FORCE INDEX (PRIMARY) WHERE t.id = w.id AND claim = ${literal(claim)}`;
+      await this.#connection.query(`DELETE ${this.#address.dialect === "mysql" ? byKey : them}`);
       // Else they would be started again and again.
       if ((await this.#connection.query(`SELECT id ${them}`)).length > 0)
         throw new Error("DELETE leaves the rows in the table: a trigger, a rule or a policy keeps them");

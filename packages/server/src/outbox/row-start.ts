@@ -30,7 +30,7 @@ export async function startRow(
     return `input has ${row.inputBytes} bytes, and the limit ingress.bodyBytesMax is ${limits.bodyBytesMax}`;
   if (row.key !== undefined && engine.tables.service(service)?.manifest.kind === "service")
     return `"${service}" is a plain service, so object_key has to be NULL`;
-  const { key, idempotencyKey } = row;
+  const { key, idempotencyKey, queue } = row;
   const body = Buffer.from(row.input ?? "");
   const contentType = body.length === 0 ? undefined : "application/json";
   const send = {
@@ -38,13 +38,17 @@ export async function startRow(
     handler,
     key,
     idempotencyKey,
+    queue,
     delay: restOfDelay(row),
     body,
     contentType,
     ...flowOf(row),
   };
   try {
-    await operatorSend(engine, limits, send, [receipt]);
+    await operatorSend(engine, limits, send, {
+      source: { kind: "outbox", id: row.id },
+      documents: [receipt],
+    });
     return undefined;
   } catch (error) {
     if (!(error instanceof HoldfastError) || isEnginesFault(engine, error)) throw error;

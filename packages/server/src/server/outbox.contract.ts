@@ -92,6 +92,18 @@ export function outboxContract(kind) {
       assert.match(await get("/metrics"), /^holdfast_outbox_started_total 9$/m);
     });
 
+    it("gives a call its options for the wait, and says which row it came from", async (t) => {
+      const { run, emptied, get } = await open(t);
+      const row = "('mail/send', 'debounce=1h')";
+      await run(`INSERT INTO holdfast_outbox (handler, queue) VALUES ${row}, ${row}`);
+      await emptied();
+      const { items } = JSON.parse(await get("/invocations?status=scheduled"));
+      assert.deepEqual(
+        items.map(({ invokedBy }) => invokedBy),
+        [{ kind: "outbox", row: "2" }],
+      );
+    });
+
     it("keeps rows that cannot be started, says why, and starts them when that is mended", async (t) => {
       const { insert, run, rows, called, calls, problem, get } = await open(t, {
         "ingress.bodyBytesMax": 100,
@@ -106,13 +118,14 @@ export function outboxContract(kind) {
         [{ handler: "cart/add" }, /^key-missing/],
         [{ handler: "mail/send", delay: "soon" }, /^delay-invalid/],
         [{ handler: "mail/send", scope: "a b" }, /^scope-invalid/],
+        [{ handler: "mail/send", queue: "priority=high" }, /^queue-options-invalid/],
       ];
       for (const [row] of bad) await insert(row);
       await insert({ handler: "mail/send", input: '"good"' });
       await called(1);
-      await until(async () => (await problem("outbox-rows-refused"))?.startsWith("9 rows"));
+      await until(async () => (await problem("outbox-rows-refused"))?.startsWith("10 rows"));
       for (const [at, { error }] of (await rows()).entries()) assert.match(error, bad[at][1]);
-      assert.match(await get("/metrics"), /^holdfast_outbox_rows\{state="refused"\} 9$/m);
+      assert.match(await get("/metrics"), /^holdfast_outbox_rows\{state="refused"\} 10$/m);
       await run("UPDATE holdfast_outbox SET handler = 'mail/send', input = '1' WHERE handler = 'mail/sned'");
       await called(2);
       assert.deepEqual(calls, [["good"], [1]]);
@@ -148,6 +161,21 @@ export function outboxContract(kind) {
       await emptied();
       await called(2);
       assert.deepEqual(calls, [[3], [1]]);
+    });
+
+    it("an insert that is not committed yet holds up no batch of rows", async (t) => {
+      const { db, run, insert, called, emptied } = await open(t);
+      const slow = await (db.getConnection ?? db.connect).call(db);
+      await run("BEGIN", slow).then(() => insert({ handler: "mail/send" }, slow));
+      try {
+        for (const count of [3, 40, 600]) {
+          await run(`INSERT INTO holdfast_outbox (handler) VALUES ${Array(count).fill("('mail/send')")}`);
+          await emptied();
+        }
+      } finally {
+        await run("COMMIT", slow).then(() => slow.release());
+      }
+      await called(644);
     });
 
     it("says once that its database is away, without the password, and goes on when it is back", async (t) => {

@@ -184,6 +184,8 @@ function callerOf(invokedBy: InvokedBy | undefined): string {
       return `a restart of ${invokedBy.id}`;
     case "schedule":
       return `the schedule ${invokedBy.name}`;
+    case "outbox":
+      return `row ${invokedBy.row} of the outbox`;
     case "ingress":
     case undefined:
       return "the ingress";

@@ -89,8 +89,12 @@ const target: readonly Column[] = [
 
 const origin: readonly Column[] = [
   read("idempotency_key", "text", "idempotency key of the call", ({ idempotencyKey }) => idempotencyKey),
-  read("invoked_by", "text", "ingress, service (a handler), schedule or restart_as_new", ({ source }) =>
-    source.kind === "invocation" ? "service" : source.kind === "restart" ? "restart_as_new" : source.kind,
+  read(
+    "invoked_by",
+    "text",
+    "ingress, service (a handler), schedule, outbox or restart_as_new",
+    ({ source }) =>
+      source.kind === "invocation" ? "service" : source.kind === "restart" ? "restart_as_new" : source.kind,
   ),
   read(
     "invoked_by_service_name",
