@@ -16,8 +16,6 @@ export const IngressHeader = {
   limitKey: "x-restate-limit-key",
   /** Request: the options of the call for its wait, such as "priority=3, expireAfter=5m". */
   queue: "x-holdfast-queue",
-  /** Response with the status 503: an operator has paused what was called, so no other server would answer differently. */
-  paused: "x-holdfast-paused",
 } as const;
 
 /** Response of a send (202). */

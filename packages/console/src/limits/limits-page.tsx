@@ -1,5 +1,5 @@
-import type { LimitRuleUse } from "@holdfast/client";
 /** How many invocations may run at once, and how fast: the rules, with how many run and wait under each. */
+import type { LimitRuleUse } from "@holdfast/client";
 import { ruleText } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";

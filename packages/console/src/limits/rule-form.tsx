@@ -1,5 +1,5 @@
-import { HoldfastClientError, type LimitRuleInfo, type LimitRuleOptions } from "@holdfast/client";
 /** Sets or removes one rule, with the version that was read: nobody's change is lost. */
+import { HoldfastClientError, type LimitRuleInfo, type LimitRuleOptions } from "@holdfast/client";
 import { ruleText, shownPattern } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";

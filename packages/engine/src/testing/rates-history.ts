@@ -11,7 +11,12 @@ const PATTERNS = [
   ...["mail/*", "mail/*", "mail/*", "mail/send", "cart/*", "cart/add", "cart/ada/*"].map(
     (name) => `handler:${name}`,
   ),
-  ...["s", "s", "t", "*", "s/a", "s/*"],
+  "s",
+  "s",
+  "t",
+  "*",
+  "s/a",
+  "s/*",
 ];
 /** With those of the history itself, more make it slow. */
 const LIVE_MAX = 24;

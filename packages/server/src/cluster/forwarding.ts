@@ -6,7 +6,7 @@
 import { randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 
-import { IngressHeader, HoldfastError, type ErrorSource } from "@holdfast/protocol";
+import { HoldfastError, type ErrorSource } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
 import { checkAccess, type AccessRules } from "../http/access.ts";
@@ -182,6 +182,7 @@ function overLinks(options: ForwardingOptions): Attempt {
       return true;
     };
     return {
+      // A pause holds under any leader, so its refusal waits for no other one.
       isUnavailable: status === UNAVAILABLE && refusal !== undefined && refusal !== "paused",
       refusal,
       passOn,
@@ -211,7 +212,7 @@ function overHttp({ source, clock, client }: ForwardingOptions): Attempt {
           unreachable();
         } else
           resolve({
-            isUnavailable: answer.statusCode === UNAVAILABLE && !(IngressHeader.paused in answer.headers),
+            isUnavailable: answer.statusCode === UNAVAILABLE,
             passOn: () => relay(answer, request.res),
             drop,
           });

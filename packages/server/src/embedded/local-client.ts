@@ -387,7 +387,7 @@ export class LocalClient {
     const flow = requireFlow(flowOf(options));
     const target = { service, handler, kind, ...flow, key: this.#storedKey({ service, key, ...flow }) };
     const id = this.#engine.invocationIdFor({ ...target, idempotencyKey, isRun: kind === "run" });
-    refuseIfPaused(this.#engine.tables, target);
+    refuseIfPaused(this.#engine.tables, { id, target });
     const outcome = await this.#engine.propose({
       kind: "invoke",
       id,

@@ -250,7 +250,10 @@ describe("a pause", () => {
   it("of a key or a scope holds nothing else, and may refuse callers", async () => {
     await using r = await rig({});
     await r.engine.pauseCalls("handler:cart/a/d a/*", { because: "fraud" });
+    const accepted = { scope: "acme", idempotencyKey: "once", delay: "1h" };
+    const id = await r.send("x", accepted);
     await r.engine.pauseCalls("acme", { because: "unpaid", refuse: true });
+    assert.equal(await r.send("x", accepted), id);
     for (const key of ["a/d a", "bob"]) await r.engine.send(r.cart.add, key, key);
     await assert.rejects(r.send("x", { scope: "acme" }), {
       code: "paused",

@@ -145,10 +145,14 @@ function withRunning(tables: Tables, changes: readonly LimitRuleChange[]): reado
   });
 }
 
-/** Throws `paused` if a pause refuses this call. */
-export function refuseIfPaused(tables: Tables, target: Target): void {
+/** Throws `paused` if a pause refuses this call. The repetition of one that was accepted is no new call. */
+export function refuseIfPaused(
+  tables: Tables,
+  { id, target }: { readonly id: string; readonly target: Target },
+): void {
+  if (!tables.limits.hasPauses) return;
   const rule = pausesOf(tables, target).find(({ refuse }) => refuse);
-  if (rule === undefined) return;
+  if (rule === undefined || tables.invocations.get(id) !== undefined) return;
   const what = rule.pattern.startsWith(HANDLER_RULE)
     ? shownPattern(rule.pattern)
     : `The scope ${target.scope}`;

@@ -92,8 +92,6 @@ export function sendProblem(res: HttpResponse, problem: ProblemJson, headers: Ra
   if (LATER.has(problem.error)) {
     headers.push("retry-after", RETRY_AFTER_S);
   }
-  if (problem.error === "paused" && problem.source !== "invocation")
-    headers.push(IngressHeader.paused, "true");
   if (problem.error === "unauthorized") headers.push("www-authenticate", "Bearer");
   sendText(res, problem.code, JSON.stringify(problem), headers);
 }

@@ -78,8 +78,9 @@ export function handleCall(
     try {
       checkBody(body, req.headers["content-type"], address, settings.jsonDepthMax);
       const record = invokeRecord(context, req, address, { idempotencyKey, startAt, body, flow });
-      if (engine.tables.limits.hasPauses) refuseIfPaused(engine.tables, record.target);
       const isRepeated = req.forwarded?.isRepeated === true;
+      // A refusal says that nothing was started, and an earlier leader may have accepted a repeated request.
+      if (!isRepeated) refuseIfPaused(engine.tables, record);
       if (mode === "call")
         call(context, res, record, { ...outputTypeOf(address.row, handler.name), isRepeated });
       else send(context, res, record);

@@ -182,6 +182,12 @@ test("a scrape needs the admin token, and gets OpenMetrics if it asks for that",
 
 test("every metric is measured", async (t) => {
   const server = await start(t, new TemporaryDirectory().path);
+  const body = JSON.stringify({ handler: "shop/*", concurrency: 5 });
+  await fetch(`${server.adminUrl}/limits/rules`, {
+    method: "PUT",
+    headers: { "content-type": "application/json" },
+    body,
+  });
   assert.equal(await call(server, "/shop/pay"), 200);
   const text = await (await fetch(`${server.adminUrl}/metrics`)).text();
   // These need a shared log or a backup: `prometheus.long.test.ts` has both.

@@ -27,14 +27,7 @@ import { handlerBucketFor } from "./limit-rules.ts";
 import { isOverdue, joinQueue, leaveQueue, nextToStart } from "./limit-turns.ts";
 import { latest, memberOf, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { endRun } from "./schedule-state.ts";
-import {
-  durationFor,
-  handlerOf,
-  hasLazyState,
-  usesRestateSdk,
-  restateVersionFor,
-  serviceOf,
-} from "./services.ts";
+import { durationFor, hasLazyState, usesRestateSdk, restateVersionFor, serviceOf } from "./services.ts";
 import { failure, messageText, resultText, textOf } from "./texts.ts";
 import { limitUnclaimed } from "./unclaimed.ts";
 
@@ -76,7 +69,8 @@ function run(state: ModelState, invocation: ModelInvocation): void {
   countStart(state, invocation);
   invocation.expiresAt = undefined;
   state.clearTimers(({ id, kind }) => id === invocation.id && kind === "expiry");
-  invocation.deployment ??= servingDeployment(state, invocation);
+  // Also if its handler has gone since the call was accepted: the attempt then says so.
+  invocation.deployment ??= serviceOf(state, invocation.target.service)?.deployment;
   invocation.restateVersion = restateVersionFor(state, invocation);
   invocation.attempt += 1;
   invocation.status = "running";
@@ -105,11 +99,6 @@ export function startReady(state: ModelState): void {
 export function stopWaiting(state: ModelState, invocation: ModelInvocation): void {
   invocation.awaiting = undefined;
   state.clearTimers(({ id, kind }) => id === invocation.id && kind !== "sleep" && kind !== "expiry");
-}
-
-function servingDeployment(state: ModelState, { target }: ModelInvocation): string | undefined {
-  const service = serviceOf(state, target.service);
-  return handlerOf(service?.manifest, target.handler) === undefined ? undefined : service?.deployment;
 }
 
 /** What an attempt is started with. */
