@@ -454,10 +454,7 @@ test("rules: set, list, delete, and what waits because of one", async () => {
   );
   const described = await run("invocations", "describe", second);
   assert.match(described.stdout, /\nStatus +ready\n[^]*\nScope +tenant\nLimit key +b\n/);
-  assert.match(
-    described.stdout,
-    /\nReason +waits since \w+ for a concurrency slot in tenant: the rule "tenant" allows 1 at once/,
-  );
+  assert.match(described.stdout, /\nReason +first in the queue of rule `tenant` \(1 at once\)/);
   const waiting = await lines("invocations", "list", "--scope", "tenant", "--status", "ready");
   assert.deepEqual(
     waiting.map(({ id }) => id),
