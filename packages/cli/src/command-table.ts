@@ -414,6 +414,11 @@ export const commandGroups: readonly CommandGroup[] = [
         load: async () => (await import("./commands/sql.ts")).sql,
       },
       {
+        name: "incidents",
+        summary: "show what needs someone, who is hit, and the way out",
+        load: async () => (await import("./commands/incidents.ts")).incidents,
+      },
+      {
         name: "health",
         summary: "show whether a server is healthy, and what it is doing",
         load: async () => (await import("./commands/health.ts")).health,

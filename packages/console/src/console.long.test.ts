@@ -54,8 +54,7 @@ describe("the console", IN_BROWSER, () => {
 
   test("the overview counts what does not run, and a click shows it", async () => {
     const page = await rig.open("/");
-    await heading(page, "1 invocation will not go on without someone");
-    await page.getByRole("link", { name: /^1 Wait for a decision.* deploy oldest \d/ }).waitFor();
+    await page.getByRole("link", { name: /^1 Wait for a decision/ }).waitFor();
     await page.getByRole("link", { name: /^1 Wait for a key that another invocation holds/ }).click();
     await heading(page, "1 invocation");
     await page.getByRole("row", { name: /Key shop\// }).waitFor();

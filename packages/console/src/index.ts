@@ -1,6 +1,7 @@
 /** What other pages in the style of the console are made of, for example Slipway's dashboard. Their styles are in `shared.css`. */
 export { goTo, linkTo, usePlace, type Place } from "./frame/place.ts";
-export { SameOutside, shellWord } from "./frame/same-outside.tsx";
+export { shellWord } from "@holdfast/protocol";
+export { SameOutside } from "./frame/same-outside.tsx";
 export { ADDRESS, errorText } from "./frame/session.ts";
 export { Sheet } from "./frame/sheet.tsx";
 export { Shell } from "./frame/shell.tsx";

@@ -489,3 +489,16 @@ export {
   type QueueOptions,
 } from "./queue-options.ts";
 export { pauseLine } from "./admin/limit-rules.ts";
+export {
+  INCIDENT_SEVERITIES,
+  incidentTimes,
+  sentenceTime,
+  withClockTimes,
+  type HitTag,
+  type Incident,
+  type IncidentAction,
+  type IncidentKind,
+  type IncidentReport,
+  type IncidentSeverity,
+} from "./admin/incidents.ts";
+export { shellWord } from "./shell-word.ts";

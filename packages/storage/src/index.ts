@@ -10,6 +10,7 @@ export {
   SHARED_LOG,
 } from "./log/log.ts";
 export { LogMemory, MemoryLog } from "./log/memory-log.ts";
+export { failingSince } from "./store/failure-groups.ts";
 export { MemoryStore, StoreMemory } from "./store/memory-store.ts";
 export { compare, comparePlaces, meets, placeOf, present } from "./store/invocation-order.ts";
 export { rowSource } from "./store/row-source.ts";

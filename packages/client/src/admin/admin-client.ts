@@ -16,6 +16,7 @@ import {
   type HealthInfo,
   type HistoryFilter,
   type HistoryInfo,
+  type IncidentReport,
   type Identity,
   type LimitInfo,
   type OpenDecision,
@@ -165,6 +166,11 @@ export class AdminClient {
   /** All limits of the server, e.g. of the size of an input, with the setting that changes each. */
   async limits(): Promise<readonly LimitInfo[]> {
     return itemsOf(await this.#transport.json<Listed<LimitInfo>>(["limits"]));
+  }
+
+  /** What is wrong, worst first, with who is hit and the way out; and what has healed. */
+  incidents(): Promise<IncidentReport> {
+    return this.#transport.json(["incidents"]);
   }
 
   /**

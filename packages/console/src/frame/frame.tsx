@@ -12,7 +12,7 @@ import { StateMark } from "../parts/state-mark.tsx";
 import { WaysOut } from "../services/ways-out.tsx";
 import { Live } from "./live.ts";
 import { Page } from "./page.tsx";
-import { PAGES } from "./pages.tsx";
+import { NAVIGATION, PAGES } from "./pages.tsx";
 import { linkTo, usePlace, type Place } from "./place.ts";
 import {
   adminWith,
@@ -104,7 +104,7 @@ function Frame(): JSX.Element {
   );
   return (
     <IdentityProvider value={identity}>
-      <Shell name="Holdfast" place={place} pages={PAGES} status={healthText(health)} account={account}>
+      <Shell name="Holdfast" place={place} pages={NAVIGATION} status={healthText(health)} account={account}>
         <Problems health={health} />
         <WaysOut onChange={health.askAgain}>
           <Shown place={place} key={place.path.join("/")} />

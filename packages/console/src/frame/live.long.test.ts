@@ -26,7 +26,7 @@ describe("live changes", IN_BROWSER, () => {
     const page = await rig.openApart("/");
     await page.clock.install();
     await page.reload();
-    await heading(page, "Nothing is open");
+    await page.getByText("Nothing is open.").waitFor();
     const asked: string[] = [];
     page.on("request", (request) => request.url().endsWith("/health") && asked.push(request.url()));
     await pass(page, 15);
@@ -34,7 +34,8 @@ describe("live changes", IN_BROWSER, () => {
     assert.ok(asked.length <= 2, `${asked.length} times`);
     await rig.send(["shop", "a", "open"]);
     await rig.send(["shop", "a", "sell"]);
-    await heading(page, "1 waits until others are done");
+    await pass(page, 10);
+    await page.getByRole("link", { name: /^1 Wait for a key/ }).waitFor();
     await page.close();
   });
 
@@ -82,11 +83,11 @@ describe("live changes", IN_BROWSER, () => {
     const page = await rig.openApart("/", ["**/changes*"]);
     await page.clock.install();
     await page.reload();
-    await heading(page, /until others are done/);
+    await page.getByRole("link", { name: /^1 Wait for a key/ }).waitFor();
     await rig.holdfast.admin.invocations.bulk({ action: "kill", filter: { service: "shop" } });
     await rig.reaches("shop", "sell", ({ status }) => status === "completed");
     await pass(page, 10);
-    await heading(page, "Nothing is open");
+    await page.getByText("Nothing is open.").waitFor();
     await page.close();
   });
 });

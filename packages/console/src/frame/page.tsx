@@ -1,8 +1,9 @@
 /** A page: its heading is the answer, its last line is how to get the same without the page. */
+import { shellWord } from "@holdfast/protocol";
 import type { ComponentChildren, JSX } from "preact";
 
 import { linkTo } from "./place.ts";
-import { SameOutside, shellWord } from "./same-outside.tsx";
+import { SameOutside } from "./same-outside.tsx";
 import { ADDRESS, errorText, useSession } from "./session.ts";
 import { Sheet } from "./sheet.tsx";
 import type { Answer } from "./use-answer.ts";

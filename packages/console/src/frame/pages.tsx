@@ -13,6 +13,7 @@ import { JobsPage } from "../jobs/jobs-page.tsx";
 import { LimitsPage } from "../limits/limits-page.tsx";
 import { ObjectPage } from "../objects/object-page.tsx";
 import { ObjectsPage } from "../objects/objects-page.tsx";
+import { IncidentPage } from "../overview/incident-page.tsx";
 import { Overview } from "../overview/overview.tsx";
 import { SchedulePage } from "../schedules/schedule-page.tsx";
 import { SchedulesPage } from "../schedules/schedules-page.tsx";
@@ -22,8 +23,8 @@ import { SqlPage } from "../sql/sql-page.tsx";
 import type { Place } from "./place.ts";
 
 type PageInfo = {
-  /** In the navigation. */
-  readonly name: string;
+  /** In the navigation. Absent if only links lead to it. */
+  readonly name?: string;
   /** First part of its addresses; "" for the one without. */
   readonly section: string;
   /** Undefined if there is no such page. `rest` is what follows the section in the address. */
@@ -33,6 +34,11 @@ type PageInfo = {
 /** In the order of the navigation. */
 export const PAGES: readonly PageInfo[] = [
   { name: "Overview", section: "", show: () => <Overview /> },
+  {
+    section: "incidents",
+    show: ([id, ...rest]) =>
+      rest.length > 0 ? undefined : id === undefined ? <Overview /> : <IncidentPage id={id} />,
+  },
   {
     name: "Invocations",
     section: "invocations",
@@ -109,3 +115,7 @@ export const PAGES: readonly PageInfo[] = [
     show: ({ length }, query) => (length === 0 ? <AuditPage query={query} /> : undefined),
   },
 ];
+
+export const NAVIGATION: ReadonlyArray<{ readonly name: string; readonly section: string }> = PAGES.flatMap(
+  ({ name, section }) => (name === undefined ? [] : [{ name, section }]),
+);

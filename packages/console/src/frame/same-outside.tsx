@@ -1,5 +1,4 @@
 /** The last line of a page: how to get the same without it. */
-import { shownLine } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -31,10 +30,4 @@ export function SameOutside({ commands, beside }: SameOutsideProps): JSX.Element
       <CopyButton text={shown.command} />
     </section>
   );
-}
-
-/** As a shell takes it. Characters that cannot be seen, or that turn the line round, are escapes, which bash and zsh read. */
-export function shellWord(word: string): string {
-  if (shownLine(word) !== word) return `$'${shownLine(word.replace(/[\\']/g, String.raw`\$&`))}'`;
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`;
 }

@@ -3,6 +3,7 @@ import type {
   ClusterInfo,
   ConfigEntryInfo,
   HealthInfo,
+  IncidentReport,
   LimitInfo,
   VersionInfo,
 } from "@holdfast/protocol";
@@ -43,6 +44,8 @@ export type AdminSettings = {
   readonly queries?: QueryHost;
   /** Absent if none is kept. */
   readonly history?: EngineHistory;
+  /** Absent if none are looked for. */
+  readonly incidents?: { report(): Promise<IncidentReport> };
   /** Measure what `/metrics` shows besides the engine. */
   readonly meters?: ReadonlyArray<{ measure(): readonly Sample[] }>;
   /** Absent if this server shares its log with no other. */

@@ -26,6 +26,7 @@ import { getDeployment, listDeployments, removeDeployment } from "./deployments.
 import type { AdminExchange, AdminRoute, AdminScope } from "./exchange.ts";
 import { getFailures } from "./failures.ts";
 import { getHistory } from "./history-route.ts";
+import { getIncidents } from "./incidents-route.ts";
 import { getInvocationCounts } from "./invocation-counts.ts";
 import { getInvocation, getJournal, getPayload, listInvocations } from "./invocations.ts";
 import { getJournals } from "./journals-route.ts";
@@ -60,6 +61,7 @@ export const STREAMED_PATHS: readonly string[] = ["/backup", "/changes", "/journ
 export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("GET", "/health", getHealth)
   .on("GET", "/metrics", getMetrics)
+  .on("GET", "/incidents", getIncidents)
   .on("GET", "/history", getHistory)
   .on("GET", "/version", getVersion)
   .on("GET", "/whoami", getIdentity)

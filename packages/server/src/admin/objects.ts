@@ -85,7 +85,7 @@ export async function getQueue(exchange: AdminExchange): Promise<AdminAnswer> {
 }
 
 /** In their order. Cancelled ones have left gaps. */
-async function firstInQueue(
+export async function firstInQueue(
   engine: EngineAccess,
   object: string,
   most: number,
@@ -120,14 +120,7 @@ async function longestQueues(
   };
   await engine.pause();
   for (const _step of inbox.inSteps(see)) await engine.pause();
-  for (let from = FIRST_NAME; ;) {
-    await engine.pause();
-    const [first] = engine.store.scan("inbox", from, LAST_KEY, 1);
-    if (first === undefined) break;
-    see(first[0]);
-    // Behind all places of this queue, which are digits.
-    from = `${objectOfEntry(first[0])}\u0000:`;
-  }
+  for await (const key of storedQueues(engine)) keys.add(key);
   let found: Found[] = [];
   const cut = (): void => {
     found = found.toSorted(([, a], [, b]) => b.queued - a.queued).slice(0, most);
@@ -143,6 +136,18 @@ async function longestQueues(
   }
   cut();
   return found;
+}
+
+/** The keys of the objects that had a queue at the last checkpoint. */
+export async function* storedQueues(engine: EngineAccess): AsyncGenerator<string, void, void> {
+  for (let from = FIRST_NAME; ;) {
+    await engine.pause();
+    const [first] = engine.store.scan("inbox", from, LAST_KEY, 1);
+    if (first === undefined) return;
+    yield objectOfEntry(first[0]);
+    // Behind all places of this queue, which are digits.
+    from = `${objectOfEntry(first[0])}\u0000:`;
+  }
 }
 
 /** The key of an object, from that of a place in its queue. */

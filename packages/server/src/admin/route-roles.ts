@@ -34,6 +34,7 @@ const VIEWER = [
   "GET /services/{service}/promises/{key}/{name}",
   "GET /schedules",
   "GET /schedules/{name}",
+  "GET /incidents",
   "GET /history",
   "GET /tags",
   "GET /objects",

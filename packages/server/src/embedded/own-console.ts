@@ -16,7 +16,7 @@ import type { SettingKey } from "../server/settings.ts";
 import { openTls } from "../server/tls-settings.ts";
 
 /** The groups of settings that concern what is served here. The engine has options of its own. */
-const GROUPS = ["admin", "audit", "backup", "query"] as const;
+const GROUPS = ["admin", "audit", "backup", "incidents", "query"] as const;
 
 type ConsoleSetting = Extract<SettingKey, `${(typeof GROUPS)[number]}.${string}`>;
 

@@ -445,6 +445,11 @@ export class Engine implements EngineAccess {
       if (!wire.isReachable && (this.tables.deployments.get(id)?.live ?? 0) > 0) wire.lookAgain?.();
   }
 
+  /** The source of `now`, and of the engine's timers. */
+  get clock(): Clock {
+    return this.#processor.clock;
+  }
+
   get meters(): HandlerMeters {
     return this.#processor.meters;
   }

@@ -300,6 +300,13 @@ const process = {
       "What is wrong with the server or around it, by code. `degraded` and `failed` are about the server itself",
     advice: "`holdfast health` has a sentence for each that says what to do",
   },
+  holdfast_incident: {
+    kind: "gauge",
+    labels: ["kind", "severity", "service", "handler", "key", "page"],
+    meaning:
+      "A series for each incident, for the worst 100, from its first minute until it has been healed for five: the invocations that it hits",
+    advice: "`page` is its address in the console; `holdfast incidents` says the same",
+  },
   holdfast_backup_time_seconds: {
     kind: "gauge",
     meaning:

@@ -9,6 +9,7 @@ import { readFileSync } from "node:fs";
 import { closestName, decodeText, HoldfastError, parseDuration, type LimitInfo } from "@holdfast/protocol";
 
 import { excessReason } from "../base/strict-json.ts";
+import { checkWebAddress } from "../webhook/webhook.ts";
 import { readRestateEnvironment } from "./restate-environment.ts";
 import { environmentName, settings, type NumberSetting, type Setting, type SettingKey } from "./settings.ts";
 import { hostOf, originOf } from "./written-names.ts";
@@ -91,6 +92,7 @@ export function loadConfig(input: ConfigInput = {}): LoadedConfig {
     if (passedOver.length > 0)
       warnings.push(`ignored, because this server has no equivalent: ${passedOver.join(", ")}`);
   }
+  for (const key of ["incidents.webhook", "incidents.consoleUrl"]) checkWebAddress(key, String(values[key]));
   return { values: values as Config, sources: sources as LoadedConfig["sources"], warnings };
 }
 

@@ -8,6 +8,7 @@ import type { VersionWatch } from "../admin/versions/version-watch.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { ServerLog } from "../logging/server-log.ts";
 import type { Outbox } from "../outbox/outbox.ts";
+import type { Webhook } from "../webhook/webhook.ts";
 import type { Config } from "./config.ts";
 import { DiskWatch } from "./disk-watch.ts";
 import { budgetProblem, connectionProblem, waitingCallersProblem } from "./limit-problems.ts";
@@ -28,6 +29,7 @@ export type WatchedParts = {
   readonly backups: ServerBackups;
   readonly outbox: Outbox | undefined;
   readonly versions: VersionWatch;
+  readonly webhook: Webhook | undefined;
   readonly cluster: ClusterAccess | undefined;
 };
 
@@ -38,7 +40,7 @@ export type ProblemWatch = {
 
 /** Watches until `opened` is disposed of. */
 export async function watchProblems(
-  { engine, listeners, store, tls, backups, outbox, versions, cluster }: WatchedParts,
+  { engine, listeners, store, tls, backups, outbox, versions, webhook, cluster }: WatchedParts,
   {
     values,
     log,
@@ -57,6 +59,7 @@ export async function watchProblems(
     ...waitingCallersProblem(engine.health().waitingCallers, values["ingress.waitingCallsMax"]),
     ...backups.problems(),
     ...(outbox?.problems() ?? []),
+    ...(webhook?.problems() ?? []),
     ...(cluster?.problems() ?? []),
   ];
   const told = new ProblemLog(problems, (problem, lastedMs) => logProblem(log, problem, lastedMs));

@@ -15,6 +15,7 @@ import type { Engine } from "../engine/engine.ts";
 import { EngineHistory } from "../history/engine-history.ts";
 import { allowedHosts, isLoopbackAddress, type AccessRules } from "../http/access.ts";
 import type { HttpHandler } from "../http/exchange.ts";
+import { IncidentWatch } from "../incidents/incident-watch.ts";
 import type { Authenticate } from "../ingress/auth/authenticator.ts";
 import { createIngress } from "../ingress/ingress.ts";
 import { PROTOCOL_VERSION_DEFAULT, protocolVersions } from "../invoker/restate/protocol-versions.ts";
@@ -22,6 +23,7 @@ import type { ServerLog } from "../logging/server-log.ts";
 import type { ProcessMeter } from "../metrics/process-meter.ts";
 import { Outbox } from "../outbox/outbox.ts";
 import { QueryHost } from "../query/query-host.ts";
+import { Webhook } from "../webhook/webhook.ts";
 import { limitsOf, type Config, type LoadedConfig } from "./config.ts";
 import type { Listeners } from "./listeners.ts";
 import { logOperator } from "./log-events.ts";
@@ -84,8 +86,9 @@ export async function serveOperators(
   const { budget } = listeners;
   const queries = opened.adopt(queryHost(values), (part) => part.close());
   const backups = opened.adopt(new ServerBackups(engine, values, systemClock), (part) => part.close());
+  const webhook = opened.adopt(webhookOf(engine, values), (part) => part?.close());
   const watch = await watchProblems(
-    { engine, listeners, store, tls, backups, outbox, versions, cluster },
+    { engine, listeners, store, tls, backups, outbox, versions, webhook, cluster },
     { values, log, opened },
   );
   const history = opened.adopt(
@@ -96,6 +99,15 @@ export async function serveOperators(
     }),
     (part) => part.close(),
   );
+  const incidents = new IncidentWatch(engine, {
+    history,
+    problems: watch.problems,
+    unserved: () => versions.known(),
+    consoleUrl: values["incidents.consoleUrl"] || listeners.admin.server.url,
+    webhook,
+    onDefect: log.defect,
+  });
+  opened.defer(() => incidents.close());
   return createAdmin(
     engine,
     {
@@ -105,10 +117,11 @@ export async function serveOperators(
       budget,
       queries,
       history,
+      incidents,
       ...watch,
       versions,
       backup: () => backups.make(),
-      meters: [listeners, processMeter, backups, outbox, versions, cluster].filter(
+      meters: [listeners, processMeter, backups, outbox, versions, incidents, cluster].filter(
         (part) => part !== undefined,
       ),
       onAction: (action) => logOperator(log, action),
@@ -118,6 +131,10 @@ export async function serveOperators(
     },
     log.defect,
   );
+}
+
+function webhookOf(engine: Engine, { "incidents.webhook": url }: Config): Webhook | undefined {
+  return url === "" ? undefined : new Webhook(engine, { url, owner: "incidents", clock: engine.clock });
 }
 
 async function outboxOf(engine: Engine, values: Config): Promise<Outbox | undefined> {

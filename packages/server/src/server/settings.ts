@@ -239,6 +239,17 @@ export const settings = {
   ),
   "audit.entriesMax": count(10_000, "Entries of that record. Beyond this number the oldest are removed"),
 
+  "incidents.webhook": secret(
+    text(
+      "",
+      "Address to which each incident is posted as JSON, once and again when it has healed (docs/on-call.md). Empty: none",
+    ),
+  ),
+  "incidents.consoleUrl": text(
+    "",
+    "Address at which people reach the console, for the links in those messages and in alerts. Empty: that of the admin port",
+  ),
+
   "query.timeLimit": limit("ms", 30 * SECOND, "Time for one query", "query-limit-exceeded"),
   "query.rowsMax": count(100_000, "Rows in a query's result", "query-limit-exceeded"),
   "query.resultBytesMax": bytes(32 * MIB, "Size of a query's result", "query-limit-exceeded"),

@@ -56,7 +56,7 @@ export function readFailure(
 }
 
 /** After each failed try there is a break. Of very many, some are joined, and this is then a little early. */
-function failingSince({ breaks, retryCount }: Pick<Invocation, "breaks" | "retryCount">): number {
+export function failingSince({ breaks, retryCount }: Pick<Invocation, "breaks" | "retryCount">): number {
   const tries = breaks.slice(Math.max(0, breaks.length - retryCount));
   return tries.find(({ why }) => why === "backing-off")?.from ?? Number.POSITIVE_INFINITY;
 }

@@ -91,6 +91,11 @@ export class VersionWatch {
     return await this.#find(true);
   }
 
+  /** As of the last round. The report lacks the invocations of the deployments that are away. */
+  known(): { readonly away: ReadonlySet<string>; readonly report: CheckReport | undefined } {
+    return { away: this.away(), report: this.#found };
+  }
+
   problems(): readonly Problem[] {
     const counts = this.#counts();
     // Deployments that attempts have failed to reach are problems of their own.

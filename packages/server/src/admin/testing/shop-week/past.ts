@@ -21,6 +21,7 @@ export class Past {
   readonly clock: VirtualClock;
   engine!: Engine;
   client!: LocalClient;
+  history!: EngineHistory;
   readonly #dir: string;
   readonly #disk: () => { freeBytes: number; usedBytes: number };
   readonly #endpoints = new Map<string, HandlerEndpoint>();
@@ -54,6 +55,7 @@ export class Past {
     const longestQueues = (most) => longestQueuesOf(engine, most);
     const history = new EngineHistory(engine, { clock, disk: this.#disk, longestQueues });
     this.engine = engine;
+    this.history = history;
     this.client = new LocalClient(engine);
     this.#opened = new AsyncDisposableStack();
     this.#opened.defer(async () => {

@@ -1,0 +1,40 @@
+/** The page to which a message about an incident leads. It is still there when the incident has healed. */
+import { incidentTimes } from "@holdfast/protocol";
+import type { JSX } from "preact";
+
+import { Page, unanswered } from "../frame/page.tsx";
+import { linkTo } from "../frame/place.ts";
+import { useSession } from "../frame/session.ts";
+import { useAnswer } from "../frame/use-answer.ts";
+import { useBulk } from "../parts/bulk.tsx";
+import { IncidentFacts, Said } from "./incident.tsx";
+
+const EVERY_MS = 2_000;
+const STATES = { page: "Urgent", ticket: "Needs someone", note: "Planned, or small" };
+
+export function IncidentPage({ id }: { readonly id: string }): JSX.Element {
+  const { admin } = useSession();
+  const answer = useAnswer(() => admin.incidents(), [], EVERY_MS);
+  const bulk = useBulk(answer.askAgain);
+  if (answer.value === undefined)
+    return unanswered(answer, { title: "Incident", failed: "The incident could not be read" });
+  const incident = [...answer.value.open, ...answer.value.healed].find((one) => one.id === id);
+  return (
+    <Page
+      title="Incident"
+      heading={
+        incident === undefined ? "This incident is over, and no longer kept" : <Said>{incident.title}</Said>
+      }
+      same={{ cli: ["incidents", "--all"], path: "/incidents" }}
+    >
+      <p class="lead">
+        {incident !== undefined && (
+          <Said>{`${incident.healedAt === undefined ? `${STATES[incident.severity]},` : "Healed. It lasted"} ${incidentTimes(incident)}. `}</Said>
+        )}
+        <a href={linkTo([])}>All incidents</a>
+      </p>
+      {bulk.shown}
+      {incident !== undefined && <IncidentFacts incident={incident} bulk={bulk} />}
+    </Page>
+  );
+}

@@ -1,0 +1,162 @@
+/** Finds keys whose queue stands, with the real cause, and deadlocks. A queue behind another finding belongs to that one. */
+
+import { objectKeyOf, splitObjectKey } from "@holdfast/engine";
+import {
+  sentenceTime,
+  type BlockedBy,
+  type IncidentAction,
+  type InvocationSummary,
+} from "@holdfast/protocol";
+
+import { blockedByHolder } from "../admin/blocking-chain.ts";
+import { firstInQueue, storedQueues } from "../admin/objects.ts";
+import {
+  cancelAction,
+  counted,
+  describeAction,
+  MINUTE,
+  OPEN,
+  openAction,
+  pageOf,
+  short,
+  type Finding,
+} from "./finding.ts";
+import { tagsOf, whose, type Survey } from "./survey.ts";
+
+/** A queue stands when its first has waited this long for the same holder. */
+const STANDS_MS = 15 * MINUTE;
+/** A holder that has had its key for less than this is not asked what it waits for. */
+const HELD_MS_MIN = 2_000;
+/** Keys that one look reads, the oldest of the queued invocations that add theirs, and holders whose chain it follows. */
+const KEYS_MAX = 1_000;
+const OLDEST = 100;
+const CHAINS_MAX = 30;
+/** Of each queue, for its tags. */
+const QUEUED_READ = 50;
+
+type Queue = {
+  readonly object: string;
+  readonly holder: string;
+  readonly since: number;
+  readonly length: number;
+};
+
+export async function findStandingQueues(survey: Survey, others: readonly Finding[]): Promise<Finding[]> {
+  if (survey.engine.meters.count("queued") === 0) return [];
+  const findings = new Map<string, Finding>();
+  for (const queue of await suspects(survey)) {
+    const blocked = await blockedByHolder(survey.engine, queue.holder);
+    const cause = blocked?.chain.at(-1)?.invocation;
+    if (blocked === undefined || cause === undefined) continue;
+    const isExplained =
+      blocked.chain.some(({ invocation }) => survey.explained.has(invocation.id)) ||
+      cause.reason?.kind === "no-process" ||
+      (cause.reason?.kind === "retry" &&
+        others.some((one) => one.service === cause.service && one.handler === cause.handler));
+    if (blocked.circleFrom !== undefined) {
+      const found = await deadlock(survey, queue, blocked);
+      if (!findings.has(found.identity)) findings.set(found.identity, found);
+    } else if (!isExplained && survey.now - queue.since >= STANDS_MS) {
+      const found = await standing(survey, queue, blocked, cause);
+      findings.set(found.identity, found);
+    }
+  }
+  return [...findings.values()];
+}
+
+/** Those that have stood longest first. */
+async function suspects(survey: Survey): Promise<readonly Queue[]> {
+  const { engine, now } = survey;
+  const keys = new Set<string>();
+  for await (const { target } of survey.rows({ status: ["queued"] }, OLDEST)) keys.add(objectKeyOf(target));
+  for await (const key of storedQueues(engine)) if (keys.add(key).size >= KEYS_MAX) break;
+  const queues: Queue[] = [];
+  for (const object of keys) {
+    await engine.pause();
+    const { holder = "", inboxLength: length = 0 } = engine.tables.objects.get(object) ?? {};
+    const row =
+      length === 0 || survey.explained.has(holder) ? undefined : engine.tables.invocations.get(holder);
+    if (row === undefined) continue;
+    const heldSince = row.startedAt === 0 ? row.modifiedAt : row.startedAt;
+    const mayBeRing = [...row.open.values()].some(({ kind }) => kind === "call" || kind === "attach");
+    if (now - heldSince < (mayBeRing ? HELD_MS_MIN : STANDS_MS)) continue;
+    const [first] = await firstInQueue(engine, object, 1);
+    if (first !== undefined)
+      queues.push({ object, holder, length, since: Math.max(heldSince, first.createdAt, first.scheduledAt) });
+  }
+  return queues.toSorted((a, b) => a.since - b.since).slice(0, CHAINS_MAX);
+}
+
+async function aboutQueue(survey: Survey, { object, length, since }: Queue, { text }: BlockedBy) {
+  const { service, key, scope } = splitObjectKey(object);
+  const inScope = scope === undefined ? {} : { scope };
+  const queued = await firstInQueue(survey.engine, object, QUEUED_READ);
+  const tags = tagsOf(
+    queued.map(({ extras }) => ({ tags: extras?.tags })),
+    { service, key, ...inScope, status: OPEN.join() },
+  );
+  return {
+    service,
+    key: short(key),
+    since,
+    impact: `${counted(length, "call")}${whose(tags, length > QUEUED_READ)} ${length === 1 ? "waits" : "wait"} for ${service}/${short(key)}`,
+    cause: short(text),
+    calls: length,
+    tags,
+    page: pageOf(["objects", service, key], inScope),
+  };
+}
+
+async function deadlock(survey: Survey, queue: Queue, blocked: BlockedBy): Promise<Finding> {
+  const ring = blocked.chain.slice(blocked.circleFrom).map(({ invocation }) => invocation);
+  const names = [
+    ...new Set(ring.flatMap(({ service, key }) => (key === undefined ? [] : [`${service}/${key}`]))),
+  ].toSorted();
+  // The one that has not begun has nothing to undo.
+  const victim = ring.find(({ status }) => status === "queued") ?? ring[0];
+  const who = names.length > 3 ? `${names[0]} and ${names.length - 1} other keys` : names.join(" and ");
+  return {
+    identity: `deadlock ${ring.map(({ id }) => id).toSorted()[0]}`,
+    kind: "deadlock",
+    severity: "ticket",
+    ...(await aboutQueue(survey, queue, blocked)),
+    title: `${short(who)} ${names.length === 1 ? "waits for itself" : "wait for each other"}`,
+    outlook: "They wait until one of them is cancelled, and so does every new call of these keys",
+    actions: victim === undefined ? [] : [cancelAction("Cancel one", victim.id)],
+  };
+}
+
+const BEHIND: Readonly<Record<string, string>> = {
+  decision: "a decision that nobody has made",
+  signal: "a signal that has not come",
+  timer: "a sleep",
+  limit: "a limit",
+};
+
+async function standing(
+  survey: Survey,
+  queue: Queue,
+  blocked: BlockedBy,
+  cause: InvocationSummary,
+): Promise<Finding> {
+  const about = await aboutQueue(survey, queue, blocked);
+  const reason = cause.reason?.kind ?? "running";
+  const until = cause.waitingFor?.find((wait) => wait.until !== undefined)?.until;
+  const ends = until === undefined ? "" : `The wait ends by itself at ${sentenceTime(Date.parse(until))}`;
+  return {
+    identity: `queue ${queue.object}`,
+    kind: "queue",
+    severity: reason === "timer" || reason === "limit" ? "note" : "ticket",
+    ...about,
+    title: `The queue of ${about.service}/${about.key} stands since ${sentenceTime(queue.since)}, behind ${BEHIND[reason] ?? short(cause.target)}`,
+    outlook: ends === "" ? "Nothing ends the wait by itself, and every new call of this key queues up" : ends,
+    actions: [wayOut(cause), cancelAction("Cancel the holder", queue.holder)],
+  };
+}
+
+function wayOut({ id, service, key, waitingFor = [] }: InvocationSummary): IncidentAction {
+  const wait = waitingFor.find(({ kind }) => kind === "awakeable" || kind === "promise");
+  if (wait === undefined) return describeAction("Look at the cause", id);
+  const what = wait.awakeableId === undefined ? [`${service}/${key}`, wait.name ?? ""] : [wait.awakeableId];
+  return openAction("Decide", pageOf(["invocations", id]), "promises", "resolve", ...what, "VALUE");
+}

@@ -1,0 +1,181 @@
+/**
+ * One look at the invocations. It asks the store as the last checkpoint left it, in the store's thread, and then reads a bounded number
+ * of rows as they are now, between other work. So it forces no checkpoint, and sees a new invocation some seconds late.
+ */
+
+import { objectKeyOf, type Invocation } from "@holdfast/engine";
+import { formatTagFilter, type HitTag, type Tags } from "@holdfast/protocol";
+import type { InvocationConditions, InvocationCount } from "@holdfast/storage";
+
+import type { Engine } from "../engine/engine.ts";
+import { counted, nameOf, OPEN, pageOf, type Finding, type Handler } from "./finding.ts";
+
+/** Rows that one search reads: its share of the first number, within the other two. */
+const ROWS_SHARED = 2_000;
+const ROWS_MIN = 20;
+const ROWS_MAX = 500;
+/** Handlers that one kind of search looks at, and callers that one look reads. */
+const HANDLERS_MAX = 100;
+const CALLERS_MAX = 2_000;
+const TAGS_SHOWN = 3;
+const VALUES_SHOWN = 20;
+const SERVICES_SHOWN = 3;
+/** Tags that name people come first. */
+const OF_PEOPLE = /customer|tenant|user|account|client|team|org/i;
+
+export type Row = Readonly<Invocation>;
+
+/** What is kept of a row, which may have megabytes. */
+export type Seen = {
+  readonly id: string;
+  readonly service: string;
+  readonly tags: Tags | undefined;
+  readonly callers: readonly string[];
+  /** Length of the queue of the key that it holds. */
+  readonly queued: number;
+};
+
+export type Hit = Pick<Finding, "calls" | "tags" | "page"> & {
+  /** "90 calls of 20 customers" */
+  readonly who: string;
+  /** "; 90 of orders wait behind them", or "". */
+  readonly behind: string;
+  /** Those among them that wait for a key. */
+  readonly queued: number;
+};
+
+export class Survey {
+  readonly engine: Engine;
+  readonly now: number;
+  readonly groups: readonly InvocationCount[];
+  /** Since when the incidents last that are known, by identity. */
+  readonly known: ReadonlyMap<string, number>;
+  /** Invocations that belong to a finding, and are no reason for another. */
+  readonly explained: Set<string> = new Set();
+  #callersLeft = CALLERS_MAX;
+
+  constructor(engine: Engine, known: ReadonlyMap<string, number>) {
+    this.engine = engine;
+    this.known = known;
+    this.now = engine.now();
+    this.groups = engine.store.countInvocations().filter(({ count }) => count > 0);
+  }
+
+  count(wants: (group: InvocationCount) => boolean): number {
+    return this.groups.reduce((sum, group) => sum + (wants(group) ? group.count : 0), 0);
+  }
+
+  /** The handlers with such invocations, those with the most first, and how many rows may be read of each. */
+  handlers(wants: (group: InvocationCount) => boolean): ReadonlyArray<readonly [Handler, limit: number]> {
+    const sorted = this.groups.filter(wants).toSorted((a, b) => b.count - a.count);
+    const found = new Map(
+      sorted.map(({ service, handler }) => [`${service}/${handler}`, { service, handler }]),
+    );
+    const limit = Math.max(ROWS_MIN, Math.min(ROWS_MAX, Math.floor(ROWS_SHARED / found.size)));
+    return [...found.values()].slice(0, HANDLERS_MAX).map((handler) => [handler, limit]);
+  }
+
+  /** A row may have changed so that it no longer meets the conditions. */
+  async *rows(
+    conditions: InvocationConditions,
+    limit: number = ROWS_MAX,
+    order: "oldest" | "newest" = "oldest",
+  ): AsyncGenerator<Row, void, void> {
+    const hits = await this.engine.store.searchInvocations({ ...conditions, order, limit });
+    yield* this.rowsOf(hits.map(({ id }) => id));
+  }
+
+  async *rowsOf(ids: readonly string[]): AsyncGenerator<Row, void, void> {
+    for (const id of ids.slice(0, ROWS_MAX)) {
+      await this.engine.pause();
+      const row = this.engine.tables.invocations.get(id);
+      if (row !== undefined) yield row;
+    }
+  }
+
+  see({ id, target, extras, waiters }: Row): Seen {
+    const object = target.kind === "plain" ? undefined : this.engine.tables.objects.get(objectKeyOf(target));
+    const queued = object?.holder === id ? object.inboxLength : 0;
+    return { id, service: target.service, tags: extras?.tags, callers: waiters.map((one) => one.id), queued };
+  }
+
+  /**
+   * Who is hit by what stops these, with all that wait behind them. `list` is the query of the page that lists them, and `unread` the
+   * number of further ones.
+   */
+  async hit(own: readonly Seen[], list: Readonly<Record<string, string>>, unread = 0): Promise<Hit> {
+    for (const { id } of own) this.explained.add(id);
+    const { callers, isWhole } = await this.#callersOf(own);
+    const waiting = new Map<string, number>();
+    const add = (service: string, count: number): void =>
+      void (count > 0 && waiting.set(service, (waiting.get(service) ?? 0) + count));
+    for (const { service } of callers) add(service, 1);
+    for (const { service, queued } of [...own, ...callers]) add(service, queued);
+    const behind = [...waiting.values()].reduce((sum, count) => sum + count, 0);
+    const ownTags = tagsOf(own, list);
+    const tags = ownTags.length > 0 ? ownTags : tagsOf(callers, { status: OPEN.join() });
+    const services = [...waiting.keys()].slice(0, SERVICES_SHOWN).join(", ");
+    const them = own.length + unread === 1 ? "it" : "them";
+    const atLeast = unread > 0 || !isWhole ? "at least " : "";
+    return {
+      calls: own.length + unread + behind,
+      tags,
+      page: pageOf(["invocations"], list),
+      who: counted(own.length + unread, "call") + whose(tags, unread > 0),
+      behind:
+        behind === 0
+          ? ""
+          : `; ${atLeast}${counted(behind, "call")} of ${services}${waiting.size > SERVICES_SHOWN ? " and others" : ""} ${behind === 1 ? "waits" : "wait"} behind ${them}`,
+      queued: behind - callers.length,
+    };
+  }
+
+  async #callersOf(own: readonly Seen[]): Promise<{ callers: readonly Seen[]; isWhole: boolean }> {
+    const callers: Seen[] = [];
+    // It grows while it is read.
+    const ids = own.flatMap((one) => one.callers);
+    for (const id of ids) {
+      if (this.explained.has(id)) continue;
+      if (this.#callersLeft-- <= 0) return { callers, isWhole: false };
+      await this.engine.pause();
+      const row = this.engine.tables.invocations.get(id);
+      if (row === undefined || row.status === "completed") continue;
+      this.explained.add(id);
+      const seen = this.see(row);
+      callers.push(seen);
+      ids.push(...seen.callers.slice(0, CALLERS_MAX));
+    }
+    return { callers, isWhole: true };
+  }
+}
+
+export function isOf(handler: Handler): (group: Handler) => boolean {
+  return (group) => nameOf(group) === nameOf(handler);
+}
+
+/** " of 20 customers", " of customer ada", or "". */
+export function whose([tag]: readonly HitTag[], isPart: boolean): string {
+  if (tag === undefined) return "";
+  if (tag.distinct === 1 && !isPart) return ` of ${tag.name} ${tag.values[0]?.value}`;
+  const many = tag.name.replace(/(?<![aeiou])y$/, "ie").replace(/s?$/, "s");
+  return ` of ${isPart ? "at least " : ""}${counted(tag.distinct, tag.name, many)}`;
+}
+
+export function tagsOf(
+  all: ReadonlyArray<Pick<Seen, "tags">>,
+  list: Readonly<Record<string, string>>,
+): HitTag[] {
+  const pairs = all.flatMap(({ tags = {} }) => Object.entries(tags));
+  return [...Map.groupBy(pairs, ([name]) => name)]
+    .toSorted(([a], [b]) => Number(OF_PEOPLE.test(b)) - Number(OF_PEOPLE.test(a)))
+    .slice(0, TAGS_SHOWN)
+    .map(([name, ofName]) => {
+      const values = [...Map.groupBy(ofName, ([, value]) => value)]
+        .map(([value, { length }]) => ({ value, count: length }))
+        .toSorted((a, b) => b.count - a.count || (a.value < b.value ? -1 : 1));
+      const page = (value: string): string =>
+        pageOf(["invocations"], { ...list, tags: formatTagFilter({ [name]: value }) });
+      const shown = values.slice(0, VALUES_SHOWN).map((one) => ({ ...one, page: page(one.value) }));
+      return { name, distinct: values.length, values: shown };
+    });
+}

@@ -1,0 +1,175 @@
+/** Finds calls whose code nobody serves: what the watch over versions knows, and delayed sends to handlers that are switched off. */
+
+import { IN_PROCESS_SCHEME, type DeploymentRow } from "@holdfast/engine";
+import { sentenceTime, withShownAddresses, type CheckReport, type IncidentAction } from "@holdfast/protocol";
+
+import { MINUTE, nameOf, OPEN, openAction, pageOf, resumeAction, short, type Finding } from "./finding.ts";
+import type { Row, Seen, Survey } from "./survey.ts";
+
+/** A planned restart of handlers takes less than this. */
+const RESTART_MS = 2 * MINUTE;
+/** Time between two questions to handlers for which only delayed sends wait: after an answer, and after none. */
+const ASK_MS = 15 * MINUTE;
+const ASK_SILENT_MS = MINUTE;
+/** A look waits this long for their answers. Later ones count in the next. */
+const ANSWER_MS = 1_000;
+/** Findings of each sort, and rows that are read for each. */
+const FINDINGS_MAX = 20;
+const ROWS = 200;
+/** With this many calls that are due, callers notice. */
+const DUE_MIN = 3;
+
+export type Unserved = { readonly away: ReadonlySet<string>; readonly report: CheckReport | undefined };
+
+type Read = { readonly seen: readonly Seen[]; readonly due: number; readonly firstStart: number };
+
+const LIST = openAction("See the deployments", pageOf(["services"]), "deployments", "unserved");
+
+export class UnservedCalls {
+  /** By deployment. */
+  readonly #asked = new Map<string, { at: number; isSilent: boolean }>();
+
+  async find(survey: Survey, { away, report }: Unserved): Promise<Finding[]> {
+    const { tables } = survey.engine;
+    const findings: Finding[] = [];
+    for (const id of [...new Set([...away, ...(await this.#silent(survey))])].slice(0, FINDINGS_MAX)) {
+      const row = tables.deployments.get(id);
+      const found = row === undefined ? undefined : await switchedOff(survey, row);
+      if (found !== undefined) findings.push(found);
+    }
+    for (const group of report?.groups.slice(0, FINDINGS_MAX) ?? []) {
+      const { service, handler, count, invocations, reason, detail, edit } = group;
+      const { seen, due, firstStart } = await read(
+        survey,
+        survey.rowsOf(invocations.slice(0, ROWS).map(({ id }) => id)),
+      );
+      if (seen.length === 0) continue;
+      const list = { service, handler, status: OPEN.join() };
+      const {
+        who,
+        behind,
+        queued: _queued,
+        ...hit
+      } = await survey.hit(seen, list, Math.max(0, count - ROWS));
+      findings.push({
+        identity: `unserved ${nameOf(group)} ${group.cause}`,
+        kind: "unserved",
+        severity: due >= DUE_MIN ? "page" : "ticket",
+        service,
+        handler,
+        since: survey.now,
+        title: `Nobody serves the code that calls of ${nameOf(group)} need`,
+        impact: who + behind,
+        cause: short([reason, detail, edit].filter(Boolean).join(". ")),
+        outlook: outlookOf(firstStart),
+        ...hit,
+        actions: [LIST, ...(due > 0 ? [resumeAction("move", { service, handler })] : [])],
+      });
+    }
+    return findings;
+  }
+
+  /** No attempt asks for the handlers of a delayed send before it is due, which may be in a month. */
+  async #silent({ engine, groups, now }: Survey): Promise<readonly string[]> {
+    const { tables, clock } = engine;
+    const needed = new Set(
+      groups.flatMap(({ status, service }) =>
+        status === "scheduled" ? (tables.service(service)?.deployment ?? []) : [],
+      ),
+    );
+    for (const id of this.#asked.keys()) if (!needed.has(id)) this.#asked.delete(id);
+    const questions = Array.from(needed, async (id) => {
+      const row = tables.deployments.get(id);
+      const asked = this.#asked.get(id) ?? { at: -Infinity, isSilent: false };
+      if (row === undefined || now - asked.at < (asked.isSilent ? ASK_SILENT_MS : ASK_MS)) return;
+      this.#asked.set(id, asked);
+      asked.at = now;
+      const isLambda = row.manifest.restate?.lambda !== undefined;
+      asked.isSilent = row.url.startsWith(IN_PROCESS_SCHEME)
+        ? !engine.hasOwnCode
+        : await engine.discover(row.url, row.headers, { isLambda }).then(
+            () => false,
+            () => true,
+          );
+    });
+    const { promise: late, resolve: giveUp } = Promise.withResolvers<void>();
+    const stop = clock.after(ANSWER_MS, giveUp);
+    await Promise.race([Promise.all(questions), late]);
+    stop();
+    return [...this.#asked].flatMap(([id, { isSilent }]) => (isSilent ? [id] : []));
+  }
+}
+
+async function read(survey: Survey, ...searches: ReadonlyArray<AsyncIterable<Row>>): Promise<Read> {
+  const seen: Seen[] = [];
+  let [due, firstStart] = [0, Infinity];
+  for (const rows of searches) {
+    for await (const row of rows) {
+      if (row.status === "completed" || survey.explained.has(row.id)) continue;
+      seen.push(survey.see(row));
+      if (row.status === "scheduled") firstStart = Math.min(firstStart, row.scheduledAt);
+      else if (row.status !== "suspended") due += 1;
+    }
+  }
+  return { seen, due, firstStart: due > 0 ? Infinity : firstStart };
+}
+
+async function switchedOff(
+  survey: Survey,
+  { id, url, manifest, live }: Readonly<DeploymentRow>,
+): Promise<Finding | undefined> {
+  const { engine } = survey;
+  const names = manifest.services.map(({ name }) => name);
+  const current = names.filter((name) => engine.tables.service(name)?.deployment === id);
+  const delayedOf = (service: string): number =>
+    survey.count((group) => group.service === service && group.status === "scheduled");
+  const awaited = current.filter((name) => delayedOf(name) > 0);
+  const { seen, due, firstStart } = await read(
+    survey,
+    survey.rows({ deployment: id, status: ["running", "backing-off", "paused"] }, ROWS),
+    survey.rows({ deployment: id, status: ["suspended", "ready"] }, ROWS),
+    ...awaited.slice(0, 3).map((service) => survey.rows({ service, status: ["scheduled"] }, ROWS)),
+  );
+  const service = seen[0]?.service;
+  if (service === undefined) return undefined;
+  const total = awaited.reduce((sum, name) => sum + delayedOf(name), live);
+  const list = live > 0 ? { deployment: id, status: OPEN.join() } : { service, status: "scheduled" };
+  const {
+    who,
+    behind,
+    queued: _queued,
+    ...hit
+  } = await survey.hit(seen, list, seen.length < ROWS ? 0 : Math.max(0, total - seen.length));
+  const services = short([...new Set(seen.map((one) => one.service))].join(", "));
+  const refusal = engine.health().deploymentRefusals?.get(id);
+  const actions: IncidentAction[] = [
+    openAction("Change the address", pageOf(["services"]), "deployments", "describe", id),
+  ];
+  return {
+    identity: `unserved ${id}`,
+    kind: "unserved",
+    severity: due >= (current.length > 0 ? 1 : DUE_MIN) ? "page" : "ticket",
+    service,
+    since: survey.now,
+    // Handlers that are needed now are away at every restart. Those that nothing calls are seldom found so by chance.
+    ...(live > 0 ? { graceMs: RESTART_MS } : {}),
+    title:
+      live > 0
+        ? `The handlers of ${services} do not answer`
+        : `Delayed sends wait for ${services}, whose handlers do not answer`,
+    impact: who + behind,
+    cause: short(
+      refusal ??
+        `Nothing answers at ${withShownAddresses(url)} (${id}). Start their process, or change the address`,
+    ),
+    outlook: outlookOf(firstStart),
+    ...hit,
+    actions: current.length === 0 ? [resumeAction("move", { deployment: id }), ...actions] : actions,
+  };
+}
+
+function outlookOf(firstStart: number): string {
+  const first =
+    firstStart === Infinity ? "" : `The first that was found is due at ${sentenceTime(firstStart)}. `;
+  return `${first}They wait until their code is served, and nothing is lost`;
+}

@@ -1,0 +1,37 @@
+/** What is usual, from the history. Each reading is kept for a time, so that a look seldom reads any. */
+
+import type { HistorySeries, SeriesKind } from "@holdfast/protocol";
+
+import type { EngineHistory } from "../history/engine-history.ts";
+import { DAY, HOUR, MINUTE } from "./finding.ts";
+
+export const RECENT_MS = 6 * HOUR;
+
+type Kept = { readonly until: number; readonly series: readonly HistorySeries[] };
+
+export class Usual {
+  readonly #history: Pick<EngineHistory, "read">;
+  readonly #kept = new Map<number, Kept>();
+
+  constructor(history: Pick<EngineHistory, "read">) {
+    this.#history = history;
+  }
+
+  /** By the hour. */
+  week(now: number): Promise<readonly HistorySeries[]> {
+    return this.#read(now, 7 * DAY, ["failed", "duration", "step", "disk-free"], 30 * MINUTE);
+  }
+
+  /** By five minutes. */
+  recent(now: number): Promise<readonly HistorySeries[]> {
+    return this.#read(now, RECENT_MS, ["failed", "duration", "step"], MINUTE / 2);
+  }
+
+  async #read(now: number, lastMs: number, kinds: readonly SeriesKind[], keptMs: number) {
+    const kept = this.#kept.get(lastMs);
+    if (kept !== undefined && now < kept.until) return kept.series;
+    const { series } = await this.#history.read({ lastMs, kinds });
+    this.#kept.set(lastMs, { until: now + keptMs, series });
+    return series;
+  }
+}
