@@ -2,9 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { handler, service, TerminalError } from "@holdfast/sdk";
+import { handler, object, service, TerminalError } from "@holdfast/sdk";
 import { z } from "zod";
 
+import { performAction } from "../admin/invocation-actions.ts";
 import { createTestEngine } from "./test-engine.ts";
 import { Bank, FROM_FAILED, restart, restartFailures } from "./testing/bank.ts";
 import { rowOf, statusOf } from "./testing/semantics-rig.ts";
@@ -25,9 +26,20 @@ async function ran(t, order, input = ORDER) {
     charge: (ctx, { account }) => bank.charge(ctx, account, {}, "charge"),
     both: async (ctx, { account, address }) =>
       void [await bank.charge(ctx, account), await ship(ctx, address)],
+    checked: async (ctx, { account, address }) => {
+      if (address.zip !== "bad") await bank.charge(ctx, "post");
+      await bank.charge(ctx, account);
+    },
+    undone: async (ctx, { account, address }) =>
+      void [await bank.charge(ctx, account, { undo: () => {} }), await ship(ctx, address)],
+    nothing: async () => {},
   });
-  const shop = service("shop", { order: order({ bank, ship, parts }) });
-  const engine = await createTestEngine({ services: [shop, parts], log: () => {} });
+  const wallet = object("wallet", {
+    charge: (ctx) => bank.charge(ctx, ctx.key, {}, "charge"),
+    debit: async (ctx) => ctx.state.set("debits", ((await ctx.state.get("debits")) ?? 0) + 1),
+  });
+  const shop = service("shop", { order: order({ bank, ship, parts, wallet }) });
+  const engine = await createTestEngine({ services: [shop, parts, wallet], log: () => {} });
   t.after(() => engine.close());
   const send = async (each) => {
     const { invocationId } = await engine.send(shop.order, each);
@@ -105,7 +117,7 @@ test("an item of a list may be mended in its place, but not take the place of on
   ]) {
     await assert.rejects(again(id, { ...FROM_FAILED, patch: { to } }), {
       code: "restart-unsafe",
-      message: /moves items of \$\.to/,
+      message: /move items of \$\.to/,
     });
     await assert.rejects(again(id, { action: "restart", fromCommand: 1, patch: { to } }), {
       code: "restart-point-invalid",
@@ -169,4 +181,121 @@ test("one patch mends many, each keeps its own fields, and what the schema refus
       ["Ulm", "Neu-Ulm"],
     ],
   );
+});
+
+const OTHER_ACCOUNT = { ...FROM_FAILED, patch: { account: "bob", ...MENDED.patch } };
+
+/** What the handler does before it fails to ship, the request, and why that is refused. */
+const UNSAFE = {
+  "a step that has charged would get another name": [
+    async (ctx, order, { parts, bank }) => [
+      await ctx.call(parts.nothing, order),
+      await bank.charge(ctx, order.account),
+    ],
+    OTHER_ACCOUNT,
+    /step `charge ada` is named after "ada"/,
+  ],
+  "a call that has charged would go to another key": [
+    (ctx, { account }, { wallet }) => ctx.call(wallet.charge, account),
+    OTHER_ACCOUNT,
+    /wallet\/ada\/charge is named after "ada"/,
+  ],
+  "a call that has charged would get another idempotency key": [
+    (ctx, order, { parts }) => ctx.call(parts.charge, order, { idempotencyKey: `pay:${order.account}` }),
+    OTHER_ACCOUNT,
+    /parts\/charge is named after "ada"/,
+  ],
+  "a callee would change its state again": [
+    (ctx, order, { wallet }) => ctx.call(wallet.debit, order.account, order),
+    MENDED,
+    /change the state `debits` again/,
+  ],
+  "a send with the old input is still to come": [
+    (ctx, order, { parts }) => ctx.send(parts.charge, order, { delay: "1d" }),
+    MENDED,
+    /is still under way with the old input/,
+  ],
+  "what was sent has refunded its charge": [
+    (ctx, order, { parts }) => ctx.send(parts.undone, order),
+    MENDED,
+    /has failed. Restart it first/,
+  ],
+};
+
+const beforeShipping = (first) => (given) => async (ctx, order) =>
+  void [await first(ctx, order, given), await given.ship(ctx, order.address)];
+
+for (const [name, [first, request, message]] of Object.entries(UNSAFE)) {
+  test(`an edit is refused if ${name}`, async (t) => {
+    const { again, id } = await ran(t, beforeShipping(first));
+    await assert.rejects(again(id, request), { code: "restart-unsafe", message });
+  });
+}
+
+test("a sender and what it has sent are mended by asking twice, and the refunded charge is made anew, once", async (t) => {
+  const { engine, bank } = await ran(t, beforeShipping(UNSAFE["what was sent has refunded its charge"][0]));
+  for (const done of [1, 1, 0]) assert.equal((await restartFailures(engine, { request: MENDED })).done, done);
+  assert.deepEqual(bank.charged, ["ada", "ada"]);
+});
+
+test("a send that was cancelled before its time is made with the edited input", async (t) => {
+  const { engine, bank, again, id } = await ran(
+    t,
+    beforeShipping(UNSAFE["a send with the old input is still to come"][0]),
+  );
+  const { message } = await again(id, OTHER_ACCOUNT).catch((error) => error);
+  await performAction(engine.engine, rowOf(engine, message.match(/inv_\w+/g)[1]), { action: "cancel" });
+  assert.equal(await again(id, OTHER_ACCOUNT), "value");
+  await engine.advance("2d");
+  assert.deepEqual(bank.charged, ["bob"]);
+});
+
+test("a callee that takes another way with the edited input knows its steps by their names", async (t) => {
+  const { bank, again, id } = await ran(
+    t,
+    beforeShipping((ctx, order, { parts }) => ctx.call(parts.checked, order)),
+  );
+  assert.equal(await again(id, MENDED), "value");
+  assert.deepEqual(bank.charged, ["ada", "post"]);
+});
+
+for (const [name, charge] of Object.entries({
+  step: (ctx, { account }, { bank }) => bank.charge(ctx, account),
+  call: (ctx, { account }, { wallet }) => ctx.call(wallet.charge, account),
+})) {
+  test(`a ${name} that is named after the account takes another one after a refusal, but not after silence`, async (t) => {
+    const first = async (ctx, ...rest) => [await ctx.run("reserve", () => 1), await charge(ctx, ...rest)];
+    const { bank, send, again } = await ran(t, beforeShipping(first), null);
+    bank.refused.add("ada");
+    assert.equal(await again(await send(ORDER), OTHER_ACCOUNT), "value");
+    bank.silent.add("cy");
+    const id = await send({ ...ORDER, account: "cy" });
+    for (const fromCommand of ["failed", 0])
+      await assert.rejects(again(id, { ...OTHER_ACCOUNT, fromCommand }), /is named after "cy"/);
+    assert.deepEqual(bank.charged, ["bob", "cy"]);
+  });
+}
+
+test("an item that is taken out of an object, or switched off, leaves its payment to no other", async (t) => {
+  const pays =
+    ({ bank }) =>
+    async (ctx, { to }) => {
+      for (const { account, isOff } of Object.values(to))
+        if (!isOff) await bank.charge(ctx, account, {}, "pay");
+    };
+  const { bank, send, again } = await ran(t, pays, null);
+  bank.silent.add("ada");
+  const [a, b, c] = ["bob", "ada", "cy"].map((account) => ({ account }));
+  for (const [before, to] of [
+    [{ a, b, c }, { b: null }],
+    [{ a, b, c }, { 1: c }],
+    [
+      [a, b, c],
+      [a, { ...b, isOff: true }, c],
+    ],
+  ])
+    await assert.rejects(
+      again(await send({ to: before }), { ...FROM_FAILED, patch: { to } }),
+      /items of \$\.to/,
+    );
 });

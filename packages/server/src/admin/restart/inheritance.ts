@@ -19,6 +19,7 @@ import {
   type KeptKeys,
 } from "@holdfast/protocol";
 
+import { refuseRenamed, refuseSecondRun } from "./edit-check.ts";
 import {
   failureOf,
   hasEffect,
@@ -69,11 +70,12 @@ export function inheritanceOf(tables: Tables, diagnosis: Diagnosis, cut: Cut): I
   const isOrdered = orderedIn(diagnosis);
   refuseAmbiguous(work.slice(cut.before), new Set(repeated), isOrdered, cut);
   refuseMixedUp(cut, work, (step) => !isNew(step));
+  refuseRenamed(tables, cut.edit, repeated, (step) => failed.has(step));
   const calls = callsOf(tables, repeated, isOrdered, (step, callee) => {
     const isOpen = failed.has(step) || (step.command.type === MessageType.Call && step.doneAt === Infinity);
     if (!isOpen || failureOf(callee) === undefined)
-      return { callee: callee.id, inherited: sameWorkAs(tables, callee, cut) };
-    if (callee.journalLength === 0) return { inherited: sameWorkAs(tables, callee, cut) };
+      return { callee: callee.id, inherited: sameWorkAs(tables, step, callee, cut) };
+    if (callee.journalLength === 0) return { inherited: sameWorkAs(tables, step, callee, cut) };
     const found = diagnose(readHistory(tables, callee), takesAll);
     new StateCheck(tables, found.history).requireRepeatable(
       ({ issuedAt }) => takesAll || issuedAt < found.cause.since,
@@ -92,24 +94,33 @@ export function inheritanceOf(tables: Tables, diagnosis: Diagnosis, cut: Cut): I
   };
 }
 
-/** For a callee that repeats one whose work stands: the same steps in the same order get the same keys. */
-function sameWorkAs(tables: Tables, row: Readonly<Invocation>, cut: Cut): Inheritance {
+/**
+ * For a callee that repeats one whose work stands: the same steps in the same order get the same keys. With an edited input it may take
+ * another way, so its steps are known by their names.
+ */
+function sameWorkAs(tables: Tables, call: Step, row: Readonly<Invocation>, cut: Cut): Inheritance {
   const { bases = [], steps = [] } = keptKeysOf(row) ?? {};
   const inner = below(cut);
-  const work = readHistory(tables, row).steps;
-  refuseMixedUp(cut, work, () => true);
+  const history = readHistory(tables, row);
+  const work = history.steps;
+  let keys: KeptKeys = { bases: basesUpTo([...bases, [row.id, ALL_STEPS]], ALL_STEPS), steps };
+  if (cut.edit !== undefined) {
+    const effects = work.filter(hasEffect);
+    refuseSecondRun(tables, cut.edit, call, history);
+    refuseMixedUp(cut, work, () => true);
+    refuseRenamed(tables, cut.edit, effects, () => false);
+    // Only their places tell the keys of steps that are still to come, or whose journal is gone.
+    const isSeamless = row.status !== "completed" || row.journalLength === 0;
+    keys = keysOf(history, { ...inner, isSeamless }, () => false, effects);
+  }
   const calls = callsOf(
     tables,
     work,
     () => true,
-    (_, callee) => ({ callee: callee.id, inherited: sameWorkAs(tables, callee, inner) }),
+    (step, callee) => ({ callee: callee.id, inherited: sameWorkAs(tables, step, callee, inner) }),
   );
-  spend(cut, steps.length + calls.length);
-  return {
-    keys: { bases: basesUpTo([...bases, [row.id, ALL_STEPS]], ALL_STEPS), steps },
-    calls,
-    seedId: row.seedId,
-  };
+  spend(cut, keys.steps.length + calls.length);
+  return { keys, calls, seedId: row.seedId };
 }
 
 /** The cut of a callee that is created when its call is issued again. */
@@ -141,6 +152,7 @@ export function unknownOutcomesOf(tables: Tables, history: History, cut: Cut): I
     const unknownCalls = unknown.filter(({ command }) => "parameter" in command);
     refuseAmbiguous(unknownCalls, isUnknown, isOrdered, cut);
     refuseMixedUp(cut, work, (step) => step.index < cut.before || isUnknown.has(step));
+    refuseRenamed(tables, cut.edit, unknown, () => true);
   }
   const calls = callsOf(tables, unknown, isOrdered, (_, callee) => {
     if (cut.depth >= DEPTH_MAX || callee.result?.kind === "value") return undefined;

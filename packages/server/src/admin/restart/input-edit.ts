@@ -13,6 +13,7 @@ import {
   type InputCommand,
 } from "@holdfast/protocol";
 
+import { invalid } from "../../http/json-request.ts";
 import { checkEncoded } from "../../ingress/input-check.ts";
 import type { ActionRequest } from "../action-request.ts";
 import { hasEffect, nameOf, type Step } from "./history.ts";
@@ -23,6 +24,8 @@ const VALUE_LENGTH_MAX = 100;
 type Json = Readonly<Record<string, unknown>>;
 /** `field`: its name in the object that holds it. */
 type Value = { readonly field: string | undefined; readonly value: unknown };
+/** The innermost list around a value. `moved`: its texts and numbers that may only have other places now. */
+type List = { readonly path: readonly string[]; readonly moved: ReadonlySet<string> };
 
 export class InputEdit {
   /** The encoded Input command. */
@@ -31,7 +34,10 @@ export class InputEdit {
   readonly changes: InputChange[] = [];
   /** The old values that have changed, and the objects and lists that held them. */
   readonly #outdated: Value[] = [];
-  /** Path of a list in which items have other places now. */
+  /** The old texts and numbers that have changed, by their words. */
+  readonly #gone = new Map<string, string>();
+  #wordsMax = 0;
+  /** Path of a list or object in which items have other places now, or of a list in which one may be switched on or off. */
   #shifted: string | undefined;
 
   /** Undefined if the request has no edit, or one that changes nothing. Throws if the handler's schema is certain to refuse it. */
@@ -47,6 +53,7 @@ export class InputEdit {
     const before = parsed(old.value);
     if (input === undefined && !isObject(before))
       throw new HoldfastError("input-not-patchable", { invocationId: row.id });
+    refuseRounded(input ?? patch);
     const after = input === undefined ? merged(before, patch) : input;
     if (isDeepStrictEqual(before, after)) return undefined;
     const value = new TextEncoder().encode(JSON.stringify(after));
@@ -66,16 +73,28 @@ export class InputEdit {
     this.#compare([], before, after);
   }
 
-  #compare(path: readonly string[], before: unknown, after: unknown): void {
+  #compare(path: readonly string[], before: unknown, after: unknown, list?: List): void {
     if (isDeepStrictEqual(before, after)) return;
     if (before !== undefined) this.#outdated.push({ field: path.at(-1), value: before });
     const areLists = Array.isArray(before) && Array.isArray(after);
-    if (areLists && hasShifted(before, after)) this.#shifted ??= formatJsonPath(path);
     if (areLists || (isObject(before) && isObject(after))) {
       const [old, now] = [new Map(Object.entries(before)), new Map(Object.entries(after))];
+      if (areLists ? hasShifted(before, after) : hasShifted([...old.keys()], [...now.keys()]))
+        this.#shifted ??= formatJsonPath(path);
+      const inner = areLists ? { path, moved: movedIn(before, after) } : list;
       for (const name of new Set([...old.keys(), ...now.keys()]))
-        this.#compare([...path, name], old.get(name), now.get(name));
-    } else if (this.changes.length < CHANGES_SHOWN) {
+        this.#compare([...path, name], old.get(name), now.get(name), inner);
+      return;
+    }
+    if (list !== undefined && (typeof before === "boolean" || typeof after === "boolean"))
+      this.#shifted ??= formatJsonPath(list.path);
+    for (const value of scalarsIn(before)) {
+      if (list?.moved.has(value) === true) continue;
+      const words = wordsOf(value);
+      this.#gone.set(words.join(" "), value);
+      this.#wordsMax = Math.max(this.#wordsMax, words.length);
+    }
+    if (this.changes.length < CHANGES_SHOWN) {
       this.changes.push({
         path: formatJsonPath(path),
         ...(before === undefined ? {} : { before: shown(before) }),
@@ -84,17 +103,36 @@ export class InputEdit {
     }
   }
 
+  /** The old value that is a part of a step's name, or of the key, idempotency key or scope of a call. In a restart it is another one. */
+  oldValueInNameOf({ command }: Step): string | undefined {
+    const names =
+      "parameter" in command
+        ? [command.key, command.idempotencyKey, command.scope]
+        : [command.name, "key" in command ? command.key : undefined];
+    for (const words of names.map((name) => wordsOf(name ?? ""))) {
+      for (let from = 0; from < words.length; from++) {
+        for (let to = from + 1; to <= Math.min(words.length, from + this.#wordsMax); to++) {
+          const value = this.#gone.get(words.slice(from, to).join(" "));
+          if (value !== undefined) return shown(value);
+        }
+      }
+    }
+    return undefined;
+  }
+
   /**
    * True if the command holds an old value, so that the handler would issue another one now. This misses what the handler computes from
    * the value: the replay then finds the difference, and pauses before it executes anything.
    */
-  isPassedOnBy({ command, index }: Step): boolean {
-    if (index === 0 || command.type === MessageType.GetEagerState) return false;
+  isPassedOnBy(step: Step): boolean {
+    const { command, index } = step;
+    if (index === 0) return false;
+    if (this.oldValueInNameOf(step) !== undefined) return true;
+    if (command.type === MessageType.GetEagerState) return false;
     const holder = "result" in command ? command.result : command;
     const bytes = "parameter" in holder ? holder.parameter : "value" in holder ? holder.value : undefined;
     const values =
       bytes instanceof Uint8Array ? [...valuesIn({ field: undefined, value: parsed(bytes) })] : [];
-    if ("key" in command) values.push({ field: undefined, value: command.key });
     // A number or a flag is too common to be recognized under another name.
     const isSame = (old: Value, { field, value }: Value): boolean =>
       isDeepStrictEqual(old.value, value) &&
@@ -116,7 +154,17 @@ export class InputEdit {
     const [name] = [...namesakes].find(([, same]) => same.length > 1 && same.some(isTakenOver)) ?? [];
     return name === undefined
       ? undefined
-      : `the edit moves items of ${this.#shifted} to other places, and ${name} is told from others with this name only by its place`;
+      : `the edit may move items of ${this.#shifted} to other places, and ${name} is told from others with this name only by its place`;
+  }
+}
+
+/** The request was parsed as doubles, so a 64-bit id in it may be that of another account by now. */
+function refuseRounded(edit: unknown): void {
+  for (const { field, value } of valuesIn({ field: undefined, value: edit })) {
+    if (Number.isInteger(value) && !Number.isSafeInteger(value))
+      throw invalid(
+        `${field === undefined ? "the input" : shown(field)} is a number that may have been rounded on its way. A patch of other fields leaves it as it is`,
+      );
   }
 }
 
@@ -127,6 +175,22 @@ function hasShifted(before: readonly unknown[], after: readonly unknown[]): bool
   return now.some(
     (item, at) => at < old.length && item !== old[at] && (old.length !== now.length || known.has(item)),
   );
+}
+
+function movedIn(before: readonly unknown[], after: readonly unknown[]): ReadonlySet<string> {
+  return new Set(hasShifted(before, after) ? scalarsIn(after) : []);
+}
+
+/** Texts and numbers at any depth, as they would stand in a name. */
+function* scalarsIn(whole: unknown): Generator<string> {
+  for (const { value } of valuesIn({ field: undefined, value: whole })) {
+    if (typeof value === "string") yield value;
+    else if (typeof value === "number" || exact.isRawJSON(value)) yield JSON.stringify(value);
+  }
+}
+
+function wordsOf(text: string): readonly string[] {
+  return text.toLowerCase().match(/[\p{L}\p{N}]+/gu) ?? [];
 }
 
 /** JSON Merge Patch (RFC 7396): objects are merged, null removes a field, and anything else takes the place of the old value. */

@@ -72,7 +72,7 @@ function isRead({ command: { type } }: Step): boolean {
   return type === MessageType.GetEagerState || type === MessageType.GetLazyState;
 }
 
-function isWrite({ command: { type } }: Step): boolean {
+export function isWrite({ command: { type } }: Step): boolean {
   return (
     type === MessageType.SetState || type === MessageType.ClearState || type === MessageType.ClearAllState
   );

@@ -1,0 +1,75 @@
+/**
+ * Refuses an edited input where the old idempotency keys would not keep work from being done twice: a step or callee that has another
+ * name now does not get them, and they do not cover state, transactions, or what was undone. All functions throw UnsafeRestart.
+ */
+import type { Invocation, Tables } from "@holdfast/engine";
+
+import {
+  failureOf,
+  hasEffect,
+  nameOf,
+  newestOf,
+  readHistory,
+  UnsafeRestart,
+  wasRefused,
+  type History,
+  type Step,
+} from "./history.ts";
+import type { InputEdit } from "./input-edit.ts";
+import { isWrite, StateCheck } from "./state-check.ts";
+import { withoutUndo } from "./taken-back.ts";
+import { refuseSecondCommit } from "./transactions.ts";
+
+/**
+ * `repeated`: the steps and calls that are issued again and keep their keys. `isMadeGood`: it has failed, and the restart is to do it in
+ * its place.
+ */
+export function refuseRenamed(
+  tables: Tables,
+  edit: InputEdit | undefined,
+  repeated: readonly Step[],
+  isMadeGood: (step: Step) => boolean,
+): void {
+  if (edit === undefined) return;
+  for (const step of repeated) {
+    const callee = tables.invocations.get(step.callee ?? "");
+    if (step.callee !== undefined && callee === undefined && edit.isPassedOnBy(step))
+      throw new UnsafeRestart(`${nameOf(step)} would get another input, and what it did is no longer kept`);
+    const value = edit.oldValueInNameOf(step);
+    if (value === undefined) continue;
+    if (callee !== undefined && hasDoneNothing(tables, newestOf(tables, callee), isMadeGood(step))) continue;
+    throw new UnsafeRestart(
+      `${nameOf(step)} is named after ${value}, which the edit changes, and may have taken effect: under another name it would be done once more`,
+    );
+  }
+}
+
+function hasDoneNothing(tables: Tables, callee: Readonly<Invocation>, isMadeGood: boolean): boolean {
+  if (callee.status !== "completed" || callee.journalLength === 0) return false;
+  const { work, undone } = withoutUndo(readHistory(tables, callee).steps);
+  const isVoid = (step: Step): boolean =>
+    isMadeGood && failureOf(callee) !== undefined && (undone.has(step) || wasRefused(step));
+  return work.every((step) => !isWrite(step) && (!hasEffect(step) || isVoid(step)));
+}
+
+/**
+ * For a callee whose work stands, and which runs a second time if `call` has another input now. Whether it has, only the handler knows.
+ * So what would cost money is refused in any case, and what might hold up a harmless restart only if the call has an old value.
+ */
+export function refuseSecondRun(tables: Tables, edit: InputEdit, call: Step, history: History): void {
+  const { row, steps } = history;
+  const callee = `${nameOf(call)} (${row.id})`;
+  if (row.status !== "completed" && edit.isPassedOnBy(call))
+    throw new UnsafeRestart(`${callee} is still under way with the old input. Let it end, or cancel it`);
+  const hasBegun = row.attempt > 0 || row.inherited !== undefined;
+  const hasFailed = failureOf(row) !== undefined && hasBegun;
+  if (hasFailed && (edit.isPassedOnBy(call) || withoutUndo(steps).undone.size > 0))
+    throw new UnsafeRestart(`${callee} has failed. Restart it first`);
+  try {
+    refuseSecondCommit(steps, steps, 1);
+    new StateCheck(tables, history).requireRepeatable(() => true);
+  } catch (error) {
+    if (!(error instanceof UnsafeRestart)) throw error;
+    throw new UnsafeRestart(`${callee} may run again with another input, and ${error.message}`);
+  }
+}
