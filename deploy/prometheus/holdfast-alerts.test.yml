@@ -10,19 +10,9 @@ tests:
       - { series: 'holdfast_disk_full{instance="a"}', values: "0x60" }
       - { series: 'holdfast_disk_free_bytes{instance="a"}', values: "500x60" }
       - { series: 'holdfast_disk_size_bytes{instance="a"}', values: "1000x60" }
-      - { series: 'holdfast_blocked_invocations{instance="a"}', values: "0x60" }
       - { series: 'holdfast_problems{instance="a",code="degraded"}', values: "0x60" }
       - { series: 'holdfast_checkpoint_age_seconds{instance="a"}', values: "9x60" }
-      - {
-          series: 'holdfast_ended_invocations_total{instance="a",service="s",handler="h",outcome="succeeded"}',
-          values: "0+100x60",
-        }
-      - {
-          series: 'holdfast_ended_invocations_total{instance="a",service="s",handler="h",outcome="failed"}',
-          values: "0+1x60",
-        }
       - { series: 'holdfast_ingress_refused_requests_total{instance="a",error="overloaded"}', values: "3x60" }
-      - { series: 'holdfast_waiting_invocations{instance="a",reason="event"}', values: "1000x60" }
       - { series: 'holdfast_oldest_waiting_seconds{instance="a",reason="event"}', values: "1000000x60" }
       # Another server takes over after half an hour, and the one before is away for two minutes.
       - { series: 'holdfast_cluster_leading{job="holdfast",instance="a"}', values: "1x29 _x2 0x29" }
@@ -37,7 +27,6 @@ tests:
     input_series:
       - { series: 'up{job="holdfast",instance="a"}', values: "1 0x10" }
       - { series: 'holdfast_disk_full{instance="b"}', values: "0 1x10" }
-      - { series: 'holdfast_blocked_invocations{instance="b"}', values: "0 7x10" }
       - { series: 'holdfast_start_time_seconds{instance="b"}', values: "1 2 3 4 4x6" }
       - {
           series: 'holdfast_ingress_refused_requests_total{instance="b",error="overloaded"}',
@@ -53,7 +42,6 @@ tests:
         exp_samples:
           - { labels: '{alertname="HoldfastDown", instance="a"}', value: 1 }
           - { labels: '{alertname="HoldfastDiskFull", instance="b"}', value: 1 }
-          - { labels: '{alertname="HoldfastHandlersUnreachable", instance="b"}', value: 1 }
           - { labels: '{alertname="HoldfastRestartsOften", instance="b"}', value: 1 }
           - { labels: '{alertname="HoldfastRefusesCalls", instance="b"}', value: 1 }
 
@@ -65,24 +53,7 @@ tests:
       - { series: 'holdfast_disk_free_bytes{instance="shrinks"}', values: "380-1x60" }
       - { series: 'holdfast_disk_size_bytes{instance="shrinks"}', values: "1000x60" }
       - { series: 'holdfast_checkpoint_age_seconds{instance="a"}', values: "0+60x60" }
-      - { series: 'holdfast_waiting_invocations{instance="a",reason="paused"}', values: "2x60" }
-      - { series: 'holdfast_oldest_waiting_seconds{instance="a",reason="key"}', values: "0+60x60" }
-      - {
-          series: 'holdfast_ended_invocations_total{instance="a",service="s",handler="h",outcome="succeeded"}',
-          values: "0+80x60",
-        }
-      - {
-          series: 'holdfast_ended_invocations_total{instance="a",service="s",handler="h",outcome="failed"}',
-          values: "0+20x60",
-        }
-      - {
-          series: 'holdfast_attempts_total{instance="a",service="s",handler="h",outcome="completed"}',
-          values: "0+20x60",
-        }
-      - {
-          series: 'holdfast_attempts_total{instance="a",service="s",handler="h",outcome="failed"}',
-          values: "0+80x60",
-        }
+      - { series: 'holdfast_oldest_waiting_seconds{instance="a",reason="limit"}', values: "0+60x60" }
       - { series: 'holdfast_log_append_seconds_bucket{instance="a",le="0.25"}', values: "0+10x60" }
       - { series: 'holdfast_log_append_seconds_bucket{instance="a",le="0.5"}', values: "0+100x60" }
       - { series: 'holdfast_log_append_seconds_bucket{instance="a",le="+Inf"}', values: "0+100x60" }
@@ -98,10 +69,7 @@ tests:
           - { labels: '{alertname="HoldfastDiskFillsUp", instance="low"}', value: 1 }
           - { labels: '{alertname="HoldfastDiskFillsUp", instance="shrinks"}', value: 1 }
           - { labels: '{alertname="HoldfastCheckpointLate", instance="a"}', value: 1 }
-          - { labels: '{alertname="HoldfastInvocationsPaused", instance="a"}', value: 1 }
           - { labels: '{alertname="HoldfastQueueStuck", instance="a"}', value: 1 }
-          - { labels: '{alertname="HoldfastInvocationsFail", instance="a"}', value: 1 }
-          - { labels: '{alertname="HoldfastAttemptsFail", instance="a"}', value: 1 }
           - { labels: '{alertname="HoldfastDiskSlow", instance="a"}', value: 1 }
           - { labels: '{alertname="HoldfastThreadBusy", instance="a"}', value: 1 }
           - { labels: '{alertname="HoldfastProblem", instance="a"}', value: 1 }
@@ -121,19 +89,38 @@ tests:
         eval_time: 80m
         exp_samples: []
 
-  - name: a version that nobody serves pages, and handlers that are away page only once
+  - name: an incident names service, key and page; a note raises no alert, and a problem of the server no second one
     interval: 1m
     input_series:
-      - { series: 'holdfast_unserved_invocations{instance="a",cause="mismatch"}', values: "12x10" }
-      - { series: 'holdfast_blocked_invocations{instance="a"}', values: "0x10" }
-      - { series: 'holdfast_unserved_invocations{instance="b",cause="unreachable"}', values: "3x10" }
-      - { series: 'holdfast_blocked_invocations{instance="b"}', values: "3x10" }
-    promql_expr_test:
-      - expr: sum by (alertname, instance) (ALERTS{alertstate="firing"})
-        eval_time: 10m
-        exp_samples:
-          - { labels: '{alertname="HoldfastVersionUnserved", instance="a"}', value: 1 }
-          - { labels: '{alertname="HoldfastHandlersUnreachable", instance="b"}', value: 1 }
+      - series: 'holdfast_incident{kind="failing",severity="page",service="billing",handler="charge",page="http://c/#/incidents/1"}'
+        values: "180x5"
+      - series: 'holdfast_incident{kind="queue",severity="ticket",service="accounts",key="ada",page="http://c/#/incidents/2"}'
+        values: "38x5"
+      - { series: 'holdfast_incident{kind="poisoned",severity="note",service="shipping"}', values: "1x5" }
+      - { series: 'holdfast_incident{kind="server",severity="page"}', values: "0x5" }
+    alert_rule_test:
+      - alertname: HoldfastIncident
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels:
+              {
+                kind: failing,
+                severity: page,
+                service: billing,
+                handler: charge,
+                page: "http://c/#/incidents/1",
+              }
+            exp_annotations:
+              summary: "billing/charge: failing, and 180 invocations are hit"
+              action: "http://c/#/incidents/1 says who is hit, and has the way out. So does holdfast incidents."
+      - alertname: HoldfastIncidentCanWait
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels:
+              { kind: queue, severity: ticket, service: accounts, key: ada, page: "http://c/#/incidents/2" }
+            exp_annotations:
+              summary: "accounts/ada: queue, and 38 invocations are hit"
+              action: "http://c/#/incidents/2 says who is hit, and has the way out. So does holdfast incidents."
 
   - name: the rest of what needs a person at once
     interval: 1m

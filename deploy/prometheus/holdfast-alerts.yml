@@ -54,60 +54,33 @@ groups:
           summary: "Writes of {{ $labels.instance }} take {{ $value | humanizeDuration }} until they are durable"
           action: "Every call waits for that. See what else uses the disk."
 
-      - alert: HoldfastHandlersUnreachable
-        expr: holdfast_blocked_invocations > 0
-        for: 5m
+      # Handlers that fail or that nobody serves, queues that stand, deadlocks, hung steps, forgotten runs and sends (docs/on-call.md).
+      # The server has waited already. Its own problems have rules of their own, which also hold for servers that follow.
+      - alert: HoldfastIncident
+        expr: holdfast_incident{severity="page", kind!~"server|disk"}
         labels: { severity: page }
         annotations:
-          summary: "{{ $value }} invocations of {{ $labels.instance }} wait for handlers that cannot be reached"
-          action: "holdfast health names the address. Start the process there, or resume the invocations on another deployment."
+          summary: >-
+            {{ $labels.service }}{{ with $labels.key }}/{{ . }}{{ end }}{{ with $labels.handler }}/{{ . }}{{ end }}:
+            {{ $labels.kind }}, and {{ $value }} invocations are hit
+          action: "{{ $labels.page }} says who is hit, and has the way out. So does holdfast incidents."
 
-      # Without those that the alert above counts.
-      - alert: HoldfastVersionUnserved
-        expr: sum without (cause) (holdfast_unserved_invocations) > holdfast_blocked_invocations
-        for: 5m
-        labels: { severity: page }
-        annotations:
-          summary: "{{ $value }} invocations of {{ $labels.instance }} wait for a version that nobody serves"
-          action: "holdfast deployments unserved lists them, each with its way out."
-
-      - alert: HoldfastInvocationsPaused
-        expr: holdfast_waiting_invocations{reason="paused"} > 0
-        for: 10m
+      - alert: HoldfastIncidentCanWait
+        expr: holdfast_incident{severity="ticket", kind!~"server|disk"}
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $value }} invocations of {{ $labels.instance }} are paused"
-          action: "holdfast invocations list --status paused shows why. Mend the cause, then holdfast invocations resume --status paused."
-
-      - alert: HoldfastInvocationsFail
-        expr: >-
-          sum by (instance, service, handler) (rate(holdfast_ended_invocations_total{outcome="failed"}[10m]))
-          / sum by (instance, service, handler) (rate(holdfast_ended_invocations_total[10m]))
-          > 0.1
-        for: 10m
-        labels: { severity: ticket }
-        annotations:
-          summary: "{{ $value | humanizePercentage }} of {{ $labels.service }}/{{ $labels.handler }} end with a failure"
-          action: "holdfast invocations list --result failure --after 1h shows the errors."
-
-      - alert: HoldfastAttemptsFail
-        expr: >-
-          sum by (instance, service, handler) (rate(holdfast_attempts_total{outcome="failed"}[10m]))
-          / sum by (instance, service, handler) (rate(holdfast_attempts_total[10m]))
-          > 0.5
-        for: 15m
-        labels: { severity: ticket }
-        annotations:
-          summary: "Most attempts of {{ $labels.service }}/{{ $labels.handler }} fail and are repeated"
-          action: "holdfast invocations list --status backing-off shows the errors."
+          summary: >-
+            {{ $labels.service }}{{ with $labels.key }}/{{ . }}{{ end }}{{ with $labels.handler }}/{{ . }}{{ end }}:
+            {{ $labels.kind }}, and {{ $value }} invocations are hit
+          action: "{{ $labels.page }} says who is hit, and has the way out. So does holdfast incidents."
 
       - alert: HoldfastQueueStuck
-        expr: holdfast_oldest_waiting_seconds{reason=~"key|limit"} > 1800
+        expr: holdfast_oldest_waiting_seconds{reason="limit"} > 1800
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "An invocation of {{ $labels.instance }} has been in a queue for {{ $value | humanizeDuration }}"
-          action: "holdfast invocations list --status queued,ready --order asc shows it, and describe what it waits for."
+          summary: "An invocation of {{ $labels.instance }} has waited under a limit for {{ $value | humanizeDuration }}"
+          action: "holdfast invocations list --status ready --order asc shows it, and describe what it waits for."
 
       - alert: HoldfastRefusesCalls
         expr: >-

@@ -139,7 +139,7 @@ function healthText({ value: health, error }: Answer<HealthInfo>): JSX.Element |
   if (health.status === "ok" && health.problems.length === 0) {
     return (
       <>
-        <StateMark mark="done" tone="calm" /> Healthy
+        <StateMark mark="done" tone="calm" /> Server is healthy
       </>
     );
   }

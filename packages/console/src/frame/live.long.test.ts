@@ -70,11 +70,11 @@ describe("live changes", IN_BROWSER, () => {
     await page.goto(`http://127.0.0.1:${there}/`);
     await page.getByLabel("Admin token").fill(TOKEN);
     await page.keyboard.press("Enter");
-    await page.getByText("Healthy").waitFor();
+    await page.getByText("Server is healthy").waitFor();
     await cut();
     await page.getByText(/^No answer from the server since/).waitFor();
     await listen();
-    await page.getByText("Healthy").waitFor();
+    await page.getByText("Server is healthy").waitFor();
     await page.close();
     await cut();
   });

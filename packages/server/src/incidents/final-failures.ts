@@ -95,7 +95,7 @@ function surgeIn(recent: readonly Ended[], older: readonly Ended[], known = Infi
         share: failed / ended,
         usualShare,
       };
-    if (ended >= ENDED_MIN) break;
+    if (ended >= (failed === 0 ? ENDED_MIN / 2 : ENDED_MIN)) break;
   }
   return undefined;
 }

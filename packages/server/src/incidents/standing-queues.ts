@@ -142,14 +142,19 @@ async function standing(
   const about = await aboutQueue(survey, queue, blocked);
   const reason = cause.reason?.kind ?? "running";
   const until = cause.waitingFor?.find((wait) => wait.until !== undefined)?.until;
-  const ends = until === undefined ? "" : `The wait ends by itself at ${sentenceTime(Date.parse(until))}`;
+  // A step that takes longer than usual is a finding of its own.
+  const goesOn = reason === "timer" || reason === "limit" || reason === "running";
+  const withoutEnd = goesOn
+    ? "The queue goes on when that is over"
+    : "Nothing ends the wait by itself, and every new call of this key queues up";
   return {
     identity: `queue ${queue.object}`,
     kind: "queue",
-    severity: reason === "timer" || reason === "limit" ? "note" : "ticket",
+    severity: goesOn ? "note" : "ticket",
     ...about,
     title: `The queue of ${about.service}/${about.key} stands since ${sentenceTime(queue.since)}, behind ${BEHIND[reason] ?? short(cause.target)}`,
-    outlook: ends === "" ? "Nothing ends the wait by itself, and every new call of this key queues up" : ends,
+    outlook:
+      until === undefined ? withoutEnd : `The wait ends by itself at ${sentenceTime(Date.parse(until))}`,
     actions: [wayOut(cause), cancelAction("Cancel the holder", queue.holder)],
   };
 }

@@ -279,8 +279,7 @@ function tryAgain(handler: Handler, calls: readonly Stopped[]): IncidentAction[]
 function outlookOf(calls: readonly Stopped[], now: number): string {
   const paused = calls.filter(({ pausedAt }) => pausedAt !== undefined).length;
   const [they, their] = calls.length === 1 ? ["it is", "Its"] : ["they are", "Their"];
-  if (paused === calls.length)
-    return `${their} tries have ended: ${they} paused until someone resumes or cancels`;
+  if (paused === calls.length) return "What is paused is not tried again until someone resumes it";
   const already = paused === 0 ? "" : `. ${counted(paused, "is", "are")} paused already`;
   const ends = calls.flatMap(({ end }) => end ?? []).toSorted((a, b) => a.at - b.at);
   const [first, last] = [ends[0], ends.at(-1)];

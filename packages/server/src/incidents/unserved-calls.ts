@@ -143,7 +143,7 @@ async function switchedOff(
   const services = short([...new Set(seen.map((one) => one.service))].join(", "));
   const refusal = engine.health().deploymentRefusals?.get(id);
   const actions: IncidentAction[] = [
-    openAction("Change the address", pageOf(["services"]), "deployments", "describe", id),
+    openAction("See the deployment", pageOf(["services"]), "deployments", "describe", id),
   ];
   return {
     identity: `unserved ${id}`,

@@ -190,8 +190,9 @@ test("every metric is measured", async (t) => {
   });
   assert.equal(await call(server, "/shop/pay"), 200);
   const text = await (await fetch(`${server.adminUrl}/metrics`)).text();
-  // These need a shared log or a backup: `prometheus.long.test.ts` has both.
-  const expected = Object.keys(families).filter((name) => !/^holdfast_(cluster|outbox|backup)_/.test(name));
+  // These need a shared log, a backup or an incident: `prometheus.long.test.ts` has them.
+  const elsewhere = /^holdfast_(cluster_|outbox_|backup_|incident$)/;
+  const expected = Object.keys(families).filter((name) => !elsewhere.test(name));
   const missing = expected.filter((name) => !text.includes(`# TYPE ${name} `));
   assert.deepEqual(missing, [], "no sample() has these names");
 });

@@ -1,0 +1,178 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { handler, object, service, TerminalError } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
+
+import { START, WatchRig } from "./testing/watch-rig.ts";
+
+const tags = (customer: string) => ({ customer });
+const kinds = ({ open }) => open.map(({ kind, severity }) => `${kind} ${severity}`);
+
+/** `failure` gives what a call of a customer throws. */
+function shop(failure: (customer: string) => Error | undefined) {
+  const retry = { attempts: 10, initial: "2m", max: "2m" } as const;
+  const charge = handler({ tags, retry }, (ctx, customer: string) =>
+    ctx.run("charge", () => {
+      const error = failure(customer);
+      if (error !== undefined) throw error;
+    }),
+  );
+  const billing = service("billing", { charge });
+  const orders = service("orders", { place: (ctx, customer: string) => ctx.call(billing.charge, customer) });
+  return [billing, orders] as const;
+}
+
+async function order(rig: WatchRig, customers: string): Promise<void> {
+  const [, orders] = shop(() => undefined);
+  await Promise.all(customers.split(" ").map((customer) => rig.past.client.send(orders.place, customer)));
+}
+
+const times = (count: number, name: string) => Array.from({ length: count }, (_, n) => name + n).join(" ");
+
+test("a release that fails for everybody pages once, across a restart and an absent receiver, and again when it has healed", async (t) => {
+  let isDown = true;
+  const broken = shop((customer) => (isDown ? new Error(`<!channel> 401 for ${customer}`) : undefined));
+  const rig = await WatchRig.start(
+    t,
+    shop(() => undefined),
+  );
+  await order(rig, "ada bo");
+  assert.equal((await rig.after(1)).headline, "No incident");
+  const good = rig.past.engine.tables.service("billing").deployment;
+  await rig.release("second", broken);
+  rig.status = 503;
+  await order(rig, "ada ada bo cy");
+  const early = await rig.after(0);
+  assert.deepEqual(kinds(early), ["poisoned note"]);
+  assert.match(early.headline, /^4 calls of billing\/charge fail/);
+
+  const { open, healed } = await rig.after(1);
+  assert.deepEqual([kinds({ open }), healed], [["failing page"], []]);
+  const [incident] = open;
+  assert.equal(incident.title, "billing/charge fails since the release of 2030-01-07T09:01Z");
+  assert.equal(incident.impact, "4 calls of 3 customers fail; 4 calls of orders wait behind them");
+  assert.match(incident.outlook, /^Their tries end .*T09:2[1-3]Z\. Then they are paused/);
+  assert.match(incident.tags[0].values[0].page, /^\/invocations\?service=billing&.*&tags=customer%3Dada$/);
+  assert.deepEqual([incident.actions[0].kind, incident.actions[0].to], ["roll-back", good]);
+
+  await rig.after(1);
+  await until(async () => kinds(await rig.after(0)).includes("server ticket"), "the webhook's problem");
+  assert.doesNotMatch(JSON.stringify(await rig.watch.report()), /secret-path/);
+  await rig.release("second", broken);
+  rig.status = 200;
+  assert.deepEqual(await rig.sent(1), ["began failing page"]);
+  const url = `https://ops.example/holdfast/#/incidents/${incident.id}`;
+  assert.deepEqual([rig.taken[0].service, rig.taken[0].url], ["billing", url]);
+  assert.match(
+    rig.taken[0].text,
+    /^Urgent: billing\/charge fails since the release of 2030-01-07 09:01 UTC\n4 calls/,
+  );
+  assert.doesNotMatch(rig.taken[0].text, /<!channel>/);
+  assert.equal((await rig.after(0)).open[0].id, incident.id);
+  assert.deepEqual(rig.watch.measure()[0].labels, ["failing", "page", "billing", "charge", "", url]);
+
+  isDown = false;
+  assert.deepEqual(kinds(await rig.after(3)), []);
+  await rig.after(5);
+  assert.deepEqual(await rig.sent(2), ["began failing page", "healed failing page"]);
+  await rig.release("second", broken);
+  const past = (await rig.after(0)).healed.find(({ id }) => id === incident.id);
+  assert.deepEqual([past.impact, past.since, rig.watch.measure()], [incident.impact, incident.since, []]);
+  assert.ok(past.healedAt > past.since);
+});
+
+test("poisoned orders among good ones stay small, until they have been left paused for an hour", async (t) => {
+  const rig = await WatchRig.start(
+    t,
+    shop((customer) => (customer.startsWith("z") ? new Error("no postcode") : undefined)),
+  );
+  for (const poisoned of ["zoe", "zed", "zia"]) {
+    await order(rig, poisoned);
+    await rig.after(0);
+    await order(rig, times(4, "good"));
+    await rig.after(0);
+  }
+  assert.deepEqual(kinds(await rig.after(3)), ["poisoned note"]);
+  const paused = await rig.after(25);
+  assert.deepEqual([kinds(paused), rig.asked], [["poisoned note"], 0]);
+  assert.match(paused.open[0].outlook, /^What is paused is not tried again/);
+  await rig.after(62);
+  await rig.after(1);
+  assert.deepEqual(await rig.sent(1), ["began poisoned ticket"]);
+});
+
+test("refusals at their usual rate and cancels are no incident; final failures for all are one, without their callers", async (t) => {
+  const refuse = (customer: string) =>
+    customer.startsWith("no") ? new TerminalError("declined") : undefined;
+  const naps = service("naps", { take: (ctx) => ctx.sleep("1h") });
+  const rig = await WatchRig.start(t, [...shop(refuse), naps]);
+  for (let round = 0; round < 2; round++) {
+    await order(rig, `${times(6, "no")} ${times(14, "yes")}`);
+    const sleepers = await Promise.all(Array.from({ length: 6 }, () => rig.past.client.send(naps.take)));
+    await rig.past.advanceTo(rig.past.clock.now());
+    await Promise.all(sleepers.map((one) => one.cancel()));
+    assert.deepEqual(kinds(await rig.after(5)), []);
+  }
+  await order(rig, times(20, "no"));
+  const { open } = await rig.after(1);
+  assert.deepEqual(kinds({ open }), ["failing page"]);
+  assert.equal(
+    open[0].impact,
+    "20 calls of 20 customers have failed for good: 100% of the newest, usually 30%",
+  );
+  await rig.after(5);
+  await order(rig, times(20, "yes"));
+  assert.deepEqual(kinds(await rig.after(1)), []);
+});
+
+test("a queue behind a decision and a step that hangs are found, and a queue behind that step is a part of it", async (t) => {
+  const accounts = object("accounts", {
+    raise: (ctx) => ctx.awakeable().promise,
+    note: handler({ tags }, async (_ctx, _customer: string) => {}),
+    load: (ctx, ms: number) =>
+      ctx.run("download", () => new Promise<void>((done) => void rig.past.clock.after(ms, done))),
+  });
+  const rig = await WatchRig.start(t, [accounts]);
+  const { client } = rig.past;
+  for (let n = 0; n < 5; n++) await client.send(accounts.load, `file-${n}`, 4_000);
+  await client.send(accounts.raise, "ada");
+  await client.send(accounts.load, "bo", 86_400_000);
+  for (const key of ["ada", "ada", "bo"]) await client.send(accounts.note, key, key);
+  assert.deepEqual(kinds(await rig.after(2)), []);
+  const { open } = await rig.after(15);
+  assert.deepEqual(
+    open.map(({ title, impact }) => `${title.replace(/17m.*,/, "17m,")}: ${impact}`).toSorted(),
+    [
+      "The queue of accounts/ada stands since 2030-01-07T09:00Z, behind a decision that nobody has made: 2 calls of customer ada wait for accounts/ada",
+      'The step "download" of accounts/load runs for 17m, usually 4s: 1 call; 1 call of accounts waits behind it',
+    ],
+  );
+  await rig.after(1);
+  await rig.sent(2);
+  assert.equal(rig.taken.find(({ kind }) => kind === "queue").key, "ada");
+});
+
+test("a problem that comes and goes is sent once, a short absence of handlers and a pause never, and a disk that fills is found", async (t) => {
+  const naps = service("naps", { take: (ctx) => ctx.sleep("30d") });
+  const rig = await WatchRig.start(t, [naps]);
+  rig.freeBytes = () => 3 * 86_400_000 - (rig.past.clock.now() - START);
+  await rig.past.client.send(naps.take);
+  rig.away.add(rig.past.engine.tables.service("naps").deployment);
+  assert.deepEqual(kinds(await rig.after(1)), ["unserved note"]);
+  rig.away.clear();
+  assert.deepEqual((await rig.after(0)).healed, []);
+  const rule = { concurrency: 0, description: "gateway is down", disabled: false };
+  const changes = [{ pattern: "handler:naps/*", rule, expectedVersion: -1 }];
+  await rig.past.engine.propose({ kind: "change-limit-rules", changes });
+  assert.match((await rig.after(0)).headline, /^naps is paused since /);
+  for (let round = 0; round < 6; round++) {
+    rig.problems = round % 2 === 0 ? [{ code: "backup-failed", message: `try ${round}` }] : [];
+    await rig.after(1.5);
+  }
+  await rig.after(5);
+  assert.deepEqual(await rig.sent(2), ["began server ticket", "healed server ticket"]);
+  const { open } = await rig.after(8 * 60);
+  assert.deepEqual(kinds({ open }), ["disk ticket", "pause note"]);
+  assert.equal(open[0].title, "The disk will be full in about 2d");
+});

@@ -1,0 +1,92 @@
+/** An engine on a test clock, with the watch over incidents and a receiver for its webhook. */
+import { createServer } from "node:http";
+import type { TestContext } from "node:test";
+
+import { TemporaryDirectory, until } from "@holdfast/testkit";
+
+import type { Problem } from "../../admin/problems.ts";
+import { Past } from "../../admin/testing/shop-week/past.ts";
+import { Webhook } from "../../webhook/webhook.ts";
+import { IncidentWatch } from "../incident-watch.ts";
+
+export const START = Date.parse("2030-01-07T09:00:00Z");
+
+export class WatchRig {
+  /** What the receiver has taken, and the status with which it answers. */
+  readonly taken = [];
+  status = 200;
+  asked = 0;
+  problems: Problem[] = [];
+  away = new Set<string>();
+  freeBytes = () => 1e12;
+  past: Past;
+  watch: IncidentWatch;
+  webhook: Webhook;
+  #url: string;
+
+  static async start(t: TestContext, services): Promise<WatchRig> {
+    const rig = new WatchRig();
+    const directory = new TemporaryDirectory();
+    const receiver = createServer(async (request, response) => {
+      const body = JSON.parse(Buffer.concat(await request.toArray()).toString());
+      rig.asked += 1;
+      if (rig.status === 200) rig.taken.push(body);
+      response.writeHead(rig.status, { connection: "close" }).end();
+    });
+    await new Promise((listening) => receiver.listen(0, "127.0.0.1", listening));
+    rig.#url = `http://127.0.0.1:${receiver.address().port}/secret-path`;
+    rig.past = new Past(directory.path, START, () => ({ freeBytes: rig.freeBytes(), usedBytes: 0 }));
+    t.after(async () => {
+      await rig.#stop();
+      await rig.past.close();
+      receiver.close();
+      directory[Symbol.dispose]();
+    });
+    await rig.release("first", services);
+    return rig;
+  }
+
+  /** Starts the engine again, with this code. */
+  async release(name: string, services): Promise<void> {
+    await this.#stop();
+    await this.past.release(name, services);
+    const { engine, history } = this.past;
+    this.webhook = new Webhook(engine, { url: this.#url, owner: "test", clock: engine.clock });
+    this.watch = new IncidentWatch(engine, {
+      history,
+      problems: () => [...this.problems, ...this.webhook.problems()],
+      unserved: () => ({ away: this.away, report: undefined }),
+      consoleUrl: "https://ops.example/holdfast/",
+      webhook: this.webhook,
+      onDefect: (error) => {
+        throw error;
+      },
+    });
+  }
+
+  /** Moves the clock, and looks. */
+  async after(minutes: number) {
+    await this.past.advanceTo(this.past.clock.now() + minutes * 60_000);
+    await this.past.engine.checkpoint();
+    // A look that began before the checkpoint may be under way. After it, the watch rests.
+    await this.watch.report();
+    await this.past.advanceTo(this.past.clock.now() + 12_001);
+    await this.watch.report();
+    await this.past.advanceTo(this.past.clock.now() + 12_001);
+    return await this.watch.report();
+  }
+
+  /** "began failing page", once this many have arrived. */
+  async sent(count: number): Promise<string[]> {
+    await until(async () => {
+      if (this.taken.length < count) await this.past.advanceTo(this.past.clock.now() + 5_000);
+      return this.taken.length >= count;
+    }, `${count} messages`);
+    return this.taken.map(({ event, kind, severity }) => `${event} ${kind} ${severity}`);
+  }
+
+  async #stop(): Promise<void> {
+    this.watch?.close();
+    await this.webhook?.close();
+  }
+}
