@@ -262,7 +262,12 @@ export class InvocationAdmin implements ActionMethods {
 
   /** The open invocations with their journals, as `holdfast check` reads them: lines of JSON, of which the last is `{"end":true}`. */
   async journals(filter: InvocationFilter = {}): Promise<ReadableStream<Uint8Array>> {
-    const { body } = await this.#transport.send(["journals"], { query: queryOf(filter) });
+    const request = {
+      method: "POST",
+      body: new TextEncoder().encode(JSON.stringify({ filter })),
+      isRepeatable: true,
+    };
+    const { body } = await this.#transport.send(["journals"], request);
     if (body === null) throw new TypeError("This runtime has no streams");
     return body;
   }

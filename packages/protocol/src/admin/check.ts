@@ -49,7 +49,7 @@ export type CheckedInvocation = {
   readonly tags?: Readonly<Record<string, string>>;
 };
 
-/** A line of `GET /journals`: an open invocation with all that a trial needs. The last line is `{"end":true}`. */
+/** A line of `POST /journals`: an open invocation with all that a trial needs. The last line is `{"end":true}`. */
 export type JournalLine = CheckedInvocation &
   TrialSubject & {
     /** Frames of the Start and of the journal's entries, in base64. */

@@ -29,7 +29,7 @@ import { getHistory } from "./history-route.ts";
 import { getIncidents } from "./incidents-route.ts";
 import { getInvocationCounts } from "./invocation-counts.ts";
 import { getInvocation, getJournal, getPayload, listInvocations } from "./invocations.ts";
-import { getJournals } from "./journals-route.ts";
+import { sendJournals } from "./journals-route.ts";
 import { judgeMoves } from "./judge-moves.ts";
 import { deleteLimitRule, listLimitRules, pauseLimitRule, resumeLimitRule } from "./limit-rules.ts";
 import { getMetrics } from "./metrics-route.ts";
@@ -90,7 +90,7 @@ export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("PATCH", "/deployments/:id", updateInEitherForm)
   .on("DELETE", "/deployments/:id", removeDeployment)
   .on("POST", "/check", checkCode)
-  .on("GET", "/journals", getJournals)
+  .on("POST", "/journals", sendJournals)
   .on("GET", "/services", listServices)
   .on("GET", "/services/:service", getService)
   .on("POST", "/services/:service/roll-back", rollBackService)

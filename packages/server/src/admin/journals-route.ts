@@ -1,4 +1,4 @@
-/** `GET /journals`: the open invocations with their journals, for a check outside of the server. */
+/** `POST /journals`: the open invocations with their journals, for a check outside of the server. A POST, because the audit notes it. */
 
 import { ServerResponse } from "node:http";
 import { Readable } from "node:stream";
@@ -8,10 +8,11 @@ import { trialStart, type Invocation } from "@holdfast/engine";
 import { FrameWriter, type JournalLine } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
+import { readFields } from "../http/json-request.ts";
 import { checkedInvocation, openInvocations, subjectOf } from "./check.ts";
-import { readQuery, type AdminExchange } from "./exchange.ts";
+import { jsonOf, readQuery, type AdminExchange } from "./exchange.ts";
 import { withWholeIds } from "./invocation-lookup.ts";
-import { FILTER_NAMES, readQueryFilter, type ReadFilter } from "./invocation-search.ts";
+import { readFilter, type ReadFilter } from "./invocation-search.ts";
 import { noteReading } from "./noted-reading.ts";
 
 /** Lines are sent in pieces of about this many characters. */
@@ -19,9 +20,10 @@ const PIECE_LENGTH: number = 64 * 1024;
 /** The limits of a journal were checked when it was written. */
 const ANY_SIZE: number = 2 ** 31 - 1;
 
-export async function getJournals(exchange: AdminExchange): Promise<undefined> {
+export async function sendJournals(exchange: AdminExchange): Promise<undefined> {
   const { engine, res } = exchange;
-  const filter = withWholeIds(engine, readQueryFilter(readQuery(exchange, ...FILTER_NAMES)));
+  readQuery(exchange);
+  const filter = withWholeIds(engine, readFields(jsonOf(exchange), { filter: readFilter }).filter ?? {});
   if (!(res instanceof ServerResponse)) throw new Error("Journals are sent as a stream");
   noteReading(exchange, "export journals", "open invocations");
   res.writeHead(200, { "content-type": "application/x-ndjson", "cache-control": "no-store" });

@@ -21,7 +21,7 @@ export type OperatorAction = Partial<Operator> & {
 
 /** False for requests that only read: a query and a check are posted as well. */
 export function mayChange(method: string, path: readonly string[]): boolean {
-  return method !== "GET" && path.at(-1) !== "query" && path[0] !== "check";
+  return method !== "GET" && path.at(-1) !== "query" && path[0] !== "check" && path[0] !== "journals";
 }
 
 /** The server's log has no payloads. */

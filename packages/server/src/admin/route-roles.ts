@@ -64,7 +64,7 @@ const OPERATOR = [
   "POST /limits/rules/bulk-delete",
   // It sends journals to an address.
   "POST /check",
-  "GET /journals",
+  "POST /journals",
   "PUT /tags",
   "DELETE /tags",
   "POST /services/{service}/roll-back",
