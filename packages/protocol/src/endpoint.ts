@@ -65,7 +65,7 @@ export interface EndpointHost {
   readonly clock?: EndpointClock;
   /** Receives the log. Default: the console. */
   readonly log?: LogSink;
-  /** The endpoint keeps the answers here that it awaits from asynchronous schemas, so that a virtual clock can wait for them. */
+  /** The endpoint keeps here what it awaits outside of steps, such as asynchronous schemas, so that a virtual clock can wait. */
   readonly awaitedSchemas?: Set<unknown>;
   /** With `clock`: the host asks `callingAttempt`, which is then undefined inside of a schema too. */
   readonly isWatched?: boolean;
