@@ -15,8 +15,6 @@ export interface Visit {
 }
 
 export interface VisitorsOptions {
-  /** Of the edge. Default: loopback. */
-  readonly address?: string;
   readonly port: number;
   readonly host: string;
   readonly perSecond: number;
@@ -69,17 +67,16 @@ export class Visitors {
 
 /** One visit of a front page. Never fails. */
 export function ask({
-  address = "127.0.0.1",
   port,
   host,
   agent,
-}: Omit<VisitorsOptions, "perSecond"> & { readonly agent?: Agent }): Promise<Visit> {
+}: Pick<VisitorsOptions, "port" | "host"> & { readonly agent?: Agent }): Promise<Visit> {
   const at = Date.now();
   return new Promise((resolve) => {
     const end = (status: number, answer?: Answer): void =>
       resolve({ at, ms: Date.now() - at, status, answer });
     const visit = request(
-      { host: address, port, headers: { host }, timeout: TIMEOUT_MS, ...(agent ? { agent } : {}) },
+      { host: "127.0.0.1", port, headers: { host }, timeout: TIMEOUT_MS, ...(agent ? { agent } : {}) },
       (response) => {
         let body = "";
         response.setEncoding("utf8").on("data", (text: string) => (body += text));

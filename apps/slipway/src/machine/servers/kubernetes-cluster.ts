@@ -10,8 +10,6 @@ import { delimiter, join } from "node:path";
 import { takeFreePort } from "../region/free-port.ts";
 import { ServerProcess } from "./server-process.ts";
 
-export const SERVICE_ADDRESSES = "10.96.0.0/24";
-
 const FOLDER = ".cache/slipway/kubernetes";
 const PROGRAMS = [
   "etcd",
@@ -47,7 +45,7 @@ export function kubernetesMissing(): string | undefined {
 export interface ClusterOptions {
   /** The name of its context. */
   readonly name?: string;
-  /** Where its API server listens. Pods reach no address of loopback. */
+  /** Where pods reach its API server. It then listens on all addresses, so this is for a network namespace of one's own. */
   readonly address?: string;
 }
 
@@ -55,13 +53,14 @@ export interface ClusterOptions {
 export class KubernetesCluster implements AsyncDisposable {
   readonly name: string;
   readonly folder: string;
-  /** Of the API server. */
+  /** Of the API server, on loopback: a test's process connects to nothing else. */
   readonly url: string;
   /** A file that gives all rights. */
   readonly kubeconfig: string;
   /** That of `kubeconfig`. */
   readonly token = randomBytes(16).toString("hex");
   readonly certificateFile: string;
+  readonly #address: string | undefined;
   readonly #keyFile: string;
   readonly #etcdUrl: string;
   readonly #etcd = new ServerProcess();
@@ -70,8 +69,14 @@ export class KubernetesCluster implements AsyncDisposable {
   readonly #controllers = new ServerProcess();
   readonly #others: ServerProcess[] = [];
 
-  private constructor(folder: string, name: string, url: string, etcdUrl: string) {
+  private constructor(
+    folder: string,
+    { name = "test", address }: ClusterOptions,
+    url: string,
+    etcdUrl: string,
+  ) {
     this.name = name;
+    this.#address = address;
     this.folder = folder;
     this.url = url;
     this.kubeconfig = join(folder, "kubeconfig");
@@ -81,12 +86,10 @@ export class KubernetesCluster implements AsyncDisposable {
   }
 
   /** Makes its files in `folder`, and starts it. */
-  static async start(
-    folder: string,
-    { name = "test", address = "127.0.0.1" }: ClusterOptions = {},
-  ): Promise<KubernetesCluster> {
-    const url = `https://${address}:${await takeFreePort()}`;
-    const cluster = new KubernetesCluster(folder, name, url, `http://127.0.0.1:${await takeFreePort()}`);
+  static async start(folder: string, options: ClusterOptions = {}): Promise<KubernetesCluster> {
+    // As its certificate names it.
+    const url = `https://${options.address === undefined ? "127.0.0.1" : "localhost"}:${await takeFreePort()}`;
+    const cluster = new KubernetesCluster(folder, options, url, `http://127.0.0.1:${await takeFreePort()}`);
     const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
     mkdirSync(folder, { recursive: true });
     writeFileSync(cluster.#keyFile, privateKey.export({ type: "pkcs1", format: "pem" }));
@@ -124,12 +127,12 @@ export class KubernetesCluster implements AsyncDisposable {
     const { hostname, port } = new URL(this.url);
     const flags = {
       "etcd-servers": this.#etcdUrl,
-      "bind-address": hostname,
-      "advertise-address": hostname,
+      "bind-address": this.#address === undefined ? hostname : "0.0.0.0",
+      "advertise-address": this.#address ?? hostname,
       "secure-port": port,
       "cert-dir": this.folder,
-      "endpoint-reconciler-type": hostname === "127.0.0.1" ? "none" : "lease",
-      "service-cluster-ip-range": SERVICE_ADDRESSES,
+      "endpoint-reconciler-type": this.#address === undefined ? "none" : "lease",
+      "service-cluster-ip-range": "10.96.0.0/24",
       "service-account-issuer": ISSUER,
       "service-account-key-file": this.#keyFile,
       "service-account-signing-key-file": this.#keyFile,

@@ -23,7 +23,6 @@ import {
   isInstalled,
   KUBERNETES_PATH,
   kubernetesMissing,
-  SERVICE_ADDRESSES,
   type KubernetesCluster,
 } from "./kubernetes-cluster.ts";
 import { isInOwnNetwork, OWN_ADDRESS, ownNetworkMissing } from "./own-network.ts";
@@ -125,14 +124,14 @@ export class KubernetesNode implements AsyncDisposable {
   }
 }
 
-/** Makes the addresses of the cluster's services work, for pods and for this process. One cluster of a network can have that. */
+/** Makes the cluster's services work: their addresses for pods, and their node ports on loopback. One cluster of a network can have that. */
 export async function startKubeProxy(cluster: KubernetesCluster, node: KubernetesNode): Promise<void> {
-  execFileSync("ip", ["route", "add", SERVICE_ADDRESSES, "dev", "lo", "src", OWN_ADDRESS]);
   // With zeros, it leaves the settings of the whole kernel alone.
   const untouched = { "conntrack-max-per-core": 0, "oom-score-adj": 0 };
   await cluster.run("kube-proxy", {
     kubeconfig: cluster.kubeconfig,
     "hostname-override": node.name,
+    "nodeport-addresses": "127.0.0.0/8",
     ...untouched,
   });
 }

@@ -35,10 +35,11 @@ export class ServerProcess {
     for (const output of [child.stdout, child.stderr]) output.on("data", hear);
     const deadline = performance.now() + START_MS_MAX;
     const isUp = typeof health === "string" ? () => fetch(health, { method: "HEAD" }) : health;
-    while (!(await isUp().catch(() => false))) {
+    let failure = "";
+    while (!(await isUp().catch((error: unknown) => void (failure = String(error))))) {
       if ((child.exitCode ?? child.signalCode) !== null || performance.now() > deadline) {
         await this.kill();
-        throw new Error(`${command} did not start:\n${said}`);
+        throw new Error(`${command} did not start:\n${said}\n${failure}`);
       }
       await delay(LOOK_MS);
     }

@@ -124,8 +124,9 @@ test("Slipway runs in a cluster from its manifest, and goes on in the next pod",
   await deploy(1);
   await slipway("domain", "add", DOMAIN);
   stage.see("MariaDB has the rows.", (await database.query("SELECT id FROM slipway.deployment")).length, 1);
-  const address = await kubectl("get", "service", "slipway", "--output=jsonpath={.spec.clusterIP}");
-  const door = { address, port: 80, host: DOMAIN };
+  // There is no controller for the Ingress, so visitors come to a port of the node.
+  const exposed = ['--patch={"spec":{"type":"NodePort"}}', "--output=jsonpath={.spec.ports[0].nodePort}"];
+  const door = { port: Number(await kubectl("patch", "service", "slipway", ...exposed)), host: DOMAIN };
   const served = await stage.awaitThat(
     "The service leads through the edge to a pod.",
     async () => (await ask(door)).answer,
