@@ -8,9 +8,12 @@ import { z } from "zod";
 
 import { Operator } from "./testing/operator.ts";
 
-const COMMAND = /holdfast((?: [a-z-]+){2}(?: (?:inv_\w+|dp_\w+|<\w+>|--[a-z-]+|latest))*)/g;
+const COMMAND =
+  /holdfast((?: [a-z-]+){2}(?: (?:inv_\w+|dp_\w+|<\w+>|URL|TEXT|shop|--status \S+|--[a-z-]+|latest))*)/g;
 const CHANGES = /holdfast (invocations|deployments) (?!list|describe)/;
 const ONCE = { retry: { attempts: 1 }, inactivityTimeout: "10ms" };
+
+const refuse = () => Promise.reject(new TerminalError("refused"));
 
 /** `go` takes a step with this name, and then does what its input says. */
 const shopOf = (step = "a", spec = {}) =>
@@ -18,6 +21,10 @@ const shopOf = (step = "a", spec = {}) =>
     go: handler(spec, async (ctx, input) => {
       await ctx.run(step, () => 1);
       if (input === "fail") throw new TerminalError("no");
+      if (input === "unsafe") {
+        await ctx.run("first card", refuse).catch(() => ctx.run("second card", () => 1));
+        throw new TerminalError("no");
+      }
       if (input === "sleep") await ctx.sleep("1d");
     }),
   });
@@ -70,6 +77,7 @@ const CASES = [
   refusal("input-not-patchable", "fail", "completed", ["restart", "--patch", "{}"], "completed", {
     json: "1",
   }),
+  refusal("restart-unsafe", "unsafe", "completed", ["restart", "--from", "failed"], "completed", { n: "3" }),
   ...[0, 1].map((which) => ({
     code: "invocation-not-completed",
     async reach(op) {
@@ -125,29 +133,85 @@ const CASES = [
       return { id, text: message.match(COMMAND).at(-1), after: "completed" };
     },
   },
+  {
+    code: "a value whose schema takes it again",
+    async reach(op) {
+      const { id, message } = await stopped(op, shopOf("a", { input: z.number() }));
+      const { deployment } = await op.get(id);
+      const { url } = await op.serve([shopOf("a", { input: z.number().or(z.string()) })]);
+      await op.text("deployments", "move", deployment, url);
+      return { id, text: message.match(COMMAND)[0], after: "suspended" };
+    },
+  },
+  {
+    code: "move-unchecked",
+    async reach(op) {
+      const id = await sent(op, "sleep", "suspended");
+      const newer = await op.deploy([shopOf()]);
+      await newer.close();
+      const text = await hintOf(op, this.code, "invocations", "move", id);
+      await op.serve([shopOf()], newer.port);
+      return { id, text, after: "suspended", on: newer.id };
+    },
+  },
+  ...["cannot be reached", "was removed"].map((how) => ({
+    code: `a deployment that ${how}`,
+    async reach(op) {
+      const id = await sent(op, "sleep", "suspended");
+      const { id: on } = await op.deploy([shopOf()]);
+      await op.first.close();
+      if (how === "was removed") await op.text("deployments", "remove", op.first.id, "--force", "--yes");
+      const [{ reason, edit }] = (await op.json("deployments", "unserved")).groups;
+      assert.ok(reason.endsWith(how), reason);
+      return { id, text: `${edit} --yes`, after: "suspended", on };
+    },
+  })),
+  {
+    code: "an older deployment that is registered again",
+    async reach(op) {
+      await op.deploy([shopOf("newer")]);
+      const { stdout, stderr } = await op.run("deployments", "register", op.first.url);
+      return { text: (stdout + stderr).match(/To go back.*/)[0], newCallsTo: op.first.id };
+    },
+  },
+  {
+    code: "a roll back to a deployment that is away",
+    async reach(op) {
+      await op.deploy([shopOf("broken")]);
+      await op.first.close();
+      const rollBack = ["services", "roll-back", "shop", "--because", "it is broken", "--yes"];
+      const hint = await hintOf(op, "deployment-unreachable", ...rollBack);
+      const [move, pause] = hint.split("Until then");
+      await follow(op, pause, {});
+      await follow(op, move, { url: (await op.serve([shopOf()])).url });
+      await op.text(...rollBack);
+      return { text: "holdfast services resume shop", newCallsTo: op.first.id };
+    },
+  },
 ];
 
-/** Hints whose states no case reaches so far. Nothing may be added here without a reason. */
-const WITHOUT_CASE = {
-  "crash-loop": "needs several crashes of a server",
-  "move-unchecked": "needs handlers of another SDK",
-  "restart-unsafe": "its command needs a number that a person chooses",
-};
+/** Its state needs crashes of a server: ways-out.process.test.ts. */
+const TRIED_ELSEWHERE = ["crash-loop"];
+
+/** Runs every command in the text. */
+async function follow(op, text, values) {
+  const commands = [...text.matchAll(COMMAND)];
+  assert.ok(commands.length > 0, text);
+  for (const [, words] of commands) {
+    const filled = words.replace(/<(\w+)>|URL/g, (_, name = "url") => values[name]);
+    await op.text(...filled.trim().split(" "));
+  }
+}
 
 for (const each of CASES) {
   test(`the way out of ${each.code} works`, async (t) => {
     const op = await Operator.start(t, [shopOf()]);
-    const { id, text, after, values = {} } = await each.reach(op);
-    const commands = [...text.matchAll(COMMAND)];
-    assert.ok(commands.length > 0, text);
-    for (const [, words] of commands)
-      await op.text(
-        ...words
-          .trim()
-          .replace(/<(\w+)>/g, (_, name) => values[name])
-          .split(" "),
-      );
+    const { id, text, after, on, newCallsTo, values = {} } = await each.reach(op);
+    await follow(op, text, values);
     if (id !== undefined) await op.reaches(id, after);
+    if (on !== undefined) assert.equal((await op.get(id)).deployment, on);
+    if (newCallsTo !== undefined)
+      assert.equal((await op.get(await sent(op, "sleep", "suspended"))).deployment, newCallsTo);
   });
 }
 
@@ -156,5 +220,5 @@ test("every hint that names a change of invocations or deployments has a case", 
     CHANGES.test(hint) ? code : [],
   );
   const missing = named.filter((code) => !CASES.some((each) => each.code === code));
-  assert.deepEqual(missing.toSorted(), Object.keys(WITHOUT_CASE));
+  assert.deepEqual(missing.toSorted(), TRIED_ELSEWHERE);
 });

@@ -133,7 +133,7 @@ describe("holdfast check", { concurrency: 2 }, () => {
   });
 });
 
-it("needs the codec for encrypted values", async () => {
+it("needs the codec for encrypted values", async (t) => {
   const edits = [['service("apps"', 'service("vault"']];
   const withKeys = version(...edits, ["const tags", `${KEYS} const tags`]);
   const { apps: vault, codec } = await import(pathToFileURL(withKeys).href);
@@ -149,4 +149,8 @@ it("needs the codec for encrypted values", async () => {
   const { code, stdout } = await run("check", version(...edits), "--strict", "--service", "vault");
   assert.equal(code, 1);
   assert.match(stdout, /Cannot tell for 1: their values are encrypted\./);
+  const [, words] = stdout.match(/ask a running version: holdfast (.*)/);
+  const running = await serve({ services: [vault], codec, port: 0 });
+  t.after(() => running.close());
+  assert.match(await text(...words.replace("URL", running.url).split(" ")), /1 of 1 goes on\./);
 });

@@ -99,12 +99,21 @@ it("finds code that waits in front of a recorded command, and other arguments", 
     [waits.kind, waits.at, waits.reason],
     ["stops", "`a`", "the new code waits before it gets there"],
   );
+  assert.match(waits.edit, /Put a new wait into if \(ctx\.since/);
+  const guarded = async (ctx) => {
+    if (ctx.since("approval")) await ctx.signal("approved");
+    for (const name of ["a", "b"]) await ctx.run(name, never);
+  };
+  assert.equal((await verdict(guarded)).kind, "goes-on");
   const set = [{ type: MessageType.SetState, key: "plan", value: encodeValue("free") }];
   const other = await verdict(async (ctx) => ctx.state.set("plan", "paid"), set);
   assert.deepEqual(
     [other.cause, other.detail],
     ["other-arguments", 'value: "free" was recorded, and is "paid" now'],
   );
+  const [, name] = other.edit.match(/ctx\.since\("(.*)"\)/);
+  const saved = async (ctx) => ctx.state.set("plan", ctx.since(name) ? "paid" : "free");
+  assert.equal((await verdict(saved, set)).kind, "goes-on");
 });
 
 it("finds code that needs what a recorded result lacks, and leaves a deliberate retry open", async () => {

@@ -19,9 +19,10 @@ import { playHistory } from "../../../engine/src/testing/any-history.ts";
 import { FakeEngine, manifestOf } from "../engine/testing/fake-engine.ts";
 import { readAction } from "./action-request.ts";
 import { AuditLog } from "./audit-log.ts";
-import { BulkActions } from "./bulk-actions.ts";
+import { BulkActions, type BulkDeps } from "./bulk-actions.ts";
 import type { BulkOrder } from "./bulk-job.ts";
 import type { ReadFilter } from "./invocation-search.ts";
+import { targetOf } from "./move.ts";
 
 /** An engine to which the first of these records have happened. */
 async function engineAfter(records: readonly LogRecord[]): Promise<FakeEngine> {
@@ -38,8 +39,22 @@ function bulkActions(engine: FakeEngine): BulkActions {
   const onDefect = (error: unknown): void => {
     throw error;
   };
-  return new BulkActions({ engine, audit, onDefect, onAction: () => {} });
+  return new BulkActions({ engine, audit, onDefect, onAction: () => {}, judgeMoves });
 }
+
+/** The other code goes on with two of three journals. Like real verdicts, these are lost in a crash. */
+const judgeMoves: BulkDeps["judgeMoves"] = async (engine, request, ids, verdicts) => {
+  for (const id of ids) {
+    const row = engine.tables.invocations.get(id);
+    if (row === undefined || engine.tables.service(row.target.service) === undefined) continue;
+    const { journalLength, commandCount, target } = row;
+    const deployment = targetOf(engine, row, request);
+    const revision = engine.tables.deployments.get(deployment)?.revisions[target.service] ?? 0;
+    const stops = { kind: "stops", cause: "inserted", reason: "it has another step" } as const;
+    const verdict = commandCount % 3 === 0 ? stops : ({ kind: "goes-on" } as const);
+    verdicts.set(id, { deployment, revision, journalLength, verdict });
+  }
+};
 
 type Order = Partial<BulkOrder> & Pick<BulkOrder, "request" | "filter">;
 
@@ -61,15 +76,15 @@ function comesTo({ matched, done, failedCount, failed, leftOutCount, leftOut }: 
 
 const histories = fc.array(fc.noBias(fc.nat(99_999)), { minLength: 200, maxLength: 1_500, size: "max" });
 
-// A move needs a second deployment with code that judges: see cli/src/tags-and-repair.test.ts.
-const SAMPLES = ACTION_NAMES.filter((action) => actionInfo(action).isBulk && action !== "move").map(
-  (action) => readAction(action, actionInfo(action).sample),
+const SAMPLES = ACTION_NAMES.filter((action) => actionInfo(action).isBulk).map((action) =>
+  readAction(action, actionInfo(action).sample),
 );
 
 const requests = fc.constantFrom(
   ...SAMPLES,
   readAction("resume", { deployment: "latest" }),
   readAction("resume", { deployment: "dp1" }),
+  readAction("move", { deployment: "dp1", resume: true }),
   readAction("restart", { fromCommand: 1 }),
   readAction("restart", { deployment: "keep" }),
   readAction("purge", { journalOnly: true }),

@@ -128,7 +128,7 @@ async function manifestAt(engine: EngineAccess, to: Row, service: string): Promi
       throw new HoldfastError(error.code, error.details, {
         hint:
           `Nothing was changed. Start the earlier version again; if it has another address now: holdfast deployments move ${id} URL. ` +
-          `Until then, holdfast services pause ${service} stops the damage.`,
+          `Until then, holdfast services pause ${service} --because TEXT stops the damage.`,
       });
     });
   if (manifest.services.some(({ name }) => name === service)) return manifest;

@@ -1,0 +1,29 @@
+/** As ways-out.test.ts, for a state that only crashes of a server lead to. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { service } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
+
+import { CommandRig } from "./testing/command-rig.ts";
+
+let executions = 0;
+const busy = service("busy", {
+  go: (ctx) =>
+    ctx.run("work", ({ signal }) =>
+      ++executions > 1 ? "done" : new Promise((_, reject) => signal.addEventListener("abort", reject)),
+    ),
+});
+const rig = await CommandRig.open([busy], { settings: { "retry.crashesMax": 1 } });
+
+test("the way out of crash-loop works", async () => {
+  const { invocationId: id } = await rig.client.send(busy.go);
+  await until(() => executions === 1);
+  await rig.server.kill();
+  await rig.start(rig.data);
+  const { status, lastFailure } = await rig.client.admin.invocations.get(id);
+  assert.deepEqual([status, lastFailure.errorCode], ["paused", "crash-loop"]);
+  const [, words] = lastFailure.hint.match(/\(holdfast (.*)\)/);
+  await rig.commands.text(...words.replace("<id>", id).split(" "));
+  assert.equal(await rig.client.invocation(id).attach(), "done");
+});
