@@ -45,6 +45,15 @@ const LISTS: Readonly<Record<string, string>> = {
   byResult: "result=failure",
 };
 
+/** Likewise the questions by a tag, which has no index. The customer "c0" has a hundred orders, of which some or all have failed. */
+const BY_TAG: Readonly<Record<string, (running: RunningContender) => Promise<number>>> = {
+  byTag: (running) => timeOfList(running, "tags=customer=c0"),
+  countOfTag: (running) => timeOfGroups(running, "count?tags=customer=c0"),
+  countByTag: (running) => timeOfGroups(running, "count?by=tag:customer"),
+  failuresOfTag: (running) => timeOfGroups(running, "failures?tags=customer=c0"),
+  failuresByTag: (running) => timeOfGroups(running, "failures"),
+};
+
 export const storedCells: readonly Cell[] = [
   {
     scenario: "stored",
@@ -79,14 +88,28 @@ async function measureStored(stage: Stage, stored: number): Promise<Measurement>
     }
   }
   const perSecond = median(rates.full);
-  const lists = await measureLists(stage, full, perSecond * SHARE_OF_PEAK);
+  const beside = { running: full, perSecond: perSecond * SHARE_OF_PEAK };
+  const lists = await measureAnswers(
+    stage,
+    { ...beside, tag: "lists-" },
+    Object.entries(LISTS).map(([name, query]) => [name, () => timeOfList(full, query)]),
+  );
+  const tags = await measureAnswers(
+    stage,
+    { ...beside, tag: "tags-" },
+    Object.entries(BY_TAG).map(([name, ask]) => [name, () => ask(full)]),
+  );
   return {
     value: median(rates.full.map((rate, turn) => rate / (rates.empty[turn] ?? Number.NaN))),
     extra: {
       stored,
       perSecond,
       emptyPerSecond: median(rates.empty),
-      ...lists,
+      ...lists.medians,
+      slowestListMs: lists.slowestMs,
+      callsP99Ms: lists.callsP99Ms,
+      ...tags.medians,
+      callsBesideTagsP99Ms: tags.callsP99Ms,
       residentMiB: usageOf(full.pids("server")).residentBytes / MIB,
       readyMs: full.readyMs,
       bytesOnDiskEach: bytes / stored,
@@ -108,16 +131,28 @@ async function fill({ directory, tag }: Stage, dataDirectory: string, stored: nu
   return performance.now() - startedAt;
 }
 
-/** The median time of each list, and the longest of all, while calls come at this rate. */
-async function measureLists(
+interface Beside {
+  readonly running: RunningContender;
+  readonly perSecond: number;
+  readonly tag: string;
+}
+
+interface Answers {
+  readonly medians: Readonly<Record<string, number>>;
+  readonly slowestMs: number;
+  readonly callsP99Ms: number;
+}
+
+/** The median time of each question, and the longest of all, while calls come at this rate. */
+async function measureAnswers(
   stage: Stage,
-  running: RunningContender,
-  perSecond: number,
-): Promise<Readonly<Record<string, number>>> {
+  { running, perSecond, tag }: Beside,
+  questions: ReadonlyArray<readonly [name: string, time: () => Promise<number>]>,
+): Promise<Answers> {
   let isOver = false;
   const durationMs = stage.quick ? QUICK_LISTS_MS : LISTS_MS;
   const calls = measureLoad(
-    { ...stage, tag: `${stage.tag}lists-` },
+    { ...stage, tag: stage.tag + tag },
     {
       ...call,
       connections: CONNECTIONS,
@@ -127,35 +162,43 @@ async function measureLists(
   ).finally(() => {
     isOver = true;
   });
-  const times = new Map(Object.keys(LISTS).map((name) => [name, [] as number[]]));
+  const times = new Map(questions.map(([name]) => [name, [] as number[]]));
   const ask = async (): Promise<void> => {
     do {
-      for (const [name, query] of Object.entries(LISTS))
-        times.get(name)?.push(await timeOfList(running, query));
+      for (const [name, time] of questions) times.get(name)?.push(await time());
     } while (!isOver);
   };
   const [{ measurement }] = await Promise.all([calls, ask()]);
   return {
-    ...Object.fromEntries([...times].map(([name, ms]) => [`${name}Ms`, median(ms)])),
-    slowestListMs: Math.max(...[...times.values()].flat()),
+    medians: Object.fromEntries([...times].map(([name, ms]) => [`${name}Ms`, median(ms)])),
+    slowestMs: Math.max(...[...times.values()].flat()),
     callsP99Ms: measurement.latency?.p99 ?? 0,
   };
 }
 
 /** Until there are as many as wanted: a page may be shorter, and still have a next one. */
-async function timeOfList({ admin }: RunningContender, query: string): Promise<number> {
-  if (admin === undefined) throw new Error("it has no admin API");
+async function timeOfList(running: RunningContender, query: string): Promise<number> {
   const startedAt = performance.now();
   let found = 0;
   for (let cursor = ""; found < PAGE;) {
-    const address = `http://${admin.host}:${admin.port}/invocations?limit=${PAGE - found}&${query}${cursor}`;
-    const response = await fetch(address);
-    if (!response.ok) throw new Error(`a list answered ${response.status}: ${await response.text()}`);
-    const { items, nextCursor } = (await response.json()) as ListPage;
+    const { items, nextCursor } = await pageOf(running, `?limit=${PAGE - found}&${query}${cursor}`);
     found += items.length;
     if (nextCursor === undefined) break;
     cursor = `&cursor=${encodeURIComponent(nextCursor)}`;
   }
   if (found < PAGE) throw new Error(`a list has ${found} invocations: ${query}`);
   return performance.now() - startedAt;
+}
+
+async function timeOfGroups(running: RunningContender, path: string): Promise<number> {
+  const startedAt = performance.now();
+  if ((await pageOf(running, `/${path}`)).items.length === 0) throw new Error(`${path} has found nothing`);
+  return performance.now() - startedAt;
+}
+
+async function pageOf({ admin }: RunningContender, rest: string): Promise<ListPage> {
+  if (admin === undefined) throw new Error("it has no admin API");
+  const response = await fetch(`http://${admin.host}:${admin.port}/invocations${rest}`);
+  if (!response.ok) throw new Error(`${rest} answered ${response.status}: ${await response.text()}`);
+  return (await response.json()) as ListPage;
 }
