@@ -1,5 +1,5 @@
 /** The handlers of the benchmark, served to Holdfast. Arguments: host and port of the ingress. */
-import { object, serve, service, workflow } from "@holdfast/sdk";
+import { handler, object, serve, service, workflow } from "@holdfast/sdk";
 
 import { startControl } from "./control.ts";
 import { createResolver } from "./resolver.ts";
@@ -61,6 +61,17 @@ const counter = object("counter", {
   },
 });
 
+/** For `pages`: the first call of a key fails and waits for a day, and the others queue behind it. */
+const troubled = object(
+  "troubled",
+  { retry: { initial: "1d", max: "1d" } },
+  {
+    pay: handler({ tags: (customer: string) => ({ customer }) }, (_ctx, _customer: string) =>
+      Promise.reject(new Error("the gateway is down")),
+    ),
+  },
+);
+
 /** It is suspended, and so replayed when it is woken, after a short silence. */
 const long = workflow("long", { inactivityTimeout: "1s" }, async (ctx, steps: number) => {
   const run = longRun(control, ctx.key, steps, ctx.attempt > 1);
@@ -73,5 +84,5 @@ const long = workflow("long", { inactivityTimeout: "1s" }, async (ctx, steps: nu
   return promise;
 });
 
-const endpoint = await serve({ services: [target, bench, flow, counter, long], port: 0 });
+const endpoint = await serve({ services: [target, bench, flow, counter, long, troubled], port: 0 });
 process.send?.({ url: endpoint.url, controlPort: control.port });

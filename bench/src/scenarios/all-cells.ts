@@ -7,6 +7,7 @@ import { idleCells, memoryAfterCells } from "./idle.ts";
 import { loadCells } from "./load-cells.ts";
 import { longJournalCells } from "./long-journal.ts";
 import { openLoopCells } from "./open-loop-cells.ts";
+import { pageCells } from "./pages.ts";
 import { sendCells } from "./sends.ts";
 import { sleeperCells } from "./sleepers.ts";
 import { storedCells } from "./stored.ts";
@@ -25,6 +26,7 @@ export const allCells: readonly Cell[] = [
   ...idleCells,
   ...embeddedCells,
   ...storedCells,
+  ...pageCells,
   ...clusterCells,
   ...memoryAfterCells,
 ];

@@ -17,8 +17,8 @@ import type { Measurement } from "./measurement.ts";
 import { warmUp } from "./warm-up.ts";
 
 const FILL = fileURLToPath(new URL("../handlers/holdfast-fill.ts", import.meta.url));
-const STORED = 1_000_000;
-const QUICK_STORED = 20_000;
+export const STORED = 1_000_000;
+export const QUICK_STORED = 20_000;
 const CONNECTIONS = 50;
 const PAGE = 50;
 const TURNS = 4;
@@ -118,7 +118,11 @@ async function measureStored(stage: Stage, stored: number): Promise<Measurement>
   };
 }
 
-async function fill({ directory, tag }: Stage, dataDirectory: string, stored: number): Promise<number> {
+export async function fill(
+  { directory, tag }: Stage,
+  dataDirectory: string,
+  stored: number,
+): Promise<number> {
   const startedAt = performance.now();
   await using program = new Child({
     command: process.execPath,

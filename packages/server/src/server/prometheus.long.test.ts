@@ -88,6 +88,15 @@ describe("Prometheus", { skip: needs }, () => {
       (await fetch(`${server.ingressUrl}/shop/${handler}`, { method: "POST" })).text();
     for (const handler of ["pay", "refuse", "nothing"]) await call(handler);
     const headers = { authorization: `Bearer ${TOKEN}` };
+    // A pause is an incident as soon as the server has looked.
+    const pause = JSON.stringify({ handler: "shop/refuse", because: "a test" });
+    const posted = {
+      method: "POST",
+      headers: { ...headers, "content-type": "application/json" },
+      body: pause,
+    };
+    assert.equal((await fetch(`${server.adminUrl}/limits/rules/pause`, posted)).status, 200);
+    await (await fetch(`${server.adminUrl}/incidents`, { headers })).text();
     promtool(["check", "metrics"], await (await fetch(`${server.adminUrl}/metrics`, { headers })).text());
 
     const config = join(directory, "prometheus.yml");

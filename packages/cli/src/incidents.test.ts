@@ -1,0 +1,43 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { service } from "@holdfast/sdk";
+import { Holdfast } from "@holdfast/server";
+import { TemporaryDirectory, until } from "@holdfast/testkit";
+
+import { runHere } from "./testing/run-here.ts";
+
+const billing = service(
+  "billing",
+  { retry: { initial: "1h", max: "1h" } },
+  { charge: () => Promise.reject(new Error("down\u001b[2J")) },
+);
+
+function open(webhook: string) {
+  const console = { port: 0, settings: { "incidents.webhook": webhook } };
+  return Holdfast.open({
+    dir: new TemporaryDirectory().path,
+    services: [billing],
+    log: () => {},
+    onWarning: () => {},
+    console,
+  });
+}
+
+test("incidents shows a call that fails, and the command that it offers works", async () => {
+  await using engine = await open("");
+  const holdfast = (...words: string[]) =>
+    runHere([...words, "--admin-url", engine.consoleUrl], { now: Date.now });
+  await engine.send(billing.charge);
+  await until(async () => /backing-off/.test((await holdfast("invocations", "count")).stdout));
+  const { code, stdout } = await holdfast("incidents", "--all");
+  assert.equal(code, 0);
+  assert.match(stdout, /^1 call of billing\/charge fails since [^Z]*\d\d:\d\d\n/);
+  assert.ok(!stdout.includes("\u001b"));
+  const [, words] = /Try now: holdfast (.*)/.exec(stdout);
+  assert.equal((await holdfast(...words.split(" "), "--yes")).code, 0);
+});
+
+test("a webhook that is no web address is refused, and not repeated", async () => {
+  await assert.rejects(open("chat.example/secret"), { message: "incidents.webhook is no web address" });
+});

@@ -1,0 +1,59 @@
+/** The incidents of the bad morning, on a real server: in the API, at the webhook, and in the browser. */
+import assert from "node:assert/strict";
+import { createServer } from "node:http";
+import { test } from "node:test";
+
+import { until } from "@holdfast/testkit";
+
+import { badMorning } from "../testing/bad-morning.ts";
+import { IN_BROWSER, launch } from "../testing/browser.ts";
+
+test(
+  "the bad morning has five incidents and a poisoned order; five are sent, and one pages",
+  IN_BROWSER,
+  async () => {
+    await using opened = new AsyncDisposableStack();
+    const sent = [];
+    const receiver = createServer(async (request, response) => {
+      sent.push(JSON.parse(Buffer.concat(await request.toArray()).toString()));
+      response.writeHead(200, { connection: "close" }).end();
+    });
+    await new Promise((listening) => receiver.listen(0, "127.0.0.1", listening));
+    opened.defer(() => void receiver.close());
+    const webhook = `http://127.0.0.1:${receiver.address().port}/secret-path`;
+    const { holdfast, deployments } = await badMorning(opened, { "incidents.webhook": webhook });
+    // The disk of this machine may be one too.
+    const ofShop = (all) => all.filter(({ service }) => service !== undefined);
+    const names = (all) => ofShop(all).map(({ severity, kind, service }) => `${severity} ${kind} ${service}`);
+
+    await until(() => ofShop(sent).length >= 5, "five messages", { pauseMs: 200 });
+    const { headline, open } = await holdfast.admin.incidents();
+    const needSomeone = [
+      "page failing billing",
+      "ticket deadlock wallets",
+      "ticket queue accounts",
+      "ticket slow-step import",
+      "ticket unserved reminders",
+    ];
+    assert.deepEqual(names(sent).toSorted(), needSomeone);
+    assert.deepEqual(names(open).toSorted(), ["note poisoned shipping", ...needSomeone]);
+    assert.match(headline, /^billing\/charge fails since the release of /);
+    assert.equal(open[0].impact, "90 calls of 20 customers fail; 90 calls of orders wait behind them");
+    assert.equal(open[0].actions[0].to, deployments["billing-1"]);
+    assert.doesNotMatch(JSON.stringify(await holdfast.admin.config()), /secret-path/);
+
+    const browser = opened.adopt(await launch(), (one) => one.close());
+    const page = await browser.newPage();
+    await page.goto(sent.find(({ service }) => service === "billing").url);
+    await page
+      .getByRole("heading", { name: /^billing\/charge fails since the release of .*\d\d:\d\d$/ })
+      .waitFor();
+    await page.getByRole("link", { name: "ada", exact: true }).click();
+    await page.getByRole("heading", { name: "5 invocations" }).waitFor();
+    await page.getByRole("link", { name: "Overview" }).click();
+    const deadlock = page.getByRole("article", { name: "wallets/ada and wallets/bo wait for each other" });
+    await deadlock.getByRole("button", { name: "Cancel one…" }).click();
+    await page.getByRole("button", { name: "Cancel 1" }).click();
+    await page.getByRole("link", { name: /wait for each other from .* to / }).waitFor();
+  },
+);
