@@ -44,7 +44,7 @@ export { runOf } from "./rules/promises.ts";
 export type { FoldWatcher } from "./rules/fold.ts";
 export { occupiesAwaitedSlot, type SearchBudget } from "./rules/deadlock.ts";
 export { groupKeyOf } from "./rules/call-groups.ts";
-export { isAnyWaitingForSlot, isMetered, pausesOf } from "./rules/limit-buckets.ts";
+export { isAnyWaitingForSlot, isMetered, pausesOf, slotsOf } from "./rules/limit-buckets.ts";
 export { limitWaitOf, type LimitWait } from "./rules/limit-places.ts";
 export { bucketName, bucketOfRule, ruleFor, scopeBucketFor } from "./rules/limit-rules.ts";
 export { keptUnclaimedUntil } from "./rules/unclaimed-promises.ts";

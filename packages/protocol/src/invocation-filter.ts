@@ -163,12 +163,13 @@ export const INVOCATION_FILTERS = {
 export type FilterName = keyof typeof INVOCATION_FILTERS;
 
 /**
- * What `GET /invocations` can sort by. By duration, it lists those that have completed. By a text, the newest of each text come
- * first.
+ * What `GET /invocations` can sort by. By duration, it lists those that have completed. By start, it lists those that are
+ * delayed, and only with the soonest first. By a text, the newest of each text come first.
  */
 export const INVOCATION_SORTS = [
   "created",
   "duration",
+  "start",
   "status",
   "reason",
   "service",

@@ -45,12 +45,15 @@ const NONE: Selection = new Set();
 const SORT_NAMES: Readonly<Record<InvocationSort, string>> = {
   created: "Created",
   duration: "How long",
+  start: "Start, of the delayed",
   reason: "Reason",
   service: "Service",
   handler: "Handler",
   status: "Status",
   deployment: "Deployment",
 };
+/** These sorts list only those that have a value for them. */
+const ONLY_STATUS: Partial<Record<InvocationSort, string>> = { duration: "completed", start: "scheduled" };
 const DIRECTION_NAMES = {
   created: { desc: "newest first", asc: "oldest first" },
   duration: { desc: "longest first", asc: "shortest first" },
@@ -75,8 +78,7 @@ function useInvocations(list: ListQuery) {
   const services = useAnswer(() => admin.services.list(), []);
 
   const total = counted.value?.items
-    // By duration only those are listed that have one.
-    .filter(({ status }) => sort !== "duration" || status === "completed")
+    .filter(({ status }) => (ONLY_STATUS[sort] ?? status) === status)
     .reduce((sum, { count }) => sum + count, 0);
   const refresh = (): void => {
     page.askAgain();
@@ -96,6 +98,7 @@ export function InvocationList({ query }: { readonly query: Readonly<Record<stri
   // What is selected is what can be seen, or all of it.
   useEffect(() => setSelection(NONE), [asked]);
   const bulk = useBulk(refresh);
+  const status = ONLY_STATUS[sort];
 
   return (
     <Page
@@ -128,7 +131,7 @@ export function InvocationList({ query }: { readonly query: Readonly<Record<stri
         onChange={setSelection}
         items={page.value?.items ?? []}
         total={total}
-        filter={filterOf(sort === "duration" ? { ...filters, status: "completed" } : filters, Date.now())}
+        filter={filterOf(status === undefined ? filters : { ...filters, status }, Date.now())}
         bulk={bulk}
       />
       {bulk.shown}
@@ -283,9 +286,13 @@ function SortBy({ list: { sort, order }, onSort }: Pick<TableProps, "list" | "on
           ))}
         </select>
       </label>{" "}
-      <button onClick={() => onSort({ sort, order: order === "desc" ? "asc" : "desc" })}>
-        {DIRECTION_NAMES[sort === "created" || sort === "duration" ? sort : "text"][order]}
-      </button>
+      {sort === "start" ? (
+        "soonest first"
+      ) : (
+        <button onClick={() => onSort({ sort, order: order === "desc" ? "asc" : "desc" })}>
+          {DIRECTION_NAMES[sort === "created" || sort === "duration" ? sort : "text"][order]}
+        </button>
+      )}
     </p>
   );
 }

@@ -10,7 +10,7 @@ import { Page, unanswered } from "../frame/page.tsx";
 import { linkTo } from "../frame/place.ts";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
-import { Blockers } from "../objects/blockers.tsx";
+import { Blockers, SlotHolders } from "../objects/blockers.tsx";
 import { Facts, type Fact } from "../parts/facts.tsx";
 import { FailureText } from "../parts/failure-text.tsx";
 import { Moment, Name, shownCount, Target } from "../parts/names.tsx";
@@ -67,6 +67,7 @@ export function InvocationPage({ id }: { readonly id: string }): JSX.Element {
       <InvocationDecisions decisions={value.decisions ?? []} invocation={value} onDone={askAgain} />
       {value.hasPromises === true && <PromisesAhead detail={value} onDone={askAgain} />}
       {value.blockedBy !== undefined && <Blockers by={value.blockedBy} />}
+      {value.slotHolders !== undefined && <SlotHolders holders={value.slotHolders} />}
       <Facts facts={factsOf(value, at)} />
       <Failure detail={value} />
       <WhoDidWhat detail={value} now={at} />

@@ -16,7 +16,7 @@ const EVERYONES: readonly View[] = [
   { name: "Open", query: { status: OPEN_STATUSES.join(",") } },
   { name: "Held up", query: { reason: "no-process,decision,paused,retry,key,limit" } },
   { name: "Failed", query: { result: "failure" } },
-  { name: "Delayed", query: { reason: "scheduled" } },
+  { name: "Delayed", query: { reason: "scheduled", sort: "start" } },
 ];
 
 export function Views({ list }: { readonly list: ListQuery }): JSX.Element {

@@ -1,5 +1,5 @@
 /** Who blocks whom: each waits for the next one, down to the real cause. A deadlock is a ring, which comes back to its first. */
-import type { BlockedBy } from "@holdfast/client";
+import type { BlockedBy, InvocationSummary } from "@holdfast/client";
 import type { JSX } from "preact";
 
 import { linkTo } from "../frame/place.ts";
@@ -18,16 +18,40 @@ export function Blockers({ by: { chain, circleFrom } }: { readonly by: BlockedBy
       <ol class="blockers">
         {chain.map(({ invocation }, index) => (
           <li key={invocation.id} class={isDeadlock && index >= circleFrom ? "ring" : undefined}>
-            <StateMark {...stateOf(invocation)} />
-            <a href={linkTo(["invocations", invocation.id])}>
-              <Target of={invocation} />
-            </a>
-            <span>
-              <bdi>{sentenceOf(invocation) || "Runs"}</bdi>
-            </span>
+            <Blocker invocation={invocation} />
           </li>
         ))}
       </ol>
+    </>
+  );
+}
+
+/** Those that keep an invocation under a limit waiting. */
+export function SlotHolders({ holders }: { readonly holders: readonly InvocationSummary[] }): JSX.Element {
+  return (
+    <>
+      <h2>Who holds the slots</h2>
+      <ul class="blockers">
+        {holders.map((invocation) => (
+          <li key={invocation.id}>
+            <Blocker invocation={invocation} />
+          </li>
+        ))}
+      </ul>
+    </>
+  );
+}
+
+function Blocker({ invocation }: { readonly invocation: InvocationSummary }): JSX.Element {
+  return (
+    <>
+      <StateMark {...stateOf(invocation)} />
+      <a href={linkTo(["invocations", invocation.id])}>
+        <Target of={invocation} />
+      </a>
+      <span>
+        <bdi>{sentenceOf(invocation) || "Runs"}</bdi>
+      </span>
     </>
   );
 }

@@ -8,6 +8,7 @@ import { bucketName, HANDLER_PARTS, isOfHandlers, weightOf } from "./limit-rules
 
 export type LimitWait = {
   readonly rule: LimitRule;
+  readonly bucket: string;
   /** The scope, or part of one, that the rule limits. Undefined for the rule of a handler. */
   readonly scope: string | undefined;
   /** From 1, among all that wait for this rule there, if no others come. */
@@ -43,6 +44,7 @@ export function limitWaitOf(tables: Tables, row: Readonly<Invocation>, now: numb
   const startAt = Math.max(...waits.map((each) => each.startAt ?? 0));
   return {
     rule: wait.rule,
+    bucket: wait.bucket,
     scope: isOfHandlers(wait.bucket) ? undefined : bucketName(wait.bucket),
     isFull: isFull(tables, wait.bucket),
     place: wait.place,

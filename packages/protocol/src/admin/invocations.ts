@@ -231,6 +231,8 @@ export type OpenDecision = DecisionInfo & { readonly invocation: InvocationSumma
 export type InvocationDetail = InvocationSummary & {
   /** Absent if it waits for no other invocation. */
   readonly blockedBy?: BlockedBy;
+  /** While it waits for a slot of a limit: up to ten of those that hold one, those that began first. */
+  readonly slotHolders?: readonly InvocationSummary[];
   /** What it waits for that someone outside has to settle. */
   readonly decisions?: readonly DecisionInfo[];
   /** True for the open run of a workflow that declares promises. */

@@ -15,6 +15,45 @@ import { AdminRig } from "./testing/admin-rig.ts";
 const hang = { service: "Greeter", handler: "hang" } as const;
 
 describe("lists of invocations", () => {
+  it("page through the delayed ones by their start", async () => {
+    const own = await AdminRig.start();
+    const ids: string[] = [];
+    for (const hours of [3, 1, 5, 2, 4]) {
+      ids[hours] = await own.invoke(hang, {
+        startAt: own.engine.time + hours * 3_600_000,
+        scope: hours === 2 ? "other" : "own",
+      });
+      if (hours === 5) await own.engine.checkpoint();
+    }
+    await own.invoke(hang, { scope: "own" });
+    const { json: first } = await own.get("/invocations?sort=start&scope=own&limit=2");
+    const { json: second } = await own.get(
+      `/invocations?sort=start&scope=own&limit=2&cursor=${first.nextCursor}`,
+    );
+    assert.deepEqual(
+      [...first.items, ...second.items].map(({ id }) => id),
+      [ids[1], ids[3], ids[4], ids[5]],
+    );
+    assert.equal(second.nextCursor, undefined);
+    for (const query of ["order=desc", "cursor=x"])
+      assert.equal((await own.get(`/invocations?sort=start&${query}`)).status, 400);
+    await own.close();
+  });
+
+  it("name who holds the slots for which one waits", async () => {
+    const own = await AdminRig.start();
+    await own.send("PUT", "/limits/rules", { pattern: "*", concurrency: 1 });
+    await own.invoke(hang, { scope: "other" });
+    const [holder, waiting] = [
+      await own.invoke(hang, { scope: "own" }),
+      await own.invoke(hang, { scope: "own" }),
+    ];
+    const holdersOf = async (id) =>
+      (await own.get(`/invocations/${id}`)).json.slotHolders?.map((each) => each.id);
+    assert.deepEqual([await holdersOf(waiting), await holdersOf(holder)], [[holder], undefined]);
+    await own.close();
+  });
+
   it("page through memory and store together, newest first, without gaps or repetitions", async () => {
     const own = await AdminRig.start();
     const all: string[] = [];

@@ -367,7 +367,7 @@ async function matchesAmong(
 }
 
 /** The row as it is now, unless it no longer matches or exists. Pauses for each, because one can hold megabytes. */
-async function matchingRow(
+export async function matchingRow(
   engine: EngineAccess,
   filter: Wanted,
   id: string,

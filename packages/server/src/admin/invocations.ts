@@ -6,6 +6,7 @@ import {
   SORT_DIRECTIONS,
   usualDirection,
   type InvocationDetail,
+  type InvocationSort,
   type InvocationSummary,
   type JournalEntryInfo,
   type Page,
@@ -22,7 +23,9 @@ import { FILTER_NAMES, findPage, readQueryFilter } from "./invocation-search.ts"
 import { detailOf, summaryOf, waitContextOf } from "./invocation-view.ts";
 import { journalPage, PAGE_ENTRIES_MAX } from "./journal-page.ts";
 import { decodeEntry } from "./journal-view.ts";
+import { findNextStarts } from "./next-starts.ts";
 import { detailTo, shownTo } from "./payloads.ts";
+import { slotHolders } from "./slot-holders.ts";
 
 const PAGE_DEFAULT = 50;
 const PAGE_MAX = 1_000;
@@ -39,16 +42,21 @@ export async function listInvocations(exchange: AdminExchange): Promise<AdminAns
   );
   const filter = withWholeIds(engine, readQueryFilter(query));
   const pageSize = Math.max(1, queryCount(limit, "limit", PAGE_DEFAULT, PAGE_MAX));
+  const by = oneOf(...INVOCATION_SORTS)(sort ?? "created", "sort");
+  if (by === "start") {
+    oneOf("asc")(order ?? "asc", "order");
+    const page = await findNextStarts(engine, { filter, limit: pageSize, cursor });
+    return { body: { ...page, items: page.items.map((item) => shownTo(exchange.operator, item)) } };
+  }
   const body: Page<InvocationSummary> = await findPage(
     engine,
-    { filter, order: orderOf(sort, order), limit: pageSize, cursor },
+    { filter, order: orderOf(by, order), limit: pageSize, cursor },
     (context, row) => [shownTo(exchange.operator, summaryOf(context, row))],
   );
   return { body };
 }
 
-function orderOf(sort: string | undefined, given: string | undefined): InvocationOrder {
-  const by = oneOf(...INVOCATION_SORTS)(sort ?? "created", "sort");
+function orderOf(by: Exclude<InvocationSort, "start">, given: string | undefined): InvocationOrder {
   const direction = oneOf(...SORT_DIRECTIONS)(given ?? usualDirection(by), "order");
   if (by === "created") return direction === "desc" ? "newest" : "oldest";
   if (by === "duration") return direction === "desc" ? "longest" : "shortest";
@@ -60,6 +68,7 @@ export async function getInvocation(exchange: AdminExchange): Promise<AdminAnswe
   readQuery(exchange);
   const { id } = requireInvocation(engine, param(exchange, "id"));
   const blocked = await blockedBy(engine, requireInvocation(engine, id));
+  const holders = await slotHolders(engine, requireInvocation(engine, id));
   const context = await waitContextOf(engine, [requireInvocation(engine, id)]);
   // Read again, because it may have changed meanwhile.
   const row = requireInvocation(engine, id);
@@ -67,6 +76,9 @@ export async function getInvocation(exchange: AdminExchange): Promise<AdminAnswe
   const body: InvocationDetail = {
     ...detailTo(exchange.operator, await detailOf(engine, context, row)),
     ...(blocked === undefined ? {} : { blockedBy: blocked }),
+    ...(holders.length === 0
+      ? {}
+      : { slotHolders: holders.map((holder) => shownTo(exchange.operator, holder)) }),
     ...decisions,
   };
   return { body };

@@ -27,7 +27,7 @@ import type { Output } from "../../output/output.ts";
 import type { Cell } from "../../output/table.ts";
 import { fullTime, relativeTime } from "../../output/time.ts";
 import { previewText } from "../../output/value.ts";
-import { showBlockers } from "../../shared/blockers.ts";
+import { showBlockers, showSlotHolders } from "../../shared/blockers.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 import { showWhile, watchOption } from "../../shared/watch.ts";
 
@@ -79,6 +79,7 @@ export const describe: Command = defineCommand({
       out.result(detail, () => {
         show(detail, audit, out);
         if (detail.blockedBy !== undefined) showBlockers(detail.blockedBy, out);
+        if (detail.slotHolders !== undefined) showSlotHolders(detail.slotHolders, out);
         showJournal(detail, entries, out);
         showSteps(entries, out);
         showEvents(detail.events, out);
