@@ -13,6 +13,7 @@ import type { Bulk } from "../parts/bulk.tsx";
 import { CopyButton } from "../parts/copy-button.tsx";
 import { Name, shownCount } from "../parts/names.tsx";
 import { StateMark, type State } from "../parts/state-mark.tsx";
+import { PauseButton, RollBackButton } from "../services/ways-out.tsx";
 
 const OFFERS = { retry: TRY_NOW, resume: RESUME, move: MOVE, cancel: CANCEL };
 
@@ -140,6 +141,14 @@ function ActionButton({
   readonly action: IncidentAction;
   readonly bulk: Bulk;
 }): JSX.Element {
+  if (action.kind === "roll-back" && bulk.isAllowed)
+    return (
+      <RollBackButton service={action.service} to={action.to}>
+        {action.label}…
+      </RollBackButton>
+    );
+  if (action.kind === "pause" && bulk.isAllowed)
+    return <PauseButton handler={action.service}>{action.label}…</PauseButton>;
   if ("page" in action)
     return (
       <a class="act" href={`#${action.page}`}>

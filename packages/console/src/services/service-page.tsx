@@ -52,7 +52,7 @@ export function ServicePage({ name }: { readonly name: string }): JSX.Element {
       </p>
       {documentation !== undefined && <p class="lead">{shownLine(documentation)}</p>}
       <div class="actions">
-        <PauseButton handler={name} />
+        <PauseButton handler={name}>Pause its calls…</PauseButton>
         {value.deployments.length > 1 && <RollBackButton service={name}>Roll back…</RollBackButton>}
       </div>
       <ServiceHistory service={name} />

@@ -64,30 +64,17 @@ export function WaysOut({ onChange, children }: WaysOutProps): JSX.Element {
   );
 }
 
-type ButtonProps = { readonly isMain?: boolean; readonly children?: ComponentChildren };
+type ButtonProps = { readonly children: ComponentChildren };
 
-export function RollBackButton({ isMain, children, ...rollBack }: RollBackAsked & ButtonProps): JSX.Element {
-  return (
-    <AskButton asked={{ rollBack }} isMain={isMain === true}>
-      {children ?? `Roll back ${rollBack.service}…`}
-    </AskButton>
-  );
+export function RollBackButton({ children, ...rollBack }: RollBackAsked & ButtonProps): JSX.Element {
+  return <AskButton asked={{ rollBack }}>{children}</AskButton>;
 }
 
-export function PauseButton({ isMain, children, ...pause }: PauseAsked & ButtonProps): JSX.Element {
-  return (
-    <AskButton asked={{ pause }} isMain={isMain === true}>
-      {children ?? "Pause its calls…"}
-    </AskButton>
-  );
+export function PauseButton({ children, ...pause }: PauseAsked & ButtonProps): JSX.Element {
+  return <AskButton asked={{ pause }}>{children}</AskButton>;
 }
 
-function AskButton({ asked, isMain, children }: { readonly asked: Asked } & ButtonProps): JSX.Element | null {
+function AskButton({ asked, children }: { readonly asked: Asked } & ButtonProps): JSX.Element | null {
   const ask = useContext(Ask);
-  if (!useMay("operator")) return null;
-  return (
-    <button class={isMain === true ? "main" : undefined} onClick={() => ask(asked)}>
-      {children}
-    </button>
-  );
+  return useMay("operator") ? <button onClick={() => ask(asked)}>{children}</button> : null;
 }

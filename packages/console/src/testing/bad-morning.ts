@@ -1,7 +1,7 @@
 /**
  * A shop with thirteen services after a week, on a bad morning: a release has broken payments two hours ago, a customer's calls stand
- * behind an approval, two wallets wait for each other, an import hangs, one order is poisoned, and reminders are on their way to a
- * process that is gone.
+ * behind an approval, two wallets wait for each other, an import hangs and keeps the next one waiting, one order is poisoned, a shelf
+ * is miscounted, and reminders are on their way to a process that is gone.
  *
  *   node packages/console/src/testing/bad-morning.ts    prints the console's address, and runs until it is interrupted
  */

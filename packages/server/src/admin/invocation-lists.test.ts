@@ -328,6 +328,7 @@ describe("lists of invocations", () => {
         ["longerThan=4s", [d]],
         ["shorterThan=4s", []],
         ["result=success", []],
+        ["tags=customer=nobody", []],
       ] as const) {
         for (const name of new URLSearchParams(query).keys()) tried.add(name);
         const { json } = await own.get(`/invocations?${query}`);

@@ -46,7 +46,10 @@ export function beginningOf(
   const words = `since the release of ${sentenceTime(at)}`;
   const isCurrent = engine.tables.service(service)?.deployment === row.id;
   if (!isCurrent || to === undefined || !serving.some(({ id }) => id === to)) return { words };
-  const [page, line] = [pageOf(["services"]), command("deployments", "activate", to)];
+  const [page, line] = [
+    pageOf(["services", service]),
+    command("services", "roll-back", service, "--to", to, "--because", "it fails"),
+  ];
   return {
     words,
     rollBack: { kind: "roll-back", service, from: row.id, to, label: "Roll back", page, command: line },

@@ -53,7 +53,10 @@ export function remindersOf(world: World) {
 /** The services that have no release in this week. */
 export function shopOf(world: World) {
   const billing = billingOf(world, false);
-  const stock = object("stock", KEPT, { reserve: (ctx) => step(world, ctx, "reserve", 30) });
+  const stock = object("stock", KEPT, {
+    reserve: (ctx) => step(world, ctx, "reserve", 30),
+    count: async (ctx, onShelf: number) => ctx.set("onShelf", onShelf),
+  });
   const mail = service("mail", KEPT, {
     send: handler({ tags }, (ctx, _to: OfCustomer) => step(world, ctx, "send", 120)),
   });

@@ -82,7 +82,7 @@ function troubles(past: Past, world: World, shop: ReturnType<typeof shopOf>): Ev
   const unpaid = (n: number) => order(past, shop, `unpaid-${n}`, CUSTOMERS[n % CUSTOMERS.length], 2_000 + n);
   const rule = {
     pattern: "imports",
-    rule: { concurrency: 2, description: "", disabled: false },
+    rule: { concurrency: 1, description: "", disabled: false },
     expectedVersion: -1,
   };
   return [
@@ -101,6 +101,8 @@ function troubles(past: Past, world: World, shop: ReturnType<typeof shopOf>): Ev
     ],
     [BROKEN_FOR_MS + MINUTE, () => past.release("billing-2", [billingOf(world, true)])],
     ...spread(UNPAID_ORDERS, BROKEN_FOR_MS, MINUTE, unpaid),
-    [BROKEN_FOR_MS, () => past.client.send(imports.catalogue, "stuck.csv")],
+    [BROKEN_FOR_MS, () => past.client.send(imports.catalogue, "stuck.csv", { scope: "imports" })],
+    [HOUR, () => past.client.send(imports.catalogue, "prices.csv", { scope: "imports" })],
+    [DAY, () => past.client.send(shop.stock.count, "product-3", -40)],
   ].concat([[150 * MINUTE, () => order(past, shop, "poisoned", "zoë", 500)]]);
 }
