@@ -26,6 +26,7 @@ export const check: Command = defineCommand({
       value: "URL|FILE",
       help: "an admin API, or a file of holdfast journals export; default HOLDFAST_ADMIN_URL or http://localhost:9070",
     },
+    "admin-url": { type: "string", value: "URL", help: "the same as --against URL" },
     strict: {
       type: "boolean",
       help: "end with 1 also if it cannot tell for an invocation, or the file lacks its service",
@@ -48,7 +49,9 @@ export const check: Command = defineCommand({
       const hint = "Name the file that exports your services.";
       throw new CliError("file-not-found", `There is no file ${file}`, { exitCode: ExitCode.notFound, hint });
     }
-    const journals = journalsOf(options.against, options, environment);
+    if (options.against !== undefined && options["admin-url"] !== undefined)
+      throw usageError("--against and --admin-url both name the journals", { hint: "Give one of them." });
+    const journals = journalsOf(options.against ?? options["admin-url"], options, environment);
     const report = await new FileCheck(file, environment).run(journals, (count) => {
       if (count % PROGRESS_EVERY === 0) out.progress(`${count} journals`);
     });

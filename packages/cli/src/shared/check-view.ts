@@ -20,6 +20,7 @@ export function printCheck(out: Output, report: CheckReport): void {
   out.print(out.paint(goOn === total ? "green" : "bold", checkHeadline(report)));
   printGroups(out, groups);
   const notes = [];
+  if (report.stop > 0) notes.push("A replay ends at the first difference, so check again after each edit.");
   const others = Object.entries(otherServices).map(([name, count]) => `${shownLine(name)} (${count})`);
   if (others.length > 0)
     notes.push(`Not checked, because the new code does not serve them: ${others.join(", ")}.`);

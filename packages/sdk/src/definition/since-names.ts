@@ -4,10 +4,15 @@ const FIRST_PARAMETER = /^(?:async\s+)?([\w$]+)\s*=>|^[^(]*\(\s*([\w$]+)/;
 const CALL = /(?<![\w$.])([\w$]+)\.since\(\s*(["'`])([^"'`\\$\n]{1,200})\2\s*\)/g;
 const COMMENT = /^\s*\/\/.*$|^\s*\/\*[^]*?\*\//gm;
 
+/** Without the comments that begin a line. */
+export function withoutComments(text: string): string {
+  return text.replaceAll(COMMENT, "");
+}
+
 export function sinceNamesIn(run: (...args: never[]) => unknown): readonly string[] {
   const text = Function.prototype.toString.call(run);
   if (!text.includes(".since(")) return [];
   const [, bare, listed] = FIRST_PARAMETER.exec(text) ?? [];
-  const calls = [...text.replaceAll(COMMENT, "").matchAll(CALL)];
+  const calls = [...withoutComments(text).matchAll(CALL)];
   return [...new Set(calls.flatMap(([, on, , name = ""]) => (on === (bare ?? listed) ? [name] : [])))];
 }

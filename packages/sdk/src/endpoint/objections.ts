@@ -10,8 +10,13 @@ import {
   type Verdict,
 } from "@holdfast/protocol";
 
+import { withoutComments } from "../definition/since-names.ts";
 import { messageOf, userFrameOf } from "../replay/failure.ts";
 import { isSameStep, subject, verb, type Mismatch } from "../replay/mismatch.ts";
+
+const STEP = /\.run\s*\(\s*(["'`])(.*?)\1/g;
+/** Characters of a suggested name. */
+const NAME_LENGTH_MAX = 60;
 
 export const HANGS: Objection = {
   kind: "cannot-tell",
@@ -26,59 +31,70 @@ export const LOOPS: Objection = {
   reason: "the handler issues commands in a loop that never waits",
 };
 
-/** `source`: the text of the handler's function. */
-export function mismatchObjection({ recorded, later, now, callSite }: Mismatch, source: string): Objection {
+/** What is known of the new code besides its commands. */
+export interface NewCode {
+  /** The text of the handler's function. */
+  readonly source: string;
+  /** True for a name of `ctx.since` that the invocation has met. Its answer is given, so it cannot guard another change. */
+  readonly hasMet: (name: string) => boolean;
+}
+
+export function mismatchObjection({ recorded, later, now, callSite }: Mismatch, code: NewCode): Objection {
+  const was = shown(recorded);
   const stop = (cause: Objection["cause"], reason: string, edit: string): Objection => ({
     kind: "stops",
     cause,
-    at: shown(recorded),
+    at: was,
     ...placed(callSite),
     reason,
     edit,
   });
+  const since = (name: string): string => sinceCall(name, code);
+  const newOrOld = (name: string): string => `if (${since(name)}) { new } else { old }`;
   const keep = `Keep it for the runs that have it: if (!${since(`no-${nameOf(recorded)}`)}) { … }`;
-  if (!("command" in now))
+  if (!("command" in now)) {
+    const edit = `${keep}. If it is still there, behind a new wait: if (ctx.since("…")) { the wait }`;
     return {
-      ...stop(
-        "removed",
-        "the new code waits before it gets there",
-        `${keep}. Put a new wait into if (ctx.since("…"))`,
-      ),
+      ...stop("removed", "the new code waits before it gets there", edit),
       detail: `it waits for ${now.waitsFor}`,
     };
+  }
   const { command, difference } = now;
   const is = shown(command);
-  if (is === shown(recorded)) {
+  if (is === was) {
     const edit = `Compute them as before for the runs that are past it: ${newOrOld(`new-${nameOf(recorded)}`)}`;
     const detail = `${difference?.field}: ${difference?.recorded} was recorded, and is ${difference?.now} now`;
     return { ...stop("other-arguments", "the new code gives it other arguments", edit), detail };
   }
   if (command.type === MessageType.Output) return stop("removed", "the new code ends before it", keep);
-  // The journal does not say what the code would do after the difference, but its text often does.
-  const isKept = isNamedIn(source, recorded);
+  // The journal does not say what the code would do after the difference. Its text may show that the recorded step is still there.
+  // If it does not, the step may be in a function that the handler calls: only the author knows, and gets an edit for each case.
+  const isKept = hasStep(code.source, recorded);
   if (later.some((other) => isSameStep(other, command))) {
+    const order = newOrOld(`${nameOf(command)}-first`);
     return isKept
-      ? stop(
-          "moved",
-          `the new code calls ${is} first`,
-          `Keep the order for the runs that have it: ${newOrOld(`${nameOf(command)}-first`)}`,
-        )
-      : stop("removed", `the new code leaves it out, and goes on with ${is}`, keep);
+      ? stop("moved", `the new code calls ${is} first`, `Keep the order for the runs that have it: ${order}`)
+      : stop("removed", `the new code goes on with ${is}`, `${keep}. If it has only moved: ${order}`);
   }
-  const oldName = `If only the name has changed, keep ${shown(recorded)}`;
-  if (!isKept && recorded.type === command.type && isNamedIn(source, command))
+  const asked = since(nameOf(command));
+  const guard = `if (${asked}) { … }`;
+  const areSteps = recorded.type === MessageType.Run && command.type === MessageType.Run;
+  if (isKept || (recorded.type !== MessageType.Run && recorded.type !== command.type))
     return stop(
-      "replaced",
-      `the new code calls ${is} in its place`,
-      `${oldName}. Otherwise: ${newOrOld(nameOf(command))}`,
+      "inserted",
+      `the new code calls ${is} first`,
+      `Leave it out for the runs that are past this place: ${guard}`,
     );
-  const guard = `Leave it out for the runs that are past this place: if (${since(nameOf(command))}) { … }`;
-  const mayBeRenamed = !isKept && recorded.type === command.type;
-  return stop("inserted", `the new code calls ${is} first`, mayBeRenamed ? `${guard}. ${oldName}` : guard);
+  const instead = areSteps
+    ? `If ${is} is the new name of ${was}: ctx.run(${asked} ? ${JSON.stringify(command.name)} : ${JSON.stringify(recorded.name)}, …)`
+    : `If ${is} replaces ${was}: ${newOrOld(nameOf(command))}`;
+  return stop("replaced", `the new code calls ${is} there`, `${instead}. If it is added: ${guard}`);
 }
 
-function isNamedIn(source: string, { name }: Command): boolean {
-  return name !== undefined && ['"', "'", "`"].some((quote) => source.includes(quote + name + quote));
+/** True if the text calls `run` with the name of this step. */
+function hasStep(source: string, { type, name }: Command): boolean {
+  const calls = [...withoutComments(source).matchAll(STEP)];
+  return type === MessageType.Run && calls.some(([, , written]) => written === name);
 }
 
 /** Waits for signals and awakeables are no commands, so a change of them shows only in what the handler waits for. */
@@ -104,12 +120,11 @@ function waitsOf({ signals, namedSignals }: AwaitingSet): ReadonlyArray<string |
   ];
 }
 
-function since(name: string): string {
+function sinceCall(wanted: string, { hasMet }: NewCode): string {
+  const base = wanted.slice(0, NAME_LENGTH_MAX) || "change";
+  let name = base;
+  for (let number = 2; hasMet(name); number++) name = `${base}-${number}`;
   return `ctx.since(${JSON.stringify(name)})`;
-}
-
-function newOrOld(name: string): string {
-  return `if (${since(name)}) { new } else { old }`;
 }
 
 /** A step by its name, anything else with its verb. The key of a call and the target of a signal differ from run to run. */

@@ -7,6 +7,7 @@ import { service } from "../services/service.ts";
 import { inProcessEndpoint } from "./in-process.ts";
 
 const never = () => assert.fail("a step was executed");
+const run = (ctx, name: string) => ctx.run(name, never);
 const step = (completionId: number, name: string, value?: unknown) => [
   { type: MessageType.Run, completionId, name },
   { type: MessageType.RunCompletion, completionId, result: { kind: "value", value: encodeValue(value) } },
@@ -60,10 +61,9 @@ it("a trial executes neither an open step nor a new one, and logs nothing", asyn
 });
 
 it("tells the kinds of change apart, and each edit that it names saves the run", async () => {
-  const run = (ctx, name: string) => ctx.run(name, never);
   const cases = {
     inserted: [
-      async (ctx) => void [await run(ctx, "a"), await run(ctx, "x"), await run(ctx, "b")],
+      async (ctx) => void [await run(ctx, "a"), await run(ctx, "x"), await ctx.run("b", never)],
       'if (ctx.since("x")) { … }',
       async (ctx) => void [await run(ctx, "a"), ctx.since("x") && (await run(ctx, "x")), await run(ctx, "b")],
     ],
@@ -73,7 +73,7 @@ it("tells the kinds of change apart, and each edit that it names saves the run",
       async (ctx) => void [!ctx.since("no-a") && (await run(ctx, "a")), await run(ctx, "b")],
     ],
     moved: [
-      async (ctx) => void [await run(ctx, "b"), await run(ctx, "a")],
+      async (ctx) => void [await run(ctx, "b"), await ctx.run("a", never)],
       'if (ctx.since("b-first")) { new } else { old }',
       async (ctx) => {
         for (const name of ctx.since("b-first") ? ["b", "a"] : ["a", "b"]) await run(ctx, name);
@@ -81,7 +81,7 @@ it("tells the kinds of change apart, and each edit that it names saves the run",
     ],
     replaced: [
       async (ctx) => void [await run(ctx, "a"), await run(ctx, "x")],
-      'if (ctx.since("x")) { new } else { old }',
+      'ctx.run(ctx.since("x") ? "x" : "b", …)',
       async (ctx) => void [await run(ctx, "a"), await run(ctx, ctx.since("x") ? "x" : "b")],
     ],
   };
@@ -91,6 +91,27 @@ it("tells the kinds of change apart, and each edit that it names saves the run",
     assert.ok(found.edit.includes(edit), found.edit);
     assert.equal((await verdict(saved)).kind, "goes-on", cause);
   }
+});
+
+it("names the edits for a new name and for a new step, unless the handler's text shows which it is", async () => {
+  const ofHelper = (ctx) =>
+    ["a", "x"].reduce((last, name) => last.then(() => run(ctx, name)), Promise.resolve());
+  const withOldWord = async (ctx) => {
+    await ctx.run("a", never);
+    // It was ctx.run("b", never).
+    await ctx.run("x", never);
+    await ctx.signal("b");
+  };
+  for (const go of [ofHelper, withOldWord])
+    assert.equal(
+      (await verdict(go)).edit,
+      'If `x` is the new name of `b`: ctx.run(ctx.since("x") ? "x" : "b", …). If it is added: if (ctx.since("x")) { … }',
+    );
+});
+
+it("suggests no name of ctx.since that the run has met", async () => {
+  const go = async (ctx) => void [ctx.since("x"), await ctx.run("x", never), await ctx.run("a", never)];
+  assert.match((await verdict(go)).edit, /: if \(ctx\.since\("x-2"\)\)/);
 });
 
 it("finds code that waits in front of a recorded command, and other arguments", async () => {

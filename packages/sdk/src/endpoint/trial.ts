@@ -6,6 +6,7 @@ import {
   GOES_ON,
   isCommandType,
   MessageType,
+  sinceSubject,
   verdictMessage,
   type EngineEnd,
   type EngineMessage,
@@ -124,7 +125,10 @@ class Replay implements EngineEnd {
       this.#end(
         mismatch === undefined
           ? failureObjection(message, this.#session.isReplaying)
-          : mismatchObjection(mismatch, this.#program.source()),
+          : mismatchObjection(mismatch, {
+              source: this.#program.source(),
+              hasMet: (name) => this.#session.notes.get(sinceSubject(name)) !== undefined,
+            }),
       );
     } else if (isCommandType(message.type) && (this.#newCommands += 1) > NEW_COMMANDS_MAX) {
       this.#cutOff(LOOPS);
