@@ -13,11 +13,11 @@ const billing = service(
   { charge: () => Promise.reject(new Error("down\u001b[2J")) },
 );
 
-function open(webhook: string) {
+function open(webhook: string, services = [billing], dir = new TemporaryDirectory().path) {
   const console = { port: 0, settings: { "incidents.webhook": webhook } };
   return Holdfast.open({
-    dir: new TemporaryDirectory().path,
-    services: [billing],
+    dir,
+    services,
     log: () => {},
     onWarning: () => {},
     console,
@@ -36,6 +36,23 @@ test("incidents shows a call that fails, and the command that it offers works", 
   assert.ok(!stdout.includes("\u001b"));
   const [, words] = /Try now: holdfast (.*)/.exec(stdout);
   assert.equal((await holdfast(...words.split(" "), "--yes")).code, 0);
+});
+
+test("a delayed send whose handler is gone needs someone", async () => {
+  const dir = new TemporaryDirectory().path;
+  const before = await open("", [billing], dir);
+  await before.send(billing.charge, undefined, { delay: "3d" });
+  await before.close();
+  await using engine = await open("", [service("billing", { pay: async () => {} })], dir);
+  const { stdout } = await until(
+    async () => {
+      const printed = await runHere(["incidents", "--admin-url", engine.consoleUrl]);
+      return /billing/.test(printed.stdout) && printed.code === 1 && printed;
+    },
+    "the incident",
+    { pauseMs: 200 },
+  );
+  assert.match(stdout, /Nobody serves the code that calls of billing\/charge need\n {2}Hit: 1 call\n/);
 });
 
 test("a webhook that is no web address is refused, and not repeated", async () => {

@@ -14,10 +14,11 @@ test(
   async () => {
     await using opened = new AsyncDisposableStack();
     const sent = [];
-    const receiver = createServer(async (request, response) => {
+    const take = async (request, response) => {
       sent.push(JSON.parse(Buffer.concat(await request.toArray()).toString()));
       response.writeHead(200, { connection: "close" }).end();
-    });
+    };
+    const receiver = createServer((request, response) => void take(request, response));
     await new Promise((listening) => receiver.listen(0, "127.0.0.1", listening));
     opened.defer(() => void receiver.close());
     const webhook = `http://127.0.0.1:${receiver.address().port}/secret-path`;

@@ -22,11 +22,11 @@ import { Survey } from "./survey.ts";
 import { UnservedCalls, type Unserved } from "./unserved-calls.ts";
 import { Usual } from "./usual.ts";
 
-/** After a look the watch rests this many times as long as it took, within these bounds, ms. A request ends the rest after a fifth. */
+/** After a look the watch rests this many times as long as it took, within these bounds, ms. A request ends the rest after a tenth. */
 const REST_FACTOR = 100;
 const REST_MS_MIN = 15_000;
 const REST_MS_MAX = 60_000;
-const ASKED_SHARE = 1 / 5;
+const ASKED_SHARE = 1 / 10;
 const SERIES_MAX = 100;
 
 export type IncidentSources = {

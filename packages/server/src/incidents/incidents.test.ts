@@ -157,7 +157,7 @@ test("a problem that comes and goes is sent once, a short absence of handlers an
   const naps = service("naps", { take: (ctx) => ctx.sleep("30d") });
   const rig = await WatchRig.start(t, [naps]);
   rig.freeBytes = () => 3 * 86_400_000 - (rig.past.clock.now() - START);
-  await rig.past.client.send(naps.take);
+  const nap = await rig.past.client.send(naps.take);
   rig.away.add(rig.past.engine.tables.service("naps").deployment);
   assert.deepEqual(kinds(await rig.after(1)), ["unserved note"]);
   rig.away.clear();
@@ -172,7 +172,8 @@ test("a problem that comes and goes is sent once, a short absence of handlers an
   }
   await rig.after(5);
   assert.deepEqual(await rig.sent(2), ["began server ticket", "healed server ticket"]);
+  await rig.past.engine.propose({ kind: "pause", id: nap.invocationId });
   const { open } = await rig.after(8 * 60);
-  assert.deepEqual(kinds({ open }), ["disk ticket", "pause note"]);
+  assert.deepEqual(kinds({ open }), ["disk ticket", "paused-runs note", "pause note"]);
   assert.equal(open[0].title, "The disk will be full in about 2d");
 });

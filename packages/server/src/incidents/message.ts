@@ -28,7 +28,15 @@ export function messageOf({ event, incident }: News, consoleUrl: string): Webhoo
     text: `${chatText(lines.filter(Boolean).join("\n"))}\n${url}`,
     event,
     incident: id,
-    ...{ kind, severity, service, handler, key, calls, since, healedAt, url },
+    kind,
+    severity,
+    service,
+    handler,
+    key,
+    calls,
+    since,
+    healedAt,
+    url,
   };
 }
 

@@ -27,12 +27,13 @@ export class WatchRig {
   static async start(t: TestContext, services): Promise<WatchRig> {
     const rig = new WatchRig();
     const directory = new TemporaryDirectory();
-    const receiver = createServer(async (request, response) => {
+    const take = async (request, response) => {
       const body = JSON.parse(Buffer.concat(await request.toArray()).toString());
       rig.asked += 1;
       if (rig.status === 200) rig.taken.push(body);
       response.writeHead(rig.status, { connection: "close" }).end();
-    });
+    };
+    const receiver = createServer((request, response) => void take(request, response));
     await new Promise((listening) => receiver.listen(0, "127.0.0.1", listening));
     rig.#url = `http://127.0.0.1:${receiver.address().port}/secret-path`;
     rig.past = new Past(directory.path, START, () => ({ freeBytes: rig.freeBytes(), usedBytes: 0 }));
@@ -70,9 +71,9 @@ export class WatchRig {
     await this.past.engine.checkpoint();
     // A look that began before the checkpoint may be under way. After it, the watch rests.
     await this.watch.report();
-    await this.past.advanceTo(this.past.clock.now() + 12_001);
+    await this.past.advanceTo(this.past.clock.now() + 6_001);
     await this.watch.report();
-    await this.past.advanceTo(this.past.clock.now() + 12_001);
+    await this.past.advanceTo(this.past.clock.now() + 6_001);
     return await this.watch.report();
   }
 
