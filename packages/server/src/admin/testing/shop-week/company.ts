@@ -55,7 +55,7 @@ export function shopOf(world: World) {
   const billing = billingOf(world, false);
   const stock = object("stock", KEPT, {
     reserve: (ctx) => step(world, ctx, "reserve", 30),
-    count: async (ctx, onShelf: number) => ctx.set("onShelf", onShelf),
+    count: async (ctx, onShelf: number) => ctx.state.set("onShelf", onShelf),
   });
   const mail = service("mail", KEPT, {
     send: handler({ tags }, (ctx, _to: OfCustomer) => step(world, ctx, "send", 120)),
