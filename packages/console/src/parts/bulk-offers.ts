@@ -86,7 +86,7 @@ export const RUN_AGAIN: BulkOffer = {
   toDo: (what) => `Run ${what} again`,
   done: "run again",
   warning:
-    "New invocations get the same inputs, and do all steps anew, on the newest deployment. The old ones stay as they are.",
+    "New invocations do all steps once more, also those that had succeeded, on the newest deployment. The old ones stay as they are.",
 };
 
 const FROM_FAILED: BulkOffer = {

@@ -124,7 +124,13 @@ type QuestionProps = {
   readonly onNo: () => void;
 };
 
-function Question({ job: { offer, problem }, plan, onEdit, onYes, onNo }: QuestionProps): JSX.Element {
+function Question({
+  job: { offer, request, problem },
+  plan,
+  onEdit,
+  onYes,
+  onNo,
+}: QuestionProps): JSX.Element {
   const [delay, setDelay] = useState(offer.request.delay);
   const [isTyped, setIsTyped] = useState(false);
   const isNoTime = delay !== undefined && parseDuration(delay) === undefined;
@@ -140,7 +146,7 @@ function Question({ job: { offer, problem }, plan, onEdit, onYes, onNo }: Questi
           {problem}
         </p>
       )}
-      {count !== 0 && offer.warning !== undefined && <p>{offer.warning}</p>}
+      {count !== 0 && offer.warning !== undefined && <p>{warningOf(offer, request)}</p>}
       {count !== 0 && delay !== undefined && (
         <label>
           Start them in{" "}
@@ -186,6 +192,11 @@ function Question({ job: { offer, problem }, plan, onEdit, onYes, onNo }: Questi
       </form>
     </>
   );
+}
+
+function warningOf({ warning }: BulkOffer, { result }: BulkRequest): string | undefined {
+  if (result === undefined) return warning;
+  return "New invocations keep all up to this step, and do what follows it once more, also what had succeeded. The old ones stay as they are.";
 }
 
 function titleOf({ toDo }: BulkOffer, count: number | undefined): string {
