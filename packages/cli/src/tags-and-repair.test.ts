@@ -159,6 +159,7 @@ test("many are run again with an edited input or result, after a dry run, and co
     (await op.run("invocations", "restart", id, "--input", '{"zip":"1"}', "--dry-run")).stderr,
     /\$\.customer +"bob" → \(none\)/,
   );
+  await op.refused(1, "request-invalid", "invocations", "restart", id, "--patch", "null");
   const edited = await op.json("invocations", "restart", "--tag", "customer=bob", "--edit", "rate=5", "-y");
   assert.equal(await op.outcome(edited.restarted[0].newInvocationId), "bad");
   assert.deepEqual(charged, ["ada", "ada", "bob"]);

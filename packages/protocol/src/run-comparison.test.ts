@@ -59,3 +59,8 @@ test("as many steps as possible are aligned, also in long runs", () => {
   const long = compareRuns(runOf({ name: "x" }, ...numbered(0, 3_000)), runOf(...numbered(0, 3_000)));
   assert.ok(long.length >= 3_001);
 });
+
+test("the time until a restart does not count for the step that it executes again", () => {
+  const restart = { ...runOf({ name: "ship", ms: 60_001 }), createdAt: new Date(60_000).toISOString() };
+  assert.equal(compareRuns(runOf({ name: "ship" }), restart)[0].sides[1].tookMs, 1);
+});

@@ -22,17 +22,16 @@ export type ComparedStep = {
   readonly differences: readonly StepDifference[];
 };
 
+type Run = Pick<InvocationDetail, "journal"> & { readonly createdAt?: string };
+
 /** A shorter difference says nothing: the machine may have been busy. */
 const DURATION_MS_MIN = 100;
 const DURATION_FACTOR = 2;
 /** Most pairs of steps that are considered for the best alignment. Beyond, the next pair that fits is taken. */
 const PAIRS_MAX = 4_000_000;
 
-export function compareRuns(
-  one: Pick<InvocationDetail, "journal">,
-  other: Pick<InvocationDetail, "journal">,
-): readonly ComparedStep[] {
-  const [left, right] = [sidesOf(one.journal), sidesOf(other.journal)];
+export function compareRuns(one: Run, other: Run): readonly ComparedStep[] {
+  const [left, right] = [sidesOf(one), sidesOf(other)];
   return aligned(left.map(keyOf), right.map(keyOf)).map(([a, b]) => stepOf(left[a ?? -1], right[b ?? -1]));
 }
 
@@ -55,14 +54,16 @@ export function differenceText({ sides: [one, other], differences }: ComparedSte
   return words.join(", ");
 }
 
-function sidesOf(journal: readonly JournalEntryInfo[]): readonly ComparedSide[] {
+function sidesOf({ journal, createdAt = "" }: Run): readonly ComparedSide[] {
   const byIndex = new Map(journal.map((entry) => [entry.index, entry]));
   return journal
     .filter(({ kind }) => kind === "command")
     .map((entry) => {
       const outcome = entry.completedBy === undefined ? undefined : byIndex.get(entry.completedBy);
       const { value = isOutput(entry) ? entry.value : undefined, failure = entry.failure } = outcome ?? {};
-      const { at, completedAt } = entry;
+      const { completedAt } = entry;
+      // A restart has kept the command with its old time, and executed it again.
+      const at = entry.at < createdAt && createdAt <= (completedAt ?? "") ? createdAt : entry.at;
       return {
         entry,
         isOpen: entry.completed === false,

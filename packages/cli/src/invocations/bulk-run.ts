@@ -2,6 +2,9 @@
 import type { Client } from "@holdfast/client";
 import { shownLine, type BulkProgress, type BulkRequest } from "@holdfast/protocol";
 
+import { CliError } from "../cli-error.ts";
+import { ExitCode } from "../exit-code.ts";
+import { failureOf } from "../failure.ts";
 import type { Output } from "../output/output.ts";
 
 /** Combined result of several bulk actions, or of their dry runs. */
@@ -45,11 +48,19 @@ export async function runBulk(
 
 async function untilFinished(client: Client, out: Output, begun: BulkProgress): Promise<BulkProgress> {
   let last = begun;
-  for await (const progress of client.admin.invocations.followBulk(begun)) {
-    const { matched, done, failedCount, dryRun, finished } = progress;
-    last = progress;
-    if (!finished)
-      out.progress(dryRun ? `${matched} found` : `${done + failedCount} of ${matched} found so far`);
+  try {
+    for await (const progress of client.admin.invocations.followBulk(begun)) {
+      const { matched, done, failedCount, dryRun, finished } = progress;
+      last = progress;
+      if (!finished)
+        out.progress(dryRun ? `${matched} found` : `${done + failedCount} of ${matched} found so far`);
+    }
+  } catch (error) {
+    const { error: code, message, exitCode } = failureOf(error);
+    if (begun.dryRun || exitCode !== ExitCode.unreachable) throw error;
+    // A second restart of all that matches would also take the new invocations.
+    const hint = `Do not repeat the command: its job goes on when the server is back. See holdfast jobs describe ${begun.id}`;
+    throw new CliError(code, message, { exitCode, hint });
   }
   out.endProgress();
   return last;

@@ -79,9 +79,13 @@ const READERS: { readonly [Kind in keyof ActionValues]: Field<ReadValues[Kind]> 
   patch: (value, path) => {
     if (typeof value === "object" && !Array.isArray(value))
       return storable(value, path) as ReadValues["patch"];
-    throw invalid(`"${path}" must be an object with the fields to change`, { field: path });
+    throw notPatch(path);
   },
 };
+
+function notPatch(path: string): HoldfastError {
+  return invalid(`"${path}" must be an object with the fields to change`, { field: path });
+}
 
 /** The readers of an action's fields, for `readFields`. */
 export function actionShape(
@@ -95,8 +99,10 @@ export function readAction(action: InvocationAction, body: unknown): ActionReque
   const read = readFields(body, actionShape(action, "one"));
   const request: Record<string, unknown> = { action };
   for (const [name, { kind, isRequired = false }] of actionFields(action, "one")) {
-    // Unlike in other fields, null counts in a value.
-    const value = kind === "value" ? (body as Record<string, unknown> | undefined)?.[name] : read[name];
+    const given = (body as Record<string, unknown> | undefined)?.[name];
+    // Unlike in other fields, null counts in a value. As a patch it is a slip, which must not become a restart without an edit.
+    if (kind === "patch" && given === null) throw notPatch(name);
+    const value = kind === "value" ? given : read[name];
     if (isRequired) required(value, name);
     if (value !== undefined) request[kind === "duration" ? `${name}Ms` : name] = value;
   }

@@ -82,6 +82,7 @@ for (const [name, order] of Object.entries(WAYS)) {
     const { bank, shipped, again, id } = await ran(t, order);
     assert.equal(await again(id, MENDED), "value");
     assert.equal(await again(id, MENDED), "value", "asking twice restarts once");
+    await assert.rejects(again(id, { ...FROM_FAILED, patch: { account: "bob" } }), /with another input/);
     assert.deepEqual([bank.charged, shipped], [["ada"], [{ zip: "89073", town: "Ulm" }]]);
   });
 }

@@ -60,7 +60,7 @@ function commandNamed({ tables }: EngineAccess, row: Readonly<Invocation>, name:
   });
 }
 
-/** The answer if an earlier restart is doing the work, or has done it. */
+/** The answer if an earlier restart is doing the work, or has done it. Throws if that lacks the edit, which would be lost. */
 export function restartedBefore(
   engine: EngineAccess,
   row: Readonly<Invocation>,
@@ -69,6 +69,15 @@ export function restartedBefore(
   if (typeof request.fromCommand !== "string") return undefined;
   const newest = toContinue(engine, row, request);
   if (newest === row || failureOf(newest) !== undefined) return undefined;
+  if (InputEdit.of(engine.tables, newest, request, undefined) !== undefined)
+    throw new HoldfastError(
+      "restart-unsupported",
+      {
+        invocationId: row.id,
+        reason: `it was restarted as ${newest.id}, with another input than this edit gives`,
+      },
+      { hint: "Nothing was changed. Look at that run: an edit does not correct what it has done." },
+    );
   const reason = "that was asked for before";
   return { id: row.id, action: "restart", outcome: "unchanged", newInvocationId: newest.id, reason };
 }
