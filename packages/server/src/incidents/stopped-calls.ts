@@ -1,7 +1,7 @@
 /** Finds calls that fail and are tried again, or are paused: a handler that fails for many, or a few poisoned calls. */
 
 import { failureGroupOf, failureSeen, newestFailure, type Tables } from "@holdfast/engine";
-import { sentenceTime, type IncidentAction, type IncidentSeverity } from "@holdfast/protocol";
+import { HANDLER_RULE, sentenceTime, type IncidentAction, type IncidentSeverity } from "@holdfast/protocol";
 import { failingSince } from "@holdfast/storage";
 
 import {
@@ -196,6 +196,10 @@ async function manyFail(
   const current = survey.engine.tables.service(handler.service)?.deployment;
   const areLeftBehind = calls.every(({ deployment }) => deployment !== current);
   const others = calls.length - usual.length;
+  const isPaused = [`${handler.service}/*`, nameOf(handler)].some((name) => {
+    const rule = survey.engine.tables.limitRules.get(HANDLER_RULE + name);
+    return rule?.concurrency === 0 && !rule.disabled;
+  });
   return {
     identity: failingIdentity(handler),
     kind: "failing",
@@ -205,11 +209,13 @@ async function manyFail(
     title: `${nameOf(handler)} fails ${words}`,
     impact: `${who} fail${areLeftBehind ? " on code that new calls no longer use" : ""}${behind}`,
     cause: `${usual.at(-1)?.cause}${others === 0 ? "" : ` (and ${counted(others, "call")} with other errors)`}`,
-    outlook: outlookOf(calls, survey.now),
+    outlook: isPaused
+      ? "The handler is paused, so their tries go on only when that has ended"
+      : outlookOf(calls, survey.now),
     ...hit,
     actions: [
       ...(rollBack === undefined ? [] : [rollBack]),
-      areLeftBehind ? resumeAction("move", handler) : pauseAction(handler.service),
+      ...(areLeftBehind ? [resumeAction("move", handler)] : isPaused ? [] : [pauseAction(handler.service)]),
       ...tryAgain(handler, calls),
     ],
   };
