@@ -39,7 +39,7 @@ const TEST_ARROWS: Readonly<Record<string, readonly string[]>> = {
   "packages/server": ["sdk"],
   "packages/sdk": ["server", "client"],
   "packages/client": ["server", "sdk"],
-  "packages/console": ["sdk"],
+  "packages/console": ["sdk", "server"],
   apps: ["simulator"],
   tools: ["sdk"],
 };
