@@ -30,9 +30,9 @@ describe("the console", IN_BROWSER, () => {
     await page.getByText("The server does not know this token.").waitFor();
     await page.getByLabel("Admin token").fill(TOKEN);
     await page.keyboard.press("Enter");
-    await heading(page, /without someone/);
+    await page.getByRole("link", { name: /^1 Wait for a decision/ }).waitFor();
     await page.reload();
-    await heading(page, /without someone/);
+    await page.getByRole("link", { name: /^1 Wait for a decision/ }).waitFor();
     assert.equal(page.url(), `${rig.server.adminUrl}/`);
     await press(page, "Sign out");
     await page.reload();
