@@ -57,3 +57,56 @@ test("an engine hears before an attempt's failure that functions of its steps ar
     [2, MessageType.Error, []],
   ]);
 });
+
+for (const ends of ["ends", "has had its time", "is cut off"]) {
+  test(`a process that stops keeps the failure of a step that timed out until its function ${ends}`, async () => {
+    const work = Promise.withResolvers();
+    const slow = service("slow", { go: (ctx) => ctx.run("deaf", () => work.promise, { timeout: "1s" }) });
+    const due = new Set();
+    let now = 0;
+    const timers = {
+      set: (ms, callback) => {
+        const timer = { at: now + ms, callback };
+        due.add(timer);
+        return () => due.delete(timer);
+      },
+    };
+    const pass = async (ms) => {
+      now += ms;
+      for (const timer of due) if (timer.at <= now && due.delete(timer)) timer.callback();
+      for (let turn = 0; turn < 20; turn++) await new Promise(setImmediate);
+    };
+    const decoder = new FrameDecoder();
+    const heard = [];
+    const connection = new NativeConnection({
+      pipe: {
+        write: (bytes) => heard.push(...decoder.push(bytes).map(({ type }) => type)) > 0,
+        end: () => {},
+        destroy: () => {},
+      },
+      programs: new ProgramTable(definitionsIn([slow])),
+      environment: systemEnvironment(
+        { log: () => {} },
+        { left: new LeftExecutions(), timers, elapsed: () => now },
+      ),
+      frameBytesMax: 100_000,
+      sessionsMax: 10,
+      onProblem: (message) => assert.fail(message),
+    });
+    const writer = new FrameWriter();
+    writer.appendMessage(1, startOf({ invocationId: SLOW, service: "slow", handler: "go" }));
+    writer.appendMessage(1, INPUT);
+    connection.receive(writer.take());
+    await pass(0);
+    const drained = connection.drain("shutting down");
+    await pass(1_000);
+    await pass(999);
+    assert.deepEqual(heard, [MessageType.Run, FrameType.GoAway]);
+    if (ends === "ends") work.resolve();
+    if (ends === "is cut off") connection.close("shutting down");
+    await pass(ends === "has had its time" ? 1 : 0);
+    await drained;
+    assert.deepEqual(heard.slice(2), [ends === "is cut off" ? FrameType.CloseSession : MessageType.Error]);
+    assert.equal(due.size, 0);
+  });
+}

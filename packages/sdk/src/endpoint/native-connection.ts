@@ -23,6 +23,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { Environment } from "../replay/environment.ts";
+import { whenAllAtRest } from "../replay/executions.ts";
 import { messageTooLarge } from "../replay/failure.ts";
 import type { ProgramTable } from "./program-table.ts";
 
@@ -276,10 +277,26 @@ export class NativeConnection {
 
   #send(session: OpenSession, message: SdkMessage): void {
     if (this.#isClosed || session.hasEnded) return;
+    if (this.#isDraining && message.type === MessageType.Error && this.#holdBack(session, message)) return;
     if (endsAttempt(message)) session.hasEnded = true;
     if (message.type === MessageType.Error) this.#tellIfAtWork(session.invocationId);
     session.waiting.push(message);
     this.#sendWaiting(session);
+  }
+
+  /**
+   * The attempt behind this failure goes to another process, which knows nothing of functions that have timed out here and still
+   * run. So the failure waits for them, as long as that attempt would have here. False if there are none.
+   */
+  #holdBack(session: OpenSession, failure: SdkMessage): boolean {
+    const { left, timers, elapsed } = this.#options.environment;
+    const now = elapsed();
+    const blocking = left.blocking(session.invocationId, now);
+    if (blocking.length === 0) return false;
+    const ms = Math.max(...blocking.map(({ blocksUntil }) => blocksUntil)) - now;
+    const abort = whenAllAtRest(blocking, ms, timers, () => this.#send(session, failure));
+    session.sdk = { receive: () => {}, abort };
+    return true;
   }
 
   /**

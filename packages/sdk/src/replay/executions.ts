@@ -202,6 +202,13 @@ export class LeftExecutions {
     return false;
   }
 
+  /** Aborted functions of the invocation that are still running, and have time left to end. */
+  blocking(invocationId: string, now: number): readonly Execution[] {
+    return [...this.#left.values()]
+      .flatMap((left) => left.map(({ execution }) => execution))
+      .filter((one) => one.invocationId === invocationId && one.end === undefined && one.blocksUntil > now);
+  }
+
   of(group: string): readonly Execution[] {
     if (this.#left.size === 0) return NONE;
     return this.#left.get(group)?.map(({ execution }) => execution) ?? NONE;

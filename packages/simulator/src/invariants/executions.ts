@@ -46,6 +46,8 @@ export class ExecutionMonitor implements Monitor {
   /** From here on two processes may not have been reached at the same time. */
   #isDivided = false;
   readonly #stopping = new Set<number>();
+  /** They had no attempt when their process began to stop, and the engine can send it none. */
+  readonly #unreachable = new WeakSet<Execution>();
   /** Executing now. */
   readonly #open = new Set<Execution>();
   /** Attempts that ended because something in them failed, by invocation. */
@@ -97,6 +99,9 @@ export class ExecutionMonitor implements Monitor {
         return;
       case "handlers-stopping":
         this.#stopping.add(event.process);
+        for (const execution of this.#open)
+          if (execution.begun.process === event.process && this.#hasLostItsAttempt(execution))
+            this.#unreachable.add(execution);
         return;
       case "handlers-died":
         this.#forget(event.process);
@@ -129,7 +134,11 @@ export class ExecutionMonitor implements Monitor {
       ({ begun: other, account: whose }) =>
         whose === account && other.key === begun.key && other.process !== begun.process,
     );
-    const isExcused = elsewhere === undefined || this.#isDivided || hasHadItsTime(elsewhere, now);
+    const isExcused =
+      elsewhere === undefined ||
+      this.#isDivided ||
+      this.#unreachable.has(elsewhere) ||
+      hasHadItsTime(elsewhere, now);
     this.#judge.holds("INV-5", isExcused, () => `in another process ${together(begun, elsewhere)}`);
     const beside = [...this.#open].filter((other) => other.begun.process === begun.process);
     const own = beside.filter((other) => other.account === account);
@@ -140,6 +149,10 @@ export class ExecutionMonitor implements Monitor {
     if (account?.target.kind !== "exclusive") return;
     const earlier = beside.find((other) => this.#isOfLastCall(other, account) && !hasHadItsTime(other, now));
     this.#judge.holds("SDK-4", earlier === undefined, () => together(begun, earlier));
+  }
+
+  #hasLostItsAttempt({ account, begun }: Execution): boolean {
+    return account !== undefined && this.#failed.get(account)?.has(begun.attempt) === true;
   }
 
   /** Executions of killed or completed invocations delay no other. */

@@ -35,8 +35,17 @@ export type HandlerMachine = {
   readonly sessionsMax: number;
   readonly creditBytes: number;
   readonly takesPassed: boolean;
+  /** There are other processes at its address. */
+  readonly hasReplicas: boolean;
   readonly lifetime: Lifetime;
 };
+
+/** Of a process without replicas. Nothing begins before it has ended, so its stop need not wait, and those seeds keep their runs. */
+class LeftAlone extends LeftExecutions {
+  override blocking(): [] {
+    return [];
+  }
+}
 
 /** `engine`: the process at the other end. */
 type Peer = { readonly engine: Lifetime; readonly term: string; readonly socket: SimSocket };
@@ -71,7 +80,7 @@ export class HandlerProcess {
         // As setTimeout: the wall clock does not matter to them.
         timers: { set: (ms, callback) => this.lifetime.after(ms, callback) },
         turns: createTurns(systemDefer()),
-        left: new LeftExecutions(),
+        left: machine.hasReplicas ? new LeftExecutions() : new LeftAlone(),
       },
     );
     network.listen(

@@ -344,6 +344,7 @@ export class World {
       sessionsMax: tuning.sessionsMax,
       creditBytes: tuning.creditBytes,
       takesPassed: tuning.takesPassed === true,
+      hasReplicas: (tuning.replicas ?? 1) > 1,
       lifetime,
     });
     this.#handlers[version].push(process);
