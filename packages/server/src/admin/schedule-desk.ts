@@ -113,10 +113,15 @@ export class ScheduleDesk {
     };
     this.#check(settings);
     const now = this.#engine.now();
-    const isNew = this.#engine.tables.schedules.get(name) === undefined;
-    if (isNew && new Calendar(settings).next(now) === undefined)
+    const known = this.#engine.tables.schedules.get(name);
+    if (known === undefined && new Calendar(settings).next(now) === undefined)
       throw scheduleInvalid("all its times have passed");
-    if (dryRun !== true) return this.#change(name, { op: "create", settings, replace, paused });
+    if (dryRun !== true) {
+      // The pause comes first, so that no time of the new settings runs.
+      if (replace && paused && known !== undefined && known.paused === undefined)
+        await this.#propose(name, { op: "pause", reason: "" });
+      return this.#change(name, { op: "create", settings, replace, paused });
+    }
     const counts = { ran: 0, skipped: 0, missed: 0, lastMissedAt: 0 };
     const unused = {
       createdAt: now,

@@ -142,13 +142,15 @@ test("catchUp says how late a time may run, and a month of seconds is passed ove
     catchUp: "1s",
     end: "2030-01-30",
   });
+  await before.schedules.create("each", before.work, { every: "1s", catchUp: "1s", end: "2030-01-30" });
   await using engine = await outage(before, 720.5 * HOUR);
   assert.deepEqual(before.runs, ["30T22:00", "30T23:00", "31T00:00"]);
   assert.match(
     (await outcomes(engine, "strict")).join(),
     /^missed 30 times because the engine was down[^,]*$/,
   );
-  assert.match((await outcomes(engine, "busy")).join(), /^missed over 100 times/);
+  assert.match((await outcomes(engine, "busy")).join(), /^missed over 719999 times/);
+  assert.equal((await engine.schedules.get("each")).counts.missed, 29 * 86_400);
 });
 
 test("jitter spreads the runs of schedules with the same times, and keeps each before its next time", async () => {
@@ -251,6 +253,10 @@ test("what cannot work is refused with the reason, at run time and in code", asy
     [{ cron: "0 0 30 2 *" }, /no day has such a time/],
     [{ cron: "2030-05-01T00:00:00" }, /five, six, or seven/],
     [{ cron: "@daily", zone: "Berlin" }, /"Berlin" is not a time zone/],
+    [{ cron: "@daily", zone: "BST" }, /may mean several time zones/],
+    [{ cron: "CRON_TZ=Europe/Berlin 0 2 * * *" }, /into the option "zone"/],
+    [{ cron: "@every 5m" }, /into the option "every"/],
+    [{ cron: "0 22-2 * * *" }, /cannot wrap around/],
     [{ every: "10ms" }, /at least a second/],
     [{ every: "1d", zone: "UTC" }, /interval has no "zone"/],
     [{ every: "1d", end: "2031-01-01T08:00" }, /a time with its zone/],
@@ -273,4 +279,13 @@ test("what cannot work is refused with the reason, at run time and in code", asy
     /more than 1000 times/,
   );
   await engine.schedules.create("job", engine.work, { every: "1h" });
+});
+
+test("a schedule that is replaced by a paused one is paused, and an earlier pause keeps its reason", async () => {
+  await using engine = await started({ every: "1h" });
+  const replace = () =>
+    engine.schedules.create("job", engine.work, { every: "2h", replace: true, paused: true });
+  assert.equal((await replace()).status, "paused");
+  await engine.schedules.pause("job", "moving");
+  assert.equal((await replace()).reason, "moving");
 });

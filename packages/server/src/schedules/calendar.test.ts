@@ -47,3 +47,45 @@ test("two years of some forms are those of a calculation that walks through them
     { numRuns: 6 },
   );
 });
+
+test("the spellings of other schedulers mean the same", () => {
+  for (const [theirs, ours] of [
+    ["0 0/20 * * * ?", "*/20 * * * *"],
+    ["5/15 2 * * *", "5,20,35,50 2 * * *"],
+    ["0 2 2/10 2/3 *", "0 2 2,12,22 2,5,8,11 *"],
+    ["0 2 * * 1/2", "0 2 * * 1,3,5"],
+    ["0 2 * January,march Wednesday-SATURDAY", "0 2 * 1,3 3-6"],
+  ])
+    assert.deepEqual(inBerlin(theirs, "2027-01-01", 40), inBerlin(ours, "2027-01-01", 40), theirs);
+});
+
+test("times are counted as if one by one, also where the clocks change", () => {
+  const changes = fc.constantFrom(
+    ["Europe/Berlin", "2027-03-28T01:00Z"],
+    ["Europe/Berlin", "2027-10-31T01:00Z"],
+    ["Australia/Lord_Howe", "2027-04-03T15:00Z"],
+    ["Australia/Lord_Howe", "2027-10-02T15:30Z"],
+    ["Pacific/Chatham", "2027-04-03T14:00Z"],
+    ["Pacific/Chatham", "2027-09-25T14:00Z"],
+  );
+  const fields = [
+    ["0", "7,59"],
+    ["0", "*/10", "15,50", "44-46"],
+    ["*", "2", "3", "1-3"],
+  ].map((values) => fc.constantFrom(...values));
+  const expression = fc.tuple(...fields).map((parts) => `${parts.join(" ")} * * *`);
+  const timing = fc.oneof(
+    { weight: 5, arbitrary: fc.record({ cron: fc.array(expression, { minLength: 1, maxLength: 3 }) }) },
+    fc.constant({ every: "7m" }),
+  );
+  const span = fc.nat(4 * 3_600_000);
+  fc.assert(
+    fc.property(changes, timing, span, span, ([zone, change], fields, before, behind) => {
+      const calendar = new Calendar({ ...fields, zone });
+      const [after, until] = [Date.parse(change) - before, Date.parse(change) + behind];
+      const count = calendar.between(after, until, Infinity).length;
+      assert.deepEqual(calendar.count(after, until, 20), { count, isMore: false });
+    }),
+    { numRuns: 150 },
+  );
+});

@@ -11,12 +11,19 @@ import { DAY_MS, Zone } from "./zone.ts";
 /** The first instant behind the given one. Infinite if there is none. */
 type Next = (after: number) => number;
 
+/** The times of one expression. */
+type Cron = { readonly next: Next; readonly pattern: CronPattern };
+
+const HOUR_MS = 3_600_000;
 const NEVER = Number.POSITIVE_INFINITY;
 /** The year 9999 begins. The library knows no later one. */
 const LAST_TIME = 253_370_764_800_000;
 
 export class Calendar {
-  readonly #sources: readonly Next[];
+  readonly #crons: readonly Cron[];
+  /** 0 if it has expressions. */
+  readonly #everyMs: number;
+  readonly #zone: Zone;
   readonly #start: number;
   readonly #end: number;
 
@@ -24,17 +31,20 @@ export class Calendar {
   constructor({ cron = [], every, zone = "UTC", start, end }: ScheduleFields) {
     this.#start = parseInstant(start ?? "") ?? 0;
     this.#end = Math.min(parseInstant(end ?? "") ?? LAST_TIME, LAST_TIME);
-    this.#sources =
-      every === undefined
-        ? [cron].flat().map((expression) => cronTimes(expression, new Zone(zone)))
-        : [intervalTimes(every, this.#start)];
+    this.#everyMs = parseDuration(every ?? "") ?? 0;
+    if (every !== undefined && this.#everyMs === 0) throw new RangeError(`"${every}" is no interval`);
+    this.#zone = new Zone(every === undefined ? zone : "UTC");
+    this.#crons = every === undefined ? [cron].flat().map((each) => cronTimes(each, this.#zone)) : [];
   }
 
   /** The first time behind `after`. Undefined if there is none. */
   next(after: number): number | undefined {
     const from = Math.max(after, this.#start - 1);
     if (from >= this.#end) return undefined;
-    const next = Math.min(...this.#sources.map((source) => source(from)));
+    const next =
+      this.#everyMs === 0
+        ? Math.min(...this.#crons.map((cron) => cron.next(from)))
+        : this.#start + (Math.floor((from - this.#start) / this.#everyMs) + 1) * this.#everyMs;
     return next <= this.#end ? next : undefined;
   }
 
@@ -60,21 +70,54 @@ export class Calendar {
     }
     return found;
   }
+
+  /** The number of those times. Of expressions it counts an hour at once, and gives up behind `hoursMax` hours that have times. */
+  count(after: number, until: number, hoursMax: number): { count: number; isMore: boolean } {
+    const last = Math.min(until, this.#end);
+    let first = this.next(after) ?? NEVER;
+    if (this.#everyMs > 0)
+      return { count: Math.max(0, Math.floor((last - first) / this.#everyMs) + 1), isMore: false };
+    let count = 0;
+    for (let hours = 0; first <= last && hours < hoursMax; hours++) {
+      const offset = this.#zone.offsetAt(first);
+      const hour = Math.floor((first + offset) / HOUR_MS) * HOUR_MS - offset;
+      let end = Math.min(hour + HOUR_MS - 1, last);
+      if (this.#zone.offsetAt(end) !== offset) end = this.#zone.changeBetween(first, end) - 1;
+      const secondOf = (instant: number): number => Math.floor((instant - hour) / 1_000);
+      // The first may stand for times that the clocks jumped over. Behind it, an expression has all its seconds from its next one on.
+      let seconds = 0n;
+      let following = NEVER;
+      for (const { next, pattern } of this.#crons) {
+        const own = next(first);
+        if (own <= end) seconds |= secondsInHour(pattern) & (-1n << BigInt(secondOf(own)));
+        following = Math.min(following, own <= end ? next(end) : own);
+      }
+      const bits = BigInt.asUintN(secondOf(end) + 1, seconds).toString(2);
+      count += 1 + bits.replaceAll("0", "").length;
+      first = following;
+    }
+    return { count, isMore: first <= last };
+  }
 }
 
-function intervalTimes(every: string, origin: number): Next {
-  const ms = parseDuration(every) ?? 0;
-  if (ms === 0) throw new RangeError(`"${every}" is no interval`);
-  return (after) => origin + (Math.floor((after - origin) / ms) + 1) * ms;
+/** A bit for each second of an hour, set if minute and second match. */
+function secondsInHour({ minute, second }: CronPattern): bigint {
+  const inMinute = BigInt(`0b${second.toReversed().join("")}`);
+  return minute.reduceRight((bits, matches) => (bits << 60n) | (matches === 1 ? inMinute : 0n), 0n);
 }
 
-function cronTimes(expression: string, zone: Zone): Next {
-  const pattern = new CronPattern(expression);
+const LONG_NAME =
+  /\b(?:(?:sun|mon|tues|wednes|thurs|fri|satur)day|january|february|march|april|june|july|august|september|october|november|december)\b/gi;
+
+function cronTimes(expression: string, zone: Zone): Cron {
+  // Other schedulers take "MONDAY", and "5/15" for every fifteenth from 5 on.
+  const short = expression.replace(LONG_NAME, (name) => name.slice(0, 3));
+  const pattern = new CronPattern(short, undefined, { sloppyRanges: true });
   const isEveryHour = pattern.hour.every((matches) => matches === 1);
   // Not through the library's `Cron`, which reads the machine's clock.
   const nextWall: Next = (wall) =>
     new CronDate(new Date(wall), 0).increment(pattern, { domAndDow: false }, false)?.getTime() ?? NEVER;
-  return isEveryHour ? wheneverShown(nextWall, zone) : onceEach(nextWall, zone);
+  return { pattern, next: isEveryHour ? wheneverShown(nextWall, zone) : onceEach(nextWall, zone) };
 }
 
 /** Each wall time fires once, when the clocks first reach it or jump over it. */

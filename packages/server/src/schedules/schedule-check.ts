@@ -58,13 +58,21 @@ const duration: Field<string> = (value, path) => {
   );
 };
 
+/** For what other schedulers take, by how the expression begins or what the library says. */
+const WAYS_OUT: ReadonlyArray<readonly [RegExp, string]> = [
+  [/^(?:CRON_)?TZ=/i, 'its time zone belongs into the option "zone"'],
+  [/^@every\b/i, 'an interval belongs into the option "every"'],
+  [/From value is larger/, 'a range cannot wrap around. Write two, such as "22-23,0-2" or "FRI-SUN,MON"'],
+];
+
 const expression: Field<string> = (value, path) => {
   const cron = shortField(value, path);
   let reason = "no day has such a time";
   try {
     if (new Calendar({ cron }).next(0) !== undefined) return cron;
   } catch (error) {
-    reason = (error as Error).message.replace(/^CronPattern: /, "").replace(/\.$/, "");
+    const message = (error as Error).message.replace(/^CronPattern: /, "").replace(/\.$/, "");
+    reason = WAYS_OUT.find(([sign]) => sign.test(`${cron.trim()} ${message}`))?.[1] ?? message;
   }
   throw scheduleInvalid(
     `the cron expression "${shortText(cron, SHOWN_LENGTH)}" cannot be used: ${shortText(reason, 2 * SHOWN_LENGTH)}`,
@@ -78,8 +86,13 @@ const cron: Field<string | readonly string[]> = (value, path) => {
   throw scheduleInvalid(`"${path}" takes 1 to ${EXPRESSIONS_MAX} expressions`, path);
 };
 
+/** Node knows abbreviations that the zone data do not have, with meanings that few expect: its "BST" is in Bangladesh. */
+const ABBREVIATION = /^(?!UTC|GMT|[CEMW]ET|[EMH]ST)[A-Z]{2}T$/i;
+
 const zone: Field<string> = (value, path) => {
   const name = text(value, path);
+  if (ABBREVIATION.test(name))
+    throw scheduleInvalid(`"${name}" may mean several time zones. Name a place, such as Europe/London`, path);
   try {
     new Zone(name).offsetAt(0);
     return name;

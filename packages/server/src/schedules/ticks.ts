@@ -20,8 +20,8 @@ import { Calendar } from "./calendar.ts";
 const CATCH_UP_DEFAULT_MS = 60_000;
 /** Most times of one schedule in a record. Further ones follow in the next. */
 const TIMES_MAX = 100;
-/** Late times are counted up to this number: a schedule of seconds has millions after a month. */
-const LATE_COUNTED_MAX = 100;
+/** Late times of expressions are counted in this many hours that have any, so that many schedules do not hold up the start. */
+const LATE_HOURS_MAX = 200;
 
 export type TickSource = {
   readonly tables: Tables;
@@ -118,12 +118,7 @@ export class SchedulePlan {
     let last = this.#calendar.last(from, until) ?? first.due;
     if (last > first.due && (this.behind(last - 1)?.at ?? 0) >= oldest)
       last = this.#calendar.last(from, last - 1) ?? first.due;
-    const count = 1 + this.#calendar.between(from, last, LATE_COUNTED_MAX).length;
-    return {
-      first: first.due,
-      last,
-      count: Math.min(count, LATE_COUNTED_MAX),
-      isMore: count > LATE_COUNTED_MAX,
-    };
+    const { count, isMore } = this.#calendar.count(from, last, LATE_HOURS_MAX);
+    return { first: first.due, last, count: 1 + count, isMore };
   }
 }
