@@ -281,7 +281,7 @@ export const order = workflow("order", { retry: { attempts: 1 }, inactivityTimeo
   const { groups } = await dev.event("unserved");
   assert.deepEqual(groups[0].invocations, [{ id, key: "ada" }]);
   await admin.invocations.resume(id);
-  await reaches("paused");
+  await reaches("backing-off");
   files.write("services.ts", order("pay"));
   await reaches("suspended");
 });

@@ -55,8 +55,10 @@ export const dev: Command = defineCommand({
     if (options.fresh) await wipe(data);
     const reporter = new DevReporter(out, environment.directory);
     using stop = stopSignal(() => out.note("Stopping."));
+    let loadedAt = Date.now();
     const server = await startServer({
       config,
+      hadOtherCode: (_url, createdAt) => createdAt < loadedAt,
       onFailed: (reason) => process.exit(exitCodeOfFailure(reason)),
       onLog: (line) => reporter.log(line),
     }).catch((error: unknown) => {
@@ -70,6 +72,7 @@ export const dev: Command = defineCommand({
       servicePort,
       admin: adminOf(server, config.values["admin.token"]),
       reporter,
+      onLoad: () => (loadedAt = Date.now()),
       stop,
       directory: environment.directory,
       variables: variablesFor(environment, out),

@@ -22,6 +22,8 @@ export type DevSessionOptions = {
   readonly servicePort: number | undefined;
   readonly admin: AdminClient;
   readonly reporter: DevReporter;
+  /** Called before each start of the services' process. */
+  readonly onLoad: () => void;
   readonly stop: AbortSignal;
 } & Pick<ServicesProcessOptions, "directory" | "variables">;
 
@@ -72,6 +74,7 @@ export class DevSession {
   /** Runs the services' process once. It has ended when this resolves. */
   async #runOnce(began: number): Promise<Ended> {
     const { file, directory, variables, reporter, stop } = this.#options;
+    this.#options.onLoad();
     const services = new ServicesProcess({
       file,
       directory,

@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 
-import { defaultFoldSettings, type FoldSettings } from "@holdfast/engine";
+import { defaultFoldSettings, IN_PROCESS_SCHEME, type FoldSettings } from "@holdfast/engine";
 import {
   parseDuration,
   shownLine,
@@ -132,12 +132,14 @@ export class Holdfast extends LocalClient {
     onWarning: (message: string) => void,
   ): Promise<Engine> {
     const keyPath = identityKeyPath(options.dir);
+    const openedAt = systemClock.now();
     return Engine.open({
       clock: systemClock,
       log: directory.log,
       store: directory.store,
       endpoints: endpointsOf(options.services, options.log === undefined ? {} : { log: options.log }),
       failures: embeddedFailures(options.log),
+      hadOtherCode: (url, createdAt) => url.startsWith(IN_PROCESS_SCHEME) && createdAt < openedAt,
       wasCrash: directory.wasCrash,
       drainMs: drainMsOf(options),
       // A server that used this directory before may have registered endpoints that only accept requests signed with its key.

@@ -74,7 +74,8 @@ for (const [name, [before, after, reason]] of Object.entries(changes)) {
       );
       assert.match(await engine.metrics(), /^holdfast_unserved_invocations\{cause="mismatch"\} 1$/m);
       await go(engine, id);
-      await until(() => rowOf(engine, id).status === "paused");
+      await until(() => rowOf(engine, id).status === "backing-off");
+      assert.ok(rowOf(engine, id).nextRetryAt > Date.now() + 30 * 60_000);
       assert.equal(rowOf(engine, id).commandCount, commandCount);
       assert.equal((await engine.unserved()).total, 1);
     }
@@ -83,6 +84,21 @@ for (const [name, [before, after, reason]] of Object.entries(changes)) {
     assert.equal((await engine.unserved()).total, 0);
   });
 }
+
+test("a run that began with this very code follows its policy at a mismatch", async () => {
+  let replays = 0;
+  const unsteady = workflow(
+    "order",
+    { retry: { attempts: 1, whenExhausted: "kill" }, inactivityTimeout: 0 },
+    async (ctx) => {
+      await ctx.run(`step ${(replays += 1)}`, () => 1);
+      await ctx.sleep(50);
+    },
+  );
+  await using engine = await open("unsteady", unsteady);
+  await engine.workflow(unsteady, "a").submit();
+  await assert.rejects(engine.workflow(unsteady, "a").attach(), /no longer matches the journal/);
+});
 
 test("a run whose handler is gone is listed, and one that an operator paused stays paused", async () => {
   const id = await asleep("gone", order("pay"));

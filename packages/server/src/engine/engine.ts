@@ -40,6 +40,7 @@ import { IdentitySigner } from "../invoker/restate/identity-signer.ts";
 import { askOnWire, RestateWire } from "../invoker/restate/restate-wire.ts";
 import type { WholeAnswer } from "../invoker/restate/whole-answer.ts";
 import { Trials } from "../invoker/trials.ts";
+import type { HadOtherCode } from "../invoker/unfit-code.ts";
 import type { NoWire, WhenLeading, Wire } from "../invoker/wire.ts";
 import type { HandlerMeters } from "../metrics/handler-meters.ts";
 import { sample, type Sample } from "../metrics/sample.ts";
@@ -105,6 +106,8 @@ export type EngineOptions = {
    * logged.
    */
   readonly failures?: FailureLogOptions | FailureListener;
+  /** Invocations for which it is true wait if the code does not fit them. Default: their retry policy decides. */
+  readonly hadOtherCode?: HadOtherCode | undefined;
   /** The engine has failed. The process must end, or the embedding program must drop the engine. */
   readonly onFailed: (reason: Error) => void;
   readonly onWarning: (message: string) => void;
@@ -173,6 +176,7 @@ export class Engine implements EngineAccess {
         for (const { wire } of this.#wires.values()) wire.send();
       },
       tracer: this.#tracer,
+      hadOtherCode: options.hadOtherCode,
       failureLog:
         options.failures === undefined
           ? undefined
@@ -360,11 +364,6 @@ export class Engine implements EngineAccess {
 
   askToSuspend(id: string): void {
     this.#invoker.askToSuspend(id);
-  }
-
-  /** From now on, a mismatch with the code of this deployment kills no invocation: see `spareMismatch`. */
-  spareUnfit(deployment: string): void {
-    this.#invoker.replaced.add(deployment);
   }
 
   /** True if handlers run in this process. */

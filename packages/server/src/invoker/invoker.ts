@@ -46,7 +46,7 @@ import { childIdOf } from "./child-id.ts";
 import { inEngineTime } from "./engine-time.ts";
 import { isHeldByPause, mustRetryInTurn } from "./limited-attempts.ts";
 import { RestingKeys } from "./resting-keys.ts";
-import { spareMismatch } from "./spared-mismatch.ts";
+import { waitIfUnfit, type HadOtherCode } from "./unfit-code.ts";
 import type { NoWire, Session, SessionListener, Wire } from "./wire.ts";
 
 /** Shortest time between two checks of timeouts, ms. */
@@ -99,6 +99,7 @@ export type InvokerOptions = {
   readonly tracer: InvocationTracer | undefined;
   /** Undefined if failures are not logged. */
   readonly failureLog: FailureListener | undefined;
+  readonly hadOtherCode?: HadOtherCode | undefined;
 };
 
 type WaitingAttempt = { readonly effect: StartAttemptEffect; readonly missed: DeliverEffect[] };
@@ -113,8 +114,6 @@ type Loss = {
 };
 
 export class Invoker implements AttemptEffects {
-  /** Deployments at whose address other code was registered. */
-  readonly replaced: Set<string> = new Set();
   readonly #options: InvokerOptions;
   readonly #attempts = new BusyMap<string, AttemptSession>();
   /** Attempts with messages to propose. */
@@ -320,9 +319,9 @@ export class Invoker implements AttemptEffects {
     }
     const { clock, tables } = this.#options;
     attempt.meter.received(message);
-    const sent = spareMismatch(
+    const sent = waitIfUnfit(
       tables,
-      this.replaced,
+      this.#options.hadOtherCode,
       attempt.id,
       inEngineTime(boundFailure(message, body), clock),
     );

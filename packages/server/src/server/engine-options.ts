@@ -59,6 +59,7 @@ export function engineOptions(
       ? { identity: identityKey(values["identity.keyFile"] || identityKeyPath(directory)) }
       : {}),
     ...(spans === undefined ? {} : { spans }),
+    hadOtherCode: options.hadOtherCode,
     failures: attemptLines(serverLog),
     onFailed: (reason) => endFailed(options, serverLog, reason),
     onWarning: serverLog.warn,

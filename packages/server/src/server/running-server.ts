@@ -5,6 +5,7 @@ import type { Servable } from "@holdfast/protocol";
 import { keepProcessAlive } from "../base/process-life.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { Authenticate } from "../ingress/auth/authenticator.ts";
+import type { HadOtherCode } from "../invoker/unfit-code.ts";
 import type { LogLine } from "../logging/log-line.ts";
 import type { ServerLog } from "../logging/server-log.ts";
 import type { LoadedConfig } from "./config.ts";
@@ -14,6 +15,8 @@ export type ServerOptions = {
   readonly config: LoadedConfig;
   /** Handlers to run in the server's own process. */
   readonly services?: readonly Servable[];
+  /** For a program that replaces code at its address, as `holdfast dev` does: these invocations wait if the code does not fit them. */
+  readonly hadOtherCode?: HadOtherCode;
   /** Called when the log has the reason. Default: exit with status 70. */
   readonly onFailed?: (reason: Error) => void;
   /** Receives the server's log. Default: `onWarning`, or else stderr, in the form that `logging.format` says. */

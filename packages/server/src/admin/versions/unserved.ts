@@ -12,6 +12,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
+import { STOPPED_AT_CODE } from "../../invoker/unfit-code.ts";
 import { sample, type Sample } from "../../metrics/sample.ts";
 import { checkedInvocation, openInvocations } from "../check.ts";
 import type { ReadFilter } from "../invocation-search.ts";
@@ -28,10 +29,6 @@ export type Unfit = {
 
 /** The columns by which the store counts invocations. `deployment` is "" before the first attempt. */
 export type Place = { readonly service: string; readonly handler: string; readonly deployment: string };
-
-/** The SDK's words for a stored value that its schema refuses, and for a handler that it lacks. They have no code of their own. */
-const STOPPED_AT_CODE =
-  / was accepted earlier, and |The schema of the present code adds to |this endpoint serves no handler /;
 
 /** True if the last attempt failed because the code did not fit, or was not there, and no operator has paused the invocation since. */
 export function hasStoppedAtCode(row: Readonly<Invocation>): boolean {

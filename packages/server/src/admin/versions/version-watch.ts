@@ -33,8 +33,17 @@ const LOOK_MS = 500;
 const REST_FACTOR = 20;
 const REST_MS_MIN = 2_000;
 const REST_MS_MAX = 60_000;
-/** Time between two questions to old deployments whether they are there, and to code whether it still refuses a journal, ms. */
-const ASK_MS = 15_000;
+/** Bounds of the time between two questions to old deployments whether they are there, and to code whether it still refuses a journal, ms. */
+const ASK_MS_MIN = 15_000;
+const ASK_MS_MAX = 3_600_000;
+
+/**
+ * Old versions are mostly switched off soon after a deploy. Later the questions become rare, because each one keeps a serverless
+ * deployment awake. `quietMs`: time since deployments have changed, or one has not answered.
+ */
+function askAgainMs(quietMs: number): number {
+  return Math.min(ASK_MS_MAX, Math.max(ASK_MS_MIN, quietMs / 10));
+}
 
 export type VersionWatchOptions = {
   /** The command or call that lists what nobody serves. */
@@ -54,6 +63,7 @@ export class VersionWatch {
   #roundsAhead = 0;
   #dueAt = 0;
   #askAt = 0;
+  #quietSince = 0;
   /** The deployments, as text, at the last round. */
   #registered: string | undefined = undefined;
   /** Deployments whose code may have been replaced, and has not judged their invocations yet. */
@@ -78,7 +88,6 @@ export class VersionWatch {
 
   /** Call when other code may answer at the address of a deployment. */
   codeReplaced(deployment: string): void {
-    this.#engine.spareUnfit(deployment);
     this.#replaced.add(deployment);
     this.#dueAt = 0;
   }
@@ -177,8 +186,12 @@ export class VersionWatch {
     await this.#takeOver();
     // After the moves, because an address that is off may take long to say so.
     if (hasChanged || performance.now() >= this.#askAt) {
-      this.#askAt = performance.now() + ASK_MS;
+      this.#askAt = performance.now() + ASK_MS_MIN;
       await Promise.all([this.#askOldDeployments(), this.#judgeUnfitAgain()]);
+      const now = performance.now();
+      if (hasChanged || this.#silent.size > 0) this.#quietSince = now;
+      // Somebody may have asked meanwhile.
+      if (this.#askAt > 0) this.#askAt = now + askAgainMs(now - this.#quietSince);
     }
     const hadProblem = this.#found !== undefined && this.problems().length > 0;
     this.#found = await this.#find(false);
