@@ -103,6 +103,8 @@ test("a file without services says what it exports instead", async () => {
   assert.match(message, /^none\.ts exports no services: it exports answer\./);
   assert.deepEqual(places, []);
   assert.match(fileError(await errorOf("empty.ts", "export {};\n"), directory).message, /exports nothing/);
+  const foreign = await errorOf("foreign.ts", 'export const cart = { name: "cart", object: {} };\n');
+  assert.match(fileError(foreign, directory).message, /exports services of Restate's SDK/);
 });
 
 test("something thrown that is no error is shown as it is", () => {

@@ -58,6 +58,11 @@ export async function loadServices(file: string): Promise<readonly Servable[]> {
   const candidates: unknown[] = Object.values(exports).flatMap((value: unknown) => value);
   const services = new Set(candidates.filter(isServable));
   if (services.size > 0) return [...services];
+  if (candidates.some(isOfRestate))
+    throw new NoServicesError(
+      `${basename(file)} exports services of Restate's SDK, which holdfast dev does not run, and holdfast check cannot replay without executing steps. ` +
+        "Start each version at its own address and register it: open invocations stay on theirs until it has drained",
+    );
   const names = Object.keys(exports);
   throw new NoServicesError(
     `${basename(file)} exports no services: ${names.length === 0 ? "it exports nothing" : `it exports ${names.join(", ")}`}. ` +
@@ -81,6 +86,12 @@ export class NoServicesError extends Error {
     super(message);
     this.stack = message;
   }
+}
+
+/** Such a definition has a name, and its handlers under the word for its kind. */
+function isOfRestate(value: unknown): boolean {
+  const { name, service, object, workflow } = (value ?? {}) as Readonly<Record<string, unknown>>;
+  return typeof name === "string" && typeof (service ?? object ?? workflow) === "object";
 }
 
 function isServable(value: unknown): value is Servable {

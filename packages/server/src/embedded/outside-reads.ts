@@ -30,17 +30,23 @@ export function listenToReads(listener: ReadListener): () => void {
 function replaceAll(): void {
   watchCalls(Date, "now", { name: "Date.now()", of: "the clock" });
   watchCalls(performance, "now", { name: "performance.now()", of: "the clock" });
+  watchCalls(process.hrtime, "bigint", { name: "process.hrtime.bigint()", of: "the clock" });
+  watchCalls(process, "hrtime", { name: "process.hrtime()", of: "the clock" });
   watchCalls(Math, "random", { name: "Math.random()", of: "chance" });
   for (const name of ["randomUUID", "getRandomValues"])
     watchCalls(globalThis.crypto, name, { name: `crypto.${name}()`, of: "chance" });
-  for (const name of ["randomUUID", "randomBytes", "randomInt"])
+  for (const name of ["randomUUID", "randomBytes", "randomInt", "randomFillSync"])
     watchCalls(crypto, name, { name: `${name}()`, of: "chance" });
   syncBuiltinESMExports();
   const construct = (target: DateConstructor, args: unknown[], newTarget: AnyFunction): object => {
     if (args.length === 0) tell({ name: "new Date()", of: "the clock" }, construct);
     return Reflect.construct(target, args, newTarget) as object;
   };
-  const watched = new Proxy(Date, { construct });
+  const apply = (target: DateConstructor): string => {
+    tell({ name: "Date()", of: "the clock" }, apply);
+    return target();
+  };
+  const watched = new Proxy(Date, { construct, apply });
   replace(Date.prototype, "constructor", watched);
   replace(globalThis, "Date", watched);
 }
