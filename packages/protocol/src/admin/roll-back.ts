@@ -1,6 +1,6 @@
 /** Bodies of the admin API about roll backs, and the words in which the command line and the console tell of one. */
 
-import type { CheckGroup, TagCounts } from "./check.ts";
+import { numberText, type CheckGroup, type TagCounts } from "./check.ts";
 import { pauseLine, type LimitRuleInfo } from "./limit-rules.ts";
 
 /** `POST /services/{service}/roll-back` */
@@ -116,11 +116,11 @@ function whoseText(tags: TagCounts): string {
   const each = tags.map(({ name, distinct, values }) => {
     const shown = values.slice(0, VALUES_SHOWN).map(({ value }) => value);
     const more = distinct - shown.length;
-    return `${name}: ${shown.join(", ")}${more > 0 ? ` and ${more.toLocaleString("en-US")} more` : ""}`;
+    return `${name}: ${shown.join(", ")}${more > 0 ? ` and ${numberText(more)} more` : ""}`;
   });
   return each.length === 0 ? "" : ` (${each.join("; ")})`;
 }
 
 function some(count: number, one: string, many: string): string {
-  return `${count.toLocaleString("en-US")} ${count === 1 ? one : many}`;
+  return `${numberText(count)} ${count === 1 ? one : many}`;
 }

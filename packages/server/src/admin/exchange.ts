@@ -11,13 +11,13 @@ import type { AuditLog } from "./audit-log.ts";
 import type { BulkActions } from "./bulk-actions.ts";
 import type { DeploymentChanges } from "./deployment-changes.ts";
 import type { Operator } from "./operators.ts";
-import type { RollBacks } from "./versions/roll-backs.ts";
+import type { RollBackDesk } from "./versions/roll-back-order.ts";
 
 export type AdminScope = {
   readonly settings: AdminSettings;
   readonly audit: AuditLog;
   readonly bulk: BulkActions;
-  readonly rollBacks: RollBacks;
+  readonly rollBacks: RollBackDesk;
   readonly deployments: DeploymentChanges;
   readonly onDefect: (error: unknown) => void;
 };

@@ -13,7 +13,8 @@ import { jsonOf, param, readQuery, type AdminAnswer, type AdminExchange } from "
 import { countInvocations } from "../invocation-counts.ts";
 import { description, pausesIn } from "../limit-rules.ts";
 import { failedSinceRelease } from "./failed-since-release.ts";
-import { judgeBack, type Source } from "./roll-backs.ts";
+import type { Source } from "./roll-back-order.ts";
+import { judgeBack } from "./roll-backs.ts";
 
 type Row = Readonly<DeploymentRow>;
 

@@ -7,15 +7,7 @@
 import { setTimeout as wait } from "node:timers/promises";
 
 import { documentKey, refuseDeployment, type Invocation, type RecordBody } from "@holdfast/engine";
-import {
-  CheckTally,
-  HoldfastError,
-  TagTally,
-  type AuditEntry,
-  type Objection,
-  type RollBack,
-  type Verdict,
-} from "@holdfast/protocol";
+import { CheckTally, HoldfastError, TagTally, type Objection, type Verdict } from "@holdfast/protocol";
 
 import { auditDocument } from "../../engine/audit-entry.ts";
 import type { Code, EngineAccess } from "../../engine/engine-access.ts";
@@ -25,13 +17,10 @@ import { checkedInvocation, checkInvocations, type CheckOptions } from "../check
 import { changeAction } from "../operator-actions.ts";
 import type { Operator } from "../operators.ts";
 import { moveInvocations } from "./move.ts";
+import type { Judged, Order, RollBackDesk, Wanted } from "./roll-back-order.ts";
 import { isPausedByHand } from "./unserved.ts";
 
 export type RollBackDeps = Pick<BulkDeps, "engine" | "audit" | "onDefect" | "onAction">;
-export type Source = RollBack["services"][number];
-type Wanted = { readonly to: string; readonly sources: readonly Source[]; readonly unchecked: boolean };
-type Order = Wanted & { readonly audit: AuditEntry };
-type Judged = Pick<RollBack, "going" | "staying">;
 
 const ORDERS = "roll-back/";
 const ORDERS_MAX = 1_000;
@@ -110,7 +99,7 @@ export async function judgeBack(
   return tally.result();
 }
 
-export class RollBacks {
+export class RollBacks implements RollBackDesk {
   readonly #deps: RollBackDeps;
   readonly #closing: AbortSignal | undefined;
 
@@ -126,7 +115,6 @@ export class RollBacks {
     for (const [, { text }] of rows) void this.#finish(JSON.parse(text) as Order, undefined);
   }
 
-  /** Resolves when the order is durable. `registration`: absent if new calls go to the deployment already. */
   async begin(wanted: Wanted, operator: Operator, registration: RecordBody | undefined): Promise<Order> {
     const { engine, audit, onAction } = this.#deps;
     const { to, sources, unchecked } = wanted;
@@ -144,7 +132,6 @@ export class RollBacks {
     return order;
   }
 
-  /** Moves what can move now, and sees to the rest in the background. */
   async carryOut(order: Order): Promise<Judged> {
     let left: readonly string[] | undefined;
     try {
