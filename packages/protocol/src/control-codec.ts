@@ -37,6 +37,13 @@ const NATIVE_RESTATE_VERSION = 6;
 /** Field of Start. */
 const TRIAL_ENTRIES = 140;
 
+type StartFlag = "takesSchemaNotes" | "isCodeReplaced" | "isMetered";
+const START_FLAGS = new Map<number, StartFlag>([
+  [120, "takesSchemaNotes"],
+  [123, "isCodeReplaced"],
+  [126, "isMetered"],
+]);
+
 export type ControlMessage = Exclude<Message, JournalMessage>;
 
 export function writeControl(writer: ProtobufWriter, message: ControlMessage): void {
@@ -162,6 +169,7 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   writer.bool(123, start.isCodeReplaced === true);
   writer.uint32(124, start.passedEntries ?? 0);
   writer.uint32(125, start.givenEntries ?? 0);
+  writer.bool(126, start.isMetered === true);
   if (start.tags !== undefined) {
     const mark = writer.begin(130);
     writeTags(writer, start.tags);
@@ -229,13 +237,22 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === 130) start.tags = readNestedTags(reader);
     else if (field === TRIAL_ENTRIES) Object.assign(start, { isTrial: true, knownEntries: reader.uint32() });
     else if (field === 141) start.awaitedBefore = readInnerAwaiting(reader, "Start");
-    else if (field !== 120 && field !== 123) reader.skip();
-    else if (reader.bool()) start[field === 120 ? "takesSchemaNotes" : "isCodeReplaced"] = true;
+    else readStartFlag(reader, start, START_FLAGS.get(field));
   }
   start.invocationId = invocationIdOf(id, start.invocationId);
   if (start.knownEntries === 0)
     throw new ProtocolError("value-invalid", "Start announces no journal entries");
   return start;
+}
+
+/** Skips a field that is no flag. */
+function readStartFlag(
+  reader: ProtobufReader,
+  start: Mutable<StartMessage>,
+  flag: StartFlag | undefined,
+): void {
+  if (flag === undefined) reader.skip();
+  else if (reader.bool()) start[flag] = true;
 }
 
 /** The raw id and its text are the same id; the text is restored if it was left out. */

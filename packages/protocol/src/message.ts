@@ -177,6 +177,8 @@ export type StartMessage = FlowControl & {
   passedEntries?: number;
   /** Number of first entries that the attempt which recorded the last command was given. It may have ended before it got them. */
   givenEntries?: number;
+  /** A rate counts the attempts. So no step has a second try in this one: it ends when one is due. */
+  isMetered?: true;
   /** Present if the handler has tags: those that the engine knows. */
   tags?: Tags;
   /** The SDK only judges the journal, see `verdict.ts`. Sent only to SDKs with `judges` in their manifest. */

@@ -84,6 +84,7 @@ export function pausesOf(tables: Tables, target: Target): LimitRule[] {
 
 /** True if a rate or a pause applies to a call, so that each try of a step has to ask for its turn. */
 export function isMetered(tables: Tables, target: Target): boolean {
+  if (!tables.limits.hasRates && !tables.limits.hasPauses) return false;
   const buckets = allBucketsOf(target, handlerBucketOf(tables, target));
   return buckets.some(
     (bucket) =>

@@ -9,6 +9,7 @@ export type LimitRuleIndex = {
   /** Those that rules for handlers name. */
   readonly services: ReadonlySet<string>;
   readonly hasPauses: boolean;
+  readonly hasRates: boolean;
   /** True if a rule gives calls defaults for their options. */
   readonly hasQueueing: boolean;
 };
@@ -20,6 +21,7 @@ export function indexOfRules(rules: ReadonlyMap<string, LimitRule>): LimitRuleIn
     rules,
     services: new Set(ofHandlers.map(({ pattern }) => serviceOfRule(pattern))),
     hasPauses: applied.some(({ concurrency }) => concurrency === 0),
+    hasRates: applied.some(({ rate }) => rate !== undefined),
     hasQueueing: applied.some(({ queueing }) => queueing !== undefined),
   };
 }

@@ -214,6 +214,22 @@ test("a short back-off passes within the request, a long one goes on in the next
   ]);
 });
 
+test("under a rate, a step leaves its next try to another request", async () => {
+  const failing = (): never => {
+    throw new Error("not yet");
+  };
+  const tested = service("tested", {
+    run: (ctx) => ctx.run("failing", failing, { retry: { attempts: 3, initial: 0 } }),
+  });
+  const handle = fetchHandler([tested], { log: () => {} });
+  const messages = await sent(handle, attemptRequest([INPUT], { isMetered: true }));
+  assert.deepEqual(
+    messages.map(({ type }) => type),
+    [MessageType.Run, MessageType.RunAttemptFailed, MessageType.Error],
+  );
+  assert.partialDeepStrictEqual(messages.at(-1), { nextRetryDelayMs: 0 });
+});
+
 test("a route that is open to everyone says so, once, unless it is on this machine", async (t) => {
   const warn = t.mock.method(console, "warn", () => {});
   const handle = fetchHandler([quick]);

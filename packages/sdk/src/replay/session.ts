@@ -139,6 +139,7 @@ export class Session implements SdkEnd {
         values: this.values,
         send: (message) => this.#send(message),
         changed: (step) => this.#stepChanged(step),
+        drain: () => this.receive({ type: MessageType.SuspendRequest, drains: true }),
       },
       this.notes,
     );

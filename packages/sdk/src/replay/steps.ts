@@ -52,6 +52,8 @@ export class Steps {
   readonly send: (message: SdkMessage) => void;
   /** Called when the state of a step has changed, because the end of the attempt can depend on it. */
   readonly changed: (step: RunStep) => void;
+  /** Ends the attempt as soon as the running functions have ended. */
+  readonly drain: () => void;
   /** No function begins any more in this attempt. */
   isDraining = false;
   /** While the notes hold steps, these wait after the replay too. `release` starts them. */
@@ -65,7 +67,7 @@ export class Steps {
   #keys: StepKeys | undefined = undefined;
 
   constructor(
-    of: Pick<Steps, "start" | "environment" | "group" | "values" | "send" | "changed">,
+    of: Pick<Steps, "start" | "environment" | "group" | "values" | "send" | "changed" | "drain">,
     notes: SchemaNotes,
   ) {
     this.start = of.start;
@@ -75,6 +77,7 @@ export class Steps {
     this.fencingTokens = new FencingTokens(of.start);
     this.send = of.send;
     this.changed = of.changed;
+    this.drain = of.drain;
     this.#notes = notes;
   }
 
@@ -481,7 +484,9 @@ export class RunStep {
     this.retryAt = this.#steps.environment.elapsed() + ms;
     this.#stopTimer = this.#steps.environment.timers.set(ms, () => {
       this.#stopTimer = undefined;
-      if (this.state === "backing off") this.start();
+      if (this.state !== "backing off") return;
+      if (this.#steps.start.isMetered === true && error !== FAILED_EARLIER) this.#steps.drain();
+      else this.start();
     });
   }
 

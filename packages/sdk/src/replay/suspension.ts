@@ -128,13 +128,13 @@ function whenWorthwhile({ awaited, active, environment }: Waiting): EndDecision 
 }
 
 /** The engine asked for a suspension. The only thing that can still be going on here is the back-off of a step. */
-function whenRequested({ awaited, active, environment }: Waiting): EndDecision {
+function whenRequested({ awaited, active, environment, isDraining }: Waiting): EndDecision {
   const first = earliest(active.filter(({ state }) => state === "backing off"));
   // A result was sent, and its acknowledgement cannot arrive in this attempt. The handler continues with it in the next one.
   const hasNews = awaited.some(({ step }) => (step as RunStep | undefined)?.state === "proposed");
   if (first === undefined || hasNews) return { kind: "suspend" };
   const backOffMs = first.retryAt - environment.elapsed();
-  if (!environment.acknowledges && backOffMs < environment.suspendSleepMs) return STAY;
+  if (!environment.acknowledges && !isDraining && backOffMs < environment.suspendSleepMs) return STAY;
   const others = awaited.filter(({ step }) => step === undefined);
   return { kind: "end", error: retryLater(first, backOffMs), others, isNews: false };
 }

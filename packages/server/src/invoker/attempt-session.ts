@@ -55,6 +55,8 @@ export class AttemptSession {
   readonly #openSteps: Set<number> | undefined;
   /** See `Wire.handsOver`. */
   handsOver = false;
+  /** Its Start said so. */
+  isMetered = false;
   /** Span of this attempt, if tracing is on. */
   span: AttemptSpan | undefined;
   readonly #timeouts: AttemptTimeouts;

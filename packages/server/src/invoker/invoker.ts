@@ -9,6 +9,7 @@ import {
   holdsCancel,
   isAnyWaitingForSlot,
   isCancel,
+  isMetered,
   openSteps,
   tellOfPassed,
   tellOfSchemas,
@@ -259,6 +260,8 @@ export class Invoker implements AttemptEffects {
     this.#attempts.set(effect.id, attempt);
     const journal = tables.journal(row, effect.start.knownEntries);
     effect.start.fence = this.#options.position();
+    attempt.isMetered = row.hasSlot && isMetered(tables, row.target);
+    if (attempt.isMetered) effect.start.isMetered = true;
     if (journal[0] !== undefined) tellOfSchemas(tables, effect.start, journal[0]);
     if (effect.attempt > 1 && tables.deployments.get(effect.start.deployment)?.manifest.takesPassed === true)
       tellOfPassed(effect.start, row, journal);
@@ -364,7 +367,7 @@ export class Invoker implements AttemptEffects {
           called?.();
         });
         for (const failure of taken.failures) this.#logSent(attempt, failure);
-        if (mustRetryInTurn(this.#options.tables, attempt.id, taken.failures))
+        if (!attempt.isMetered && mustRetryInTurn(this.#options.tables, attempt.id, taken.failures))
           attempt.session?.requestSuspend(true);
       } catch (error) {
         this.#giveUp(attempt, error);

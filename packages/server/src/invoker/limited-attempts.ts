@@ -6,7 +6,7 @@ import type { FailureMessage } from "./attempt-session.ts";
 
 /**
  * True if a step has failed that its SDK would try again within the attempt, where no rate counts it. A draining attempt leaves the try to
- * the next one.
+ * the next one. This is for attempts that are older than the rule: the others were told `isMetered`.
  */
 export function mustRetryInTurn(tables: Tables, id: string, failures: readonly FailureMessage[]): boolean {
   if (failures.length === 0 || failures.at(-1)?.type !== MessageType.RunAttemptFailed) return false;
