@@ -2,15 +2,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { service } from "@holdfast/sdk";
+import { object, service } from "@holdfast/sdk";
 
 import { QueryRig } from "../../server/src/query/testing/query-rig.ts";
 import { runHere } from "./testing/run-here.ts";
 
 const mail = service("mail", { send: async () => "sent" });
+const cart = object("cart", { add: async () => {} });
 
 async function shell(t) {
-  const { server } = await QueryRig.start(t, [mail]);
+  const { server } = await QueryRig.start(t, [mail, cart]);
   const variables = { HOLDFAST_ADMIN_URL: server.adminUrl, HOLDFAST_INGRESS_URL: server.ingressUrl };
   const run = (line) => runHere(line.split(" "), { variables, now: Date.now });
   const text = async (line) => {
@@ -36,6 +37,8 @@ test("a rule for a handler queues calls, which say where they wait", async (t) =
   for (const [line, complaint] of [
     ["rules set --handler mail/* --rate fast", /rate takes up to/],
     ["rules set a --handler mail/* --rate 1/s", /either scopes or a handler/],
+    ["rules set mail/* --rate 1/s", /for a scope named mail\. For the service, use --handler 'mail\/\*'/],
+    ["services pause cart/ada --because fraud", /with a star behind it: cart\/ada\/\*/],
     ["send mail/send --priority 11", /--priority takes a whole number from -10 to 10/],
     ["send mail/send --debounce-max soon", /--debounce-max takes a duration/],
   ])
@@ -58,6 +61,9 @@ test("a pause is said everywhere, may refuse callers, and keeps the rule that wa
   assert.match(await text("rules set --handler mail/* --concurrency 5"), /paused.*afterwards 5 at once/);
   assert.equal(await text("services resume mail"), "mail/* goes on: 5\n");
   await text("call mail/send");
+  await text("rules set blocked --concurrency 0");
+  await text("services pause --scope blocked --because twice");
+  assert.match(await text("services resume --scope blocked"), /^blocked stays paused/);
   assert.match(await text("audit"), /resume calls[^]*pause calls|pause calls[^]*resume calls/);
   const headers = { "x-holdfast-queue": "priority=high" };
   assert.equal((await fetch(`${server.ingressUrl}/mail/send`, { method: "POST", headers })).status, 400);

@@ -2,7 +2,7 @@
  * Finds the rules of buckets and of calls.
  *
  * A rule for scopes limits each bucket that its pattern matches, separately. Of several matching rules, the most specific one that sets
- * a limit decides it: compared part by part from the left, a name comes before "*".
+ * a limit decides it: compared part by part from the left, a name comes before "*". But an operator's pause has no exceptions.
  *
  * A rule for handlers has one bucket for all callers. The bucket of a service has a bucket below it for each handler and key with a
  * rule, and one for the rest.
@@ -58,12 +58,14 @@ export function isOfHandlers(bucket: string): boolean {
 /** The rule that decides this limit of a bucket. */
 export function ruleFor(rules: Rules, bucket: string, limit: Limit = "concurrency"): LimitRule | undefined {
   if (rules.size === 0) return undefined;
+  let found: LimitRule | undefined;
   for (const pattern of patternsOf(bucket)) {
     const rule = applied(rules, pattern);
     if (rule === undefined) continue;
-    if (rule[limit] !== undefined || (limit !== "weight" && isUnlimited(rule))) return rule;
+    if (limit === "concurrency" && rule.afterPause !== undefined) return rule;
+    if (rule[limit] !== undefined || (limit !== "weight" && isUnlimited(rule))) found ??= rule;
   }
-  return undefined;
+  return found;
 }
 
 function applied(rules: Rules, pattern: string): LimitRule | undefined {

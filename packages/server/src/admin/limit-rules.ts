@@ -123,9 +123,14 @@ function requireServed(tables: Tables, name: string): void {
   if (!name.startsWith(HANDLER_RULE)) return;
   const service = findService(tables, serviceOfRule(name));
   const [, handler = "", ...rest] = name.split("/");
-  if (rest.length === 0 && handler !== "*") findHandler(service, handler);
-  if (rest.length > 0 && service.manifest.kind === "service")
-    throw invalid(`"${service.manifest.name}" is a plain service, and has no keys`, { field: "pattern" });
+  const { name: served, kind } = service.manifest;
+  if (rest.length > 0 && kind === "service")
+    throw invalid(`"${served}" is a plain service, and has no keys`, { field: "pattern" });
+  if (rest.length > 0 || handler === "*" || service.handlers.has(handler)) return;
+  if (kind === "service") findHandler(service, handler);
+  const handlers = [...service.handlers.keys()];
+  const hint = `It has: ${handlers.join(", ")}. A key is named with a star behind it: ${served}/${handler}/*.`;
+  throw new HoldfastError("handler-not-found", { service: served, handler, handlers }, { hint });
 }
 
 export async function resumeLimitRule(exchange: AdminExchange): Promise<AdminAnswer> {

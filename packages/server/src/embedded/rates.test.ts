@@ -75,6 +75,38 @@ describe("a rate", () => {
       [0, 60_000, 120_000],
     );
   });
+
+  it("cuts no back-off short while other steps go on", async () => {
+    const tries = [];
+    await using r = await rig({ "handler:mail/*": { rate: "100/1s" } }, async (ctx) => {
+      const flaky = () => {
+        if (tries.push(r.engine.clock.now()) < 2) throw new Error("later");
+      };
+      const beside = ctx.run("flaky", flaky, { retry: { initial: "4s" } });
+      for (const name of "abc") await ctx.run(name, () => {});
+      await beside;
+    });
+    await r.send("a");
+    await r.engine.advance("1m");
+    assert.ok(tries[1] - tries[0] >= 2_000, tries.join());
+  });
+
+  it("holds for a step that was retrying before it was set", async () => {
+    const tries = [];
+    await using r = await rig({}, (ctx) => {
+      const failing = () => {
+        tries.push(r.engine.clock.now());
+        throw new Error("later");
+      };
+      return ctx.run("failing", failing, { retry: { initial: "1s", max: "1s" } });
+    });
+    await r.send("a");
+    await r.engine.settle();
+    await r.engine.setLimitRules({ "handler:mail/*": { rate: "1/m" } });
+    await r.engine.advance("50s");
+    // The first, the one that the server hears of, and the rate's one start.
+    assert.equal(tries.length, 3);
+  });
 });
 
 describe("the rule of a handler", () => {
@@ -245,6 +277,19 @@ describe("a pause", () => {
     await r.engine.resumeCalls("handler:mail/send");
     await r.engine.settle();
     assert.deepEqual(steps, ["one", "two"]);
+  });
+
+  it("of all scopes holds those with a rule of their own too, and a limit of 0 does not", async () => {
+    await using r = await rig({ "*": 0, big: 5, free: { unlimited: true } });
+    for (const scope of ["big", "small"]) await r.send(scope, { scope });
+    await r.engine.settle();
+    await r.engine.pauseCalls("*", { because: "maintenance" });
+    for (const scope of ["big", "free"]) await r.send(scope, { scope });
+    await r.engine.advance("1m");
+    assert.deepEqual(r.begun, ["big"]);
+    await r.engine.resumeCalls("*");
+    await r.engine.settle();
+    assert.deepEqual(r.begun.toSorted(), ["big", "big", "free"]);
   });
 
   it("of a key or a scope holds nothing else, and may refuse callers", async () => {

@@ -73,7 +73,15 @@ export const set: Command = defineCommand({
     });
     const state = rule.disabled ? ", disabled" : "";
     out.result(rule, () => out.print(`${shownName(rule)}: ${shownLimit(rule)}${state}`));
-    if (rule.handler === undefined) return;
+    if (rule.handler === undefined) {
+      const [first, ...rest] = rule.pattern.split("/");
+      const mayBeService = rest.length === 1 && first !== "*";
+      if (mayBeService && (await admin.services.list()).some(({ name }) => name === first))
+        out.note(
+          `This rule is for a scope named ${first}. For the service, use --handler '${rule.pattern}'.`,
+        );
+      return;
+    }
     const [service, name = ""] = [serviceOfRule(rule.pattern), rule.handler.split("/").at(-1)];
     const known = (await admin.services.list()).find((each) => each.name === service);
     if (known === undefined || (name !== "*" && !known.handlers.some((each) => each.name === name)))

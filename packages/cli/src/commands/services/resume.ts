@@ -15,6 +15,8 @@ export const resume: Command = defineCommand({
     const pattern = limitPatternOf(readPaused(args[0], options.scope));
     const answer = await connectTo(options, environment).admin.limitRules.resume(pattern);
     const limit = answer.rule === undefined ? "" : `: ${shownLimit(answer.rule)}`;
-    out.result(answer, () => out.print(`${shownPattern(pattern)} goes on${limit}`));
+    const isStillHeld = answer.rule?.concurrency === 0 && !answer.rule.disabled;
+    const state = isStillHeld ? "stays paused: its own rule has the limit 0" : `goes on${limit}`;
+    out.result(answer, () => out.print(`${shownPattern(pattern)} ${state}`));
   },
 });
