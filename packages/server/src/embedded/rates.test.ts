@@ -5,6 +5,7 @@ import { describe, it } from "node:test";
 
 import { object, service } from "@holdfast/sdk";
 
+import { refuseIfPaused } from "../engine/limit-rule-changes.ts";
 import { reasonFor } from "../engine/waiting-for.ts";
 import { createTestEngine } from "./test-engine.ts";
 import { Gate, rowOf, statusOf } from "./testing/semantics-rig.ts";
@@ -290,6 +291,19 @@ describe("a pause", () => {
     await r.engine.resumeCalls("*");
     await r.engine.settle();
     assert.deepEqual(r.begun.toSorted(), ["big", "big", "free"]);
+  });
+
+  it("refuses a request that is repeated after a takeover, unless it may have run without a trace", async () => {
+    const send = async () => {};
+    const services = [service("kept", { send }), service("gone", { journalRetention: "0s" }, { send })];
+    await using engine = await createTestEngine({ services });
+    await engine.pauseCalls("acme", { because: "unpaid", refuse: true });
+    const repeat = (name) => () => {
+      const target = { service: name, handler: "send", key: "", kind: "plain", scope: "acme" };
+      refuseIfPaused(engine.engine.tables, { id: "unknown", target }, true);
+    };
+    assert.throws(repeat("kept"), { code: "paused" });
+    assert.doesNotThrow(repeat("gone"));
   });
 
   it("of a key or a scope holds nothing else, and may refuse callers", async () => {

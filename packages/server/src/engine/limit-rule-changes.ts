@@ -145,14 +145,22 @@ function withRunning(tables: Tables, changes: readonly LimitRuleChange[]): reado
   });
 }
 
-/** Throws `paused` if a pause refuses this call. The repetition of one that was accepted is no new call. */
+/**
+ * Throws `paused` if a pause refuses this call. The repetition of one that was accepted is no new call. `isRepeated`: an earlier leader
+ * may have seen the request.
+ */
 export function refuseIfPaused(
   tables: Tables,
   { id, target }: { readonly id: string; readonly target: Target },
+  isRepeated = false,
 ): void {
   if (!tables.limits.hasPauses) return;
   const rule = pausesOf(tables, target).find(({ refuse }) => refuse);
   if (rule === undefined || tables.invocations.get(id) !== undefined) return;
+  const { service, handler } = target;
+  const settings = tables.handlerSettings(tables.service(service)?.deployment, service, handler);
+  // The refusal says that nothing was started. Of a handler whose invocations are not kept, nobody knows.
+  if (isRepeated && settings.journalRetentionMs === 0) return;
   const what = rule.pattern.startsWith(HANDLER_RULE)
     ? shownPattern(rule.pattern)
     : `The scope ${target.scope}`;

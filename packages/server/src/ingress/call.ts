@@ -79,8 +79,7 @@ export function handleCall(
       checkBody(body, req.headers["content-type"], address, settings.jsonDepthMax);
       const record = invokeRecord(context, req, address, { idempotencyKey, startAt, body, flow });
       const isRepeated = req.forwarded?.isRepeated === true;
-      // A refusal says that nothing was started, and an earlier leader may have accepted a repeated request.
-      if (!isRepeated) refuseIfPaused(engine.tables, record);
+      refuseIfPaused(engine.tables, record, isRepeated);
       if (mode === "call")
         call(context, res, record, { ...outputTypeOf(address.row, handler.name), isRepeated });
       else send(context, res, record);
