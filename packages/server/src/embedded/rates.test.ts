@@ -290,7 +290,7 @@ describe("a pause", () => {
     assert.deepEqual(r.begun, ["big"]);
     await r.engine.resumeCalls("*");
     await r.engine.settle();
-    assert.deepEqual(r.begun.toSorted(), ["big", "big", "free"]);
+    assert.deepEqual(r.begun, ["big", "big", "free"]);
   });
 
   it("refuses a request that is repeated after a takeover, unless it may have run without a trace", async () => {
