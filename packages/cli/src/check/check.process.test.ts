@@ -113,6 +113,7 @@ describe("holdfast check", { concurrency: 2 }, () => {
     writeFileSync(exported, contents.slice(0, contents.lastIndexOf('{"end"')));
     await refused(12, "export-invalid", "check", file, "--against", exported);
     await refused(3, "file-not-found", "check", file, "--against", "localhost:9070");
+    await refused(2, "usage", "check", file, "--against", files.path);
     await refused(4, "target-exists", "journals", "export", file);
   });
 

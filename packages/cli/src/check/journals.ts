@@ -16,7 +16,7 @@ import {
   type Message,
 } from "@holdfast/protocol";
 
-import { CliError } from "../cli-error.ts";
+import { CliError, usageError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
 
 export const EXPORT_HEAD = { format: "holdfast-journals", version: 1 } as const;
@@ -50,7 +50,12 @@ export async function* journalsAt(
 
 /** Throws at once if there is no such file. */
 export function journalsIn(path: string): AsyncGenerator<JournalLine, void, void> {
-  if (statSync(path, { throwIfNoEntry: false })?.isDirectory() === false) return readExport(path);
+  const isDirectory = statSync(path, { throwIfNoEntry: false })?.isDirectory();
+  if (isDirectory === false) return readExport(path);
+  if (isDirectory === true)
+    throw usageError(`${path} is a directory, and --against takes an address or an export`, {
+      hint: "An embedded engine has an admin API with the option console: { port: 9070 }.",
+    });
   throw new CliError("file-not-found", `There is no file ${path}`, {
     exitCode: ExitCode.notFound,
     hint: "--against takes a file of holdfast journals export, or the address of an admin API, with http:// or https://.",

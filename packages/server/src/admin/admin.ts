@@ -17,7 +17,7 @@ import { auditedEngine } from "./audited-engine.ts";
 import { getBackup } from "./backup-route.ts";
 import { BulkActions } from "./bulk-actions.ts";
 import { getChanges } from "./changes.ts";
-import { checkCode } from "./check.ts";
+import { checkCode } from "./check-route.ts";
 import { getCluster, handOver } from "./cluster-routes.ts";
 import { asksForConsole, sendConsole } from "./console-page.ts";
 import { listDecisions, settleAwakeable } from "./decisions.ts";

@@ -1,12 +1,6 @@
-/** Judges open invocations against code that may take them over: `checkInvocations`, and its route `POST /check`. */
+/** Judges open invocations against code that may take them over. */
 
-import {
-  deploymentAt,
-  trialStart,
-  usesRestateSdk,
-  type DeploymentRow,
-  type Invocation,
-} from "@holdfast/engine";
+import { trialStart, usesRestateSdk, type Invocation } from "@holdfast/engine";
 import {
   CheckTally,
   INVOCATION_STATUSES,
@@ -18,13 +12,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { Code, EngineAccess } from "../engine/engine-access.ts";
-import { invalid, readFields, record, text } from "../http/json-request.ts";
-import { requireDeployment } from "./deployment-lookup.ts";
-import { readUrl, requireHeaders } from "./deployments.ts";
-import { jsonOf, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
-import { withWholeIds } from "./invocation-lookup.ts";
-import { eachMatch, readFilter, type ReadFilter } from "./invocation-search.ts";
-import { noteReading } from "./noted-reading.ts";
+import { eachMatch, type ReadFilter } from "./invocation-search.ts";
 
 /** Most trials under way, and most bytes of their journals. Many, because the SDK waits a moment before some verdicts. */
 const TRIALS_MAX = 500;
@@ -128,37 +116,4 @@ export function checkedInvocation({ id, target, extras }: Readonly<Invocation>):
     ...(target.kind === "plain" ? {} : { key: target.key }),
     ...(tags === undefined ? {} : { tags }),
   };
-}
-
-export async function checkCode(exchange: AdminExchange): Promise<AdminAnswer> {
-  const { engine, res } = exchange;
-  readQuery(exchange);
-  const given = readFields(jsonOf(exchange), {
-    deployment: text,
-    url: text,
-    additionalHeaders: record(text),
-    filter: readFilter,
-  });
-  if ((given.deployment === undefined) === (given.url === undefined))
-    throw invalid('name the code to check: either "deployment" or "url"');
-  const code =
-    given.url === undefined
-      ? requireDeployment(engine.tables, given.deployment ?? "")
-      : await codeAt(engine, readUrl(given.url), given.additionalHeaders);
-  if (engine.tables.deployments.get(code.id) === undefined) noteReading(exchange, "check journals", code.url);
-  const options = { filter: withWholeIds(engine, given.filter ?? {}), isStopped: () => res.destroyed };
-  return { body: await checkInvocations(engine, code, options) };
-}
-
-async function codeAt(
-  engine: EngineAccess,
-  url: string,
-  own: ReadonlyMap<string, string> | undefined,
-): Promise<Code> {
-  const known: Readonly<DeploymentRow> | undefined = deploymentAt(engine.tables, url);
-  if (own !== undefined) requireHeaders(own, "additionalHeaders");
-  const headers = own === undefined ? (known?.headers ?? {}) : Object.fromEntries(own);
-  const isLambda = known?.manifest.restate?.lambda !== undefined;
-  const manifest = await engine.discover(url, headers, { isLambda });
-  return { id: known?.id ?? engine.deploymentId(), url, headers, manifest };
 }
