@@ -19,7 +19,10 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
       "several servers on one shared log: who leads, and how the others follow and pass requests on",
     ],
     ["incidents", "finds what needs someone, keeps it with its times, and has it sent"],
-    ["admin", "the HTTP API for operators; `restate/` answers the tools of Restate"],
+    [
+      "admin",
+      "the HTTP API for operators, with a folder for each large subject; `restate/` answers the tools of Restate",
+    ],
     ["webhook", "posts messages to an address until they have arrived, also across restarts"],
     ["history", "numbers of the last 30 days, for plots, and what can be read from them"],
     ["backup", "backups of a running engine, on a schedule, in directories and S3-compatible stores"],

@@ -13,7 +13,7 @@ import type { EngineHistory } from "../history/engine-history.ts";
 import type { ReceiveBudget } from "../http/receive-budget.ts";
 import type { Sample } from "../metrics/sample.ts";
 import type { QueryHost } from "../query/query-host.ts";
-import type { AuditLimits } from "./audit-log.ts";
+import type { AuditLimits } from "./audit/audit-log.ts";
 import type { OperatorAction } from "./operator-actions.ts";
 import type { AdminToken } from "./operators.ts";
 import type { Problem } from "./problems.ts";

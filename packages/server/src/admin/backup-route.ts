@@ -6,8 +6,8 @@ import { pipeline } from "node:stream/promises";
 
 import { HoldfastError } from "@holdfast/protocol";
 
+import { noteReading } from "./audit/noted-reading.ts";
 import { readQuery, type AdminExchange } from "./exchange.ts";
-import { noteReading } from "./noted-reading.ts";
 
 /** Until a backup is read, no other can be made, and pages of the store that change take up space. */
 const READER_MS_MAX = 10 * 60_000;

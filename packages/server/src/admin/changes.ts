@@ -12,7 +12,7 @@ import { CHANGES_ALIVE_MS, type ChangeLine } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
-import { requireInvocation } from "./invocation-lookup.ts";
+import { requireInvocation } from "./invocations/invocation-lookup.ts";
 
 const LOOK_MS = 500;
 /** What an invocation waits for can change without it: its place in a queue, or the step of its callee. */

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { it } from "node:test";
 
 import { adminRoutes } from "./admin.ts";
-import { FILTER_NAMES } from "./invocation-search.ts";
+import { FILTER_NAMES } from "./invocations/invocation-search.ts";
 
 const document = readFileSync(new URL("../../../../docs/http.md", import.meta.url), "utf8");
 

@@ -6,10 +6,10 @@ import type { EngineAccess } from "../engine/engine-access.ts";
 import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { invalid, parseBody } from "../http/json-request.ts";
 import type { Params } from "../http/router.ts";
+import type { BulkActions } from "./actions/bulk-actions.ts";
 import type { AdminSettings } from "./admin-settings.ts";
-import type { AuditLog } from "./audit-log.ts";
-import type { BulkActions } from "./bulk-actions.ts";
-import type { DeploymentChanges } from "./deployment-changes.ts";
+import type { AuditLog } from "./audit/audit-log.ts";
+import type { DeploymentChanges } from "./deployments/deployment-changes.ts";
 import type { Operator } from "./operators.ts";
 import type { RollBackDesk } from "./versions/roll-back-order.ts";
 

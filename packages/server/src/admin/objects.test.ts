@@ -11,7 +11,7 @@ import { createTestEngine } from "../embedded/test-engine.ts";
 import { rowOf } from "../embedded/testing/semantics-rig.ts";
 import { manifestOf } from "../engine/testing/fake-engine.ts";
 import { assertProblem } from "../ingress/testing/ingress-rig.ts";
-import { blockedBy } from "./blocking-chain.ts";
+import { blockedBy } from "./invocations/blocking-chain.ts";
 import { AdminRig } from "./testing/admin-rig.ts";
 
 const bank = service("bank", {

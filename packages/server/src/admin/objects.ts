@@ -14,9 +14,9 @@ import type { InvocationSummary, KeyQueue, ObjectInfo, ObjectList } from "@holdf
 import { listed } from "../base/shown-length.ts";
 import { iso } from "../base/shown-time.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { blockedByHolder } from "./blocking-chain.ts";
 import { queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
-import { summaryOf, waitContextOf } from "./invocation-view.ts";
+import { blockedByHolder } from "./invocations/blocking-chain.ts";
+import { summaryOf, waitContextOf } from "./invocations/invocation-view.ts";
 import { keyInfo, requireAddress, requireState } from "./state.ts";
 
 const SHOWN_DEFAULT = 100;

@@ -11,8 +11,8 @@ import { createTestEngine } from "../embedded/test-engine.ts";
 import { rowOf } from "../embedded/testing/semantics-rig.ts";
 import { manifestOf } from "../engine/testing/fake-engine.ts";
 import { assertProblem } from "../ingress/testing/ingress-rig.ts";
-import { openDecisions } from "./decisions.ts";
-import { waitContextOf } from "./invocation-view.ts";
+import { openDecisions } from "./invocations/decisions.ts";
+import { waitContextOf } from "./invocations/invocation-view.ts";
 import { AdminRig } from "./testing/admin-rig.ts";
 
 let rig: AdminRig;

@@ -4,9 +4,9 @@ import type { HealthInfo, Identity, InvocationStatus } from "@holdfast/protocol"
 
 import { iso } from "../base/shown-time.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { allDeployments } from "./deployment-lookup.ts";
+import { allDeployments } from "./deployments/deployment-lookup.ts";
 import { queryBoolean, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
-import { countInvocations } from "./invocation-counts.ts";
+import { countInvocations } from "./invocations/invocation-counts.ts";
 import { pausesIn } from "./limit-rules.ts";
 import { problemsOf } from "./problems.ts";
 import { restateVersion } from "./restate/server-info.ts";

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { handler, object, service, TerminalError } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { performAction } from "../admin/invocation-actions.ts";
+import { performAction } from "../admin/actions/invocation-actions.ts";
 import { createTestEngine } from "./test-engine.ts";
 import { Bank, FROM_FAILED, restart, restartFailures } from "./testing/bank.ts";
 import { rowOf, statusOf } from "./testing/semantics-rig.ts";

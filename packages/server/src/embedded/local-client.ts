@@ -40,8 +40,8 @@ import {
   type SubmitArgs,
 } from "@holdfast/protocol";
 
-import { readAction } from "../admin/action-request.ts";
-import { actOn } from "../admin/judge-moves.ts";
+import { readAction } from "../admin/actions/action-request.ts";
+import { actOn } from "../admin/actions/judge-moves.ts";
 import { TIME_MAX } from "../base/clock.ts";
 import { outcomeError, type Engine } from "../engine/engine.ts";
 import {

@@ -2,7 +2,7 @@
 
 import { scheduleJson, type Schedules } from "@holdfast/protocol";
 
-import { ScheduleDesk } from "../admin/schedule-desk.ts";
+import { ScheduleDesk } from "../admin/schedules/schedule-desk.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 
 export function localSchedules(engine: EngineAccess): Schedules {

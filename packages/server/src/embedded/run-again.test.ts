@@ -6,8 +6,8 @@ import { describe, it } from "node:test";
 import { service, TerminalError, workflow, type WorkflowContext } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import type { ActionRequest } from "../admin/action-request.ts";
-import { performAction, previewAction } from "../admin/invocation-actions.ts";
+import type { ActionRequest } from "../admin/actions/action-request.ts";
+import { performAction, previewAction } from "../admin/actions/invocation-actions.ts";
 import { createTestEngine, type TestEngine } from "./test-engine.ts";
 import { Gate, rowOf } from "./testing/semantics-rig.ts";
 

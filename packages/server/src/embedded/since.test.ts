@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 
 import { service } from "@holdfast/sdk";
 
-import { journalView } from "../admin/journal-view.ts";
+import { journalView } from "../admin/invocations/journal-view.ts";
 import { createTestEngine } from "./test-engine.ts";
 import { rowOf, statusOf } from "./testing/semantics-rig.ts";
 

@@ -7,9 +7,9 @@ import type { WaitInfo, WaitReason } from "@holdfast/protocol";
 import { handler, object, service, workflow } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { countInvocations } from "../admin/invocation-counts.ts";
-import { findPage, withReasons } from "../admin/invocation-search.ts";
-import { waitContextOf } from "../admin/invocation-view.ts";
+import { countInvocations } from "../admin/invocations/invocation-counts.ts";
+import { findPage, withReasons } from "../admin/invocations/invocation-search.ts";
+import { waitContextOf } from "../admin/invocations/invocation-view.ts";
 import { createTestEngine, type TestEngine } from "../embedded/test-engine.ts";
 import { rowOf } from "../embedded/testing/semantics-rig.ts";
 import { reasonFor, waitingFor } from "./waiting-for.ts";

@@ -2,7 +2,7 @@
 
 import { HoldfastError, type Incident, type IncidentReport } from "@holdfast/protocol";
 
-import { bringUpToDate } from "../admin/invocation-counts.ts";
+import { bringUpToDate } from "../admin/invocations/invocation-counts.ts";
 import type { Problem } from "../admin/problems.ts";
 import { iso } from "../base/shown-time.ts";
 import type { Engine } from "../engine/engine.ts";

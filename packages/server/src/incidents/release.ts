@@ -2,7 +2,7 @@
 
 import { sentenceTime, type IncidentAction } from "@holdfast/protocol";
 
-import { allDeployments } from "../admin/deployment-lookup.ts";
+import { allDeployments } from "../admin/deployments/deployment-lookup.ts";
 import { releasesOf } from "../history/releases.ts";
 import { command, MINUTE, pageOf, type Handler } from "./finding.ts";
 import { isOf, type Survey } from "./survey.ts";

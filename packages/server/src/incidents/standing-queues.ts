@@ -8,7 +8,7 @@ import {
   type InvocationSummary,
 } from "@holdfast/protocol";
 
-import { blockedByHolder } from "../admin/blocking-chain.ts";
+import { blockedByHolder } from "../admin/invocations/blocking-chain.ts";
 import { firstInQueue, storedQueues } from "../admin/objects.ts";
 import {
   cancelAction,

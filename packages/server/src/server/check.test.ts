@@ -15,7 +15,7 @@ import {
 import { fetchHandler, serve, service, toNodeHandler, type Context } from "@holdfast/sdk";
 import { TemporaryDirectory, until, type Json } from "@holdfast/testkit";
 
-import { checkInvocations } from "../admin/check.ts";
+import { checkInvocations } from "../admin/check/check.ts";
 import { LocalClient } from "../embedded/local-client.ts";
 import { createTestEngine } from "../embedded/test-engine.ts";
 import { loadConfig } from "./config.ts";

@@ -100,7 +100,7 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: "callee-restarted-with-its-caller",
     breaks: "Restarting all that failed restarts a callee beside the caller that calls it again.",
-    file: "packages/server/src/admin/bulk-plan.ts",
+    file: "packages/server/src/admin/actions/bulk-plan.ts",
     find: "ids.has(each) || restartOf(tables, each) !== undefined",
     replace: "each === id",
   },

@@ -15,7 +15,7 @@ import {
 
 import { invalid } from "../../http/json-request.ts";
 import { checkEncoded } from "../../ingress/input-check.ts";
-import type { ActionRequest } from "../action-request.ts";
+import type { ActionRequest } from "../actions/action-request.ts";
 import { hasEffect, nameOf, type Step } from "./history.ts";
 
 const CHANGES_SHOWN = 20;

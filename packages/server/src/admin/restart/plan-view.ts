@@ -9,7 +9,7 @@ import {
   type RestartStepCount,
 } from "@holdfast/protocol";
 
-import { journalView } from "../journal-view.ts";
+import { journalView } from "../invocations/journal-view.ts";
 import { readHistory } from "./history.ts";
 import { undoneBy } from "./taken-back.ts";
 

@@ -5,8 +5,8 @@ import { HoldfastError, type InvocationActionResponse } from "@holdfast/protocol
 
 import { listed } from "../../base/shown-length.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import type { ActionRequest } from "../action-request.ts";
-import { deploymentFor } from "../deployment-lookup.ts";
+import type { ActionRequest } from "../actions/action-request.ts";
+import { deploymentFor } from "../deployments/deployment-lookup.ts";
 import { failureOf, newestOf, readHistory } from "./history.ts";
 import { InputEdit } from "./input-edit.ts";
 import { restartFrom, restartFromFailure, type How, type Restart } from "./restart-records.ts";

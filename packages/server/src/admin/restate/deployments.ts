@@ -6,8 +6,8 @@ import { isRestateEndpoint, type EndpointManifest, type ServiceManifest } from "
 import { lowerCased } from "../../base/header-names.ts";
 import { anything, boolean, record, required, text } from "../../http/json-request.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
-import { allDeployments, requireDeployment } from "../deployment-lookup.ts";
-import { readUrl, requireHeaders } from "../deployments.ts";
+import { allDeployments, requireDeployment } from "../deployments/deployment-lookup.ts";
+import { readUrl, requireHeaders } from "../deployments/deployments.ts";
 import { param } from "../exchange.ts";
 import { protocolVersions, restateDeployment } from "./deployment-view.ts";
 import type { RestateAnswer, RestateExchange } from "./exchange.ts";

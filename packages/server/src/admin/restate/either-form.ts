@@ -3,7 +3,7 @@
 import { HoldfastError } from "@holdfast/protocol";
 
 import { boolean, readFields, required, text } from "../../http/json-request.ts";
-import { deploymentInfo, readUrl, registerDeployment } from "../deployments.ts";
+import { deploymentInfo, readUrl, registerDeployment } from "../deployments/deployments.ts";
 import { jsonOf, param, type AdminRoute } from "../exchange.ts";
 import { changeDeployment, updateDeployment } from "./deployment-update.ts";
 import { registerDeployment as registerRestates } from "./deployments.ts";

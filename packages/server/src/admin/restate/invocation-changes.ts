@@ -5,8 +5,8 @@ import { HoldfastError, isCommandType, parseInvocationId, type InvocationAction 
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { invalid } from "../../http/json-request.ts";
-import type { ActionRequest } from "../action-request.ts";
-import { performAction } from "../invocation-actions.ts";
+import type { ActionRequest } from "../actions/action-request.ts";
+import { performAction } from "../actions/invocation-actions.ts";
 import { messageOf, RestateRefusal } from "./refusal.ts";
 
 export const CHANGES = [

@@ -7,7 +7,7 @@ import { HoldfastError } from "@holdfast/protocol";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { invalid, list, required, text } from "../../http/json-request.ts";
 import { pathNotFound } from "../../http/request-path.ts";
-import { planBulk } from "../bulk-plan.ts";
+import { planBulk } from "../actions/bulk-plan.ts";
 import { param } from "../exchange.ts";
 import type { RestateAnswer, RestateExchange, RestateRoute } from "./exchange.ts";
 import {

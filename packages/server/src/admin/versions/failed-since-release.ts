@@ -5,8 +5,8 @@ import { shortText, TagTally, type RollBack } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { releasesOf } from "../../history/releases.ts";
-import { checkedInvocation } from "../check.ts";
-import { eachMatch } from "../invocation-search.ts";
+import { checkedInvocation } from "../check/check.ts";
+import { eachMatch } from "../invocations/invocation-search.ts";
 import { failureOf } from "../restart/history.ts";
 import { Sends, whyCalledOff } from "../restart/left-out.ts";
 

@@ -12,11 +12,11 @@ import { CheckTally, HoldfastError, TagTally, type Objection, type Verdict } fro
 import { auditDocument } from "../../engine/audit-entry.ts";
 import type { Code, EngineAccess } from "../../engine/engine-access.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
-import type { BulkDeps } from "../bulk-actions.ts";
-import { checkedInvocation, checkInvocations, type CheckOptions } from "../check.ts";
+import type { BulkDeps } from "../actions/bulk-actions.ts";
+import { checkedInvocation, checkInvocations, type CheckOptions } from "../check/check.ts";
 import { changeAction } from "../operator-actions.ts";
 import type { Operator } from "../operators.ts";
-import { moveInvocations } from "./move.ts";
+import { moveInvocations } from "./move-invocations.ts";
 import type { Judged, Order, RollBackDesk, Wanted } from "./roll-back-order.ts";
 import { isPausedByHand } from "./unserved.ts";
 

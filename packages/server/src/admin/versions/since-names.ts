@@ -4,8 +4,8 @@ import type { DeploymentRow } from "@holdfast/engine";
 import type { SinceName } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { checkInvocations, type CheckOptions } from "../check.ts";
-import { allDeployments } from "../deployment-lookup.ts";
+import { checkInvocations, type CheckOptions } from "../check/check.ts";
+import { allDeployments } from "../deployments/deployment-lookup.ts";
 
 const EXAMPLES_MAX = 10;
 

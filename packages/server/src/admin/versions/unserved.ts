@@ -14,8 +14,8 @@ import {
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { STOPPED_AT_CODE } from "../../invoker/unfit-code.ts";
 import { sample, type Sample } from "../../metrics/sample.ts";
-import { checkedInvocation, openInvocations } from "../check.ts";
-import type { ReadFilter } from "../invocation-search.ts";
+import { checkedInvocation, openInvocations } from "../check/check.ts";
+import type { ReadFilter } from "../invocations/invocation-search.ts";
 import type { Problem } from "../problems.ts";
 
 export type UnservedCounts = Readonly<Record<UnservedCause, number>>;

@@ -11,10 +11,10 @@ import { HoldfastError, type CheckReport } from "@holdfast/protocol";
 
 import type { Engine } from "../../engine/engine.ts";
 import type { Sample } from "../../metrics/sample.ts";
-import { checkInvocations, type CheckOptions } from "../check.ts";
-import { allDeployments, takingOver } from "../deployment-lookup.ts";
+import { checkInvocations, type CheckOptions } from "../check/check.ts";
+import { allDeployments, takingOver } from "../deployments/deployment-lookup.ts";
 import type { Problem } from "../problems.ts";
-import { moveInvocations } from "./move.ts";
+import { moveInvocations } from "./move-invocations.ts";
 import {
   countsOf,
   findUnserved,

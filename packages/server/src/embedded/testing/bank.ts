@@ -2,11 +2,11 @@
 import { TerminalError, type Context, type RunOptions } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import type { ActionRequest } from "../../admin/action-request.ts";
-import { AuditLog } from "../../admin/audit-log.ts";
-import { BulkActions } from "../../admin/bulk-actions.ts";
-import type { BulkOrder } from "../../admin/bulk-job.ts";
-import { performAction } from "../../admin/invocation-actions.ts";
+import type { ActionRequest } from "../../admin/actions/action-request.ts";
+import { BulkActions } from "../../admin/actions/bulk-actions.ts";
+import type { BulkOrder } from "../../admin/actions/bulk-job.ts";
+import { performAction } from "../../admin/actions/invocation-actions.ts";
+import { AuditLog } from "../../admin/audit/audit-log.ts";
 import type { TestEngine } from "../test-engine.ts";
 import { rowOf } from "./semantics-rig.ts";
 

@@ -9,8 +9,8 @@ import { LocalClient } from "../../../embedded/local-client.ts";
 import { Engine } from "../../../engine/engine.ts";
 import { EngineHistory } from "../../../history/engine-history.ts";
 import { endpointsOf } from "../../../invoker/own-endpoints.ts";
-import { AuditLog } from "../../audit-log.ts";
-import { auditedEngine } from "../../audited-engine.ts";
+import { AuditLog } from "../../audit/audit-log.ts";
+import { auditedEngine } from "../../audit/audited-engine.ts";
 import { longestQueuesOf } from "../../objects.ts";
 
 const HOUR_MS = 3_600_000;

@@ -1,0 +1,114 @@
+/** Reads the body of a request for an action, by the action's row in the protocol's table. */
+
+import {
+  actionFields,
+  actionInfo,
+  HoldfastError,
+  parseDuration,
+  type ActionFieldKinds,
+  type ActionValues,
+  type InvocationAction,
+  type Verdict,
+} from "@holdfast/protocol";
+
+import {
+  boolean,
+  count,
+  instant,
+  invalid,
+  oneOf,
+  readFields,
+  required,
+  storable,
+  text,
+  type Field,
+} from "../../http/json-request.ts";
+
+/** By the id of an invocation: what the code of a deployment has said of its journal. */
+export type Verdicts = Map<
+  string,
+  {
+    readonly deployment: string;
+    readonly revision: number;
+    readonly journalLength: number;
+    readonly verdict: Verdict;
+  }
+>;
+
+/** What the kinds of fields are read as. Times and durations are milliseconds. */
+type ReadValues = Omit<ActionValues, "time" | "duration"> & {
+  readonly time: number;
+  readonly duration: number;
+};
+
+/** An action with its checked fields. A duration has "Ms" behind its name. Bulk actions are stored in this form. */
+export type ActionRequest = {
+  readonly action: InvocationAction;
+  /** Restarts it from the failed step although it was restarted before. */
+  readonly repeat?: boolean;
+  /** For a move: what `judgeMoves` has found. Never stored. */
+  readonly verdicts?: Verdicts;
+} & {
+  readonly [
+    Each in ActionFieldKinds as Each["kind"] extends "duration" ? `${Each["name"]}Ms` : Each["name"]
+  ]?: ReadValues[Each["kind"]];
+};
+
+const READERS: { readonly [Kind in keyof ActionValues]: Field<ReadValues[Kind]> } = {
+  text,
+  flag: boolean,
+  count,
+  time: instant,
+  duration: (value, path) => {
+    const delay = text(value, path);
+    const ms = parseDuration(delay);
+    if (ms === undefined) throw new HoldfastError("delay-invalid", { delay });
+    return ms;
+  },
+  value: storable,
+  deployment: text,
+  restartPoint: (value, path) =>
+    typeof value === "string" ? oneOf("failed", "all-failed")(value, path) : count(value, path),
+  editedResult: (given, path) => {
+    const { command, step } = readFields(given, { command: count, step: text, value: storable }, path);
+    const value = required((given as { readonly value?: unknown }).value, `${path}.value`);
+    if (step === undefined) return { command: required(command, `${path}.command`), value };
+    if (command === undefined) return { step, value };
+    throw invalid(`give "${path}.command" or "${path}.step", not both`, { field: path });
+  },
+  patch: (value, path) => {
+    if (typeof value === "object" && !Array.isArray(value))
+      return storable(value, path) as ReadValues["patch"];
+    throw notPatch(path);
+  },
+};
+
+function notPatch(path: string): HoldfastError {
+  return invalid(`"${path}" must be an object with the fields to change`, { field: path });
+}
+
+/** The readers of an action's fields, for `readFields`. */
+export function actionShape(
+  action: InvocationAction,
+  about: "one" | "many",
+): Readonly<Record<string, Field<unknown>>> {
+  return Object.fromEntries(actionFields(action, about).map(([name, { kind }]) => [name, READERS[kind]]));
+}
+
+export function readAction(action: InvocationAction, body: unknown): ActionRequest {
+  const read = readFields(body, actionShape(action, "one"));
+  const request: Record<string, unknown> = { action };
+  for (const [name, { kind, isRequired = false }] of actionFields(action, "one")) {
+    const given = (body as Record<string, unknown> | undefined)?.[name];
+    // Unlike in other fields, null counts in a value. As a patch it is a slip, which must not become a restart without an edit.
+    if (kind === "patch" && given === null) throw notPatch(name);
+    const value = kind === "value" ? given : read[name];
+    if (isRequired) required(value, name);
+    if (value !== undefined) request[kind === "duration" ? `${name}Ms` : name] = value;
+  }
+  const [one = "", other = "", why] = actionInfo(action).notBoth ?? [];
+  if (one in read && other in read)
+    throw invalid(`give "${one}" or "${other}", not both${why === undefined ? "" : `: ${why}`}`);
+  if ("input" in request && "patch" in request) throw invalid('give "input" or "patch", not both');
+  return request as ActionRequest;
+}

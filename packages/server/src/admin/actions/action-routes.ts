@@ -1,0 +1,112 @@
+/** The routes of actions on one invocation, and on many. */
+
+import {
+  ACTION_NAMES,
+  actionInfo,
+  closestName,
+  HoldfastError,
+  type InvocationAction,
+} from "@holdfast/protocol";
+
+import { boolean, count, invalid, oneOf, readFields, required } from "../../http/json-request.ts";
+import { pathNotFound } from "../../http/request-path.ts";
+import { jsonOf, param, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
+import { requireInvocation, withWholeIds } from "../invocations/invocation-lookup.ts";
+import { readFilter } from "../invocations/invocation-search.ts";
+import { requireRole } from "../route-roles.ts";
+import { actionShape, readAction } from "./action-request.ts";
+import { actOn } from "./judge-moves.ts";
+
+const BULK_LIMIT_DEFAULT = 1_000_000;
+
+/** What a request about many has beside the fields of its action. */
+const BULK_FIELDS = {
+  action: oneOf(...ACTION_NAMES.filter((action) => actionInfo(action).isBulk)),
+  filter: (filter: unknown, path: string) => readFilter(filter, path),
+  dryRun: boolean,
+  limit: count,
+  repeat: boolean,
+  includeCancelled: boolean,
+};
+
+export async function actOnInvocation(exchange: AdminExchange): Promise<AdminAnswer> {
+  // Clients of Restate name the deployment in the query.
+  const query = readQuery(
+    exchange,
+    ...(param(exchange, "action") === "resume" ? (["deployment"] as const) : []),
+  );
+  const action = actionInPath(exchange);
+  requireRole(exchange.operator, actionInfo(action).role);
+  const { id } = requireInvocation(exchange.engine, param(exchange, "id"));
+  const response = await actOn(exchange.engine, id, { ...query, ...readAction(action, jsonOf(exchange)) });
+  return { status: response.outcome === "requested" ? 202 : 200, body: response };
+}
+
+function actionInPath(exchange: AdminExchange): InvocationAction {
+  const name = param(exchange, "action");
+  const action = ACTION_NAMES.find((each) => each === name);
+  if (action !== undefined) return action;
+  const meant = closestName(name, ACTION_NAMES);
+  const { details } = pathNotFound(["invocations", param(exchange, "id"), name]);
+  throw new HoldfastError("not-found", details, {
+    hint: meant === undefined ? `Actions are ${ACTION_NAMES.join(", ")}.` : `Did you mean "${meant}"?`,
+  });
+}
+
+export async function startBulk(exchange: AdminExchange): Promise<AdminAnswer> {
+  readQuery(exchange);
+  const value = jsonOf(exchange);
+  const named = readFields(
+    fieldsWhere(value, (name) => name === "action"),
+    BULK_FIELDS,
+  );
+  const action = required(named.action, "action");
+  requireRole(exchange.operator, actionInfo(action).role);
+  const given = readFields(value, { ...BULK_FIELDS, ...actionShape(action, "many") } as typeof BULK_FIELDS);
+  const filter = withWholeIds(exchange.engine, required(given.filter, "filter"));
+  if (Object.keys(filter).length === 0) {
+    throw invalid(
+      '"filter" must have at least one condition, so that nothing is done to everything by mistake',
+    );
+  }
+  for (const field of ["repeat", "includeCancelled"] as const) {
+    if (given[field] !== undefined && action !== "restart")
+      throw invalid(`"${field}" belongs to restarts`, { field });
+  }
+  const request = readAction(
+    action,
+    fieldsWhere(value, (name) => !Object.hasOwn(BULK_FIELDS, name)),
+  );
+  if (request.result !== undefined && "command" in request.result) {
+    const reason = 'a number may be another command in each invocation: name the step in "result.step"';
+    throw invalid(reason, { field: "result.command" });
+  }
+  const { dryRun = false, limit = BULK_LIMIT_DEFAULT, repeat = false, includeCancelled = false } = given;
+  const progress = await exchange.bulk.start({
+    request: repeat ? { ...request, repeat } : request,
+    filter,
+    dryRun,
+    limit,
+    repeat,
+    includeCancelled,
+    operator: exchange.operator,
+  });
+  return { status: 202, body: progress, headers: ["location", `/invocations/bulk/${progress.id}`] };
+}
+
+export function listBulk(exchange: AdminExchange): AdminAnswer {
+  return { body: { items: exchange.bulk.list() } };
+}
+
+export function getBulk(exchange: AdminExchange): AdminAnswer {
+  return { body: exchange.bulk.get(param(exchange, "id")) };
+}
+
+export async function stopBulk(exchange: AdminExchange): Promise<AdminAnswer> {
+  return { body: await exchange.bulk.stop(param(exchange, "id"), exchange.operator) };
+}
+
+function fieldsWhere(value: unknown, isWanted: (name: string) => boolean): unknown {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
+  return Object.fromEntries(Object.entries(value).filter(([name]) => isWanted(name)));
+}

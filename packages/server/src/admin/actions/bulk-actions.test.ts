@@ -1,0 +1,285 @@
+/** Bulk actions on partitions in which anything may have happened: a dry run says what the action then does. */
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+
+import type { LogRecord } from "@holdfast/engine";
+import {
+  ACTION_NAMES,
+  actionInfo,
+  encodeMessage,
+  MessageType,
+  type BulkProgress,
+  type Result,
+} from "@holdfast/protocol";
+import fc from "fast-check";
+
+import { playHistory } from "../../../../engine/src/testing/any-history.ts";
+import { FakeEngine, manifestOf } from "../../engine/testing/fake-engine.ts";
+import { AuditLog } from "../audit/audit-log.ts";
+import type { ReadFilter } from "../invocations/invocation-search.ts";
+import { readAction } from "./action-request.ts";
+import { BulkActions, type BulkDeps } from "./bulk-actions.ts";
+import type { BulkOrder } from "./bulk-job.ts";
+import { targetOf } from "./move.ts";
+
+/** An engine to which the first of these records have happened. */
+async function engineAfter(records: readonly LogRecord[]): Promise<FakeEngine> {
+  const engine = await FakeEngine.open();
+  for (const { at, body, documents } of records) {
+    engine.time = at;
+    engine.submit(body, () => {}, "urgent", documents);
+  }
+  return engine;
+}
+
+function bulkActions(engine: FakeEngine): BulkActions {
+  const audit = new AuditLog(engine, { keptMs: 1_000, entriesMax: 10 });
+  const onDefect = (error: unknown): void => {
+    throw error;
+  };
+  return new BulkActions({ engine, audit, onDefect, onAction: () => {}, judgeMoves });
+}
+
+/** The other code goes on with two of three journals. Like real verdicts, these are lost in a crash. */
+const judgeMoves: BulkDeps["judgeMoves"] = async (engine, request, ids, verdicts) => {
+  for (const id of ids) {
+    const row = engine.tables.invocations.get(id);
+    if (row === undefined || engine.tables.service(row.target.service) === undefined) continue;
+    const { journalLength, commandCount, target } = row;
+    const deployment = targetOf(engine, row, request);
+    const revision = engine.tables.deployments.get(deployment)?.revisions[target.service] ?? 0;
+    const stops = { kind: "stops", cause: "inserted", reason: "it has another step" } as const;
+    const verdict = commandCount % 3 === 0 ? stops : ({ kind: "goes-on" } as const);
+    verdicts.set(id, { deployment, revision, journalLength, verdict });
+  }
+};
+
+type Order = Partial<BulkOrder> & Pick<BulkOrder, "request" | "filter">;
+
+async function finished(engine: FakeEngine, order: Order): Promise<BulkProgress> {
+  const progress = await bulkActions(engine).start({
+    dryRun: false,
+    limit: 1_000,
+    repeat: false,
+    operator: { name: "ada", role: "operator" },
+    ...order,
+  });
+  while (!progress.finished) await nextTurn();
+  return progress;
+}
+
+function comesTo({ matched, done, failedCount, failed, leftOutCount, leftOut }: BulkProgress): object {
+  return { matched, done, failedCount, failed, leftOutCount, leftOut };
+}
+
+const histories = fc.array(fc.noBias(fc.nat(99_999)), { minLength: 200, maxLength: 1_500, size: "max" });
+
+const SAMPLES = ACTION_NAMES.filter((action) => actionInfo(action).isBulk).map((action) =>
+  readAction(action, actionInfo(action).sample),
+);
+
+const requests = fc.constantFrom(
+  ...SAMPLES,
+  readAction("resume", { deployment: "latest" }),
+  readAction("resume", { deployment: "dp1" }),
+  readAction("move", { deployment: "dp1", resume: true }),
+  readAction("restart", { fromCommand: 1 }),
+  readAction("restart", { deployment: "keep" }),
+  readAction("purge", { journalOnly: true }),
+  readAction("reschedule", { delay: "1h" }),
+);
+
+const filters = fc.constantFrom<ReadFilter>(
+  { createdAfter: 0 },
+  { result: "failure" },
+  { service: "mail" },
+  { service: "flow" },
+  { status: ["running", "suspended", "queued", "ready", "scheduled", "paused", "backing-off"] },
+  { status: ["completed"] },
+);
+
+test("a dry run says what the action then does, whatever has happened before", async () => {
+  await fc.assert(
+    fc.asyncProperty(
+      histories,
+      fc.noBias(fc.double({ min: 0.3, max: 1, noNaN: true })),
+      requests,
+      filters,
+      fc.boolean(),
+      async (numbers, share, request, filter, repeat) => {
+        const engine = await engineAfter(historyOf(numbers, share));
+        const order = { request, filter, repeat: repeat && request.action === "restart" };
+        const told = await finished(engine, { ...order, dryRun: true });
+        assert.deepEqual(comesTo(await finished(engine, order)), comesTo(told));
+      },
+    ),
+    { numRuns: 40 },
+  );
+});
+
+/** What was done to invocations, in no particular order. */
+function actsIn(records: readonly LogRecord[]): readonly string[] {
+  return records.flatMap(({ body }) => ("id" in body ? [`${body.kind} ${body.id}`] : [])).toSorted();
+}
+
+/** A share of a history, because at its end every invocation has completed. */
+function historyOf(numbers: readonly number[], share = 0.6): LogRecord[] {
+  const history: LogRecord[] = [];
+  playHistory(numbers, { monitored: false, watcher: { applied: (record) => history.push(record) } });
+  return history.slice(0, Math.ceil(history.length * share));
+}
+
+/** Does it without a crash, and with one after a share of its records. Returns what it did. */
+async function crashDuring(
+  history: readonly LogRecord[],
+  order: Order,
+  share: number,
+): Promise<readonly string[]> {
+  const engine = await engineAfter(history);
+  const whole = await finished(engine, order);
+  await nextTurn();
+  const { log } = engine;
+  // The order is the first record of the action.
+  const durable = history.length + 1 + Math.floor(share * (log.length - history.length - 1));
+  const next = await engineAfter(log.slice(0, durable));
+  const [again = assert.fail("it is forgotten")] = bulkActions(next).list();
+  while (!again.finished) await nextTurn();
+  assert.deepEqual(comesTo(again), comesTo(whole));
+  assert.deepEqual(actsIn(next.log), actsIn(log));
+  return actsIn(log.slice(history.length));
+}
+
+for (const request of SAMPLES) {
+  test(`${request.action} changes many invocations, each once, also with a crash in between`, async () => {
+    const order = { request, filter: { status: actionInfo(request.action).appliesTo } };
+    for (const numbers of fc.sample(histories, { seed: 1, numRuns: 100 }))
+      if ((await crashDuring(historyOf(numbers), order, 0.6)).length > 1) return;
+    assert.fail("it changed nothing: see to `sample` and `appliesTo` in protocol/src/invocation-actions.ts");
+  });
+}
+
+test("after a crash at any time an action goes on by itself, and comes to the same without doing anything twice", async () => {
+  await fc.assert(
+    fc.asyncProperty(
+      histories,
+      fc.noBias(fc.double({ min: 0, max: 1, noNaN: true })),
+      requests,
+      filters,
+      fc.boolean(),
+      async (numbers, share, request, filter, repeat) => {
+        const order: Order = { request, filter, repeat: repeat && request.action === "restart" };
+        await crashDuring(historyOf(numbers), order, share);
+      },
+    ),
+    { numRuns: 40 },
+  );
+});
+
+test("one that was stopped stays so after a restart, and says who ordered it and why", async () => {
+  const engine = await shop();
+  await ordered(engine);
+  const actions = bulkActions(engine);
+  const operator = { name: "ada", role: "operator", reason: "a wrong price" } as const;
+  const order = { request: readAction("cancel", {}), filter: { createdAfter: 0 }, dryRun: false } as const;
+  const { id } = await actions.start({ ...order, limit: 10, repeat: false, operator });
+  await actions.stop(id);
+  const next = bulkActions(await engineAfter(engine.log));
+  while (!next.get(id).finished) await nextTurn();
+  const { stopped, done, by, reason, filter } = next.get(id);
+  assert.deepEqual([stopped, done, reason], ["stopped by an operator", 0, "a wrong price"]);
+  assert.deepEqual(by, { name: "ada", role: "operator" });
+  assert.deepEqual(filter, { createdAfter: "1970-01-01T00:00:00.000Z" });
+});
+
+const EMPTY = new Uint8Array(0);
+const NO: Result = { kind: "failure", failure: { code: 500, message: "payments are down" } };
+
+/** An order that calls payments, and waits for that: their ids. */
+async function ordered(engine: FakeEngine): Promise<readonly [order: string, payment: string]> {
+  const target = { service: "orders", handler: "place", key: "", kind: "plain" } as const;
+  const order = engine.invocationIdFor({ ...target, isRun: false });
+  const input = encodeMessage({ type: MessageType.Input, headers: [], value: EMPTY });
+  const source = { kind: "ingress", id: "" } as const;
+  const rest = { input, inputHash: 0, idempotencyKey: undefined, startAt: 0, source };
+  await engine.propose({ kind: "invoke", id: order, target, ...rest });
+  const call = { service: "payments", handler: "charge", key: "", parameter: EMPTY, headers: [] };
+  engine.send(order, 1, [{ type: MessageType.Call, ...call, invocationIdCompletionId: 1, completionId: 2 }]);
+  const payment = engine.tables.invocations.get(order)?.open.get(2)?.detail;
+  return [order, payment ?? assert.fail("it called nobody")];
+}
+
+function fail(engine: FakeEngine, id: string): void {
+  engine.send(id, 1, [{ type: MessageType.Output, result: NO }, { type: MessageType.End }]);
+}
+
+async function shop(): Promise<FakeEngine> {
+  const engine = await FakeEngine.open();
+  const plain = (name: string, handler: string) =>
+    ({ name, kind: "service", handlers: [{ name: handler, kind: "plain" }] }) as const;
+  const manifest = manifestOf([plain("orders", "place"), plain("payments", "charge")]);
+  const rest = { metadata: {}, headers: {}, force: false, breaking: false, dryRun: false };
+  await engine.propose({ kind: "register-deployment", id: "dp", url: "http://shop", manifest, ...rest });
+  return engine;
+}
+
+test("restarting all that failed does nothing twice: not what another one calls again, nor what was restarted before", async () => {
+  const engine = await shop();
+  const [order, payment] = await ordered(engine);
+  fail(engine, payment);
+  fail(engine, order);
+  const failed = { request: readAction("restart", {}), filter: { result: "failure" } } as const;
+  const first = await finished(engine, failed);
+  assert.deepEqual([first.matched, first.done, first.leftOutCount], [2, 1, 1]);
+  assert.equal(first.leftOut[0]?.id, payment);
+  assert.match(first.leftOut[0].reason, new RegExp(`^${order}, which led to it, is to be restarted as well`));
+  const [again] = engine.proposed.flatMap((body) => (body.kind === "restart" ? [body.newId] : []));
+
+  const second = await finished(engine, failed);
+  assert.deepEqual([second.matched, second.done, second.leftOutCount], [2, 0, 2]);
+  const payments = await finished(engine, { ...failed, filter: { service: "payments" } });
+  assert.deepEqual(payments.leftOut, [
+    { id: payment, reason: `${order}, which led to it, was restarted as ${again}` },
+  ]);
+
+  const all = await finished(engine, { ...failed, repeat: true });
+  assert.deepEqual([all.matched, all.done, all.leftOutCount], [2, 2, 0]);
+});
+
+test("a callee whose caller is cancelled with it hears of it once", async () => {
+  const engine = await shop();
+  const [order, payment] = await ordered(engine);
+  const { done } = await finished(engine, { request: readAction("cancel", {}), filter: { createdAfter: 0 } });
+  assert.equal(done, 2);
+  for (const id of [order, payment]) {
+    const row = engine.tables.invocations.get(id) ?? assert.fail();
+    const signals = engine.tables.journal(row).filter(({ type }) => type === MessageType.Signal);
+    assert.equal(signals.length, 1, row.target.service);
+  }
+});
+
+test("what ends by itself before its turn has come is nothing that a resume failed at", async (t) => {
+  const engine = await shop();
+  const [order, payment] = await ordered(engine);
+  const { store } = engine;
+  const search = store.searchInvocations.bind(store);
+  t.mock.method(store, "searchInvocations", (query: Parameters<typeof search>[0]) => {
+    fail(engine, payment);
+    // The plan is kept next.
+    const propose = engine.propose.bind(engine);
+    t.mock.method(engine, "propose", (...proposal: Parameters<typeof propose>) => {
+      if (engine.tables.invocations.get(order)?.status !== "completed") fail(engine, order);
+      return propose(...proposal);
+    });
+    return search(query);
+  });
+  const { matched, done, failed } = await finished(engine, {
+    request: readAction("resume", {}),
+    filter: { createdAfter: 0 },
+  });
+  assert.deepEqual([matched, done, failed], [2, 2, []]);
+
+  const again = await finished(engine, { request: readAction("resume", {}), filter: { createdAfter: 0 } });
+  assert.deepEqual([again.matched, again.done, again.failedCount], [2, 0, 2]);
+});

@@ -1,0 +1,404 @@
+/**
+ * Actions on all invocations that a filter matches. They run in slices between other work, on the invocations that exist when they are
+ * ordered, and can be observed and stopped. After a restart of the server they go on by themselves.
+ */
+
+import type { DocumentChange, Invocation } from "@holdfast/engine";
+import { HoldfastError, type BulkProgress } from "@holdfast/protocol";
+
+import { iso } from "../../base/shown-time.ts";
+import { auditDocument } from "../../engine/audit-entry.ts";
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import { auditLink } from "../audit/audit-links.ts";
+import type { AuditLog } from "../audit/audit-log.ts";
+import { orderDetail } from "../audit/audit-words.ts";
+import { eachMatch, newestMatchFirst, type Match } from "../invocations/invocation-search.ts";
+import { bulkAction, changeAction, type OperatorAction } from "../operator-actions.ts";
+import type { Operator } from "../operators.ts";
+import { StepTally } from "../restart/plan-view.ts";
+import type { ActionRequest, Verdicts } from "./action-request.ts";
+import {
+  filterText,
+  forgottenJob,
+  jobDocument,
+  leftoverRemovals,
+  placeDocument,
+  planDocuments,
+  planRemovals,
+  readJobs,
+  readPlace,
+  readSteps,
+  shownFilter,
+  type BulkOrder,
+  type Job,
+  type Progress,
+  type Steps,
+} from "./bulk-job.ts";
+import { planBulk, restartOf } from "./bulk-plan.ts";
+import { performAction, previewAction } from "./invocation-actions.ts";
+
+/** Number of records proposed at a time. */
+const SLICE = 50;
+const RUNNING_MAX = 4;
+const REMEMBERED_MAX = 100;
+const SHOWN_MAX = 100;
+/** Errors of a server that ends, or leads no more. */
+const ENDINGS: ReadonlySet<string> = new Set(["shutting-down", "outcome-unknown"]);
+
+export type BulkDeps = {
+  /** Without it, a move has no verdicts and takes only what may be moved unchecked. */
+  readonly judgeMoves?: (
+    engine: EngineAccess,
+    request: ActionRequest,
+    ids: Iterable<string>,
+    verdicts: Verdicts,
+  ) => Promise<void>;
+  readonly engine: EngineAccess;
+  readonly audit: AuditLog;
+  readonly onDefect: (error: unknown) => void;
+  readonly onAction: (action: OperatorAction) => void;
+};
+
+export class BulkActions {
+  readonly #deps: BulkDeps;
+  readonly #engine: EngineAccess;
+  /** In the order of their start. */
+  readonly #jobs = new Map<string, Job>();
+  /** Of the moves that are under way. */
+  readonly #verdicts = new Map<Job, Verdicts>();
+
+  /** Goes on with what an earlier process has not finished. */
+  constructor(deps: BulkDeps) {
+    this.#deps = deps;
+    this.#engine = deps.engine;
+    for (const job of readJobs(this.#engine.tables)) {
+      this.#jobs.set(job.progress.id, job);
+      if (!job.progress.finished) void this.#run(job);
+    }
+  }
+
+  list(): readonly BulkProgress[] {
+    return [...this.#jobs.values()].map(({ progress }) => progress).toReversed();
+  }
+
+  get(id: string): BulkProgress {
+    return this.#job(id).progress;
+  }
+
+  /** By its id, or by a beginning that no other has. */
+  #job(id: string): Job {
+    const [job, other] = [...this.#jobs.values()].filter(({ progress }) => progress.id.startsWith(id));
+    if (job === undefined || other !== undefined) throw new HoldfastError("bulk-action-not-found", { id });
+    return job;
+  }
+
+  /** Starts the action, and returns its first progress when the order is durable. */
+  async start(order: BulkOrder): Promise<BulkProgress> {
+    const running = [...this.#jobs.values()].filter(({ progress }) => !progress.finished).length;
+    if (running >= RUNNING_MAX) {
+      throw new HoldfastError("overloaded", {
+        reason: `${running} bulk actions are running`,
+        limit: RUNNING_MAX,
+      });
+    }
+    const job = this.#newJob(order);
+    const { progress } = job;
+    const forgotten = this.#forgetOldest();
+    this.#jobs.set(progress.id, job);
+    try {
+      const documents = order.dryRun ? [] : [jobDocument(job), auditDocument(job.audit)];
+      if (forgotten.length + documents.length > 0) await this.#keep([...forgotten, ...documents]);
+    } catch (error) {
+      this.#jobs.delete(progress.id);
+      throw error;
+    }
+    void this.#run(job);
+    return progress;
+  }
+
+  #newJob(order: BulkOrder): Job {
+    const { request, operator, filter, dryRun } = order;
+    const { name, role, reason } = operator;
+    const orderedAt = this.#engine.now();
+    // Uses the source of deployment ids, for a random id.
+    const id = this.#engine.deploymentId().replace("dp_", "bulk_");
+    const told = {
+      action: `${request.action} many`,
+      target: filterText(filter),
+      jobId: id,
+      ...orderDetail(request),
+    };
+    return {
+      order: { ...order, request: this.#withFixedTime(order) },
+      orderedAt,
+      audit: this.#deps.audit.entryOf(operator, told, "begun"),
+      progress: {
+        id,
+        action: request.action,
+        filter: shownFilter(filter),
+        by: name === undefined ? { role } : { name, role },
+        ...(reason === undefined ? {} : { reason }),
+        dryRun,
+        startedAt: iso(orderedAt),
+        matched: 0,
+        done: 0,
+        failedCount: 0,
+        failed: [],
+        leftOutCount: 0,
+        leftOut: [],
+        finished: false,
+      },
+      isPlanned: false,
+      refusedTops: [],
+      hasNewLines: false,
+    };
+  }
+
+  /** A time from now is a time from the order, also after a restart. */
+  #withFixedTime({ request }: BulkOrder): BulkOrder["request"] {
+    const { delayMs, ...rest } = request;
+    if (delayMs === undefined) return request;
+    return { ...rest, at: this.#engine.now() - this.#engine.health().clockAheadMs + delayMs };
+  }
+
+  /** Stops the action. Completed changes stay. */
+  async stop(id: string, operator: Operator): Promise<BulkProgress> {
+    const job = this.#job(id);
+    if (job.progress.finished) return job.progress;
+    job.progress.stopped = "stopped by an operator";
+    if (job.order.dryRun) return job.progress;
+    const told = { action: `stop ${job.audit.action}`, target: job.audit.target, jobId: job.progress.id };
+    const entry = this.#deps.audit.entryOf(operator, told);
+    await this.#keep([jobDocument(job), auditDocument(entry)]);
+    this.#deps.onAction(changeAction(entry));
+    return job.progress;
+  }
+
+  async #run(job: Job): Promise<void> {
+    const { progress, order } = job;
+    let steps: Steps = { alone: [], through: [] };
+    try {
+      steps = await this.#stepsOf(job);
+      if (order.dryRun) progress.done = steps.alone.length + steps.through.length;
+      else await this.#follow(job, steps);
+    } catch (error) {
+      // The next process goes on.
+      if (error instanceof HoldfastError && ENDINGS.has(error.code)) return;
+      progress.stopped = error instanceof HoldfastError ? error.message : "the server failed";
+      if (!(error instanceof HoldfastError)) this.#deps.onDefect(error);
+    }
+    this.#verdicts.delete(job);
+    progress.finished = true;
+    progress.finishedAt = iso(this.#engine.now());
+    if (order.dryRun) return;
+    this.#deps.onAction(bulkAction(progress, order.filter, order.operator));
+    const { done, failedCount, stopped } = progress;
+    const refused = failedCount === 0 ? "" : `, ${failedCount} refused`;
+    const outcome = `${done} done${refused}${stopped === undefined ? "" : `; ${stopped}`}`;
+    const documents = [jobDocument(job), auditDocument({ ...job.audit, outcome })];
+    // Without room for this the next process finds the action where it was, and goes on.
+    await this.#keep([...documents, ...planRemovals(progress.id, steps)]).catch(() => undefined);
+  }
+
+  /** Makes the plan, or reads the one that an earlier process has made. */
+  async #stepsOf(job: Job): Promise<Steps> {
+    const { progress, order } = job;
+    const { tables } = this.#engine;
+    if (job.isPlanned) {
+      const place = readPlace(tables, progress.id);
+      if (place !== undefined) Object.assign(progress, { done: place.done, failedCount: place.failedCount });
+      return readSteps(tables, progress.id);
+    }
+    // An earlier process may have come no further than this.
+    progress.failed = [];
+    progress.failedCount = 0;
+    const leftovers = leftoverRemovals(tables, progress.id);
+    if (leftovers.length > 0) await this.#keep(leftovers);
+    const found = await this.#find(job);
+    if (order.request.action === "move") await this.#judge(job, found.keys());
+    const reasons = new Map<string, number>();
+    const tally = order.dryRun ? new StepTally() : undefined;
+    let looked = 0;
+    const plan = await planBulk(new Set(found.keys()), {
+      tables,
+      action: order.request.action,
+      repeat: order.repeat,
+      includeCancelled: order.includeCancelled === true || order.filter.ids !== undefined,
+      keepsSends: typeof order.request.fromCommand === "string",
+      isRefused: (id) => {
+        const hasGoneOn = found.get(id) !== "completed" && this.#hasGoneOn(job, id);
+        return !hasGoneOn && this.#isRefused(job, id, reasons, tally);
+      },
+      pause: () => (++looked % SLICE === 0 ? this.#engine.pause() : undefined),
+    });
+    if (reasons.size > 0) progress.reasons = mostFrequent(reasons);
+    if (tally !== undefined && tally.steps.length > 0) progress.steps = tally.steps;
+    progress.leftOutCount = plan.leftOut.length;
+    progress.leftOut = plan.leftOut.slice(0, SHOWN_MAX);
+    const steps = { alone: plan.alone, through: plan.through };
+    if (order.dryRun) return steps;
+    for (const part of planDocuments(progress.id, steps)) await this.#keep([part]);
+    job.isPlanned = true;
+    await this.#keep([jobDocument(job)]);
+    return steps;
+  }
+
+  /** Returns the matches with their statuses, oldest first. Beyond the limit, only the newest are kept. */
+  async #find({ progress, order, orderedAt }: Job): Promise<ReadonlyMap<string, string>> {
+    const { filter, limit } = order;
+    const createdBefore = Math.min(orderedAt + 1, filter.createdBefore ?? Number.POSITIVE_INFINITY);
+    const found: Match[] = [];
+    for await (const matches of eachMatch(this.#engine, { ...filter, createdBefore })) {
+      for (const match of matches) found.push(match);
+      progress.matched = Math.min(found.length, limit);
+      if (progress.stopped !== undefined) break;
+    }
+    const newest = found.toSorted(newestMatchFirst).slice(0, limit);
+    return new Map(newest.toReversed().map(({ id, columns }) => [id, columns.status]));
+  }
+
+  async #judge(job: Job, ids: Iterable<string>): Promise<void> {
+    const verdicts = this.#verdicts.get(job) ?? new Map();
+    this.#verdicts.set(job, verdicts);
+    await this.#deps.judgeMoves?.(this.#engine, job.order.request, ids, verdicts);
+  }
+
+  #requestOf(job: Job): ActionRequest {
+    const verdicts = this.#verdicts.get(job);
+    return verdicts === undefined ? job.order.request : { ...job.order.request, verdicts };
+  }
+
+  /** Whether there is nothing left to resume: it went on by itself, and has ended, since it was found. */
+  #hasGoneOn({ order }: Job, id: string): boolean {
+    if (order.request.action !== "resume") return false;
+    const row = this.#engine.tables.invocations.get(id);
+    return row === undefined || row.status === "completed";
+  }
+
+  /** Counts the reasons of those that are not refused. */
+  #isRefused(job: Job, id: string, reasons: Map<string, number>, tally: StepTally | undefined): boolean {
+    try {
+      const request = { ...this.#requestOf(job), dryRun: tally !== undefined };
+      const { reason, plan } = previewAction(this.#engine, this.#rowOf(id), request);
+      if (plan !== undefined) tally?.add(plan);
+      if (reason !== undefined) reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
+      return false;
+    } catch (error) {
+      noteFailure(job, id, error);
+      return true;
+    }
+  }
+
+  async #follow(job: Job, { alone, through }: Steps): Promise<void> {
+    const { progress, refusedTops } = job;
+    const next = readPlace(this.#engine.tables, progress.id)?.next ?? 0;
+    if (next > 0) this.#findRestarted(job, alone.slice(0, next));
+    const below = new Map<string, number>();
+    for (const { top } of through) below.set(top, (below.get(top) ?? 0) + 1);
+    await this.#performEach(job, alone, { from: next, offset: 0, below });
+    // Their callers ended by themselves meanwhile, so end them directly.
+    const left = through.filter(({ top }) => refusedTops.includes(top)).map(({ id }) => id);
+    const from = Math.max(0, next - alone.length);
+    await this.#performEach(job, left, { from, offset: alone.length, below: new Map() });
+  }
+
+  /** `below`: how many others are reached through an invocation. `offset`: of the first one in the whole plan. */
+  async #performEach(
+    job: Job,
+    ids: readonly string[],
+    {
+      from,
+      offset,
+      below,
+    }: { readonly from: number; readonly offset: number; readonly below: ReadonlyMap<string, number> },
+  ): Promise<void> {
+    for (let at = from; at < ids.length && job.progress.stopped === undefined; at += SLICE) {
+      const slice = ids.slice(at, at + SLICE);
+      if (job.order.request.action === "move") await this.#judge(job, slice);
+      await Promise.all(
+        slice.map((id, index) => this.#perform(job, id, offset + at + index + 1, below.get(id) ?? 0)),
+      );
+    }
+  }
+
+  /** `next`: the place behind this one. Proposes in the same turn, so that the places in the log are in order. */
+  async #perform(job: Job, id: string, next: number, reached: number): Promise<void> {
+    const { progress } = job;
+    const request = this.#requestOf(job);
+    // Counted first, because the record of the change holds the numbers.
+    progress.done += 1 + reached;
+    if (this.#hasGoneOn(job, id)) return;
+    try {
+      const row = this.#rowOf(id);
+      if (previewAction(this.#engine, row, request).outcome === "unchanged") return;
+      const { done, failedCount } = progress;
+      const documents = [placeDocument(progress.id, { next, done, failedCount }), auditLink(job.audit, id)];
+      // What was refused so far is kept with the place that is behind it.
+      if (job.hasNewLines) documents.push(jobDocument(job));
+      const { newInvocationId } = await performAction(this.#engine, row, request, documents);
+      if (newInvocationId !== undefined) noteRestart(progress, id, newInvocationId);
+    } catch (error) {
+      progress.done -= 1 + reached;
+      noteFailure(job, id, error);
+      if (reached > 0) job.refusedTops.push(id);
+    }
+  }
+
+  /** The lines of restarts are not kept with each one: the invocations themselves have them. */
+  #findRestarted(job: Job, ids: readonly string[]): void {
+    if (job.order.request.action !== "restart") return;
+    job.progress.restarted = [];
+    for (const id of ids) {
+      const newInvocationId = restartOf(this.#engine.tables, id);
+      if (newInvocationId !== undefined) noteRestart(job.progress, id, newInvocationId);
+      if (job.progress.restarted.length >= SHOWN_MAX) return;
+    }
+  }
+
+  #rowOf(id: string): Readonly<Invocation> {
+    const row = this.#engine.tables.invocations.get(id);
+    // It has ended since the search, and has no retention.
+    if (row === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
+    return row;
+  }
+
+  #forgetOldest(): readonly DocumentChange[] {
+    const forgotten: DocumentChange[] = [];
+    for (const [id, { progress, order }] of this.#jobs) {
+      if (this.#jobs.size < REMEMBERED_MAX) break;
+      if (!progress.finished) continue;
+      this.#jobs.delete(id);
+      if (!order.dryRun) forgotten.push(forgottenJob(id));
+    }
+    return forgotten;
+  }
+
+  async #keep(documents: readonly DocumentChange[]): Promise<void> {
+    const outcome = await this.#engine.propose({ kind: "keep-documents" }, documents);
+    if (!outcome.ok) throw new HoldfastError("overloaded", { reason: outcome.message });
+  }
+}
+
+function mostFrequent(reasons: ReadonlyMap<string, number>): NonNullable<Progress["reasons"]> {
+  const counted = [...reasons].map(([reason, count]) => ({ reason, count }));
+  return counted.toSorted((a, b) => b.count - a.count).slice(0, SHOWN_MAX);
+}
+
+function noteRestart(progress: Progress, id: string, newInvocationId: string): void {
+  if ((progress.restarted ??= []).length < SHOWN_MAX) progress.restarted.push({ id, newInvocationId });
+}
+
+/** Notes that an invocation was refused. Throws errors that concern all of them. */
+function noteFailure(job: Job, id: string, error: unknown): void {
+  if (!(error instanceof HoldfastError) || isServersFault(error)) throw error;
+  const { progress } = job;
+  progress.failedCount += 1;
+  if (progress.failed.length >= SHOWN_MAX) return;
+  progress.failed.push({ id, code: error.code, message: error.message });
+  job.hasNewLines = true;
+}
+
+/** True for errors that would also occur for all remaining invocations. */
+function isServersFault(error: HoldfastError): boolean {
+  return error.status >= 500 || error.code === "overloaded";
+}

@@ -1,0 +1,175 @@
+/**
+ * A bulk action as it is kept, so that it goes on after a restart of the server and does nothing twice.
+ *
+ * - The job: what was ordered, by whom, and the lines of its progress. It is written with the order, and again when it has new lines.
+ * - The plan: everything it will be done to, in order. It is written before the first of them, because the changes would influence a
+ *   second search.
+ * - The place: how far it has come. Each change carries it in its own record, so a crash cannot part the two.
+ */
+
+import { documentKey, type DocumentChange, type Tables } from "@holdfast/engine";
+import {
+  formatDuration,
+  tagTexts,
+  type AuditEntry,
+  type BulkProgress,
+  type InvocationFilter,
+} from "@holdfast/protocol";
+
+import { iso } from "../../base/shown-time.ts";
+import type { ReadFilter } from "../invocations/invocation-search.ts";
+import type { Operator } from "../operators.ts";
+import type { ActionRequest } from "./action-request.ts";
+import type { BulkPlan } from "./bulk-plan.ts";
+
+export type BulkOrder = {
+  readonly request: ActionRequest;
+  readonly filter: ReadFilter;
+  readonly dryRun: boolean;
+  readonly limit: number;
+  /** Also restarts invocations whose work would then be done twice. */
+  readonly repeat: boolean;
+  /** Also restarts what was cancelled or killed. Absent in the orders of older servers. */
+  readonly includeCancelled?: boolean;
+  readonly operator: Operator;
+};
+
+type Mutable<T> = { -readonly [K in keyof T]: T[K] };
+export type Progress = Omit<Mutable<BulkProgress>, "failed" | "restarted" | "reasons"> & {
+  reasons?: Array<{ readonly reason: string; count: number }>;
+  failed: Array<BulkProgress["failed"][number]>;
+  restarted?: Array<NonNullable<BulkProgress["restarted"]>[number]>;
+};
+
+export type Job = {
+  readonly order: BulkOrder;
+  /** When it was ordered, by the engine's clock. It applies to the invocations that there were then. */
+  readonly orderedAt: number;
+  /** Its entry in the record of who did what, as of the order. */
+  readonly audit: AuditEntry;
+  readonly progress: Progress;
+  isPlanned: boolean;
+  /**
+   * Those that were refused although others are reached through them: these have to be done directly. Only those that ended by themselves
+   * after the plan was made.
+   */
+  readonly refusedTops: string[];
+  /** The progress has lines that are not kept yet. */
+  hasNewLines: boolean;
+};
+
+/** What changes with each invocation. `next`: the place in the plan behind the last one that was done. */
+export type Place = Pick<BulkProgress, "done" | "failedCount"> & { readonly next: number };
+
+export type Steps = Pick<BulkPlan, "alone" | "through">;
+
+const JOBS = "jobs/";
+const PLACES = "job-places/";
+const PLANS = "job-plans/";
+/** Of a document, so that none gets large. */
+const IDS_EACH = 1_000;
+/** More than there can be of one kind. */
+const ROWS_MAX = 100_000;
+const DIGITS = 6;
+
+export function jobDocument(job: Job): DocumentChange {
+  job.hasNewLines = false;
+  return { key: JOBS + job.progress.id, text: JSON.stringify(job) };
+}
+
+export function forgottenJob(id: string): DocumentChange {
+  return removal(JOBS + id);
+}
+
+export function placeDocument(id: string, place: Place): DocumentChange {
+  return { key: PLACES + id, text: JSON.stringify(place) };
+}
+
+/** In parts, which are made one at a time: there may be a million ids. */
+export function* planDocuments(id: string, { alone, through }: Steps): Generator<DocumentChange> {
+  yield* inParts(`${PLANS}${id}/alone/`, alone);
+  if (through.length === 0) return;
+  const places = new Map(alone.map((each, index) => [each, index]));
+  const pairs = through.map((each) => [each.id, places.get(each.top)] as const);
+  yield* inParts(`${PLANS}${id}/through/`, pairs);
+}
+
+function* inParts(prefix: string, items: readonly unknown[]): Generator<DocumentChange> {
+  for (const [part, key] of partKeys(prefix, items.length).entries()) {
+    const at = part * IDS_EACH;
+    yield { key, text: JSON.stringify(items.slice(at, at + IDS_EACH)) };
+  }
+}
+
+function partKeys(prefix: string, count: number): string[] {
+  const parts = Math.ceil(count / IDS_EACH);
+  return Array.from({ length: parts }, (_, part) => prefix + String(part).padStart(DIGITS, "0"));
+}
+
+/** Removes what only a running job needs. */
+export function planRemovals(id: string, { alone, through }: Steps): readonly DocumentChange[] {
+  const keys = [
+    PLACES + id,
+    ...partKeys(`${PLANS}${id}/alone/`, alone.length),
+    ...partKeys(`${PLANS}${id}/through/`, through.length),
+  ];
+  return keys.map(removal);
+}
+
+/** Removes parts of a plan that an earlier process has not finished. */
+export function leftoverRemovals(tables: Tables, id: string): readonly DocumentChange[] {
+  return read(tables, `${PLANS}${id}/`).map(({ key }) => removal(key));
+}
+
+function removal(key: string): DocumentChange {
+  return { key, text: undefined };
+}
+
+/** All jobs that are kept, the oldest first. */
+export function readJobs(tables: Tables): readonly Job[] {
+  const jobs = read(tables, JOBS).map(({ text }) => JSON.parse(text) as Job);
+  return jobs.toSorted((a, b) => a.orderedAt - b.orderedAt);
+}
+
+export function readPlace(tables: Tables, id: string): Place | undefined {
+  const text = tables.documents.get(documentKey(PLACES + id))?.text;
+  return text === undefined ? undefined : (JSON.parse(text) as Place);
+}
+
+export function readSteps(tables: Tables, id: string): Steps {
+  const alone = read(tables, `${PLANS}${id}/alone/`).flatMap(({ text }) => JSON.parse(text) as string[]);
+  const pairs = read(tables, `${PLANS}${id}/through/`).flatMap(
+    ({ text }) => JSON.parse(text) as Array<[id: string, top: number]>,
+  );
+  return { alone, through: pairs.map(([each, top]) => ({ id: each, top: alone[top] ?? "" })) };
+}
+
+/** As it was given. */
+export function shownFilter(filter: ReadFilter): InvocationFilter {
+  const { createdAfter, createdBefore, longerThan, shorterThan, ...rest } = filter;
+  return {
+    ...rest,
+    ...(createdAfter === undefined ? {} : { createdAfter: iso(createdAfter) }),
+    ...(createdBefore === undefined ? {} : { createdBefore: iso(createdBefore) }),
+    ...(longerThan === undefined ? {} : { longerThan: formatDuration(longerThan) }),
+    ...(shorterThan === undefined ? {} : { shorterThan: formatDuration(shorterThan) }),
+  };
+}
+
+/** "service cart, status paused" */
+export function filterText(filter: ReadFilter): string {
+  const { tags, ...rest } = shownFilter(filter);
+  const conditions = Object.entries(rest).map(([name, value]) => `${name} ${String(value)}`);
+  return [...conditions, ...tagTexts(tags).map((tag) => `tag ${tag}`)].join(", ");
+}
+
+function read(
+  tables: Tables,
+  prefix: string,
+): ReadonlyArray<{ readonly key: string; readonly text: string }> {
+  const from = documentKey(prefix);
+  const start = documentKey("").length;
+  return tables.documents
+    .scan(from, `${from}\uffff`, ROWS_MAX)
+    .map(([key, { text }]) => ({ key: key.slice(start), text }));
+}

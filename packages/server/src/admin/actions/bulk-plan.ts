@@ -1,0 +1,184 @@
+/**
+ * Plans a bulk action before anything is changed, like a dry run. Otherwise the first changes could influence the rest: pausing
+ * one invocation can start another, which was not to be paused.
+ *
+ * Some invocations are reached through others. A cancel or kill of a caller also reaches its callees, which must not get it
+ * twice. A restarted caller sees to its callees, but not to a workflow: it joins the newest run of that, which has to be restarted
+ * before it.
+ */
+
+import { restartOf as restartOfRow, usesRestateSdk, type Invocation, type Tables } from "@holdfast/engine";
+import type { InvocationAction } from "@holdfast/protocol";
+
+import { Sends, whyCalledOff } from "../restart/left-out.ts";
+
+export type BulkPlan = {
+  readonly alone: string[];
+  /** Invocations that are reached through another one (`top`). */
+  readonly through: Array<{ readonly id: string; readonly top: string }>;
+  readonly leftOut: Array<{ readonly id: string; readonly reason: string }>;
+};
+
+export type PlanOptions = {
+  readonly tables: Tables;
+  readonly action: InvocationAction;
+  /** For "restart": also restarts invocations whose work would then be done twice. */
+  readonly repeat: boolean;
+  /** For "restart": also restarts what was cancelled or killed. */
+  readonly includeCancelled: boolean;
+  /** For "restart": what a restarted invocation has sent is not sent again. */
+  readonly keepsSends: boolean;
+  /** True if the action would be refused. Records the reason. */
+  readonly isRefused: (id: string) => boolean;
+  /** Called after each invocation, to let other work run. */
+  readonly pause: () => Promise<void> | undefined;
+};
+
+/** `ids`: the oldest first. */
+export async function planBulk(ids: ReadonlySet<string>, options: PlanOptions): Promise<BulkPlan> {
+  const { tables, action, isRefused, pause } = options;
+  const sends = options.keepsSends ? new Sends(tables) : undefined;
+  const plan: BulkPlan = { alone: [], through: [], leftOut: [] };
+  const joined: string[] = [];
+  const reached = await reachedThrough(ids, options);
+  for (const id of ids) {
+    await pause();
+    const top = reached.get(id);
+    const reason = action === "restart" ? whyLeftOut(options, ids, id, sends) : undefined;
+    if (reason !== undefined) plan.leftOut.push({ id, reason });
+    else if (isRefused(id)) continue;
+    else if (top !== undefined) plan.through.push({ id, top });
+    else if (action === "restart" && isJoined(tables, ids, id)) joined.push(id);
+    else plan.alone.push(id);
+  }
+  // Waiting invocations are ended first. Otherwise each would start when the one before it has ended.
+  if (action === "cancel" || action === "kill" || action === "pause") plan.alone.reverse();
+  // The newest first, because it may be called by the others.
+  return { ...plan, alone: [...joined.toReversed(), ...plan.alone] };
+}
+
+// -- restarting ------------------------------------------------------------------------------------------------------
+
+function whyLeftOut(
+  { tables, repeat, includeCancelled }: PlanOptions,
+  ids: ReadonlySet<string>,
+  id: string,
+  sends: Sends | undefined,
+): string | undefined {
+  const row = tables.invocations.get(id);
+  const calledOff = includeCancelled || row === undefined ? undefined : whyCalledOff(tables, row);
+  if (calledOff !== undefined)
+    return `${calledOff}: give its id, or --include-cancelled, to do it all the same`;
+  return repeat ? undefined : whyRepeated(tables, ids, id, sends);
+}
+
+/** Returns the reason if restarting an invocation together with the others would repeat work, otherwise undefined. */
+function whyRepeated(
+  tables: Tables,
+  ids: ReadonlySet<string>,
+  id: string,
+  sends: Sends | undefined,
+): string | undefined {
+  const restart = restartOf(tables, id);
+  if (restart !== undefined) return `it was restarted as ${restart}`;
+  if (tables.invocations.get(id)?.target.kind === "run") return undefined;
+  const isDoneAgain = (each: string): boolean => ids.has(each) || restartOf(tables, each) !== undefined;
+  const above: Above = (row) => callerOf(tables, row).filter((each) => sends?.has(each, row.id) !== true);
+  const caller = search(tables, id, above, isDoneAgain);
+  if (caller === undefined) return undefined;
+  const callersRestart = restartOf(tables, caller);
+  const does =
+    callersRestart === undefined
+      ? "is to be restarted as well: when that runs again, it does this again"
+      : `was restarted as ${callersRestart}`;
+  const reason = `${caller}, which led to it, ${does}`;
+  if (sends !== undefined || tables.invocations.get(id)?.idempotencyKey === undefined) return reason;
+  return `${reason}. With the same idempotency key it gets the old outcome, until this one is purged`;
+}
+
+/** True for a workflow that another invocation of the set has called. */
+function isJoined(tables: Tables, ids: ReadonlySet<string>, id: string): boolean {
+  if (tables.invocations.get(id)?.target.kind !== "run") return false;
+  return (
+    search(
+      tables,
+      id,
+      (row) => callerOf(tables, row),
+      (each) => ids.has(each),
+    ) !== undefined
+  );
+}
+
+/** Newest invocation that replaced this one in a restart. */
+export function restartOf(tables: Tables, id: string): string | undefined {
+  const row = tables.invocations.get(id);
+  return row === undefined ? undefined : restartOfRow(row);
+}
+
+/** The invocation that called or sent this one, or from which it was restarted. */
+function callerOf(tables: Tables, row: Readonly<Invocation>): readonly string[] {
+  let first: Readonly<Invocation> | undefined = row;
+  while (first?.source.kind === "restart") first = tables.invocations.get(first.source.id);
+  return first?.source.kind === "invocation" ? [first.source.id] : [];
+}
+
+// -- cancelling and killing ------------------------------------------------------------------------------------------
+
+/** Returns the callers whose cancel or kill also reaches an invocation. */
+type Above = (row: Readonly<Invocation>) => readonly string[];
+
+/**
+ * Finds the invocations that are reached through others in the set, each with its topmost caller. In a cycle of calls, one counts
+ * as not reached.
+ */
+async function reachedThrough(
+  ids: ReadonlySet<string>,
+  { tables, action, pause }: PlanOptions,
+): Promise<ReadonlyMap<string, string>> {
+  const reached = new Map<string, string>();
+  if (action !== "cancel" && action !== "kill") return reached;
+  // A kill also reaches invocations that a handler with Restate's SDK has only sent.
+  const above: Above =
+    action === "cancel" ? callers : (row) => [...callers(row), ...sendersOfRestate(tables, row)];
+  const below: string[] = [];
+  const tops = new Set<string>();
+  for (const id of ids) {
+    await pause();
+    if (search(tables, id, above, (each) => ids.has(each)) === undefined) tops.add(id);
+    else below.push(id);
+  }
+  for (const id of below) {
+    await pause();
+    const found = search(tables, id, above, (each) => tops.has(each) || reached.has(each));
+    if (found === undefined) tops.add(id);
+    else reached.set(id, reached.get(found) ?? found);
+  }
+  return reached;
+}
+
+function callers({ waiters }: Readonly<Invocation>): readonly string[] {
+  return waiters.filter(({ kind }) => kind === "call").map(({ id }) => id);
+}
+
+function sendersOfRestate(tables: Tables, { source }: Readonly<Invocation>): readonly string[] {
+  const sender = source.kind === "invocation" ? tables.invocations.get(source.id) : undefined;
+  return sender === undefined || sender.status === "completed" || !usesRestateSdk(sender) ? [] : [sender.id];
+}
+
+/** Finds the nearest caller that matches. */
+function search(
+  tables: Tables,
+  id: string,
+  above: Above,
+  isFound: (id: string) => boolean,
+): string | undefined {
+  const seen = new Set([id]);
+  for (const each of seen) {
+    const row = tables.invocations.get(each);
+    for (const next of row === undefined ? [] : above(row)) {
+      if (next !== id && isFound(next)) return next;
+      seen.add(next);
+    }
+  }
+  return undefined;
+}

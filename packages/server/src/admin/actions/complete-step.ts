@@ -1,0 +1,141 @@
+/** Finds the step that an operator has a result for, and checks that result: once it is in the journal, it stays. */
+
+import {
+  randomSeedOf,
+  type ActionRecords,
+  type Invocation,
+  type JournalEntry,
+  type Tables,
+} from "@holdfast/engine";
+import { HoldfastError, MessageType, type RunCommand } from "@holdfast/protocol";
+
+import { invalid } from "../../http/json-request.ts";
+import { nameOf, readHistory, readsClock, type Step } from "../restart/history.ts";
+import type { ActionRequest } from "./action-request.ts";
+
+/** The largest message that SDKs read unless they are told otherwise, less room for what surrounds the value. */
+const VALUE_BYTES_MAX = 32 * 1024 * 1024 - 1024;
+const STEPS_NAMED_MAX = 10;
+/** The beginning of what `aesGcmCodec` stores. */
+const ENCRYPTED = /^\s*\[\s*"\$encrypted"/;
+
+type RunStep = Step & { readonly command: RunCommand };
+
+export function prepareCompleteStep(
+  { tables }: { readonly tables: Tables },
+  row: Readonly<Invocation>,
+  request: ActionRequest,
+): { readonly record: ActionRecords["complete-step"]; readonly reason?: string } {
+  const value = new TextEncoder().encode(JSON.stringify(request.value));
+  const record = { kind: "complete-step", id: row.id, result: { kind: "value", value } } as const;
+  // The fold says why it takes no result.
+  if (row.status !== "paused") return { record: { ...record, completionId: 0, staysPaused: false } };
+
+  const { steps } = readHistory(tables, row);
+  const open = steps.filter(isOpenStep).filter((each) => !readsClock(each));
+  const step = stepOf(steps, open, request);
+  const earlier = givenBefore(tables.journal(row), steps, request, value);
+  if (earlier !== undefined) {
+    const by = earlier.command.name === step.command.name ? "number" : "name";
+    const reason = `This value was given to ${namesOf([earlier])} before. If it is for another step too, give the ${by} of that`;
+    throw new HoldfastError("step-not-open", { reason, open: namesOf(open) });
+  }
+  const limit = Math.max(0, Math.min(VALUE_BYTES_MAX, tables.settings.journalBytesMax - row.journalBytes));
+  if (value.length > limit) throw new HoldfastError("message-too-large", { size: value.length, limit });
+  if (request.unencrypted !== true && storesEncrypted(steps) && !isEncrypted(value))
+    throw notEncrypted(row, step);
+
+  // Going on would execute the others, which the operator may have done by hand as well.
+  const others = open.filter((each) => each !== step);
+  const next =
+    others.length === 0
+      ? "the invocation goes on"
+      : `the invocation stays paused for ${namesOf(others)}: give a result, or resume it`;
+  return {
+    record: { ...record, completionId: step.command.completionId, staysPaused: others.length > 0 },
+    reason: `${namesOf([step])}; ${next}`,
+  };
+}
+
+function isOpenStep(step: Step): step is RunStep {
+  return step.command.type === MessageType.Run && step.doneAt === Infinity;
+}
+
+function stepOf(
+  all: readonly Step[],
+  open: readonly RunStep[],
+  { step: name, command }: ActionRequest,
+): RunStep {
+  const named = all.filter(
+    (each) => each.index === command || (name !== undefined && each.command.name === name),
+  );
+  const candidates = name === undefined && command === undefined ? open : named.filter(isOpenStep);
+  const [step, other] = candidates;
+  if (other !== undefined) throw new HoldfastError("step-ambiguous", { steps: namesOf(candidates) });
+  if (step !== undefined) return step;
+
+  const last = named.findLast((each) => each.command.type === MessageType.Run) ?? named.at(-1);
+  const asked = name === undefined ? `command ${command}` : `step \`${name}\``;
+  let reason = `There is no ${asked} in the journal`;
+  if (name === undefined && command === undefined)
+    reason = all.some(isOpenStep)
+      ? "A step named `now` may be that of ctx.now. If it is yours, give its name"
+      : "The invocation is not paused in a step";
+  else if (last?.command.type === MessageType.Run) reason = `The ${namesOf([last])} has a result already`;
+  else if (last !== undefined) reason = `Command ${last.index} is not a step of ctx.run`;
+  throw new HoldfastError("step-not-open", { reason, open: open.length === 0 ? "none" : namesOf(open) });
+}
+
+/**
+ * The step that the same request has completed before. An operator who lost the answer asks again, and by then the invocation may be
+ * paused in its next step, which nobody has done.
+ */
+function givenBefore(
+  journal: readonly JournalEntry[],
+  steps: readonly Step[],
+  { step: name, command: index }: ActionRequest,
+  value: Uint8Array,
+): Step | undefined {
+  if (index !== undefined) return undefined;
+  return steps.findLast(
+    ({ command, doneAt, value: stored }) =>
+      command.type === MessageType.Run &&
+      (name === undefined || command.name === name) &&
+      journal[doneAt]?.cause === "admin" &&
+      stored !== undefined &&
+      Buffer.compare(stored, value) === 0,
+  );
+}
+
+/** "step `charge` (command 3), step `mail` (command 4)" */
+function namesOf(steps: readonly Step[]): string {
+  const names = steps.slice(0, STEPS_NAMED_MAX).map((step) => `${nameOf(step)} (command ${step.index})`);
+  return [...names, ...(steps.length > names.length ? [`${steps.length - names.length} more`] : [])].join(
+    ", ",
+  );
+}
+
+/** Judged by the newest result of a step, or else by the input. The server does not know the handler's codec. */
+function storesEncrypted(steps: readonly Step[]): boolean {
+  const [{ command: input } = { command: undefined }] = steps;
+  const newest = steps.findLast(({ command, value }) => command.type === MessageType.Run && value?.length);
+  const stored = newest?.value ?? (input?.type === MessageType.Input ? input.value : undefined);
+  return stored !== undefined && isEncrypted(stored);
+}
+
+function isEncrypted(value: Uint8Array): boolean {
+  return ENCRYPTED.test(new TextDecoder().decode(value.subarray(0, 64)));
+}
+
+function notEncrypted({ seedId }: Readonly<Invocation>, { command }: RunStep): HoldfastError {
+  const place = {
+    kind: "step",
+    journal: randomSeedOf(seedId).toString(16),
+    completionId: command.completionId,
+  };
+  return invalid(
+    `the handler encrypts its values, and could not read this one. Encrypt it for the place ${JSON.stringify(place)}, ` +
+      'or give "unencrypted" if its codec has acceptPlain: ["step"]',
+    { field: "value", place },
+  );
+}

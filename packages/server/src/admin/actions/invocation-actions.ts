@@ -1,0 +1,143 @@
+/** Operators' actions on an invocation. Each is one record, on which the fold decides. */
+
+import {
+  previewRecord,
+  type ActionRecord,
+  type DocumentChange,
+  type Invocation,
+  type MoveRecord,
+  type Outcome,
+} from "@holdfast/engine";
+import {
+  formatDuration,
+  HoldfastError,
+  type InputChange,
+  type InvocationAction,
+  type InvocationActionResponse,
+} from "@holdfast/protocol";
+
+import { TIME_MAX } from "../../base/clock.ts";
+import { listed } from "../../base/shown-length.ts";
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import { refusalOf } from "../../ingress/outcome.ts";
+import { deploymentFor } from "../deployments/deployment-lookup.ts";
+import { planOf } from "../restart/plan-view.ts";
+import { prepareRestart, restartedBefore } from "../restart/prepare-restart.ts";
+import type { ActionRequest } from "./action-request.ts";
+import { prepareCompleteStep } from "./complete-step.ts";
+import { movedBefore, prepareMove } from "./move.ts";
+
+type Prepared = {
+  readonly record: ActionRecord | MoveRecord;
+  /** For the operator, beside the outcome. */
+  readonly reason?: string;
+  /** Restarts of callees, which go first. */
+  readonly callees?: readonly ActionRecord[];
+  /** What a restart changes in the input. */
+  readonly changes?: readonly InputChange[];
+};
+
+type Prepare = (engine: EngineAccess, row: Readonly<Invocation>, request: ActionRequest) => Prepared;
+
+/** The record of each action. What needs a clock, a new id or a search is worked out here, and not in the fold. */
+const PREPARE: Readonly<Record<InvocationAction, Prepare>> = {
+  cancel: (_, { id }) => ({ record: { kind: "cancel", id } }),
+  kill: (_, { id }) => ({ record: { kind: "kill", id } }),
+  pause: (_, { id }) => ({ record: { kind: "pause", id } }),
+  resume: ({ tables }, row, { deployment = "keep" }) => ({
+    record: { kind: "resume", id: row.id, deployment: deploymentFor(tables, row, deployment) },
+  }),
+  restart: prepareRestart,
+  purge: (_, { id }, { journalOnly = false }) => ({ record: { kind: "purge", id, journalOnly } }),
+  reschedule: (engine, { id }, { at, delayMs }) => ({
+    record: { kind: "reschedule", id, startAt: engineTime(engine, at, delayMs) },
+  }),
+  "complete-step": prepareCompleteStep,
+  move: prepareMove,
+};
+
+/**
+ * The engine's time for `at`, a time of people's clocks, or else for `afterMs` from now. Times before the epoch become 0. Times beyond
+ * the range of `Date` are refused, because they cannot be shown or stored.
+ */
+function engineTime(engine: EngineAccess, at: number | undefined, afterMs = 0): number {
+  if (at !== undefined) return Math.min(TIME_MAX, Math.max(0, at + engine.health().clockAheadMs));
+  const now = engine.now();
+  if (now + afterMs > TIME_MAX) throw new HoldfastError("delay-invalid", { delay: formatDuration(afterMs) });
+  return now + afterMs;
+}
+
+/** Proposes the action and returns its result. Throws if the fold refuses it. `documents`: kept with the change. */
+export async function performAction(
+  engine: EngineAccess,
+  row: Readonly<Invocation>,
+  request: ActionRequest,
+  documents?: readonly DocumentChange[],
+): Promise<InvocationActionResponse> {
+  if (request.dryRun === true) return previewAction(engine, row, request);
+  const done = restartedBefore(engine, row, request) ?? movedBefore(engine, row, request);
+  if (done !== undefined) return done;
+  const { record, reason, callees = [] } = PREPARE[request.action](engine, row, request);
+  if (callees.length > 0) preview(engine, row, request, { record, callees });
+  // All are proposed now, in this order, so that the kept calls find the restarts of their callees.
+  const before = callees.map((callee) => engine.propose(callee));
+  const [outcome] = await Promise.all([engine.propose(record, documents), ...before]);
+  return answerOf(row, request, outcome, reason);
+}
+
+/** Returns the expected result without changing anything. Throws if the fold would refuse the action. */
+export function previewAction(
+  engine: EngineAccess,
+  row: Readonly<Invocation>,
+  request: ActionRequest,
+): InvocationActionResponse {
+  const done = restartedBefore(engine, row, request) ?? movedBefore(engine, row, request);
+  if (done !== undefined) return done;
+  const prepared = PREPARE[request.action](engine, row, request);
+  const { record } = prepared;
+  const answer = preview(engine, row, request, prepared);
+  if (request.dryRun !== true) return answer;
+  const { newInvocationId: _, ...rest } = answer;
+  const dry = { ...rest, outcome: "unchanged", dryRun: true } as const;
+  if (record.kind !== "restart") return dry;
+  const plan = planOf(engine.tables, engine.tables.invocations.get(record.id) ?? row, record);
+  return { ...dry, plan: prepared.changes === undefined ? plan : { ...plan, changes: prepared.changes } };
+}
+
+function preview(
+  { tables }: EngineAccess,
+  row: Readonly<Invocation>,
+  request: ActionRequest,
+  { record, reason, callees = [] }: Prepared,
+): InvocationActionResponse {
+  // The restarts of callees do not exist yet, so each record is tried with the old callees.
+  const tried = (each: Prepared["record"]): Outcome =>
+    previewRecord(
+      tables,
+      each.kind === "restart" && each.carryOver !== undefined
+        ? { ...each, carryOver: { ...each.carryOver, callees: [] } }
+        : each,
+    );
+  return answerOf(row, request, callees.map(tried).find(({ ok }) => !ok) ?? tried(record), reason);
+}
+
+function answerOf(
+  { id }: Readonly<Invocation>,
+  { action, deployment }: ActionRequest,
+  outcome: Outcome,
+  reason: string | undefined,
+): InvocationActionResponse {
+  if (!outcome.ok)
+    throw refusalOf(outcome, {
+      invocationId: id,
+      ...(deployment === undefined ? {} : { deploymentId: deployment }),
+    });
+  const { pending, unchanged, id: newId } = outcome.detail ?? {};
+  return {
+    id,
+    action,
+    outcome: pending === true ? "requested" : unchanged === true ? "unchanged" : "done",
+    ...(action === "restart" && newId !== undefined ? { newInvocationId: newId } : {}),
+    ...(reason === undefined ? {} : { reason: listed(reason) }),
+  };
+}

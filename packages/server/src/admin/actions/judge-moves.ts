@@ -1,0 +1,59 @@
+/** Asks the code of deployments whether the invocations that are to be moved there would go on. */
+
+import type { InvocationActionResponse } from "@holdfast/protocol";
+
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import { checkInvocations } from "../check/check.ts";
+import { requireDeployment } from "../deployments/deployment-lookup.ts";
+import { requireInvocation } from "../invocations/invocation-lookup.ts";
+import type { ActionRequest, Verdicts } from "./action-request.ts";
+import { performAction } from "./invocation-actions.ts";
+import { targetOf, verdictFor } from "./move.ts";
+
+/** Most ids in one check: a filter looks through them for each row. */
+const IDS_MAX = 1_000;
+
+/** Adds the verdicts that a move needs and does not have yet. */
+export async function judgeMoves(
+  engine: EngineAccess,
+  request: ActionRequest,
+  ids: Iterable<string>,
+  verdicts: Verdicts,
+): Promise<void> {
+  const { tables } = engine;
+  const wanted: Array<{ readonly id: string; readonly deployment: string; readonly service: string }> = [];
+  for (const id of ids) {
+    await engine.pause();
+    const row = tables.invocations.get(id);
+    if (row === undefined || tables.service(row.target.service) === undefined) continue;
+    const deployment = targetOf(engine, row, request);
+    if (deployment !== row.deployment && verdictFor(engine, row, deployment, verdicts) === undefined)
+      wanted.push({ id, deployment, service: row.target.service });
+  }
+  for (const [deployment, some] of Map.groupBy(wanted, (each) => each.deployment)) {
+    for (let at = 0; at < some.length; at += IDS_MAX) {
+      const code = requireDeployment(tables, deployment);
+      const services = new Map(some.slice(at, at + IDS_MAX).map(({ id, service }) => [id, service]));
+      await checkInvocations(engine, code, {
+        filter: { ids: [...services.keys()] },
+        onVerdict: ({ id, journalLength, verdict }) => {
+          const revision = code.revisions[services.get(id) ?? ""] ?? 0;
+          verdicts.set(id, { deployment, revision, journalLength, verdict });
+        },
+      });
+    }
+  }
+}
+
+/** The action on one invocation, given by its id or the beginning of that. */
+export async function actOn(
+  engine: EngineAccess,
+  given: string,
+  request: ActionRequest,
+): Promise<InvocationActionResponse> {
+  const row = requireInvocation(engine, given);
+  if (request.action !== "move") return performAction(engine, row, request);
+  const verdicts: Verdicts = new Map();
+  await judgeMoves(engine, request, [row.id], verdicts);
+  return performAction(engine, requireInvocation(engine, row.id), { ...request, verdicts });
+}

@@ -1,0 +1,81 @@
+/** The action `move`: the code of the other deployment judges the journal first, and the record holds only for what it has judged. */
+
+import type { Invocation, MoveRecord } from "@holdfast/engine";
+import { HoldfastError, type InvocationActionResponse, type Verdict } from "@holdfast/protocol";
+
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import { deploymentFor, requireDeployment } from "../deployments/deployment-lookup.ts";
+import type { ActionRequest, Verdicts } from "./action-request.ts";
+
+/** The answer if it is there already, or would begin there. */
+export function movedBefore(
+  engine: EngineAccess,
+  row: Readonly<Invocation>,
+  request: ActionRequest,
+): InvocationActionResponse | undefined {
+  if (request.action !== "move" || row.status === "completed") return undefined;
+  if (row.status === "paused" && request.resume === true) return undefined;
+  const present = row.deployment ?? engine.tables.service(row.target.service)?.deployment;
+  return present === targetOf(engine, row, request)
+    ? { id: row.id, action: "move", outcome: "unchanged" }
+    : undefined;
+}
+
+export function prepareMove(
+  engine: EngineAccess,
+  row: Readonly<Invocation>,
+  request: ActionRequest,
+): { readonly record: MoveRecord; readonly reason?: string } {
+  const { id, journalLength, status, target } = row;
+  const deployment = targetOf(engine, row, request);
+  const revision = requireDeployment(engine.tables, deployment).revisions[target.service] ?? 0;
+  const record = {
+    kind: "move",
+    id,
+    deployment,
+    revision,
+    journalLength,
+    resumes: request.resume === true,
+  } as const;
+  // The fold says why these cannot be moved.
+  if (status === "completed" || revision === 0) return { record };
+  const about = { invocationId: id, deploymentId: deployment };
+  if (status === "running") {
+    const hint =
+      "Pause it first: holdfast invocations pause <id> && holdfast invocations move <id> --on <deployment> --resume";
+    throw new HoldfastError("invocation-runs-elsewhere", about, { hint });
+  }
+  const stays = status === "paused" && !record.resumes ? "; it stays paused" : "";
+  const moved = { record, reason: `bound to ${deployment}${stays}` };
+  if (deployment === row.deployment) return moved;
+  const verdict = verdictFor(engine, row, deployment, request.verdicts);
+  if (verdict?.kind === "goes-on") return moved;
+  if (verdict?.kind === "stops")
+    throw new HoldfastError("move-would-stop", { ...about, reason: verdict.reason });
+  if (request.unchecked === true) return { record, reason: `bound to ${deployment} without a check${stays}` };
+  throw new HoldfastError("move-unchecked", { ...about, reason: verdict?.reason ?? "it went on meanwhile" });
+}
+
+export function targetOf(
+  { tables }: EngineAccess,
+  row: Readonly<Invocation>,
+  { deployment = "latest" }: ActionRequest,
+): string {
+  return deploymentFor(tables, row, deployment) ?? deploymentFor(tables, row, "latest") ?? "";
+}
+
+/** Undefined if the journal or the code has changed since. */
+export function verdictFor(
+  { tables }: EngineAccess,
+  { id, journalLength, target }: Readonly<Invocation>,
+  deployment: string,
+  verdicts: Verdicts | undefined,
+): Verdict | undefined {
+  const judged = verdicts?.get(id);
+  const revision = tables.deployments.get(deployment)?.revisions[target.service];
+  const holds =
+    judged?.deployment === deployment &&
+    judged.revision === revision &&
+    judged.journalLength === journalLength;
+  return holds ? judged.verdict : undefined;
+}

@@ -1,0 +1,80 @@
+/**
+ * Which entries of the record of who did what are about an invocation without naming it. An action on many has one entry, and leaves a
+ * link to it with each change. A cancel or a kill also reaches the callees of the invocation that it names.
+ */
+
+import {
+  documentKey,
+  endedByRequest,
+  type DocumentChange,
+  type Invocation,
+  type Tables,
+} from "@holdfast/engine";
+import type { AuditEntry } from "@holdfast/protocol";
+
+import { AUDIT_ROWS, placeOfTime } from "../../engine/audit-entry.ts";
+import type { EngineAccess } from "../../engine/engine-access.ts";
+
+const LINKS = "audit-links/";
+const LINK_ROWS = documentKey(LINKS);
+const END = "~";
+const ID_PREFIX = /^inv_1[0-9A-Za-z]+$/;
+/** Links of one invocation that are read, and callers above it. */
+const FOLLOWED_MAX = 1_000;
+const ROWS_PER_TURN = 200;
+/** A link outlives its invocation until this long after the action, ms. There may be a million of them. */
+const KEPT_MS = 7 * 86_400_000;
+
+export function auditLink(entry: AuditEntry, invocationId: string): DocumentChange {
+  return { key: `${LINKS}${invocationId}/${entry.id}`, text: "" };
+}
+
+/** `text`: what is searched for. Unless it is the id of an invocation or its beginning, nothing is linked to it. */
+export function linkedTo(tables: Tables, text: string): (entry: AuditEntry) => boolean {
+  if (!ID_PREFIX.test(text)) return () => false;
+  const own = new Set(entryIds(tables, text));
+  const [first, other] = tables.invocations.scan(text, text + END, 2);
+  const callers = first === undefined || other !== undefined ? [] : stoppedCallers(tables, first[1]);
+  const ofCallers = new Set(callers.flatMap((id) => entryIds(tables, id)));
+  return ({ id, action, invocationId = "" }) =>
+    own.has(id) || (/^(?:cancel|kill)/.test(action) && (ofCallers.has(id) || callers.includes(invocationId)));
+}
+
+/** Removes the links to entries that are gone, and old ones of invocations that are. */
+export async function sweepLinks(engine: EngineAccess): Promise<void> {
+  const { documents, invocations } = engine.tables;
+  const old = placeOfTime(Math.max(0, engine.now() - KEPT_MS));
+  for (let from = LINK_ROWS; ;) {
+    const page = documents.scan(from, LINK_ROWS + END, ROWS_PER_TURN);
+    const removals: DocumentChange[] = [];
+    for (const [key] of page) {
+      await engine.pause();
+      const link = key.slice(LINK_ROWS.length);
+      const [invocationId = "", entryId = ""] = link.split("/");
+      // The ids of newer entries sort first.
+      const isOfUse = entryId < old || invocations.get(invocationId) !== undefined;
+      if (!isOfUse || documents.get(AUDIT_ROWS + entryId) === undefined)
+        removals.push({ key: LINKS + link, text: undefined });
+      from = `${key}\u0000`;
+    }
+    if (removals.length > 0) await engine.propose({ kind: "keep-documents" }, removals);
+    if (page.length < ROWS_PER_TURN) return;
+  }
+}
+
+function entryIds({ documents }: Tables, prefix: string): readonly string[] {
+  const rows = documents.scan(LINK_ROWS + prefix, LINK_ROWS + prefix + END, FOLLOWED_MAX);
+  return rows.map(([key]) => key.slice(key.lastIndexOf("/") + 1));
+}
+
+/** The callers from which a cancel or a kill may have come down to it. */
+function stoppedCallers({ invocations }: Tables, row: Readonly<Invocation>): readonly string[] {
+  const callers: string[] = [];
+  for (let callee: typeof row | undefined = row; callee !== undefined && callers.length < FOLLOWED_MAX;) {
+    const { source, cancelledInAttempt }: typeof row = callee;
+    if (source.kind !== "invocation" || (cancelledInAttempt === 0 && !endedByRequest(callee))) break;
+    callers.push(source.id);
+    callee = invocations.get(source.id);
+  }
+  return callers;
+}

@@ -1,0 +1,33 @@
+/** `GET /audit`: who did what. */
+
+import { isAuditId } from "../../engine/audit-entry.ts";
+import { instant, invalid } from "../../http/json-request.ts";
+import { queryCount, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
+import { seesPayloads } from "../payloads.ts";
+
+const PAGE_DEFAULT = 50;
+const PAGE_MAX = 1_000;
+
+export async function listAudit(exchange: AdminExchange): Promise<AdminAnswer> {
+  const { limit, cursor, after, before, ...filter } = readQuery(
+    exchange,
+    "name",
+    "action",
+    "contains",
+    "after",
+    "before",
+    "limit",
+    "cursor",
+  );
+  if (cursor !== undefined && !isAuditId(cursor)) throw invalid('"cursor" is none of this list');
+  const page = await exchange.audit.list(
+    {
+      ...filter,
+      after: after === undefined ? undefined : instant(after, "after"),
+      before: before === undefined ? undefined : instant(before, "before"),
+    },
+    { limit: Math.max(1, queryCount(limit, "limit", PAGE_DEFAULT, PAGE_MAX)), cursor },
+  );
+  if (seesPayloads(exchange.operator)) return { body: page };
+  return { body: { ...page, items: page.items.map(({ value: _value, ...entry }) => entry) } };
+}

@@ -1,0 +1,305 @@
+/** What a record of an operator does, in the words of the record of who did what. Call before the record is applied. */
+
+import {
+  ACTION_RECORDS,
+  actionFieldsOf,
+  deploymentAt,
+  objectKeyOf,
+  type ActionFieldTypes,
+  type ActionRecord,
+  type RuleContent,
+  type RecordBody,
+  type Tables,
+} from "@holdfast/engine";
+import {
+  ruleOptionsOf,
+  ruleText,
+  formatAwakeableId,
+  formatDuration,
+  shortText,
+  type Result,
+} from "@holdfast/protocol";
+
+import { iso } from "../../base/shown-time.ts";
+import type { ActionRequest } from "../actions/action-request.ts";
+import { targetText } from "../invocations/invocation-view.ts";
+import type { AuditEntryText } from "./audit-log.ts";
+
+type Of<Kind> = Extract<RecordBody, { readonly kind: Kind }>;
+type Part = string | false | undefined;
+
+/** Bytes of a value that are kept. The record outlives the data that it is about. */
+const VALUE_BYTES_MAX = 200;
+const MESSAGE_LENGTH_MAX = 200;
+
+const EDITED_INPUT = "with an edited input";
+
+const utf8 = new TextDecoder();
+
+/** Undefined for what is no change by an operator. */
+export function entryTextOf(tables: Tables, body: RecordBody): AuditEntryText | undefined {
+  switch (body.kind) {
+    case "restart":
+      return ofRestart(tables, body);
+    case "purge":
+      return ofInvocation(tables, body.journalOnly ? "purge journal" : "purge", body.id);
+    case "complete-promise": {
+      const target = `${body.service}/${body.key} ${body.name}`;
+      return { action: `${verbOf(body.result)} promise`, target, ...settled(body.result, inScope(body)) };
+    }
+    case "signal": {
+      const which = body.index === undefined ? body.name : formatAwakeableId(body.id, body.index);
+      const told = ofInvocation(tables, `${verbOf(body.result)} awakeable`, body.id);
+      return { ...told, ...settled(body.result, which) };
+    }
+    case "patch-state":
+      return ofState(tables, body);
+    case "invoke": {
+      const when = body.startAt > 0 && `starts at ${iso(body.startAt)}`;
+      const told = { action: "send", target: targetText(body.target), invocationId: body.id };
+      return { ...told, ...detail(inScope(body.target), when) };
+    }
+    case "register-deployment":
+    case "update-deployment":
+    case "remove-deployment":
+      return ofDeployment(tables, body);
+    case "configure-service":
+      return { action: "configure service", target: body.service, ...detail(...pairs(body.options)) };
+    case "set-tag-paths":
+      return ofTags(body);
+    case "change-limit-rules":
+      return ofLimits(tables, body);
+    case "move":
+      return {
+        ...ofInvocation(tables, "move", body.id),
+        ...detail(movedTo(tables, body.id, body.deployment)),
+      };
+    case "change-schedule":
+      return ofSchedule(body);
+    case "schedules-due":
+    case "engine-started":
+    case "attempt-messages":
+    case "attempt-lost":
+    case "timers-fired":
+    case "expire":
+    case "keep-documents":
+      return undefined;
+    default:
+      return ofAction(tables, body);
+  }
+}
+
+/** The options of an action on many. */
+export function orderDetail({
+  action: _action,
+  at,
+  patch,
+  result,
+  ...options
+}: ActionRequest): Pick<AuditEntryText, "detail" | "value"> {
+  const edited = result !== undefined && "step" in result && `with another result of ${result.step}`;
+  const values = [patch, result?.value].flatMap((each) => (each === undefined ? [] : JSON.stringify(each)));
+  return {
+    ...detail(at !== undefined && `to ${iso(at)}`, ...pairs(options), edited, patch && EDITED_INPUT),
+    ...(values.length === 0 ? {} : { value: beginningOf(Buffer.from(values.join(", "))) }),
+  };
+}
+
+function ofInvocation(tables: Tables, action: string, id: string): AuditEntryText {
+  const row = tables.invocations.get(id);
+  return { action, target: row === undefined ? id : targetText(row.target), invocationId: id };
+}
+
+function ofAction(tables: Tables, body: ActionRecord): AuditEntryText {
+  const { id } = body;
+  const fields = actionFieldsOf(body);
+  const words: {
+    readonly [Type in keyof ActionFieldTypes]: (value: ActionFieldTypes[Type], name: string) => Part;
+  } = {
+    text: (value, name) => `${name} ${value}`,
+    flag: (value, name) => value && name.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`),
+    count: (value, name) => `${name} ${value}`,
+    time: (value) => `to ${iso(value)}`,
+    duration: (value) => formatDuration(value),
+    deployment: (value) => movedTo(tables, id, value),
+    completion: (value) => tables.invocations.get(id)?.open.get(value)?.detail,
+    // The detail is shown to viewers, and goes to the server's log.
+    result: () => undefined,
+  };
+  const result = fields.find(({ type }) => type === "result")?.value as Result | undefined;
+  return {
+    ...ofInvocation(tables, ACTION_RECORDS[body.kind].action, id),
+    ...detail(...fields.map(({ type, name, value }) => words[type](value as never, name))),
+    ...(result?.kind === "value" ? { value: beginningOf(result.value) } : {}),
+  };
+}
+
+function movedTo(tables: Tables, id: string, deployment: string | undefined): Part {
+  const before = tables.invocations.get(id)?.deployment;
+  return deployment !== undefined && deployment !== before && `on ${deployment}`;
+}
+
+function ofRestart(tables: Tables, body: Of<"restart">): AuditEntryText {
+  const { id, newId, fromCommand, result } = body;
+  const kept =
+    result === undefined
+      ? fromCommand > 0 && `after command ${fromCommand}`
+      : `with another result of command ${fromCommand}`;
+  return {
+    ...ofInvocation(tables, "restart", id),
+    ...detail(`as ${newId}`, kept, body.input && EDITED_INPUT, movedTo(tables, id, body.deployment)),
+    ...(result?.kind === "value" ? { value: beginningOf(result.value) } : {}),
+  };
+}
+
+/** The record has the whole state, also what stays as it is. */
+function ofState(tables: Tables, body: Of<"patch-state">): AuditEntryText {
+  const before = tables.objects.get(objectKeyOf(body))?.state ?? new Map<string, Uint8Array>();
+  const after = new Map(body.entries);
+  const changed = body.entries.filter(([name, value]) => {
+    const old = before.get(name);
+    return old === undefined || Buffer.compare(old, value) !== 0;
+  });
+  const removed = [...before.keys()].filter((name) => !after.has(name));
+  const values = changed.map(([name, value]) => `${name}=${beginningOf(value)}`);
+  return {
+    action: after.size === 0 ? "clear state" : "set state",
+    target: `${body.service}/${body.key}`,
+    ...detail(
+      inScope(body),
+      changed.length > 0 && `set ${changed.map(([name]) => name).join(", ")}`,
+      removed.length > 0 && `removed ${removed.join(", ")}`,
+    ),
+    ...(values.length === 0 ? {} : { value: values.join(", ") }),
+  };
+}
+
+/** Without the values of headers, which are secrets. */
+function ofDeployment(
+  tables: Tables,
+  body: Of<"register-deployment" | "update-deployment" | "remove-deployment">,
+): AuditEntryText | undefined {
+  const before = tables.deployments.get(body.id)?.url;
+  if (body.kind === "remove-deployment") {
+    const action = body.force ? "remove deployment by force" : "remove deployment";
+    return { action, target: `${body.id} ${before ?? ""}`.trimEnd() };
+  }
+  const names = Object.keys(body.headers);
+  const headers = names.length > 0 && `headers ${names.join(", ")}`;
+  if (body.kind === "update-deployment") {
+    const moved = before !== body.url && `was at ${before}`;
+    return { action: "change deployment", target: `${body.id} ${body.url}`, ...detail(moved, headers) };
+  }
+  if (body.dryRun) return undefined;
+  const known = body.force ? deploymentAt(tables, body.url)?.id : undefined;
+  const services = body.manifest.services.map(({ name }) => {
+    const newest = tables.service(name)?.deployment;
+    return newest === undefined || newest === known ? name : `${name} (was on ${newest})`;
+  });
+  return {
+    action: "register deployment",
+    target: body.url,
+    ...detail(
+      known !== undefined && `${known} again`,
+      body.breaking && "breaking",
+      `serves ${services.join(", ")}`,
+      headers,
+    ),
+  };
+}
+
+function ofTags({ service, handler, paths }: Of<"set-tag-paths">): AuditEntryText {
+  const entries = Object.entries(paths);
+  return {
+    action: entries.every(([, path]) => path === null) ? "remove tags" : "set tags",
+    target: handler === undefined ? service : `${service}/${handler}`,
+    ...detail(...entries.map(([name, path]) => (path === null ? name : `${name}=${path}`))),
+  };
+}
+
+function ofLimits({ limitRules }: Tables, { changes }: Of<"change-limit-rules">): AuditEntryText {
+  const parts = changes.map(({ pattern, rule }) => {
+    const before = limitRules.get(pattern);
+    const told = [rule && ruleWords(rule), before && `was ${ruleWords(before)}`].filter(
+      (text) => text !== undefined,
+    );
+    return `${changes.length > 1 ? `${pattern}: ` : ""}${told.join(", ")}`;
+  });
+  const isPause = changes.every(({ rule }) => rule?.concurrency === 0);
+  const isResume = changes.every(({ pattern }) => limitRules.get(pattern)?.concurrency === 0);
+  const change = changes.every(({ rule }) => rule === undefined) ? "remove limit" : "set limit";
+  return {
+    action: isPause === isResume ? change : isPause ? "pause calls" : "resume calls",
+    target: changes.map(({ pattern }) => pattern).join(", "),
+    ...detail(...parts),
+  };
+}
+
+function ruleWords(rule: RuleContent): string {
+  const { disabled, description } = rule;
+  const { concurrency, ...others } = ruleOptionsOf(rule);
+  const parts = [
+    ...(concurrency === undefined || concurrency === 0 ? [] : [`concurrency ${concurrency}`]),
+    ...(concurrency === 0
+      ? [ruleText({ ...others, concurrency })]
+      : Object.keys(others).length > 0
+        ? [ruleText(others)]
+        : []),
+  ];
+  const limit = parts.length === 0 ? "no limit" : parts.join(", ");
+  return `${limit}${disabled ? " (disabled)" : ""}${description === "" ? "" : ` "${description}"`}`;
+}
+
+function ofSchedule({ name, change }: Of<"change-schedule">): AuditEntryText {
+  const told = { action: `${change.op} schedule`, target: name };
+  switch (change.op) {
+    case "create":
+    case "update": {
+      const { input, ...rest } = change.op === "create" ? change.settings : change.set;
+      const unset = change.op === "update" && change.unset.length > 0 && `unset ${change.unset.join(", ")}`;
+      const value = input === undefined ? {} : { value: beginningOf(Buffer.from(JSON.stringify(input))) };
+      return { ...told, ...detail(...pairs(rest), unset), ...value };
+    }
+    case "pause":
+      return { ...told, ...detail(change.reason) };
+    case "backfill": {
+      const [first = 0, last = 0] = [change.times[0]?.due, change.times.at(-1)?.due];
+      return { ...told, ...detail(`${change.times.length} times from ${iso(first)} to ${iso(last)}`) };
+    }
+    case "run":
+    case "resume":
+    case "delete":
+      return told;
+  }
+}
+
+function verbOf({ kind }: Result): string {
+  return kind === "failure" ? "reject" : "resolve";
+}
+
+function settled(result: Result, which: Part): Pick<AuditEntryText, "detail" | "value"> {
+  return {
+    ...detail(which, result.kind === "failure" && shortText(result.failure.message, MESSAGE_LENGTH_MAX)),
+    ...(result.kind === "value" && result.value.length > 0 ? { value: beginningOf(result.value) } : {}),
+  };
+}
+
+function inScope({ scope }: { readonly scope?: string }): Part {
+  return scope !== undefined && `in scope ${scope}`;
+}
+
+function pairs(options: object): readonly string[] {
+  return Object.entries(options).flatMap(([name, value]) =>
+    value === undefined ? [] : `${name} ${JSON.stringify(value)}`,
+  );
+}
+
+function beginningOf(value: Uint8Array): string {
+  const text = utf8.decode(value.subarray(0, VALUE_BYTES_MAX));
+  return value.length > VALUE_BYTES_MAX ? `${text}… (${value.length} bytes)` : text;
+}
+
+function detail(...parts: readonly Part[]): Pick<AuditEntryText, "detail"> {
+  const text = parts.filter(Boolean).join("; ");
+  return text === "" ? {} : { detail: text };
+}

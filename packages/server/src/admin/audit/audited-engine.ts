@@ -1,0 +1,54 @@
+/** The engine, for the requests of one operator: whatever they change is kept with who did it. */
+
+import type { DocumentChange, Outcome, RecordBody } from "@holdfast/engine";
+import type { AuditEntry } from "@holdfast/protocol";
+
+import { auditDocument } from "../../engine/audit-entry.ts";
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import type { Operator } from "../operators.ts";
+import type { AuditLog } from "./audit-log.ts";
+import { entryTextOf } from "./audit-words.ts";
+
+/** `onDone` is called when a change is durable. */
+export function auditedEngine(
+  engine: EngineAccess,
+  audit: AuditLog,
+  operator: Operator,
+  onDone: (entry: AuditEntry) => void,
+): EngineAccess {
+  const entryFor = (body: RecordBody): AuditEntry | undefined => {
+    const told = entryTextOf(engine.tables, body);
+    return told === undefined ? undefined : audit.entryOf(operator, told);
+  };
+  const withEntry = (
+    entry: AuditEntry | undefined,
+    documents: readonly DocumentChange[] | undefined,
+  ): readonly DocumentChange[] | undefined =>
+    entry === undefined ? documents : [...(documents ?? []), auditDocument(entry)];
+  const tell = (entry: AuditEntry | undefined, outcome: Outcome): void => {
+    if (entry !== undefined && outcome.ok && outcome.detail?.unchanged !== true) onDone(entry);
+  };
+  const audited: Pick<EngineAccess, "propose" | "submit"> = {
+    propose: async (body, documents) => {
+      const entry = entryFor(body);
+      const outcome = await engine.propose(body, withEntry(entry, documents));
+      tell(entry, outcome);
+      return outcome;
+    },
+    submit: (body, done, urgency, documents) => {
+      const entry = entryFor(body);
+      const told = (outcome: Outcome): void => {
+        tell(entry, outcome);
+        done(outcome);
+      };
+      engine.submit(body, told, urgency, withEntry(entry, documents));
+    },
+  };
+  return new Proxy(engine, {
+    get: (target, name) => {
+      if (name === "propose" || name === "submit") return audited[name];
+      const member: unknown = Reflect.get(target, name, target);
+      return typeof member === "function" ? (member.bind(target) as unknown) : member;
+    },
+  });
+}

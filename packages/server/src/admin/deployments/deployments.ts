@@ -1,0 +1,237 @@
+/** `/deployments`: list, register, describe, remove. */
+
+import { validateHeaderName, validateHeaderValue } from "node:http";
+
+import { deploymentAt, IN_PROCESS_SCHEME, type DeploymentRow, type Tables } from "@holdfast/engine";
+import {
+  HoldfastError,
+  type DeploymentInfo,
+  type RegisterDeploymentResponse,
+  type ServiceChange,
+  type ServiceManifest,
+  shownAddress,
+} from "@holdfast/protocol";
+
+import { isAboutConnection } from "../../base/header-names.ts";
+import { iso } from "../../base/shown-time.ts";
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import { boolean, invalid, readFields, record, required, text } from "../../http/json-request.ts";
+import { refusalOf } from "../../ingress/outcome.ts";
+import { jsonOf, param, queryBoolean, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
+import { restateDeployment } from "../restate/deployment-view.ts";
+import { allDeployments, requireDeployment, takingOver } from "./deployment-lookup.ts";
+
+export function listDeployments(exchange: AdminExchange): AdminAnswer {
+  readQuery(exchange);
+  const rows = allDeployments(exchange.engine.tables);
+  const away = exchange.settings.versions?.away();
+  const items = rows.map((row) => deploymentInfo(exchange.engine, row, away));
+  return { body: { items, deployments: rows.map(restateDeployment) } };
+}
+
+export function getDeployment(exchange: AdminExchange): AdminAnswer {
+  readQuery(exchange);
+  const row = requireDeployment(exchange.engine.tables, param(exchange, "id"));
+  const info = deploymentInfo(exchange.engine, row, exchange.settings.versions?.away());
+  return { body: { ...restateDeployment(row), ...info } };
+}
+
+export async function registerDeployment(exchange: AdminExchange): Promise<AdminAnswer> {
+  const { engine } = exchange;
+  readQuery(exchange);
+  const given = readFields(jsonOf(exchange), {
+    url: text,
+    additionalHeaders: record(text),
+    force: boolean,
+    breaking: boolean,
+    dryRun: boolean,
+    metadata: record(text),
+  });
+  const url = readUrl(required(given.url, "url"));
+  const ownHeaders = given.additionalHeaders ?? new Map<string, string>();
+  requireHeaders(ownHeaders, "additionalHeaders");
+  const { force = false, breaking = false, dryRun = false } = given;
+  const { outcome, changes } = await exchange.deployments.change(
+    () => deploymentAt(engine.tables, url),
+    async (known) => {
+      // Missing options stay unchanged, so registering the same address again is no change.
+      const headers =
+        given.additionalHeaders === undefined ? (known?.headers ?? {}) : Object.fromEntries(ownHeaders);
+      const metadata =
+        given.metadata === undefined ? (known?.metadata ?? {}) : Object.fromEntries(given.metadata);
+      const manifest = await engine.discover(url, headers, {
+        isLambda: known?.manifest.restate?.lambda !== undefined,
+      });
+      return async () => ({
+        changes: manifest.services.map((service) => changeOf(engine.tables, service, known?.id)),
+        outcome: await engine.propose({
+          kind: "register-deployment",
+          id: engine.deploymentId(),
+          url,
+          manifest,
+          metadata,
+          headers,
+          force,
+          breaking,
+          dryRun,
+        }),
+      });
+    },
+  );
+  if (!outcome.ok) {
+    const details = outcome.code === "breaking-change" ? { url, changes } : { url };
+    throw refusalOf(outcome, details);
+  }
+  const row = engine.tables.deployments.get(outcome.detail?.id ?? "");
+  if (row !== undefined && force && !dryRun && outcome.detail?.existed === true)
+    exchange.settings.versions?.codeReplaced(row.id);
+  const created = outcome.detail?.existed !== true && !dryRun;
+  const body: RegisterDeploymentResponse = {
+    ...(row === undefined ? {} : { deployment: deploymentInfo(engine, row) }),
+    created,
+    dryRun,
+    changes:
+      row !== undefined && outcome.detail?.unchanged === true ? noChanges(engine.tables, row) : changes,
+  };
+  const headersOf = row === undefined ? [] : ["location", `/deployments/${row.id}`];
+  return { status: created ? 201 : 200, body, headers: headersOf };
+}
+
+export async function removeDeployment(exchange: AdminExchange): Promise<AdminAnswer> {
+  const { engine } = exchange;
+  const { force } = readQuery(exchange, "force");
+  const row = requireDeployment(engine.tables, param(exchange, "id"));
+  const isForced = queryBoolean(force, "force");
+  const outcome = await engine.propose({ kind: "remove-deployment", id: row.id, force: isForced });
+  if (!outcome.ok) throw refusalOf(outcome, { deploymentId: row.id, invocations: row.live });
+  return { body: { id: row.id, removed: true, invocationsLeft: row.live } };
+}
+
+/** `away`: the deployments that do not answer. */
+export function deploymentInfo(
+  engine: EngineAccess,
+  row: Readonly<DeploymentRow>,
+  away: ReadonlySet<string> = new Set(engine.health().deploymentsUnreachable),
+): DeploymentInfo {
+  const { manifest } = row;
+  const isInProcess = row.url.startsWith(IN_PROCESS_SCHEME);
+  const isLatest = manifest.services.some(({ name }) => engine.tables.service(name)?.deployment === row.id);
+  const headers = Object.keys(row.headers);
+  return {
+    id: row.id,
+    ...(isInProcess ? {} : { url: row.url }),
+    wire: isInProcess ? "in-process" : (manifest.wires[0] ?? "native"),
+    sdk: manifest.sdk,
+    runtime: manifest.runtime,
+    createdAt: iso(row.createdAt),
+    status: isLatest ? "active" : row.live > 0 ? "draining" : "drained",
+    services: manifest.services.map(({ name, handlers }) => ({
+      name,
+      revision: row.revisions[name] ?? 0,
+      handlers: handlers.map((handler) => handler.name).toSorted(),
+    })),
+    activeInvocations: row.live,
+    reachability: { status: away.has(row.id) ? "unreachable" : "reachable" },
+    ...(headers.length === 0 ? {} : { additionalHeaders: headers }),
+    ...(Object.keys(row.metadata).length === 0 ? {} : { metadata: row.metadata }),
+  };
+}
+
+/**
+ * The answer to a registration that was there before. It does not lead calls back to an older deployment, because a replica of that
+ * version may register itself whenever it starts. Whoever meant to go back is told how.
+ */
+function noChanges(tables: Tables, { id, manifest, revisions }: Readonly<DeploymentRow>): ServiceChange[] {
+  return manifest.services.map(({ name }) => {
+    const newest = tables.service(name)?.deployment ?? id;
+    const warning = `new calls still go to the newer deployment ${newest}. To go back: holdfast deployments activate ${id}`;
+    return {
+      service: name,
+      change: "unchanged",
+      revision: revisions[name] ?? 0,
+      handlersAdded: [],
+      handlersRemoved: [],
+      warnings: newest === id ? [] : [warning],
+    };
+  });
+}
+
+/**
+ * Describes how the registration changes a service, compared with its newest revision. Another deployment is other code, also if it has
+ * the same handlers. `deployment`: the one at the address so far.
+ */
+function changeOf(tables: Tables, service: ServiceManifest, deployment: string | undefined): ServiceChange {
+  const known = tables.service(service.name);
+  const names = service.handlers.map(({ name }) => name);
+  const knownNames = known === undefined ? [] : [...known.handlers.keys()];
+  const handlersAdded = names.filter((name) => !knownNames.includes(name));
+  const handlersRemoved = knownNames.filter((name) => !names.includes(name));
+  const isSame =
+    known !== undefined &&
+    known.deployment === deployment &&
+    JSON.stringify(known.manifest) === JSON.stringify(service);
+  return {
+    service: service.name,
+    change: known === undefined ? "added" : isSame ? "unchanged" : "updated",
+    revision: (known?.revision ?? 0) + 1,
+    handlersAdded,
+    handlersRemoved,
+    ...(takingOver(service).length === 0 ? {} : { takingOver: takingOver(service) }),
+    warnings: warningsOf(known?.manifest, service, handlersRemoved),
+  };
+}
+
+function warningsOf(
+  known: ServiceManifest | undefined,
+  service: ServiceManifest,
+  handlersRemoved: readonly string[],
+): readonly string[] {
+  const warnings = handlersRemoved.map((name) => `callers of ${service.name}/${name} would get an error`);
+  if (known !== undefined && known.kind !== service.kind) {
+    warnings.push(`"${service.name}" is a ${known.kind} and would become a ${service.kind}`);
+  }
+  return warnings;
+}
+
+/**
+ * Checks a base URL: http or https, without credentials or other parts that would be sent by accident. Removes a slash at the end
+ * of the path.
+ */
+export function readUrl(given: string, field = "url", isQueryAllowed = false): string {
+  const url = URL.parse(given);
+  if (url === null) throw invalidUrl(field, given, "it is not a URL, such as http://localhost:9080");
+  if (url.protocol !== "http:" && url.protocol !== "https:")
+    throw invalidUrl(field, given, "it must begin with http:// or https://");
+  if (url.username !== "" || url.password !== "") {
+    const reason = "it holds a user or a password; put them into a header that is sent along";
+    throw invalidUrl(field, url.origin, reason);
+  }
+  if (url.hash !== "" || (url.search !== "" && !isQueryAllowed))
+    throw invalidUrl(field, given, "it must end with its path");
+  let end = url.pathname.length;
+  // Not a regular expression, which would take quadratic time for many slashes.
+  while (url.pathname[end - 1] === "/") end -= 1;
+  return url.origin + url.pathname.slice(0, end) + url.search;
+}
+
+function invalidUrl(field: string, url: string, reason: string): HoldfastError {
+  return invalid(`"${field}" cannot be used: ${reason}`, {
+    field,
+    url: shownAddress(url.slice(0, 2_000)).slice(0, 200),
+  });
+}
+
+/** `field`: name of the field in the request, for the error. */
+export function requireHeaders(headers: ReadonlyMap<string, string>, field: string): void {
+  for (const [name, value] of headers) {
+    if (isAboutConnection(name)) {
+      throw invalid(`"${field}.${name}" is about the connection, which is the server's own to say`);
+    }
+    try {
+      validateHeaderName(name);
+      validateHeaderValue(name, value);
+    } catch {
+      throw invalid(`"${field}.${name}" is not a header that can be sent`);
+    }
+  }
+}

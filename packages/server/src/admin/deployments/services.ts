@@ -1,0 +1,92 @@
+/** Routes of `/services`: lists services and handlers with all effective options. The responses also have Restate's fields. */
+
+import type { HandlerSettings, ServiceRow } from "@holdfast/engine";
+import {
+  DURATIONS,
+  type HandlerDurations,
+  type HandlerInfo,
+  type HandlerManifest,
+  type ServiceInfo,
+} from "@holdfast/protocol";
+
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import { findService } from "../../ingress/addressing.ts";
+import { param, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
+import { restateService } from "../restate/service-view.ts";
+import { allDeployments, takingOver } from "./deployment-lookup.ts";
+
+export function listServices(exchange: AdminExchange): AdminAnswer {
+  readQuery(exchange);
+  const { engine } = exchange;
+  const names = [...engine.tables.services.keys()].toSorted();
+  const rows = names.map((name) => findService(engine.tables, name));
+  return {
+    body: {
+      items: rows.map((row) => serviceInfo(engine, row)),
+      services: rows.map((row) => restateService(engine.tables, row)),
+    },
+  };
+}
+
+export function getService(exchange: AdminExchange): AdminAnswer {
+  readQuery(exchange);
+  const { engine } = exchange;
+  const row = findService(engine.tables, param(exchange, "service"));
+  const ours = serviceInfo(engine, row);
+  const theirs = restateService(engine.tables, row);
+  // Both lists are sorted by name.
+  const handlers = ours.handlers.map((handler, index) => ({ ...theirs.handlers[index], ...handler }));
+  return { body: { ...theirs, ...ours, handlers } };
+}
+
+function serviceInfo(engine: EngineAccess, row: ServiceRow): ServiceInfo {
+  const { manifest } = row;
+  const { documentation, metadata } = manifest;
+  const serving = allDeployments(engine.tables).filter((deployment) =>
+    deployment.manifest.services.some(({ name }) => name === manifest.name),
+  );
+  return {
+    name: manifest.name,
+    kind: manifest.kind,
+    revision: row.revision,
+    deployment: row.deployment,
+    public: manifest.ingressPrivate !== true,
+    ...(documentation === undefined ? {} : { documentation }),
+    ...(metadata === undefined ? {} : { metadata }),
+    handlers: manifest.handlers
+      .map((handler) => handlerInfo(engine, row, handler))
+      .toSorted((a, b) => (a.name < b.name ? -1 : 1)),
+    deployments: serving.map(({ id, revisions, live }) => ({
+      id,
+      revision: revisions[manifest.name] ?? 0,
+      activeInvocations: live,
+    })),
+  };
+}
+
+function handlerInfo(engine: EngineAccess, row: ServiceRow, handler: HandlerManifest): HandlerInfo {
+  const settings = engine.tables.handlerSettings(row.deployment, row.manifest.name, handler.name);
+  const { documentation, metadata, inputRule, outputRule, promises } = handler;
+  const { inputSchema = inputRule?.jsonSchema, outputSchema = outputRule?.jsonSchema } = handler;
+  return {
+    name: handler.name,
+    kind: handler.kind,
+    public: !settings.ingressPrivate,
+    ...(documentation === undefined ? {} : { documentation }),
+    ...(metadata === undefined ? {} : { metadata }),
+    ...(inputSchema === undefined ? {} : { inputSchema }),
+    ...(inputRule?.contentType === undefined ? {} : { inputContentType: inputRule.contentType }),
+    ...(outputSchema === undefined ? {} : { outputSchema }),
+    ...(promises === undefined ? {} : { promises }),
+    ...durationsOf(handler, settings),
+    lazyState: settings.lazyState,
+    retryPolicy: settings.retryPolicy,
+    ...(takingOver(row.manifest).includes(handler.name) ? { versioning: "newest" } : {}),
+  };
+}
+
+/** Those that apply to the handler. */
+function durationsOf({ kind }: HandlerManifest, settings: HandlerSettings): HandlerDurations {
+  const applying = DURATIONS.filter(({ isOfWorkflows }) => isOfWorkflows !== true || kind === "run");
+  return Object.fromEntries(applying.map(({ field }) => [field, settings[field]])) as HandlerDurations;
+}

@@ -1,0 +1,143 @@
+/**
+ * Who blocks whom: from what an invocation waits for to the real cause, over the holders of keys and the results of calls. If it waits
+ * for several, this is the way to the cause that most needs someone.
+ */
+
+import type { Invocation } from "@holdfast/engine";
+import type { BlockedBy, Blocker, InvocationReason, WaitInfo } from "@holdfast/protocol";
+
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import { waitingFor } from "../../engine/waiting-for.ts";
+import { summaryOf, waitContextOf } from "./invocation-view.ts";
+
+/** Most invocations that are looked at for one answer. Some wait for ten thousand. */
+const SEEN_MAX = 200;
+/** Names at each end of a long chain, in the sentence. */
+const NAMES_AT_END = 3;
+
+/** How much a cause needs someone. */
+const URGENCY: Readonly<Record<WaitInfo["kind"], number>> = {
+  operator: 4,
+  deployment: 4,
+  retry: 3,
+  promise: 2,
+  awakeable: 2,
+  signal: 2,
+  timer: 1,
+  limit: 1,
+  step: 1,
+  call: 1,
+  lock: 1,
+};
+const DEADLOCK = 5;
+
+type Next = Pick<Blocker, "via"> & { readonly id: string };
+type Chain = Omit<BlockedBy, "text"> & { readonly urgency: number };
+
+/** Undefined if it waits for no other invocation. */
+export async function blockedBy(
+  engine: EngineAccess,
+  row: Readonly<Invocation>,
+): Promise<BlockedBy | undefined> {
+  const context = await waitContextOf(engine, [row]);
+  return chainFrom(engine, nextOf(engine, waitingFor(context, row)));
+}
+
+/** The chain that begins with the holder of a key. */
+export function blockedByHolder(engine: EngineAccess, holder: string): Promise<BlockedBy | undefined> {
+  return chainFrom(engine, [{ id: holder, via: "key" }]);
+}
+
+async function chainFrom(engine: EngineAccess, first: readonly Next[]): Promise<BlockedBy | undefined> {
+  const search = new ChainSearch(engine);
+  await search.follow(first, []);
+  if (search.found === undefined) return undefined;
+  const { urgency: _urgency, ...found } = search.found;
+  return { text: sentenceOf(found), ...found };
+}
+
+class ChainSearch {
+  found: Chain | undefined;
+  readonly #engine: EngineAccess;
+  readonly #seen = new Set<string>();
+
+  constructor(engine: EngineAccess) {
+    this.#engine = engine;
+  }
+
+  /** Depth first, because only that finds every circle. */
+  async follow(next: readonly Next[], path: readonly Blocker[]): Promise<void> {
+    for (const { id, via } of next) {
+      if (this.found?.urgency === DEADLOCK) return;
+      const place = path.findIndex(({ invocation }) => invocation.id === id);
+      if (place >= 0) this.#consider({ chain: path, circleFrom: place, urgency: DEADLOCK });
+      else await this.#visit(id, via, path);
+    }
+  }
+
+  async #visit(id: string, via: Blocker["via"], path: readonly Blocker[]): Promise<void> {
+    if (this.#seen.has(id) || this.#seen.size >= SEEN_MAX) return;
+    this.#seen.add(id);
+    await this.#engine.pause();
+    const row = this.#engine.tables.invocations.get(id);
+    if (row === undefined) return;
+    const context = await waitContextOf(this.#engine, [row]);
+    const invocation = summaryOf(context, row);
+    const waits = waitingFor(context, row);
+    const chain = [...path, { via, invocation }];
+    const next = nextOf(this.#engine, waits);
+    const [first] = waits;
+    if (next.length === 0) this.#consider({ chain, urgency: first === undefined ? 0 : URGENCY[first.kind] });
+    else await this.follow(next, chain);
+  }
+
+  /** Of equal ones the first counts: waits are in the order of their likelihood. */
+  #consider(chain: Chain): void {
+    if (this.found === undefined || chain.urgency > this.found.urgency) this.found = chain;
+  }
+}
+
+/** The invocations to follow. None if something else is the likeliest reason. */
+function nextOf({ tables }: EngineAccess, waits: readonly WaitInfo[]): readonly Next[] {
+  if (waits[0]?.invocationId === undefined) return [];
+  return waits.flatMap(({ kind, invocationId: id }) => {
+    const status = id === undefined ? undefined : tables.invocations.get(id)?.status;
+    if (id === undefined || status === undefined || status === "completed") return [];
+    return [{ id, via: kind === "lock" ? "key" : "call" }];
+  });
+}
+
+/** "`shop/a` is held by shop/a/open, which waits for bank/charge, whose step `charge` failed 5 times, next try in 3s: timeout" */
+function sentenceOf({ chain, circleFrom }: Omit<BlockedBy, "text">): string {
+  const links = chain.map(({ via, invocation }, index) => {
+    const { service, key = "", target } = invocation;
+    const name = `\`${service}/${key}\``;
+    if (index === 0) return via === "key" ? `${name} is held by ${target}` : `waits for ${target}`;
+    return via === "key" ? `which waits for ${name}, held by ${target}` : `which waits for ${target}`;
+  });
+  const left = links.length - 2 * NAMES_AT_END;
+  if (left > 1) links.splice(NAMES_AT_END, left, `and so on over ${left} others`);
+  const back = circleFrom === undefined ? undefined : nameOfFirst(chain, circleFrom);
+  const end =
+    back === undefined
+      ? causeOf(chain.at(-1)?.invocation.reason)
+      : `, which waits for ${back} again: a deadlock, until one of them is cancelled or killed`;
+  return links.join(", ") + end;
+}
+
+/** What the last one waits for: the key that the first one of the ring holds, or its result. */
+function nameOfFirst(chain: readonly Blocker[], place: number): string | undefined {
+  const first = chain[place]?.invocation;
+  const isForKey = chain.at(-1)?.invocation.status === "queued";
+  return first !== undefined && isForKey ? `\`${first.service}/${first.key}\`` : first?.target;
+}
+
+/** The reason of the last one, as a part of the sentence. */
+function causeOf(reason: InvocationReason | undefined): string {
+  if (reason === undefined) return ", which runs";
+  const { text } = reason;
+  if (text.startsWith("step ")) return `, whose ${text}`;
+  // "no handler process serves …", "deployment … was removed"
+  if (/^(?:no|deployment) /.test(text)) return `: ${text}`;
+  return `, which ${text.startsWith("paused") ? "is " : ""}${text}`;
+}

@@ -1,0 +1,93 @@
+/** What invocations wait for that someone outside has to settle, the oldest first. */
+
+import type { Invocation, Tables } from "@holdfast/engine";
+import {
+  HoldfastError,
+  type DecisionInfo,
+  type InvocationDetail,
+  type OpenDecision,
+  type Page,
+} from "@holdfast/protocol";
+
+import { LISTED_LENGTH_MAX } from "../../base/shown-length.ts";
+import { waitingFor, type WaitContext } from "../../engine/waiting-for.ts";
+import { pathNotFound } from "../../http/request-path.ts";
+import { completeAwakeable, requireAwakeable } from "../../ingress/awakeables.ts";
+import { param, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
+import { findPage, type PageRequest } from "./invocation-search.ts";
+import { summaryOf } from "./invocation-view.ts";
+
+const PAGE_DEFAULT = 50;
+const PAGE_MAX = 1_000;
+const WAITS_MAX = 5;
+
+/** A page has the decisions of up to `limit` invocations. */
+export async function listDecisions(exchange: AdminExchange): Promise<AdminAnswer> {
+  const { engine } = exchange;
+  const { limit, cursor, service } = readQuery(exchange, "limit", "cursor", "service");
+  const request: PageRequest = {
+    filter: { reason: ["decision"], ...(service === undefined ? {} : { service }) },
+    order: "oldest",
+    limit: Math.max(1, queryCount(limit, "limit", PAGE_DEFAULT, PAGE_MAX)),
+    cursor,
+  };
+  const body: Page<OpenDecision> = await findPage(engine, request, (context, row) => {
+    const decisions = decisionsOf(context, row);
+    // Each decision repeats the invocation, which would repeat all of them.
+    const invocation = summaryOf(context, row, { lengthMax: LISTED_LENGTH_MAX, waitsMax: WAITS_MAX });
+    return decisions.map((decision) => ({ ...decision, invocation }));
+  });
+  return { body };
+}
+
+/** For the details of one invocation. */
+export function openDecisions(
+  context: WaitContext,
+  row: Readonly<Invocation>,
+): Pick<InvocationDetail, "decisions" | "hasPromises"> {
+  const decisions = decisionsOf(context, row);
+  const isOpenRun = row.target.kind === "run" && row.status !== "completed";
+  const hasPromises = isOpenRun && promisesOf(context.tables, row) !== undefined;
+  return { ...(decisions.length === 0 ? {} : { decisions }), ...(hasPromises ? { hasPromises } : {}) };
+}
+
+function decisionsOf(context: WaitContext, row: Readonly<Invocation>): readonly DecisionInfo[] {
+  const waits = waitingFor(context, row);
+  const timers = waits.filter(({ kind }) => kind === "timer");
+  return waits.flatMap(({ kind, since, name = "", awakeableId: awakeable }): DecisionInfo[] => {
+    if (kind !== "promise" && kind !== "awakeable") return [];
+    // A time limit is a sleep that began together with the wait. There is no time for the beginning of awakeables.
+    const until = timers.find((timer) => kind === "awakeable" || timer.since === since)?.until;
+    const schema = kind === "promise" ? promisesOf(context.tables, row)?.get(name) : undefined;
+    return [
+      {
+        ...(awakeable === undefined ? { promise: name } : { awakeable }),
+        since,
+        ...(until === undefined ? {} : { until }),
+        ...(schema === undefined ? {} : { schema }),
+      },
+    ];
+  });
+}
+
+/** Schemas of the promises, as the deployment declares them on which the invocation runs. */
+function promisesOf(
+  tables: Tables,
+  { deployment, target: { service } }: Readonly<Invocation>,
+): ReadonlyMap<string, unknown> | undefined {
+  const pinned = deployment === undefined ? undefined : tables.deployments.get(deployment);
+  const manifest =
+    pinned?.manifest.services.find(({ name }) => name === service) ?? tables.service(service)?.manifest;
+  const promises = manifest?.handlers.find(({ kind }) => kind === "run")?.promises;
+  return promises === undefined ? undefined : new Map(Object.entries(promises));
+}
+
+export function settleAwakeable(exchange: AdminExchange): undefined {
+  const { engine, settings, onDefect, req, res, body } = exchange;
+  const [text, verb] = [param(exchange, "id"), param(exchange, "verb")];
+  if (verb !== "resolve" && verb !== "reject") throw pathNotFound(["awakeables", text, verb]);
+  const id = requireAwakeable(text);
+  if (engine.tables.invocations.get(id.invocationId) === undefined)
+    throw new HoldfastError("invocation-not-found", { invocationId: id.invocationId });
+  completeAwakeable({ engine, settings, source: "admin", onDefect }, req, res, { text, id, verb }, body);
+}

@@ -1,0 +1,130 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import type { FailureReport } from "@holdfast/protocol";
+import { until } from "@holdfast/testkit";
+
+import { value } from "../../engine/testing/fake-engine.ts";
+import { DEPLOYMENT, manifest } from "../../ingress/testing/ingress-rig.ts";
+import { AdminRig } from "../testing/admin-rig.ts";
+
+const HOUR_MS = 3_600_000;
+const NEXT = "dp_12nGQpCJkN4m8oJXsKRlVqT";
+
+function failing(message: string) {
+  return () => ({ kind: "failure", failure: { code: 500, message } }) as const;
+}
+
+async function deploy(rig: AdminRig, id: string): Promise<void> {
+  const outcome = await rig.engine.propose({
+    kind: "register-deployment",
+    id,
+    url: `http://${id}.example`,
+    manifest,
+    metadata: {},
+    headers: {},
+    force: false,
+    breaking: false,
+    dryRun: false,
+  });
+  assert.ok(outcome.ok);
+}
+
+async function failures(rig: AdminRig, query = ""): Promise<FailureReport> {
+  return (await rig.get(`/invocations/failures${query}`)).json;
+}
+
+describe("failures", () => {
+  it("are not attempts that were interrupted, unless they failed before or it happens again", async () => {
+    const rig = await AdminRig.start();
+    const cases = {
+      restarted: ["engine-restarted"],
+      crashed: ["engine-crashed", "engine-crashed"],
+      redeployed: ["connection-lost", "deployment-unavailable"],
+      failing: ["handler-error", "engine-restarted"],
+      dying: ["connection-lost", "connection-lost"],
+    };
+    for (const [key, codes] of Object.entries(cases)) {
+      const id = await rig.invoke({ service: "Deploy", handler: "run", key });
+      for (const code of codes) {
+        const row = () => rig.engine.tables.invocations.get(id) ?? assert.fail();
+        const counted = code === "connection-lost" || code === "handler-error";
+        const loss = { code, message: `${key}: ${code}`, counted, pause: false, retryDelayMs: 0 };
+        await rig.engine.propose({ kind: "attempt-lost", id, attempt: row().attempt, ...loss });
+        assert.equal(row().status, "running");
+      }
+    }
+    const { items } = await failures(rig);
+    assert.deepEqual(items.map(({ message }) => message).toSorted(), [
+      "dying: connection-lost",
+      "failing: handler-error",
+    ]);
+    await rig.close();
+  });
+
+  it("are grouped by what went wrong, and say with which deployment they began", async () => {
+    const rig = await AdminRig.start();
+    const { engine } = rig;
+    const call = async (handler: string, times: number): Promise<void> => {
+      for (let index = 0; index < times; index++) await rig.invoke({ service: "Greeter", handler });
+    };
+    engine.handlers.set("Greeter/greet", () => value("hello"));
+    engine.handlers.set("Greeter/fail", failing("seat 12 is taken"));
+    await call("greet", 1);
+    await call("fail", 1);
+    engine.time += HOUR_MS;
+    await deploy(rig, NEXT);
+    const deployedAt = engine.time;
+    engine.handlers.set("Greeter/greet", failing("name of guest 7 is null"));
+    engine.handlers.set("Greeter/fail", failing("seat 99 is taken"));
+    engine.time += HOUR_MS;
+    await call("greet", 3);
+    await call("fail", 1);
+    // Outcomes of the fake engine come some turns later.
+    await until(async () => (await failures(rig)).items.reduce((sum, { count }) => sum + count, 0) === 5);
+
+    const { items, lastDeployment } = await failures(rig);
+    assert.equal(lastDeployment?.id, NEXT);
+    const [created, known] = items;
+    assert.deepEqual(created?.newWith, { id: NEXT, at: new Date(deployedAt).toISOString() });
+    assert.deepEqual([created?.handler, created?.count, created?.open], ["greet", 3, 0]);
+    assert.deepEqual([known?.message, known?.count, known?.newWith], ["seat 99 is taken", 2, undefined]);
+    assert.deepEqual(
+      known?.deployments.map(({ id }) => id),
+      [DEPLOYMENT, NEXT],
+    );
+    assert.equal(known?.parts.length, 24);
+
+    const filter = `failureGroup=${created?.id}`;
+    const listed = (await rig.get(`/invocations?${filter}`)).json.items;
+    assert.deepEqual(
+      listed.map(({ handler }: { handler: string }) => handler),
+      ["greet", "greet", "greet"],
+    );
+    assert.equal((await rig.get(`/invocations/count?${filter}`)).json.total, 3);
+    assert.equal((await failures(rig, "?service=Counter")).items.length, 0);
+    const recent = new Date(engine.time - HOUR_MS / 2).toISOString();
+    assert.equal((await failures(rig, `?after=${recent}&handler=fail`)).items[0]?.count, 1);
+    await rig.close();
+  });
+
+  it("claim no beginning where nothing is known of the time before", async () => {
+    const rig = await AdminRig.start();
+    await deploy(rig, NEXT);
+    rig.engine.handlers.set("Greeter/greet", failing("no"));
+    await rig.invoke({ service: "Greeter", handler: "greet" });
+    await until(async () => (await failures(rig)).items.length === 1);
+    assert.equal((await failures(rig)).items[0]?.newWith, undefined);
+    await rig.close();
+  });
+
+  it("say that the newest are missing while the store cannot be written, and refuse a time that is none", async () => {
+    const rig = await AdminRig.start();
+    rig.engine.healthNow = { status: "degraded" };
+    rig.engine.checkpoint = () => new Promise(() => {});
+    assert.equal((await failures(rig)).isOld, true);
+    for (const query of ["?after=soon", "?after=2030-01-02&until=2030-01-01", "?servce=x"])
+      assert.equal((await rig.get(`/invocations/failures${query}`)).status, 400, query);
+    await rig.close();
+  });
+});

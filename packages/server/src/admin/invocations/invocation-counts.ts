@@ -1,0 +1,155 @@
+/** `GET /invocations/count` */
+
+import { setTimeout as wait } from "node:timers/promises";
+
+import type { InvocationColumns } from "@holdfast/engine";
+import { BY_TAG, COUNTED_BY, tagOf, type InvocationCount, type InvocationCounts } from "@holdfast/protocol";
+import { meets, present, TagTally, type CountedConditions, type TagCounts } from "@holdfast/storage";
+
+import { iso } from "../../base/shown-time.ts";
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import { oneOf } from "../../http/json-request.ts";
+import { readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
+import { tagName } from "../tag-name.ts";
+import { withWholeIds } from "./invocation-lookup.ts";
+import {
+  eachMatch,
+  FILTER_NAMES,
+  needsRow,
+  readQueryFilter,
+  withReasons,
+  type Wanted,
+} from "./invocation-search.ts";
+import { presentColumns } from "./present-reasons.ts";
+
+type CountedBy = (typeof COUNTED_BY)[number];
+type Counted = Pick<InvocationColumns, CountedBy>;
+/** `oldest`: when the oldest of them was created. */
+type Add = (columns: Counted, count: number, oldest: number) => void;
+
+type Group = { count: number; oldest: number; readonly services: Map<string, number> };
+
+/** Services that are named for each reason. */
+const SERVICES_MAX = 10;
+
+/** Time between two looks whether the store can still be written, ms. */
+const LOOK_MS = 500;
+
+export async function getInvocationCounts(exchange: AdminExchange): Promise<AdminAnswer> {
+  const { engine } = exchange;
+  const { by: given, ...query } = readQuery(exchange, "by", ...FILTER_NAMES);
+  if (given?.startsWith(BY_TAG) === true) {
+    const name = tagName(given.slice(BY_TAG.length), "by");
+    const counts = await countByTag(engine, withWholeIds(engine, readQueryFilter(query)), name);
+    return { body: tagCountsOf(name, counts) };
+  }
+  const by = oneOf(...COUNTED_BY)(given ?? "status", "by");
+  const filter = await withReasons(
+    engine,
+    withWholeIds(engine, readQueryFilter(query)),
+    by === "reason" || query.reason !== undefined,
+  );
+  const groups = new Map<string, Group>();
+  await countInvocations(engine, filter, (columns, count, oldest) => {
+    const name = by === "handler" ? `${columns.service}/${columns.handler}` : columns[by];
+    const group = groups.get(name) ?? { count: 0, oldest, services: new Map<string, number>() };
+    groups.set(name, group);
+    group.count += count;
+    group.oldest = Math.min(group.oldest, oldest);
+    group.services.set(columns.service, (group.services.get(columns.service) ?? 0) + count);
+  });
+  const items = [...groups]
+    .filter(([, { count }]) => count > 0)
+    .toSorted(([a, m], [b, n]) => n.count - m.count || (a < b ? -1 : 1));
+  const body: InvocationCounts = {
+    by,
+    total: items.reduce((sum, [, { count }]) => sum + count, 0),
+    items: items.map(([name, { count, oldest, services }]) => ({
+      ...groupOf(by, name),
+      count,
+      oldest: iso(oldest),
+      ...(by === "reason" ? { services: mostFirst(services) } : {}),
+    })),
+  };
+  return { body };
+}
+
+function tagCountsOf(name: string, { total, distinct, values, without }: TagCounts): InvocationCounts {
+  const groups = without === undefined ? values : [...values, without];
+  const items = groups.map((group) => ({ ...group, oldest: iso(group.oldest) }));
+  return { by: `${BY_TAG}${name}`, total, distinct, items };
+}
+
+/** Counts the matching invocations by the values of a tag. The store does it in its own thread, unless the filter needs more than it knows. */
+export async function countByTag(engine: EngineAccess, filter: Wanted, name: string): Promise<TagCounts> {
+  const { tags = {}, ...rest } = filter;
+  const conditions = filter.reason === undefined ? countedConditions(rest) : undefined;
+  if (conditions !== undefined && (await bringUpToDate(engine)))
+    return engine.store.countByTag({ ...conditions, tags, name });
+  const tally = new TagTally();
+  for await (const matches of eachMatch(engine, filter)) {
+    for (const { id } of matches) {
+      await engine.pause();
+      const row = engine.tables.invocations.get(id);
+      if (row !== undefined) tally.add(tagOf(row.extras?.tags, name), row.createdAt);
+    }
+  }
+  return tally.counts();
+}
+
+function mostFirst(services: ReadonlyMap<string, number>): readonly string[] {
+  const found = [...services].filter(([, count]) => count > 0).toSorted(([, a], [, b]) => b - a);
+  return found.slice(0, SERVICES_MAX).map(([name]) => name);
+}
+
+/** Calls `add` for groups of matching invocations. A group may come more than once. */
+export async function countInvocations(engine: EngineAccess, filter: Wanted, add: Add): Promise<void> {
+  const conditions = countedConditions(filter);
+  if (conditions !== undefined && (await bringUpToDate(engine))) {
+    for (const group of await engine.store.countMatching(conditions))
+      add(present(group, filter.reachable), group.count, group.oldest);
+    countReported(engine, filter, add);
+  } else {
+    for await (const matches of eachMatch(engine, filter))
+      for (const { columns } of matches) add(columns, 1, columns.createdAt);
+  }
+}
+
+/** The store does not know what handlers report to wait for: moves their invocations to the group where they belong. */
+function countReported(engine: EngineAccess, filter: Wanted, add: Add): void {
+  const { awaited, reachable } = filter;
+  for (const id of awaited?.keys() ?? []) {
+    const row = engine.tables.invocations.get(id);
+    if (row?.status !== "running") continue;
+    const stored = presentColumns({ reachable }, row);
+    const reported = presentColumns(filter, row);
+    if (stored.reason === reported.reason) continue;
+    if (meets(filter, id, stored)) add(stored, -1, Number.POSITIVE_INFINITY);
+    if (meets(filter, id, reported)) add(reported, 1, row.createdAt);
+  }
+}
+
+/**
+ * Resolves with true when the store has everything, so that its counts are exact. With false if it cannot be written: on a full disk
+ * that takes until somebody has made room, and who does that wants to see numbers.
+ */
+export async function bringUpToDate(engine: EngineAccess): Promise<boolean> {
+  const isDone = engine.checkpoint().then(() => true);
+  // The server may close after this has given up.
+  isDone.catch(() => {});
+  while (engine.health().status === "ok")
+    if (await Promise.race([isDone, wait(LOOK_MS, false, { ref: false })])) return true;
+  return false;
+}
+
+/** The conditions of the filter if the store can count by all of them without reading rows, otherwise undefined. */
+function countedConditions(filter: Wanted): CountedConditions | undefined {
+  const { ids, idPrefix, awaited: _awaited, ...conditions } = filter;
+  return ids === undefined && idPrefix === undefined && !needsRow(filter) ? conditions : undefined;
+}
+
+function groupOf(by: CountedBy, group: string): Omit<InvocationCount, "count" | "oldest"> {
+  if (by !== "handler") return group === "" ? {} : { [by]: group };
+  const [service = "", handler = ""] = group.split("/");
+  return { service, handler };
+}

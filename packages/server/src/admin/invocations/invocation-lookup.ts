@@ -1,0 +1,62 @@
+/** Finds an invocation by its id or a prefix of it, and completes the ids in filters. */
+
+import type { Invocation } from "@holdfast/engine";
+import { HoldfastError, parseInvocationId } from "@holdfast/protocol";
+
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import { wholeDeploymentId } from "../deployments/deployment-lookup.ts";
+import type { ReadFilter } from "./invocation-search.ts";
+import { targetText } from "./invocation-view.ts";
+
+const ID_LENGTH = 38;
+const CANDIDATES_SHOWN = 5;
+const PREFIX = /^inv_1[0-9A-Za-z]*$/;
+
+/** Throws `invocation-id-invalid`, `invocation-not-found` or `invocation-id-ambiguous`. */
+export function requireInvocation(engine: EngineAccess, given: string): Readonly<Invocation> {
+  const invocationId = given.slice(0, 100);
+  if (given.length < ID_LENGTH ? !PREFIX.test(given) : parseInvocationId(given) === undefined) {
+    throw new HoldfastError("invocation-id-invalid", { invocationId });
+  }
+  if (given.length === ID_LENGTH) {
+    const row = engine.tables.invocations.get(given);
+    if (row === undefined) throw new HoldfastError("invocation-not-found", { invocationId });
+    return row;
+  }
+  // In the order of ids, which an index has. To find the newest, every row with this beginning would have to be read, and ids of
+  // plain calls that were made within minutes begin alike.
+  const rows = engine.tables.invocations
+    .scan(given, `${given}\uffff`, CANDIDATES_SHOWN + 1)
+    .map(([, found]) => found);
+  const [row, other] = rows;
+  if (row === undefined) throw new HoldfastError("invocation-not-found", { invocationId });
+  if (other === undefined) return row;
+  throw new HoldfastError("invocation-id-ambiguous", {
+    prefix: given,
+    candidates: rows
+      .slice(0, CANDIDATES_SHOWN)
+      .map(({ id, target, status }) => ({ id, target: targetText(target), status })),
+  });
+}
+
+/** Completes shortened ids. One that nothing begins with stays, and matches nothing. */
+export function withWholeIds(engine: EngineAccess, filter: ReadFilter): ReadFilter {
+  const { ids, caller, deployment } = filter;
+  const used = (): readonly string[] => engine.store.countInvocations().map((group) => group.deployment);
+  return {
+    ...filter,
+    ...(ids === undefined ? {} : { ids: ids.map((id) => wholeInvocationId(engine, id)) }),
+    ...(caller === undefined ? {} : { caller: wholeInvocationId(engine, caller) }),
+    ...(deployment === undefined ? {} : { deployment: wholeDeploymentId(engine.tables, deployment, used()) }),
+  };
+}
+
+function wholeInvocationId(engine: EngineAccess, given: string): string {
+  if (given.length >= ID_LENGTH || !PREFIX.test(given)) return given;
+  try {
+    return requireInvocation(engine, given).id;
+  } catch (error) {
+    if (error instanceof HoldfastError && error.code === "invocation-not-found") return given;
+    throw error;
+  }
+}

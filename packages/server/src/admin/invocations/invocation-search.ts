@@ -1,0 +1,477 @@
+/**
+ * Lists invocations in any order of the store: the rows of the newest checkpoint, combined with all changes since. A row in memory
+ * replaces the stored one, even if it was deleted.
+ */
+
+import {
+  columnsOf,
+  failureGroupOf,
+  failureSeen,
+  mayHaveFailed,
+  newestFailure,
+  type Invocation,
+  type InvocationColumns,
+  type Tables,
+} from "@holdfast/engine";
+import {
+  hasTags,
+  HoldfastError,
+  INVOCATION_FILTERS,
+  INVOCATION_REASONS,
+  INVOCATION_STATUSES,
+  parseDuration,
+  parseTagFilter,
+  TAGS_MAX,
+  type FilterKind,
+  type FilterName,
+  type InvocationFilter,
+  type Page,
+  type Tags,
+} from "@holdfast/protocol";
+import {
+  compare,
+  comparePlaces,
+  meets,
+  placeOf,
+  textsOfTags,
+  type InvocationConditions,
+  type InvocationOrder,
+  type InvocationPlace,
+  type SearchQuery,
+} from "@holdfast/storage";
+
+import { PAGE_BYTES_MAX } from "../../base/shown-length.ts";
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import type { WaitContext } from "../../engine/waiting-for.ts";
+import {
+  count,
+  instant,
+  invalid,
+  list,
+  oneOf,
+  readFields,
+  record,
+  text,
+  type Field,
+} from "../../http/json-request.ts";
+import { tagName } from "../tag-name.ts";
+import { waitContextOf } from "./invocation-view.ts";
+import { presentColumns, reasonContextOf, type ReasonContext } from "./present-reasons.ts";
+
+/** A filter with times and durations in milliseconds. */
+export type ReadFilter = Omit<InvocationFilter, ReadAsNumber> & {
+  readonly [Name in ReadAsNumber]?: number;
+};
+type ReadAsNumber = "createdAfter" | "createdBefore" | "longerThan" | "shorterThan";
+
+/** A filter with what its reasons depend on, if it is about reasons. */
+export type Wanted = ReadFilter & Partial<ReasonContext>;
+
+/** What a page has of an invocation. It must not refer to the row, which may have megabytes. */
+export type Show<Item> = (context: WaitContext, row: Readonly<Invocation>) => readonly Item[];
+
+const IDS_MAX = 1_000;
+/** Most stored rows to read for one page, because many may have changed since the checkpoint, and no longer match. */
+const ROWS_SEEN_MAX = 5_000;
+/** Number of stored rows that `eachMatch` reads at a time. */
+const MATCHES_PAGE = 1_000;
+/** Rows to read before the next pause. */
+const STEP_ROWS = 20;
+
+/** Readers for filter values in JSON. */
+const READERS: Readonly<Record<FilterKind, Field<unknown>>> = {
+  text,
+  texts: list(text),
+  tags: (value, path) => {
+    const tags = [...record(text)(value, path)];
+    // Without any it would be a condition that selects everything. An invocation has those of its handler, and those of operators.
+    if (tags.length === 0 || tags.length > 2 * TAGS_MAX)
+      throw invalid(`"${path}" must have from 1 to ${2 * TAGS_MAX} tags`, { field: path });
+    return Object.fromEntries(tags.map(([name, wanted]) => [tagName(name, path), wanted]));
+  },
+  statuses: list(oneOf(...INVOCATION_STATUSES)),
+  reasons: list(oneOf(...INVOCATION_REASONS)),
+  result: oneOf("success", "failure"),
+  time: instant,
+  duration: (value, path) => {
+    const ms = parseDuration(text(value, path));
+    if (ms === undefined) throw invalid(`"${path}" must be a duration such as 5s`, { field: path });
+    return ms;
+  },
+};
+
+export const FILTER_NAMES = Object.keys(INVOCATION_FILTERS) as readonly FilterName[];
+const FILTER_FIELDS = Object.fromEntries(
+  Object.entries(INVOCATION_FILTERS).map(([name, { kind }]) => [name, READERS[kind]]),
+);
+
+/** Reads a filter from query parameters, where lists are separated by commas. */
+export function readQueryFilter(query: Readonly<Partial<Record<FilterName, string>>>): ReadFilter {
+  const { ids, status, reason, tags, ...rest } = query;
+  const lists = Object.entries({ ids, status, reason }).flatMap(([name, given]) =>
+    given === undefined ? [] : [[name, given.split(",")]],
+  );
+  return readFilter({ ...rest, ...Object.fromEntries(lists), ...readQueryTags(tags) }, "");
+}
+
+export function readQueryTags(given: string | undefined): { readonly tags?: Tags } {
+  if (given === undefined) return {};
+  const tags = parseTagFilter(given);
+  if (tags !== undefined) return { tags };
+  throw invalid(
+    '"tags" must be like customer=ada,region=eu, with each name once, and a backslash before a comma in a value',
+    { field: "tags" },
+  );
+}
+
+export function readFilter(value: unknown, path: string): ReadFilter {
+  const filter = readFields(value, FILTER_FIELDS, path) as ReadFilter;
+  if ((filter.ids?.length ?? 0) > IDS_MAX) {
+    throw new HoldfastError("limit-exceeded", {
+      what: `"${path === "" ? "ids" : `${path}.ids`}"`,
+      name: "ids of a filter",
+      limit: IDS_MAX,
+    });
+  }
+  return filter;
+}
+
+/** What to list, and how many rows of it. */
+export type PageRequest = {
+  readonly filter: ReadFilter;
+  /** Default: newest first. */
+  readonly order?: InvocationOrder;
+  readonly limit: number;
+  readonly cursor?: string | undefined;
+};
+
+type Search = Required<Omit<PageRequest, "cursor" | "filter">> & {
+  readonly filter: Wanted;
+  readonly after: InvocationPlace | undefined;
+};
+
+/** With the context that its reasons need, or that the caller needs. */
+export async function withReasons(
+  engine: EngineAccess,
+  filter: Wanted,
+  isNeeded = filter.reason !== undefined,
+): Promise<Wanted> {
+  return isNeeded && filter.reachable === undefined
+    ? { ...filter, ...(await reasonContextOf(engine)) }
+    : filter;
+}
+
+/**
+ * Returns a page of at most `limit` rows after `cursor`. It may be short or empty, and still have a next one. Use `eachMatch` to get all matches.
+ *
+ * Records are applied during the search. The place of an invocation in an order by time never changes, so none is twice in the list.
+ * None that matches all the time is missing, because the memory is read first: what leaves it meanwhile is in the store by then. In an
+ * order by status, reason or deployment, an invocation can move to another page between two requests.
+ */
+export async function findPage<Item>(
+  engine: EngineAccess,
+  request: PageRequest,
+  show: Show<Item>,
+): Promise<Page<Item>> {
+  const { limit, cursor, order = "newest" } = request;
+  const isByReason = request.filter.reason !== undefined || order.startsWith("reason ");
+  const filter = await withReasons(engine, request.filter, isByReason);
+  const after = cursor === undefined ? undefined : decodeCursor(cursor, order);
+  const search = { filter, order, limit, after };
+  const found =
+    filter.ids === undefined
+      ? [await rowsInMemory(engine, search), await storedRows(engine, search)]
+      : [await rowsWithIds(engine, search, filter.ids)];
+  const rows = new Map(found.flatMap((each) => each.rows.map((row) => [row.place.id, row])));
+  const merged = [...rows.values()].toSorted((a, b) => comparePlaces(order, a.place, b.place));
+  // If one of the two lists was cut, the merged list is complete only up to that point.
+  const [end] = found.flatMap((each) => each.end ?? []).toSorted((a, b) => comparePlaces(order, a, b));
+  const complete =
+    end === undefined ? merged : merged.filter(({ place }) => comparePlaces(order, place, end) <= 0);
+  const shown = complete.slice(0, limit);
+  const context = await waitContextOf(
+    engine,
+    shown.map(({ place: { id }, status }) => ({ id, status })),
+  );
+  const items: Item[] = [];
+  let next = complete.length > limit ? shown.at(-1)?.place : end;
+  let bytes = 0;
+  for (const [index, { place }] of shown.entries()) {
+    const row = await matchingRow(engine, filter, place.id);
+    for (const item of row === undefined ? [] : show(context, row)) {
+      items.push(item);
+      bytes += JSON.stringify(item).length;
+    }
+    if (bytes < PAGE_BYTES_MAX || index === shown.length - 1) continue;
+    next = place;
+    break;
+  }
+  return { items, ...(next === undefined ? {} : { nextCursor: encodeCursor(order, next) }) };
+}
+
+/** A matching invocation, as it was when it was found. */
+export type Match = { readonly id: string; readonly columns: InvocationColumns };
+
+/**
+ * Yields all matches once, in no particular order, in portions. For bulk actions and counts. Reads the rows in memory only once, while
+ * `findPage` reads them for each page. Leaves out invocations that start meanwhile.
+ */
+export async function* eachMatch(
+  engine: EngineAccess,
+  filter: Wanted,
+): AsyncGenerator<readonly Match[], void, void> {
+  const { invocations } = engine.tables;
+  const createdBefore = Math.min(engine.now() + 1, filter.createdBefore ?? Number.POSITIVE_INFINITY);
+  const wanted = await withReasons(engine, { ...filter, createdBefore });
+  if (filter.ids !== undefined) {
+    yield await matchesAmong(engine, wanted, filter.ids);
+    return;
+  }
+  const seen = new Set<string>();
+  const found: Match[] = [];
+  await lookInMemory(engine, wanted, {
+    see: (id) => seen.add(id),
+    add: (id, columns) => found.push({ id, columns }),
+  });
+  yield found;
+  let after: InvocationPlace | undefined;
+  for (let isLast = false; !isLast;) {
+    const hits = await engine.store.searchInvocations(storeQuery(wanted, "newest", after, MATCHES_PAGE));
+    isLast = hits.length < MATCHES_PAGE;
+    const last = hits.at(-1);
+    if (last !== undefined) after = placeOf("newest", last.id, last.columns);
+    const matching: Match[] = [];
+    for (const [index, { id, columns }] of hits.entries()) {
+      if (index % STEP_ROWS === 0 || needsRow(wanted)) await engine.pause();
+      if (seen.has(id)) continue;
+      // If it has changed since, the newer row is in memory.
+      const row = needsRow(wanted) ? invocations.get(id) : invocations.peek(id);
+      if (
+        row === undefined
+          ? !needsRow(wanted) && matchesColumns(wanted, id, columns)
+          : matches(engine.tables, wanted, row)
+      )
+        matching.push({ id, columns: row === undefined ? columns : presentColumns(wanted, row) });
+    }
+    yield matching;
+  }
+}
+
+/** Order of lists: newest first. */
+export function newestMatchFirst(a: Match, b: Match): number {
+  return compare("newest", a, b);
+}
+
+type Placed = { readonly place: InvocationPlace; readonly status: string };
+
+type Rows = {
+  readonly rows: readonly Placed[];
+  /** Last place that was checked, if there may be more after it. */
+  readonly end: InvocationPlace | undefined;
+};
+
+type Look = {
+  /** Called for each row in memory, also for deleted ones. */
+  readonly see?: (id: string) => void;
+  /** Called for those that match. */
+  readonly add: (id: string, columns: InvocationColumns) => void;
+};
+
+async function lookInMemory(engine: EngineAccess, filter: Wanted, { see, add }: Look): Promise<void> {
+  const { invocations } = engine.tables;
+  const isByRow = needsRow(filter);
+  await engine.pause();
+  const steps = invocations.inSteps((id, columns) => {
+    see?.(id);
+    // Rows at rest are encoded, and there are many. Decode only those that have to be.
+    if (columns !== undefined && !isByRow) {
+      if (matchesColumns(filter, id, columns)) add(id, columns);
+      return;
+    }
+    if (columns !== undefined && !matchesColumns(filter, id, columns)) return;
+    const row = invocations.peek(id);
+    if (row !== undefined && matches(engine.tables, filter, row)) add(id, presentColumns(filter, row));
+  });
+  for (const _step of steps) await engine.pause();
+}
+
+async function rowsInMemory(engine: EngineAccess, { filter, order, limit, after }: Search): Promise<Rows> {
+  const byPlace = (a: InvocationPlace, b: InvocationPlace): number => comparePlaces(order, a, b);
+  let found: Placed[] = [];
+  let isCut = false;
+  const keep = limit + 1;
+  const cut = (): void => {
+    found = found.toSorted((a, b) => byPlace(a.place, b.place));
+    if (found.length <= keep) return;
+    found = found.slice(0, keep);
+    isCut = true;
+  };
+  await lookInMemory(engine, filter, {
+    add: (id, columns) => {
+      const place = placeOf(order, id, columns);
+      if (place === undefined || (after !== undefined && byPlace(place, after) <= 0)) return;
+      found.push({ place, status: columns.status });
+      if (found.length >= 4 * keep + 1_000) cut();
+    },
+  });
+  cut();
+  return { rows: found, end: isCut ? found.at(-1)?.place : undefined };
+}
+
+async function storedRows(engine: EngineAccess, { filter, order, limit, after }: Search): Promise<Rows> {
+  const rows: Placed[] = [];
+  let end = after;
+  const pageRows = limit + 1;
+  for (let seen = 0; seen < ROWS_SEEN_MAX; seen += pageRows) {
+    const hits = await engine.store.searchInvocations(storeQuery(filter, order, end, pageRows));
+    for (const { id, columns } of hits) {
+      const place = placeOf(order, id, columns);
+      if (place === undefined) continue;
+      end = place;
+      const row = await matchingRow(engine, filter, id);
+      // One that has changed since the checkpoint may stand elsewhere. It was found in memory.
+      if (row !== undefined && place.sortValue === placeOf(order, id, presentColumns(filter, row))?.sortValue)
+        rows.push({ place, status: row.status });
+    }
+    if (hits.length < pageRows) return { rows, end: undefined };
+    if (rows.length > limit) break;
+  }
+  return { rows, end };
+}
+
+async function rowsWithIds(
+  engine: EngineAccess,
+  { filter, order, after }: Search,
+  ids: readonly string[],
+): Promise<Rows> {
+  const rows: Placed[] = [];
+  for (const { id, columns } of await matchesAmong(engine, filter, ids)) {
+    const place = placeOf(order, id, columns);
+    if (place !== undefined && (after === undefined || comparePlaces(order, place, after) > 0))
+      rows.push({ place, status: columns.status });
+  }
+  return { rows, end: undefined };
+}
+
+async function matchesAmong(
+  engine: EngineAccess,
+  filter: Wanted,
+  ids: readonly string[],
+): Promise<readonly Match[]> {
+  const found: Match[] = [];
+  for (const id of new Set(ids)) {
+    const row = await matchingRow(engine, filter, id);
+    if (row !== undefined) found.push({ id, columns: presentColumns(filter, row) });
+  }
+  return found;
+}
+
+/** The row as it is now, unless it no longer matches or exists. Pauses for each, because one can hold megabytes. */
+export async function matchingRow(
+  engine: EngineAccess,
+  filter: Wanted,
+  id: string,
+): Promise<Readonly<Invocation> | undefined> {
+  await engine.pause();
+  const row = engine.tables.invocations.get(id);
+  return row !== undefined && matches(engine.tables, filter, row) ? row : undefined;
+}
+
+function storeQuery(
+  filter: Wanted,
+  order: InvocationOrder,
+  after: InvocationPlace | undefined,
+  limit: number,
+): SearchQuery {
+  const {
+    ids: _ids,
+    awaited: _awaited,
+    tags,
+    scope,
+    idempotencyKey,
+    failureContains,
+    caller,
+    ...query
+  } = filter;
+  const texts = [scope, idempotencyKey, failureContains, caller, ...textsOfTags(tags)].filter(
+    (text) => text !== undefined,
+  );
+  return {
+    ...query,
+    ...(after === undefined ? {} : { after }),
+    ...(texts.length === 0 ? {} : { containing: texts }),
+    // Of one that has succeeded, no failure is left.
+    ...(failureContains === undefined ? {} : { exceptResult: "success" }),
+    order,
+    limit,
+  };
+}
+
+type Condition<Name extends FilterName> = (
+  wanted: NonNullable<ReadFilter[Name]>,
+  row: Readonly<Invocation>,
+  tables: Tables,
+) => boolean;
+
+/** Conditions that need the whole row, which then contains their texts. The others are the store's, and `ids`. */
+const ON_ROW: {
+  readonly [Name in Exclude<FilterName, keyof InvocationConditions | "ids">]: Condition<Name>;
+} = {
+  scope: (scope, { target }) => scope === target.scope,
+  tags: (tags, { extras }) => hasTags(extras?.tags, tags),
+  idempotencyKey: (key, { idempotencyKey }) => key === idempotencyKey,
+  failureContains: (wanted, row) => columnsOf(row).result !== "success" && failureText(row).includes(wanted),
+  failureGroup: (id, row, tables) => {
+    const seen = failureSeen(row, () => tables.journalFromEnd(row));
+    return seen !== undefined && failureGroupOf(row, seen) === id;
+  },
+  caller: (id, { source }) => source.kind === "invocation" && source.id === id,
+};
+
+function matches(tables: Tables, filter: Wanted, row: Readonly<Invocation>): boolean {
+  if (!matchesColumns(filter, row.id, presentColumns(filter, row))) return false;
+  return Object.entries(ON_ROW).every(([name, holds]) => {
+    const wanted = filter[name as FilterName];
+    return wanted === undefined || (holds as Condition<FilterName>)(wanted as never, row, tables);
+  });
+}
+
+function matchesColumns(filter: Wanted, id: string, columns: InvocationColumns): boolean {
+  const isFailing = filter.failureGroup === undefined || mayHaveFailed(columns);
+  return isFailing && (filter.ids?.includes(id) ?? true) && meets(filter, id, columns);
+}
+
+/** True if the filter has conditions that need the whole row. */
+export function needsRow(filter: ReadFilter): boolean {
+  return Object.keys(ON_ROW).some((name) => filter[name as FilterName] !== undefined);
+}
+
+function failureText(row: Readonly<Invocation>): string {
+  const { result } = row;
+  return result?.kind === "failure" ? result.failure.message : (newestFailure(row)?.message ?? "");
+}
+
+/** A text in an order by texts, otherwise a number. */
+function readSortValue(value: unknown): number | string {
+  return typeof value === "string" ? value : count(value, "cursor");
+}
+
+function encodeCursor(order: InvocationOrder, { sortValue, createdAt, id }: InvocationPlace): string {
+  return Buffer.from(JSON.stringify([order, sortValue, createdAt, id])).toString("base64url");
+}
+
+function decodeCursor(cursor: string, order: InvocationOrder): InvocationPlace {
+  let parts: unknown;
+  try {
+    parts = JSON.parse(Buffer.from(cursor, "base64url").toString());
+  } catch {
+    throw invalid('"cursor" is not one that this server gave out', { field: "cursor" });
+  }
+  const [given, sortValue, createdAt, id] = Array.isArray(parts) ? (parts as unknown[]) : [];
+  if (given !== order) throw invalid('"cursor" is not one of a list in this order', { field: "cursor" });
+  return {
+    sortValue: readSortValue(sortValue),
+    createdAt: count(createdAt, "cursor"),
+    id: text(id, "cursor"),
+  };
+}

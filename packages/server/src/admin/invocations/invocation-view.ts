@@ -1,0 +1,163 @@
+/** Converts invocations to the form of the admin API. */
+
+import {
+  newestFailure,
+  type Invocation,
+  type InvocationEvent as EngineEvent,
+  type Target,
+} from "@holdfast/engine";
+import {
+  flowOf,
+  queueOptionsOf,
+  type InvocationDetail,
+  type InvocationEvent,
+  type InvocationSummary,
+  type InvokedBy,
+} from "@holdfast/protocol";
+
+import { detailed, DETAILED_LENGTH_MAX, listed, LISTED_LENGTH_MAX } from "../../base/shown-length.ts";
+import { iso } from "../../base/shown-time.ts";
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import { attemptFailure, failureInfo } from "../../engine/failure-view.ts";
+import { reasonFor, waitingFor, type WaitContext } from "../../engine/waiting-for.ts";
+import { JournalFacts } from "./journal-facts.ts";
+import { journalPage, PAGE_ENTRIES_MAX } from "./journal-page.ts";
+
+/** How much is shown of each text, and how many waits. */
+type Extent = { readonly lengthMax: number; readonly waitsMax: number };
+const LISTED: Extent = { lengthMax: LISTED_LENGTH_MAX, waitsMax: 100 };
+const DETAILED: Extent = { lengthMax: DETAILED_LENGTH_MAX, waitsMax: 1_000 };
+
+/** Asks the running handlers what they wait for. */
+export async function waitContextOf(
+  engine: EngineAccess,
+  rows: ReadonlyArray<{ readonly id: string; readonly status: string }>,
+): Promise<WaitContext> {
+  const running = rows.filter(({ status }) => status === "running").map(({ id }) => id);
+  return {
+    tables: engine.tables,
+    now: engine.now(),
+    unreachable: new Set(engine.health().deploymentsUnreachable),
+    awaited: await engine.askWhatFor(running),
+  };
+}
+
+export function summaryOf(
+  context: WaitContext,
+  row: Readonly<Invocation>,
+  { lengthMax, waitsMax } = LISTED,
+): InvocationSummary {
+  const { target } = row;
+  const waits = waitingFor(context, row);
+  const reason = reasonFor(context, row);
+  const failure = newestFailure(row);
+  return {
+    id: row.id,
+    target: targetText(target),
+    service: target.service,
+    handler: target.handler,
+    ...(target.kind === "plain" ? {} : { key: listed(target.key) }),
+    ...flowOf(target),
+    ...(row.extras?.queueing === undefined ? {} : { queue: queueOptionsOf(row.extras.queueing) }),
+    ...(row.extras?.tags === undefined ? {} : { tags: row.extras.tags }),
+    status: row.status,
+    createdAt: iso(row.createdAt),
+    modifiedAt: iso(row.modifiedAt),
+    ...at("scheduledAt", row.scheduledAt),
+    ...at("startedAt", row.startedAt),
+    ...at("completedAt", row.completedAt),
+    ...(row.deployment === undefined ? {} : { deployment: row.deployment }),
+    attempt: row.attempt,
+    retryCount: row.retryCount,
+    ...at("nextRetryAt", row.nextRetryAt),
+    ...(failure === undefined ? {} : { lastFailure: attemptFailure(failure, lengthMax) }),
+    ...(reason === undefined ? {} : { reason }),
+    ...(waits.length === 0 ? {} : { waitingFor: waits.slice(0, waitsMax) }),
+    ...(waits.length > waitsMax ? { waitingForCount: waits.length } : {}),
+    ...(row.idempotencyKey === undefined ? {} : { idempotencyKey: listed(row.idempotencyKey) }),
+    invokedBy: invokedBy(row),
+    ...(row.source.kind === "restart" ? { restartedFrom: row.source.id } : {}),
+    ...restartedAs(row),
+    ...outcomeOf(row, lengthMax),
+    journalEntries: row.journalLength,
+    ...(row.cancelledInAttempt > 0 ? { cancelRequested: true } : {}),
+  };
+}
+
+/** Everything is as of the call, although a long journal is read between other work. */
+export async function detailOf(
+  engine: EngineAccess,
+  context: WaitContext,
+  row: Readonly<Invocation>,
+): Promise<InvocationDetail> {
+  const summary = summaryOf(context, row, DETAILED);
+  const events = row.events.map(eventInfo);
+  const rest = {
+    journalKept: row.journalLength > 0,
+    journalBytes: row.journalBytes,
+    breaks: row.breaks.map(({ why, from, to }) => ({ why, from: iso(from), ...at("to", to) })),
+    ...at("retentionUntil", row.keptUntil),
+  };
+  const { lastFailure } = summary;
+  const facts = new JournalFacts([lastFailure, ...events.map(({ failure }) => failure)]);
+  const journal = await journalPage(engine, row, { from: 0, limit: PAGE_ENTRIES_MAX, see: facts.see });
+  return {
+    ...summary,
+    ...(lastFailure === undefined ? {} : { lastFailure: facts.placed(lastFailure) }),
+    journal,
+    events: events.map((event) =>
+      event.failure === undefined ? event : { ...event, failure: facts.placed(event.failure) },
+    ),
+    ...rest,
+    ...facts.found,
+  };
+}
+
+export function targetText({ service, handler, key, kind }: Target): string {
+  return kind === "plain" ? `${service}/${handler}` : `${service}/${listed(key)}/${handler}`;
+}
+
+function outcomeOf(
+  { result }: Readonly<Invocation>,
+  lengthMax: number,
+): Pick<InvocationSummary, "result" | "failure"> {
+  if (result === undefined) return {};
+  if (result.kind !== "failure") return { result: "success" };
+  return { result: "failure", failure: failureInfo(result.failure, lengthMax) };
+}
+
+function restartedAs({ events }: Readonly<Invocation>): Pick<InvocationSummary, "restartedAs"> {
+  const restart = events.findLast(({ kind }) => kind === "restarted");
+  return restart === undefined ? {} : { restartedAs: restart.code };
+}
+
+function invokedBy({ source }: Readonly<Invocation>): InvokedBy {
+  switch (source.kind) {
+    case "ingress":
+      return { kind: "ingress" };
+    case "invocation":
+      return { kind: "invocation", id: source.id };
+    case "restart":
+      return { kind: "restart", id: source.id };
+    case "schedule":
+      return { kind: "schedule", name: source.id };
+    case "outbox":
+      return { kind: "outbox", row: source.id };
+  }
+}
+
+function eventInfo(event: EngineEvent): InvocationEvent {
+  return {
+    at: iso(event.at),
+    kind: event.kind,
+    detail: detailed(event.message),
+    afterEntry: event.afterEntry,
+    ...(event.count > 1 ? { count: event.count } : {}),
+    ...(event.kind === "attempt-failed" ? { failure: attemptFailure(event) } : {}),
+  };
+}
+
+/** An optional time field. 0 means none. */
+function at<Name extends string>(name: Name, time: number): Partial<Record<Name, string>> {
+  return time === 0 ? {} : ({ [name]: iso(time) } as Record<Name, string>);
+}

@@ -1,0 +1,348 @@
+/** Converts a journal for display: decodes every entry, and links every command to its completion. */
+
+import { failuresIn, type Invocation, type JournalEntry } from "@holdfast/engine";
+import {
+  CANCEL_SIGNAL,
+  completionIdsOf,
+  decodeJournalMessage,
+  formatAwakeableId,
+  isCommandType,
+  MessageType,
+  messageTypeName,
+  sinceNameOf,
+  type Command,
+  type InvocationTarget,
+  type JournalEntryInfo,
+  type JournalMessage,
+  type Notification,
+  type NotificationResult,
+  type SchemaNote,
+  type RunCommand,
+  type StepKeys,
+  type ValuePreview,
+} from "@holdfast/protocol";
+
+import { listed } from "../../base/shown-length.ts";
+import { iso } from "../../base/shown-time.ts";
+import { failureInfo } from "../../engine/failure-view.ts";
+import { previewOf } from "../value-preview.ts";
+import { executionsOf, stepKeysOf, type Placed } from "./step-executions.ts";
+
+type Mutable<T> = { -readonly [K in keyof T]: T[K] };
+type Entry = Mutable<JournalEntryInfo>;
+type Shown = Pick<Entry, "name" | "detail" | "value" | "failure" | "invocationId" | "completionId">;
+
+type Completion = Extract<Notification, { readonly completionId: number }>;
+
+type Step = {
+  readonly command: RunCommand;
+  readonly issued: Placed;
+  readonly after: Placed | undefined;
+  result: Placed | undefined;
+};
+
+/** `entries`: the whole journal. */
+export function journalView(
+  row: Readonly<Invocation>,
+  entries: readonly JournalEntry[],
+): readonly JournalEntryInfo[] {
+  const view = new JournalView(row);
+  for (const [index, entry] of entries.entries()) view.add(entry, index);
+  return view.entries();
+}
+
+/** Some entries in a row. What completes them, and what they complete, may be anywhere in the journal. */
+export class JournalView {
+  readonly #row: Readonly<Invocation>;
+  readonly #views: Entry[] = [];
+  /** Commands by the ids of the completions that they still lack. */
+  readonly #waiting = new Map<number, Entry>();
+  /** Completions of commands before the first entry. */
+  readonly #orphans = new Map<number, Entry>();
+  readonly #steps = new Map<Entry, Step>();
+  readonly #keys: StepKeys | undefined;
+  /** The newest result of a step among these entries, and among those before them. */
+  #lastResult: Placed | undefined;
+  #resultBefore: Placed | undefined;
+  #commandsBefore = 0;
+
+  constructor(row: Readonly<Invocation>) {
+    this.#row = row;
+    this.#keys = stepKeysOf(row);
+  }
+
+  /** True if a later entry may complete one of the commands. */
+  get lacksCompletions(): boolean {
+    return this.#waiting.size > 0;
+  }
+
+  /** Call in the order of the journal. */
+  add(entry: JournalEntry, index: number): JournalEntryInfo {
+    const view: Entry = {
+      index,
+      kind: isCommandType(entry.type) ? "command" : "notification",
+      type: messageTypeName(entry.type),
+      at: iso(entry.at),
+      attempt: entry.attempt,
+      ...(entry.deployment === "" ? {} : { deployment: entry.deployment }),
+      ...(entry.cause === "" || isCommandType(entry.type) ? {} : { cause: causeOf(entry) }),
+    };
+    this.#views.push(view);
+    const message = decodeEntry(entry);
+    if (message === undefined) view.detail = `${entry.body.length} bytes that cannot be decoded`;
+    else if (message.type === MessageType.Signal) showSignal(this.#row, view, message);
+    else if (view.kind === "command") this.#showCommand(view, message as Command);
+    else this.#showCompletion(view, message as Completion, entry);
+    if (message?.type === MessageType.Run) {
+      const issued = { entry, index };
+      this.#steps.set(view, { command: message, issued, after: this.#lastResult, result: undefined });
+    }
+    if (entry.type === MessageType.RunCompletion) this.#lastResult = { entry, index };
+    if (view.name !== undefined) view.name = listed(view.name);
+    if (view.detail !== undefined) view.detail = listed(view.detail);
+    if (view.invocationId !== undefined) view.invocationId = listed(view.invocationId);
+    return view;
+  }
+
+  /** Call for every entry before the first, backwards, after `add`. */
+  seeEarlier(entry: JournalEntry, index: number): void {
+    if (entry.type === MessageType.RunCompletion) this.#resultBefore ??= { entry, index };
+    if (!isCommandType(entry.type)) return;
+    this.#commandsBefore += 1;
+    // A key that a restart has kept belongs to the n-th step of a name.
+    const countsNames = entry.type === MessageType.Run && this.#row.inherited !== undefined;
+    if (this.#orphans.size === 0 && !countsNames) return;
+    const command = decodeEntry(entry) as Command | undefined;
+    if (command === undefined) return;
+    if (countsNames) this.#keys?.next(command.name ?? "", 0);
+    for (const id of completionIdsOf(command)) {
+      const completion = this.#orphans.get(id);
+      if (completion === undefined) continue;
+      completion.detail = completes(index, command.name ?? describe(command).name);
+      this.#orphans.delete(id);
+    }
+  }
+
+  /** Call for entries behind the last, while it `lacksCompletions`. */
+  seeLater(entry: JournalEntry, index: number): void {
+    const message = isCommandType(entry.type) ? undefined : decodeEntry(entry);
+    if (message !== undefined && "completionId" in message)
+      this.#complete(message as Completion, { entry, index });
+  }
+
+  /** Call once, at the end. */
+  entries(): readonly JournalEntryInfo[] {
+    let commandIndex = this.#commandsBefore;
+    for (const view of this.#views) if (view.kind === "command") view.commandIndex = commandIndex++;
+    for (const [view, step] of this.#steps) {
+      const { command, after = this.#resultBefore } = step;
+      const key = this.#keys?.next(command.name ?? "", command.completionId);
+      if (key !== undefined) view.idempotencyKey = key;
+      Object.assign(view, executionsOf(this.#row, { ...step, after, commandIndex: view.commandIndex ?? 0 }));
+    }
+    return this.#views;
+  }
+
+  #showCommand(view: Entry, message: Command): void {
+    Object.assign(view, describe(message));
+    if (message.name !== undefined) view.name = message.name;
+    if (message.callSite !== undefined) view.callSite = listed(message.callSite);
+    if (message.inputHash !== undefined) view.inputHash = message.inputHash;
+    for (const id of completionIdsOf(message)) this.#waiting.set(id, view);
+    if (!("completionId" in message)) return;
+    view.completionId = message.completionId;
+    view.completed = false;
+    const open = this.#row.open.get(message.completionId);
+    if (open === undefined || open.failures === 0) return;
+    view.stepFailures = open.failures;
+    view.lastStepFailure = failureInfo({ code: 500, message: open.lastFailure });
+  }
+
+  #showCompletion(view: Entry, message: Completion, entry: JournalEntry): void {
+    Object.assign(view, showResult(message.result));
+    view.completionId = message.completionId;
+    const command = this.#complete(message, { entry, index: view.index });
+    if (command === undefined) this.#orphans.set(message.completionId, view);
+    else view.detail = completes(command.index, command.name);
+  }
+
+  /** Returns the command, if it is one of these entries. */
+  #complete({ completionId, result }: Completion, placed: Placed): Entry | undefined {
+    const command = this.#waiting.get(completionId);
+    if (command === undefined) return undefined;
+    this.#waiting.delete(completionId);
+    if (result.kind === "invocation-id") command.invocationId = result.id;
+    else {
+      command.completed = true;
+      command.completedBy = placed.index;
+      command.completedAt = iso(placed.entry.at);
+      const step = this.#steps.get(command);
+      if (step !== undefined) step.result = placed;
+    }
+    return command;
+  }
+}
+
+export function decodeEntry(entry: JournalEntry): JournalMessage | undefined {
+  try {
+    return decodeJournalMessage(entry.type, entry.body);
+  } catch {
+    return undefined; // Shown as undecodable. One bad entry must not hide the others.
+  }
+}
+
+function causeOf({ cause }: JournalEntry): string {
+  return failuresIn(cause) === undefined ? cause : "handler";
+}
+
+function completes(index: number, name: string | undefined): string {
+  return `completes entry ${index}${name === undefined ? "" : ` (${listed(name)})`}`;
+}
+
+function showSignal(
+  row: Readonly<Invocation>,
+  view: Entry,
+  signal: Extract<Notification, { readonly type: typeof MessageType.Signal }>,
+): void {
+  Object.assign(view, showResult(signal.result));
+  if (signal.signalName !== undefined) view.name = signal.signalName;
+  else if (signal.index === CANCEL_SIGNAL) view.name = "cancel";
+  else if (signal.note !== undefined) Object.assign(view, showNote(signal.note));
+  else if (signal.index !== undefined) view.detail = `awakeable ${formatAwakeableId(row.id, signal.index)}`;
+}
+
+function showNote(note: SchemaNote): Shown {
+  const name = sinceNameOf(note);
+  if (name === undefined) return { name: "schema", detail: note.subject };
+  const state = note.schema === "known" ? "in the code, not reached yet" : note.schema;
+  return { name: "since", detail: `${JSON.stringify(name)} is ${state}` };
+}
+
+function describe(message: Command): Shown {
+  switch (message.type) {
+    case MessageType.Input:
+      return { value: previewOf(message.value) };
+    case MessageType.Output:
+      return showResult(message.result);
+    case MessageType.Run:
+      return {};
+    case MessageType.Sleep:
+      return { detail: `until ${iso(message.wakeUpAt)}` };
+    case MessageType.Call: {
+      const name = calleeText(message);
+      return { name, detail: `call ${name}`, value: previewOf(message.parameter) };
+    }
+    case MessageType.OneWayCall: {
+      const name = calleeText(message);
+      const when = message.invokeAt === 0 ? "" : ` at ${iso(message.invokeAt)}`;
+      return { name, detail: `send ${name}${when}`, value: previewOf(message.parameter) };
+    }
+    case MessageType.SetState:
+      return { name: message.key, detail: `set "${message.key}"`, value: previewOf(message.value) };
+    case MessageType.GetEagerState:
+      return { name: message.key, detail: `get "${message.key}"`, ...optionalValue(message.value) };
+    case MessageType.GetLazyState:
+      return { name: message.key, detail: `get "${message.key}"` };
+    case MessageType.ClearState:
+      return { name: message.key, detail: `clear "${message.key}"` };
+    case MessageType.ClearAllState:
+      return { detail: "clear all state" };
+    case MessageType.GetLazyStateKeys:
+      return { detail: "list the keys of the state" };
+    case MessageType.GetEagerStateKeys:
+      return { detail: `list the keys of the state: ${message.keys.join(", ")}` };
+    default:
+      return describeMeeting(message);
+  }
+}
+
+type Meeting = Extract<
+  Command,
+  {
+    readonly type:
+      | typeof MessageType.GetPromise
+      | typeof MessageType.PeekPromise
+      | typeof MessageType.CompletePromise
+      | typeof MessageType.SendSignal
+      | typeof MessageType.AttachInvocation
+      | typeof MessageType.GetInvocationOutput
+      | typeof MessageType.CompleteAwakeable
+      | typeof MessageType.Reschedule;
+  }
+>;
+
+/** Describes commands that concern other invocations. */
+function describeMeeting(message: Meeting): Shown {
+  switch (message.type) {
+    case MessageType.GetPromise:
+      return { name: message.key, detail: `await promise "${message.key}"` };
+    case MessageType.PeekPromise:
+      return { name: message.key, detail: `peek promise "${message.key}"` };
+    case MessageType.CompletePromise:
+      return {
+        name: message.key,
+        detail: `${message.result.kind === "failure" ? "reject" : "resolve"} promise "${message.key}"`,
+        ...showResult(message.result),
+      };
+    case MessageType.SendSignal: {
+      const { target, index, signalName, result } = message;
+      const what =
+        signalName === undefined
+          ? index === CANCEL_SIGNAL
+            ? "cancel"
+            : `signal ${index}`
+          : `signal "${signalName}"`;
+      return { detail: `send ${what} to ${target}`, invocationId: target, ...showResult(result) };
+    }
+    case MessageType.AttachInvocation:
+      return { detail: `attach to ${addressText(message.target)}` };
+    case MessageType.GetInvocationOutput:
+      return { detail: `get the output of ${addressText(message.target)}` };
+    case MessageType.CompleteAwakeable:
+      return { detail: `complete awakeable ${message.awakeableId}`, ...showResult(message.result) };
+    case MessageType.Reschedule:
+      return {
+        detail: `move ${message.target} to ${message.invokeAt === 0 ? "now" : iso(message.invokeAt)}`,
+        invocationId: message.target,
+      };
+  }
+}
+
+function showResult(result: NotificationResult): Shown {
+  switch (result.kind) {
+    case "value":
+      return { value: previewOf(result.value) };
+    case "failure":
+      return { failure: failureInfo(result.failure) };
+    case "invocation-id":
+      return { invocationId: result.id };
+    case "state-keys":
+      return { detail: result.keys.join(", ") };
+    case "void":
+      return {};
+  }
+}
+
+function optionalValue(value: Uint8Array | undefined): { value?: ValuePreview } {
+  return value === undefined ? {} : { value: previewOf(value) };
+}
+
+export function calleeText(callee: {
+  readonly service: string;
+  readonly key: string;
+  readonly handler: string;
+}): string {
+  const { service, key, handler } = callee;
+  return key === "" ? `${service}/${handler}` : `${service}/${key}/${handler}`;
+}
+
+function addressText(target: InvocationTarget): string {
+  switch (target.kind) {
+    case "invocation":
+      return target.id;
+    case "workflow":
+      return `${target.service}/${target.key}`;
+    case "idempotent":
+      return `${calleeText(target)} with idempotency key "${target.idempotencyKey}"`;
+  }
+}

@@ -1,0 +1,48 @@
+/** Lists delayed invocations by their start, the soonest first. The table of timers is in that order, so the store needs no index for it. */
+
+import type { Invocation } from "@holdfast/engine";
+import type { InvocationSummary, Page } from "@holdfast/protocol";
+
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import { invalid } from "../../http/json-request.ts";
+import { matchingRow, withReasons, type PageRequest } from "./invocation-search.ts";
+import { summaryOf, waitContextOf } from "./invocation-view.ts";
+
+const TIMERS_PER_TURN = 200;
+/** Most timers and invocations that are read for one page. It may then be short or empty, and still have a next one. */
+const TIMERS_SEEN_MAX = 200_000;
+const ROWS_SEEN_MAX = 5_000;
+/** A cursor is the key of the last timer. */
+const CURSOR = /^\d{16}-/;
+const END = "~";
+
+export async function findNextStarts(
+  engine: EngineAccess,
+  { filter, limit, cursor }: Omit<PageRequest, "order">,
+): Promise<Page<InvocationSummary>> {
+  if (cursor !== undefined && !CURSOR.test(cursor))
+    throw invalid('"cursor" is not one of a list in this order', { field: "cursor" });
+  const wanted = await withReasons(engine, filter);
+  const found: Array<{ readonly key: string; readonly row: Readonly<Invocation> }> = [];
+  const page = async (nextCursor?: string): Promise<Page<InvocationSummary>> => {
+    const context = await waitContextOf(engine, []);
+    const items = found.map(({ row }) => summaryOf(context, row));
+    return nextCursor === undefined ? { items } : { items, nextCursor };
+  };
+  let [last, rowsSeen] = [cursor ?? "", 0];
+  for (let seen = 0; seen < TIMERS_SEEN_MAX && rowsSeen < ROWS_SEEN_MAX; seen += TIMERS_PER_TURN) {
+    await engine.pause();
+    const timers = engine.tables.timers.scan(`${last}\u0000`, END, TIMERS_PER_TURN);
+    for (const [key, { kind, id }] of timers) {
+      last = key;
+      if (kind !== "start") continue;
+      rowsSeen += 1;
+      const row = await matchingRow(engine, wanted, id);
+      if (row?.status !== "scheduled") continue;
+      if (found.length === limit) return page(found.at(-1)?.key);
+      found.push({ key, row });
+    }
+    if (timers.length < TIMERS_PER_TURN) return page();
+  }
+  return page(last);
+}

@@ -1,0 +1,100 @@
+/** Schedules and their histories, as the admin API shows them. */
+
+import {
+  SCHEDULE_RUNS_MAX,
+  settingsOfSchedule,
+  type NotRun,
+  type ScheduleEntryRow,
+  type ScheduleRow,
+} from "@holdfast/engine";
+import type { ScheduleFields, ScheduleInfo, ScheduleTime } from "@holdfast/protocol";
+
+import { iso } from "../../base/shown-time.ts";
+import { SchedulePlan } from "../../schedules/ticks.ts";
+
+const UNDECLARED = "the newest code no longer declares it";
+
+const REASONS: Readonly<Record<NotRun, (detail: string) => string>> = {
+  overlap: (id) => `the run ${id} had not ended`,
+  replaced: () => "a later time took its place",
+  paused: () => "the schedule was paused",
+  undeclared: () => UNDECLARED,
+  exists: (id) => `the workflow has the run ${id} for this time`,
+  late: () => "the engine was down or behind for longer than the schedule catches up",
+  backlog: () => `${SCHEDULE_RUNS_MAX} times were running or waiting already`,
+  refused: (message) => `the call was refused: ${message}`,
+  unreadable: (message) => `this server cannot work out its times: ${message}`,
+};
+
+export function statusOf({ ended, paused }: Readonly<ScheduleRow>): ScheduleInfo["status"] {
+  return ended !== undefined ? "ended" : paused !== undefined ? "paused" : "active";
+}
+
+export function scheduleInfo(
+  row: Readonly<ScheduleRow>,
+  history: ReadonlyArray<Readonly<ScheduleEntryRow>>,
+  nextCount: number,
+): ScheduleInfo {
+  const { lastMissedAt, ...counts } = row.counts;
+  const reason = reasonOf(row);
+  return {
+    name: row.name,
+    ...settingsOfSchedule(row),
+    status: statusOf(row),
+    ...(reason === undefined || reason === "" ? {} : { reason }),
+    declared: row.declared !== undefined,
+    overridden: row.declared === undefined ? [] : (Object.keys(row.set) as Array<keyof ScheduleFields>),
+    next: nextTimes(row, nextCount),
+    running: row.running.map(({ id }) => id),
+    waiting: row.waiting.length,
+    counts,
+    ...(lastMissedAt === 0 ? {} : { lastMissedAt: iso(lastMissedAt) }),
+    times: history.map(timeInfo),
+    createdAt: iso(row.createdAt),
+    modifiedAt: iso(row.modifiedAt),
+  };
+}
+
+function reasonOf({ ended, paused }: Readonly<ScheduleRow>): string | undefined {
+  if (ended === undefined) return paused;
+  return ended.why === "over" ? "it has no further time" : REASONS[ended.why](ended.detail ?? "");
+}
+
+function nextTimes(row: Readonly<ScheduleRow>, count: number): string[] {
+  if (row.ended !== undefined) return [];
+  // A list needs no calendar.
+  if (row.next !== undefined && count === 1) return [iso(row.next.due)];
+  const times: string[] = [];
+  try {
+    const plan = new SchedulePlan(row);
+    for (let time = plan.first(); time !== undefined && times.length < count; time = plan.behind(time.due))
+      times.push(iso(time.due));
+  } catch {
+    // This machine does not know the zone. The schedule ends with that reason when its timer is due.
+  }
+  return times;
+}
+
+function timeInfo({
+  due,
+  at,
+  outcome,
+  why,
+  detail,
+  by,
+  id,
+  result,
+  several,
+}: Readonly<ScheduleEntryRow>): ScheduleTime {
+  return {
+    due: iso(due),
+    ...(several === undefined ? {} : { lastDue: iso(several.last), count: several.count }),
+    ...(several?.isMore === true ? { countIsMinimum: true } : {}),
+    outcome,
+    ...(why === undefined ? {} : { reason: REASONS[why](detail ?? "") }),
+    at: iso(at),
+    ...(by === undefined ? {} : { by }),
+    ...(id === undefined ? {} : { invocationId: id }),
+    ...(result === undefined ? {} : { result }),
+  };
+}
