@@ -2,9 +2,24 @@
 // refusal they test is broken. `npm test` loads this before the test files; such tests also import it, for a run with `node --test`.
 
 import { BlockList, Socket } from "node:net";
+import { networkInterfaces } from "node:os";
+
+/**
+ * A test with a cluster runs again in a network namespace that it has made (Slipway's own-network.ts). The kernel says whether this is
+ * one: loopback has that namespace's address, and there is no other interface by which a packet could leave. The pods' bridges come later.
+ */
+function isInOwnNetwork(): boolean {
+  const addresses = Object.values(networkInterfaces()).flatMap((ofOne) => ofOne ?? []);
+  return (
+    addresses.every(({ internal }) => internal) && addresses.some(({ cidr }) => cidr === "10.200.0.1/32")
+  );
+}
 
 const otherHosts = new BlockList();
-otherHosts.addRange("0.0.0.1", "126.255.255.255");
+otherHosts.addRange("0.0.0.1", "10.200.255.255");
+// The pods of a test's cluster.
+if (!isInOwnNetwork()) otherHosts.addSubnet("10.201.0.0", 16);
+otherHosts.addRange("10.202.0.0", "126.255.255.255");
 otherHosts.addRange("128.0.0.0", "255.255.255.255");
 // IPv4 addresses that are mapped into IPv6 are judged as what they are.
 otherHosts.addRange("::2", "::fffe:ffff:ffff", "ipv6");

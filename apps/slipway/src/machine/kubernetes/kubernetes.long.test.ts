@@ -16,13 +16,8 @@ import { enterOwnNetwork } from "../servers/own-network.ts";
 import { examineCluster } from "./examine-cluster.ts";
 import { openClusterRig, startCluster } from "./testing/cluster-rig.ts";
 
-// The region runs in this process, and asks the pods at their own addresses.
-const isOnLoopback = process.execArgv.some((word) => word.endsWith("loopback-only.ts"));
 const skip =
-  (isOnLoopback && "the runner allows only connections to loopback: run this file with node --test") ||
-  nodeMissing() ||
-  registryMissing() ||
-  (spawnSync("go", ["version"]).status !== 0 && "go is not installed");
+  nodeMissing() || registryMissing() || (spawnSync("go", ["version"]).status !== 0 && "go is not installed");
 if (!skip) await enterOwnNetwork();
 
 const { signal } = new AbortController();

@@ -4,7 +4,10 @@ import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { readlinkSync } from "node:fs";
 
-/** This machine, as pods reach it. It exists only in that namespace, from which no route leads out. */
+/**
+ * This machine, as pods reach it. It exists only in that namespace, from which no route leads out. The tests' guard (loopback-only.ts)
+ * knows the namespace by it, and allows the pods' addresses there.
+ */
 export const OWN_ADDRESS = "10.200.0.1";
 
 const OUTER = "SLIPWAY_OUTER_NETWORK";

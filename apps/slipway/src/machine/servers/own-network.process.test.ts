@@ -1,0 +1,40 @@
+// Every connection here is tried in a new namespace, so no packet leaves even if the guard is broken.
+
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import { OWN_ADDRESS, ownNetworkMissing, runInOwnNetwork } from "./own-network.ts";
+
+const BLOCKED = "ERR_IP_BLOCKED";
+
+/** How a guarded process fares with a pod's address, and with the two next to the pods' range. `run` starts Node with the given words. */
+async function outcomesOf(run) {
+  const file = join(new TemporaryDirectory().path, "outcomes");
+  const script = `const ask = (host) => new Promise((tell) => net.connect(80, host).on("error", ({ code }) => tell(code)));
+    Promise.all(["10.201.1.2", "10.200.255.255", "10.202.0.0"].map(ask)).then((all) => fs.writeFileSync(process.argv[1], all.join()));`;
+  await run(["--import", import.meta.resolve("@holdfast/testkit/loopback-only"), "--eval", script, file]);
+  return readFileSync(file, "utf8").split(",");
+}
+
+describe("the guard of the tests", { skip: ownNetworkMissing() }, () => {
+  it("lets a process in a test's own network try the pods, and nothing else", async () => {
+    assert.deepEqual(await outcomesOf(runInOwnNetwork), ["ENETUNREACH", BLOCKED, BLOCKED]);
+  });
+
+  it("refuses the pods in any other network, whatever the variables say", async () => {
+    const env = { PATH: `${process.env.PATH}:/usr/sbin:/sbin`, SLIPWAY_OUTER_NETWORK: "net:[1]" };
+    const withInterface = `ip address add ${OWN_ADDRESS}/32 dev lo; ip link add out type veth peer name in
+      ip address add 192.0.2.1/32 dev out; ip link set in up; ip link set out up
+      until ip link show out | grep -q "state UP"; do sleep 0.05; done`;
+    for (const setup of ["", withInterface]) {
+      const shell = ["sh", "-ec", `ip link set lo up\n${setup}\nexec "$@"`, "sh", process.execPath];
+      const run = (words) => execFileSync("unshare", ["--net", ...shell, ...words], { env });
+      assert.deepEqual(await outcomesOf(run), [BLOCKED, BLOCKED, BLOCKED]);
+    }
+  });
+});
