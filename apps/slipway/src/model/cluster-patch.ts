@@ -14,7 +14,13 @@ const texts = z.record(
   z.string('has to be a text: write "1" for 1'),
   'is for texts whose names do not begin with "slipway/"',
 );
-const metadata = z.strictObject({ labels: texts.optional(), annotations: texts.optional() });
+/** The older way to say `appArmorProfile`, which nodes still obey. */
+const annotations = texts.refine(
+  (all) =>
+    !Object.keys(all).some((name) => name.startsWith("container.apparmor.security.beta.kubernetes.io/")),
+  'may not choose a profile of AppArmor: use "appArmorProfile"',
+);
+const metadata = z.strictObject({ labels: texts.optional(), annotations: annotations.optional() });
 const free = z.unknown().optional();
 
 /** An object with the fields `checked`, those of `names` with any value, and no others. */
@@ -104,6 +110,7 @@ const document = z.discriminatedUnion(
     z.strictObject({
       ...head,
       kind: z.literal("Job"),
+      metadata: metadata.optional(),
       spec: only("activeDeadlineSeconds", { template }).optional(),
     }),
     z.strictObject({
@@ -143,6 +150,15 @@ export function readPatch(documents: unknown): readonly PatchDocument[] {
     throw invalidPatch(`in document ${index + 1}, ${path || "the whole"}${reason}`);
   }
   return documents as readonly PatchDocument[];
+}
+
+/** A document for a process that does not exist would be left out without a word, and with it a limit or a node selector. */
+export function requireProcesses(patch: readonly PatchDocument[], processes: readonly string[]): void {
+  const index = patch.findIndex(({ metadata: { name = "web" } = {} }) => !processes.includes(name));
+  if (index >= 0)
+    throw invalidPatch(
+      `in document ${index + 1}, metadata.name has to be left out, or to be that of a process: ${processes.join(", ")}`,
+    );
 }
 
 export function invalidPatch(reason: string): TerminalError {

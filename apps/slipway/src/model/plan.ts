@@ -1,6 +1,7 @@
 import { TerminalError } from "@holdfast/sdk";
 
 import { DEFAULT_SETTINGS, type AppSettings } from "./app-settings.ts";
+import { requireProcesses } from "./cluster-patch.ts";
 import type { Built, ImageConfig } from "./interfaces/builder.ts";
 import type { InstanceSpec, Region } from "./interfaces/region.ts";
 import { labelsOf, type Worker } from "./workers.ts";
@@ -38,6 +39,7 @@ export function planOf(built: Built, all: readonly Pick<Region, "name" | "takes"
   }
   const cluster = all.find(({ name, takes }) => takes === "images" && wanted.includes(name));
   if (image === undefined && cluster !== undefined) throw needsImage(cluster.name);
+  requireProcesses(settings.kubernetes ?? [], ["web", ...(workers ?? []).map(({ name }) => name)]);
   return {
     artifact: artifact.digest,
     start,

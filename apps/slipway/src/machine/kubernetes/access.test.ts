@@ -1,11 +1,16 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { createServer } from "node:https";
+import { homedir } from "node:os";
+import { delimiter, join } from "node:path";
 import { describe, it } from "node:test";
 
-import { TemporaryDirectory } from "@holdfast/testkit";
+import { makeCertificate, TemporaryDirectory } from "@holdfast/testkit";
 
 import { AccessSource } from "./access.ts";
+import { ClusterApi } from "./cluster-api.ts";
+import { readClusters } from "./cluster-settings.ts";
 
 function sourceOf(user, context = "one") {
   const folder = new TemporaryDirectory().path;
@@ -13,7 +18,8 @@ function sourceOf(user, context = "one") {
   writeFileSync(
     kubeconfig,
     `current-context: two
-contexts: [{ name: one, context: { cluster: c, user: u } }, { name: two, context: { cluster: none } }]
+contexts: [{ name: one, context: { cluster: c, user: u } }, { name: two, context: { cluster: none } },
+  { name: three, context: { cluster: c, user: none } }]
 clusters: [{ name: c, cluster: { server: "https://cluster.example/k8s/7", certificate-authority-data: ${btoa("CA")} } }]
 users:
 - name: u
@@ -36,6 +42,41 @@ describe("a kubeconfig", () => {
     });
     write("token", "second");
     assert.equal((await source.get()).token, "second");
+  });
+
+  it("may come from Windows, with a client's certificate and a bundle of authorities beside it", async (t) => {
+    const [own, client] = ["127.0.0.1", "slipway"].map((name) => makeCertificate({ names: [name] }));
+    const tls = { cert: own.cert, key: own.key, ca: client.cert, requestCert: true };
+    const server = createServer(tls, ({ socket, headers }, response) =>
+      response.end(JSON.stringify([socket.getPeerCertificate().subject.CN, headers.authorization])),
+    ).listen(0, "127.0.0.1");
+    t.after(() => server.close());
+    await once(server, "listening");
+    const { source, write } = sourceOf("");
+    const files = {
+      "ca.pem": `# Főtanúsítvány\n${own.cert}`,
+      "client.pem": client.cert,
+      kubeconfig: `\uFEFFcontexts: [{ name: one, context: { cluster: c, user: u } }]
+clusters: [{ name: c, cluster: { server: "https://127.0.0.1:${server.address().port}", certificate-authority: ca.pem } }]
+users:
+- name: u
+  user:
+    client-certificate: ./client.pem
+    client-key-data: ${btoa(client.key)}
+    token: |
+      rye
+`,
+    };
+    for (const [name, text] of Object.entries(files)) write(name, text.replaceAll("\n", "\r\n"));
+    assert.deepEqual(await new ClusterApi(source, t.signal).call("/version"), ["slipway", "Bearer rye"]);
+  });
+
+  it("may be named from the home folder", () => {
+    const [{ kubeconfig }] = readClusters(
+      { eu: { namespace: "apps", kubeconfig: "~/.kube/config" } },
+      "/etc",
+    );
+    assert.equal(kubeconfig, join(homedir(), ".kube/config"));
   });
 
   it(
@@ -66,11 +107,14 @@ describe("a kubeconfig", () => {
 
   it("is refused with the way out, and nothing of its content", async () => {
     for (const [{ source }, message] of [
-      [sourceOf("{ token: hunter2 }", ""), /"context" has to be one of those in \S+: one, two$/],
+      [sourceOf("{ token: hunter2 }", ""), /"context" has to be one of those in \S+: one, two, three$/],
       [sourceOf("{ token: hunter2"), /^\S+ is no kubeconfig with clusters and contexts$/],
       [sourceOf("{ auth-provider: { name: oidc } }"), /does not support "auth-provider"/],
       [sourceOf("{ client-key: hunter2 }"), /^the file of "client-key" in \S+ cannot be read \(ENOENT\)$/],
       [sourceOf("{ exec: { apiVersion: v1, command: ./none } }"), /command "\.\/none" failed \(ENOENT\)/],
+      [sourceOf("{ client-key-data: hunter2 }"), /needs both "client-certificate" and "client-key"/],
+      [sourceOf("{}", "three"), /lacks the user of its context "three".*--flatten/],
+      [{ source: new AccessSource({ kubeconfig: ["eu", "us"].join(delimiter) }, {}) }, /reads one file/],
       [{ source: new AccessSource({}, {}) }, /runs in no cluster/],
     ])
       await assert.rejects(source.get(), { message });

@@ -3,7 +3,7 @@
 import { execFile } from "node:child_process";
 import { readFile } from "node:fs/promises";
 import { isIPv6 } from "node:net";
-import { dirname, join, resolve } from "node:path";
+import { delimiter, dirname, join, resolve } from "node:path";
 
 import { parse } from "yaml";
 import { z } from "zod";
@@ -16,6 +16,7 @@ const PLUGIN_MS_MAX = 30_000;
 const EARLY_MS = 30_000;
 /** A plugin that has failed is not asked again for this long. */
 const PLUGIN_PAUSE_MS = 5_000;
+const ONE_FILE = 'Slipway reads one file, which "kubectl config view --flatten" makes of several';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -87,11 +88,16 @@ export class AccessSource {
       return file && read(resolve(dirname(path), file), `the file of "${name}" in ${path}`);
     };
     const ca = await pem("certificate-authority");
-    const info = { server: server.href, "certificate-authority-data": ca && btoa(ca) };
+    const info = {
+      server: server.href,
+      "certificate-authority-data": ca && Buffer.from(ca).toString("base64"),
+    };
     const given = user.exec ? await this.#ask(user.exec, dirname(path), info) : {};
-    const token = given.token || (await pem("tokenFile"))?.trim() || textIn(user, "token");
+    const token = given.token || ((await pem("tokenFile")) || textIn(user, "token"))?.trim();
     const cert = given.clientCertificateData || (await pem("client-certificate"));
     const key = given.clientKeyData || (await pem("client-key"));
+    if (!cert !== !key)
+      throw new Error(`${path} needs both "client-certificate" and "client-key", or neither`);
     const servername = textIn(cluster, "tls-server-name");
     const tls = {
       ...(ca && { ca }),
@@ -121,7 +127,9 @@ export class AccessSource {
 
   /** Never its `current-context`: whoever changes that for kubectl would move the region to another cluster. */
   async #contextIn(path: string) {
-    const content = await read(path);
+    const content = await read(path).catch((error: Error) => {
+      throw path.includes(delimiter) ? new Error(`${error.message}. ${ONE_FILE}`) : error;
+    });
     if (this.#parsed?.content !== content) this.#parsed = { content, config: parseKubeconfig(content, path) };
     const { contexts, clusters, users } = this.#parsed.config;
     const { context: wanted } = this.#settings;
@@ -131,8 +139,13 @@ export class AccessSource {
       throw new Error(`the region's "context" has to be one of those in ${path}: ${names}`);
     }
     const cluster = clusters.find(({ name }) => name === found.context.cluster)?.cluster;
-    if (cluster === undefined) throw new Error(`${path} lacks the cluster of its context "${found.name}"`);
-    return { cluster, user: users?.find(({ name }) => name === found.context.user)?.user ?? {} };
+    if (cluster === undefined)
+      throw new Error(`${path} lacks the cluster of its context "${found.name}". ${ONE_FILE}`);
+    const named = users?.find(({ name }) => name === found.context.user);
+    // kubectl would look in the other files of KUBECONFIG.
+    if (found.context.user && named === undefined)
+      throw new Error(`${path} lacks the user of its context "${found.name}". ${ONE_FILE}`);
+    return { cluster, user: named?.user ?? {} };
   }
 
   #ask(exec: z.infer<typeof plugin>, folder: string, cluster: object): Promise<Credential> {

@@ -1,5 +1,6 @@
 /** The setting `kubernetes`: regions that are namespaces of clusters. */
 
+import { homedir } from "node:os";
 import { resolve } from "node:path";
 
 import { closestName } from "@holdfast/protocol";
@@ -23,7 +24,7 @@ const ROLLOUT_S_MAX = 86_400;
 const EXAMPLE = '{ "eu": { "kubeconfig": "eu.yaml", "namespace": "apps" } }';
 
 /**
- * Paths are taken from the folder `from`.
+ * Paths are taken from the folder `from`, or with "~/" from the home folder: no shell does that inside JSON.
  *
  * @throws Error whose message follows the setting's name. It quotes no value: that may be a token in the wrong place.
  */
@@ -51,7 +52,9 @@ export function readClusters(value: unknown, from: string): readonly ClusterSett
     return {
       name,
       namespace,
-      ...(kubeconfig === undefined ? {} : { kubeconfig: resolve(from, kubeconfig) }),
+      ...(kubeconfig === undefined
+        ? {}
+        : { kubeconfig: resolve(from, kubeconfig.replace(/^~(?=\/)/, homedir)) }),
       ...(context === undefined ? {} : { context }),
       ...(seconds === undefined ? {} : { rolloutTimeout: seconds }),
     };

@@ -89,7 +89,7 @@ export class KubernetesRegion implements Region {
     this.#options = options;
     const site = (this.#site = { region: name, identity, graceMs: GRACE_MS });
     this.#memory = new MemoryFile(options.memory);
-    const { pods, instances, logs, placed } = this.#memory.read();
+    const { pods, instances, logs, placed, begun } = this.#memory.read();
     const api = new ClusterApi(new AccessSource(options, environment), this.#closing.signal);
     const onChange = (): void => this.#changed();
     const namespace = new Namespace({ api, name: options.namespace, owner: ownerOf(site), pods, onChange });
@@ -99,6 +99,7 @@ export class KubernetesRegion implements Region {
       site,
       images,
       placed,
+      begun,
       onWarning,
       onPlaced: () => this.#remember(),
     });
@@ -171,7 +172,10 @@ export class KubernetesRegion implements Region {
       const wait = this.#waitOf(program);
       const whose = worker === undefined ? "" : `the worker "${worker}" `;
       if (this.#isEarly(program))
-        add(deployment, `${whose}waits until those of the version before have ended`);
+        add(
+          deployment,
+          `${whose || "the release command "}waits until those of the version before have ended`,
+        );
       else if (wait?.stage === "cluster") add(deployment, `${whose}waits for the cluster: ${wait.reason}`);
       else if (wait?.stage === "rollout") add(deployment, `${whose}waits: ${wait.reason}`);
       else if (away !== undefined) add(deployment, `what runs goes on, but ${away}`);
@@ -324,22 +328,18 @@ export class KubernetesRegion implements Region {
       .some((pod) => labelOf(pod, "deployment") === deployment && !hasEnded(pod) && isSurplus(pod));
   }
 
-  /** A worker of another version of the environment has not ended yet. */
+  /** A worker of another version of the environment has not ended yet, or the release command of one that was given up. */
   #isEarly({ role, name, spec }: Program): boolean {
-    if (
-      role !== "worker" ||
-      spec.files === undefined ||
-      this.#namespace.get("Deployment", name) !== undefined
-    )
-      return false;
+    if (role === "web" || role === "run" || spec.files === undefined) return false;
+    if (this.#namespace.get(role === "worker" ? "Deployment" : "Job", name) !== undefined) return false;
+    const going = [spec.deployment, ...(role === "release" ? (this.#desired?.releasing ?? []) : [])];
     const isInTheWay = (pod: ClusterObject): boolean =>
-      labelOf(pod, "role") === "worker" &&
+      labelOf(pod, "role") === role &&
       !hasEnded(pod) &&
       annotationOf(pod, "environment") === spec.files &&
-      labelOf(pod, "deployment") !== spec.deployment;
-    return [this, ...(this.#options.peers?.() ?? [])].some((region) =>
-      region.#namespace.all("Pod").some(isInTheWay),
-    );
+      !going.includes(labelOf(pod, "deployment"));
+    const peers = role === "worker" ? (this.#options.peers?.() ?? []) : [];
+    return [this, ...peers].some((region) => region.#namespace.all("Pod").some(isInTheWay));
   }
 
   #failure(
@@ -450,6 +450,7 @@ export class KubernetesRegion implements Region {
       instances: this.#instances.memory,
       logs: this.#logs.memory,
       placed,
+      begun: Object.fromEntries(this.#reconciler.begun),
     });
   }
 }

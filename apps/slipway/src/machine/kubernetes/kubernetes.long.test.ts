@@ -106,7 +106,7 @@ describe("a region in a cluster", { skip }, () => {
       region.apply({ generation: 1, instances: [spec] });
       await assert.rejects(
         region.whenHealthy("shop-1", signal),
-        /names the Secret bank, .* annotate secret bank slipway\/for=shop\.$/,
+        /names the Secret bank, .* annotate --overwrite secret bank slipway\/for=blog,shop\/preview,shop\/production\.$/,
       );
       assert.equal(await kubectl("get pods --output=name"), "");
       await kubectl("annotate --overwrite secret bank slipway/for=blog,shop");
@@ -198,6 +198,82 @@ describe("a region in a cluster", { skip }, () => {
       assert.equal(textOf(logOf("shop-1")).match(/begun/g).length, 1);
       next.apply({ generation: 2, instances: [] });
       await untilNothingRuns();
+    });
+
+    it("does not repeat a release command whose Job was deleted while no Slipway ran", async (t) => {
+      const { region, openRegion, appOf, logOf, kubectl } = openClusterRig(t, site);
+      const spec = await appOf("shop-1", "serve");
+      const desired = { generation: 1, instances: [], releasing: ["shop-1"] };
+      region.apply(desired);
+      const cut = assert.rejects(region.runOnce(spec, "/app say=begun idle", signal), /closed/);
+      await until(() => textOf(logOf("shop-1")) === "begun\n");
+      await region.close();
+      await cut;
+      await kubectl("delete jobs --all --cascade=foreground");
+      const next = openRegion();
+      next.apply(desired);
+      await assert.rejects(next.runOnce(spec, "/app say=begun idle", signal), {
+        code: "release_failed",
+        message: /its Job was deleted/,
+      });
+      assert.equal(await kubectl("get jobs --output=name"), "");
+    });
+
+    it("starts a release command when that of a deployment which was given up has ended", async (t) => {
+      const { region, appOf, logOf, kubectl } = openClusterRig(t, site);
+      const specOf = async (name) => ({ ...(await appOf(name, "serve")), files: "shop", graceMs: 20_000 });
+      const cancel = new AbortController();
+      region.apply({ generation: 1, instances: [], releasing: ["shop-1"] });
+      const first = region.runOnce(await specOf("shop-1"), "/app deaf say=begun idle", cancel.signal);
+      await until(() => textOf(logOf("shop-1")) === "begun\n");
+      cancel.abort();
+      await assert.rejects(first);
+      region.apply({ generation: 2, instances: [], releasing: ["shop-2"] });
+      await region.runOnce(await specOf("shop-2"), "/app say=begun", signal);
+      assert.equal(
+        await kubectl(
+          "get pods --field-selector=status.phase=Running --selector=slipway/deployment=shop-1 --output=name",
+        ),
+        "",
+      );
+    });
+
+    it("gives up a release command whose pod the cluster does not admit", async (t) => {
+      const { region, appOf } = openClusterRig(t, site, { rolloutTimeout: 25 });
+      const spec = patched(await appOf("shop-1", "serve"), ofPods({ priorityClassName: "urgnet" }));
+      region.apply({ generation: 1, instances: [], releasing: ["shop-1"] });
+      await assert.rejects(region.runOnce(spec, "/app say=begun", signal), {
+        code: "cluster_refused",
+        message: /within 25 s: .*no PriorityClass with name urgnet/,
+      });
+    });
+
+    it("keeps files on a volume claim", async (t) => {
+      const { region, appOf, kubectl, namespace } = openClusterRig(t, site);
+      const { path } = new TemporaryDirectory();
+      const terms = { accessModes: ["ReadWriteOnce"], storageClassName: "" };
+      const onNode = { matchExpressions: [{ key: "kubernetes.io/hostname", operator: "Exists" }] };
+      const disk = { local: { path }, nodeAffinity: { required: { nodeSelectorTerms: [onNode] } } };
+      const size = { storage: "1Mi" };
+      const metadata = { name: "files", annotations: { "slipway/for": "shop" } };
+      await kubectl(`create namespace ${namespace}`);
+      for (const [kind, spec] of [
+        ["PersistentVolume", { ...terms, ...disk, capacity: size }],
+        ["PersistentVolumeClaim", { ...terms, resources: { requests: size } }],
+      ])
+        await kubectl("create --filename=-", JSON.stringify({ apiVersion: "v1", kind, metadata, spec }));
+      const patch = ofPods({
+        securityContext: { fsGroup: 65_532 },
+        volumes: [{ name: "files", persistentVolumeClaim: { claimName: "files" } }],
+        containers: [{ name: "app", volumeMounts: [{ name: "files", mountPath: "/files" }] }],
+      });
+      region.apply({
+        generation: 1,
+        instances: [patched(await appOf("shop-1", "append=/files/orders serve"), patch)],
+      });
+      await region.whenHealthy("shop-1", signal);
+      assert.equal(await region.keepsFiles("shop-1"), true);
+      assert.ok(existsSync(join(path, "orders")));
     });
 
     it("passes on input, output and exit code of a command, and ends one with its deployment", async (t) => {

@@ -1,4 +1,4 @@
-/** What a region has last seen of its cluster, for a Slipway that starts while the API server is away. Losing it loses nothing else. */
+/** What a region has last seen of its cluster, for a Slipway that starts while the API server is away, or after objects were deleted. */
 
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
@@ -13,6 +13,8 @@ export interface Memory {
   readonly logs: Readonly<Record<string, string>>;
   /** Deployments of which something may be in the namespace. */
   readonly placed: readonly string[];
+  /** By their names: the deployments of the Jobs that were made. One that is deleted while no Slipway runs must not be made again. */
+  readonly begun: Readonly<Record<string, string>>;
 }
 
 export class MemoryFile {
@@ -24,10 +26,11 @@ export class MemoryFile {
   }
 
   read(): Memory {
+    const nothing = { pods: [], instances: {}, logs: {}, placed: [], begun: {} };
     try {
-      return JSON.parse(readFileSync(this.#path, "utf8")) as Memory;
+      return { ...nothing, ...(JSON.parse(readFileSync(this.#path, "utf8")) as Partial<Memory>) };
     } catch {
-      return { pods: [], instances: {}, logs: {}, placed: [] };
+      return nothing;
     }
   }
 

@@ -7,6 +7,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { parseSettings } from "../../model/app-settings.ts";
 import { PATCH_FILE, readPatch } from "../../model/cluster-patch.ts";
+import { planOf } from "../../model/plan.ts";
 import { settingsOfImage } from "../build/settings-of-image.ts";
 import { objectsOf, programOf } from "./objects.ts";
 import { isGranted, referencesOf } from "./patch.ts";
@@ -14,6 +15,7 @@ import { isGranted, referencesOf } from "./patch.ts";
 const SITE = { region: "eu", identity: "secret", graceMs: 30_000 };
 const PULL = { reference: "registry.example/shop@sha256:" + "0".repeat(64) };
 const SPEC = { deployment: "shop-1", host: "shop.localhost", artifact: "", image: PULL.reference, start: "" };
+const APPARMOR = "container.apparmor.security.beta.kubernetes.io/app";
 const PAGE = join(import.meta.dirname, "../../../../../docs/slipway/kubernetes.md");
 
 const made = (spec, role = "web", pull = PULL) =>
@@ -132,6 +134,11 @@ describe("a patch", () => {
         /do not begin with "slipway\/"/,
       ],
       [[{ kind: "PodDisruptionBudget", spec: { selector: {} } }], /selector is no field/],
+      [[{ kind: "Job", metadata: { name: "release" } }], /metadata\.name is no field/],
+      [
+        [{ kind: "Job", spec: { template: { metadata: { annotations: { [APPARMOR]: "unconfined" } } } } }],
+        /AppArmor/,
+      ],
       [[{ kind: "RoleBinding" }], /kind: has to be one of Deployment, /],
     ])
       assert.throws(() => readPatch(patch), { code: "settings_invalid", message });
@@ -139,6 +146,19 @@ describe("a patch", () => {
       message: /^slipway\.kubernetes\.yaml: line \d is not valid YAML \(\w+\)\.$/,
     });
     assert.deepEqual(patchIn("# nothing yet\n---\n"), []);
+  });
+
+  it("is refused if it is for a process that does not exist", () => {
+    const planWith = (name) => {
+      const settings = { kubernetes: [{ kind: "Deployment" }, { kind: "Deployment", metadata: { name } }] };
+      const built = { artifact: {}, image: SPEC.image, workers: [{ name: "mail" }], settings };
+      return planOf(built, [{ name: "eu", takes: "images" }]);
+    };
+    for (const name of ["web", "mail"]) assert.deepEqual(planWith(name).regions, ["eu"]);
+    assert.throws(() => planWith("shop"), {
+      code: "settings_invalid",
+      message: /in document 2, .*: web, mail\.$/,
+    });
   });
 
   it("needs a grant for everything that it names", () => {

@@ -100,7 +100,11 @@ function referencesIn(value: unknown, field = ""): readonly Reference[] {
 }
 
 /** `grant` is the annotation of an object: projects, environments as "shop/production", or "*", with commas between them. */
+export function granteesOf(grant: string | undefined): readonly string[] {
+  return grant?.match(/[^\s,]+/g) ?? [];
+}
+
 export function isGranted(grant: string | undefined, place: string): boolean {
   const [project] = place.split("/");
-  return (grant ?? "").split(/[\s,]+/).some((each) => each !== "" && [place, project, "*"].includes(each));
+  return granteesOf(grant).some((each) => [place, project, "*"].includes(each));
 }

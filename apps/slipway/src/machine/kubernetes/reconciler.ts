@@ -5,10 +5,11 @@ import type { Images, Pull } from "../../model/interfaces/images.ts";
 import { changesByHand } from "./changes-by-hand.ts";
 import { ApiError, hasStatus } from "./cluster-api.ts";
 import { ALL_KINDS, annotationOf, ANNOTATIONS, labelOf, type ClusterObject, type Kind } from "./kinds.ts";
+import type { Memory } from "./memory.ts";
 import type { ObjectList } from "./mirror.ts";
 import type { Namespace } from "./namespace.ts";
 import { objectsOf, type Program, type Site, type WantedObject } from "./objects.ts";
-import { isGranted, referencesOf } from "./patch.ts";
+import { granteesOf, isGranted, referencesOf } from "./patch.ts";
 import type { Obstacle } from "./reasons.ts";
 
 /** Before a request is repeated that has failed, or whose effect has not been seen, ms. */
@@ -17,8 +18,10 @@ const AGAIN_MS = 3_000;
 const PULL_MS = 60_000;
 /** A pod that is there this long after its time to end is on a node that does not answer, ms. */
 const OVERDUE_MS = 60_000;
-/** A 403 with these words is about the object, and not about Slipway's rights or the namespace. */
-const OF_THE_OBJECT = /quota|denied the request|denied request|violates PodSecurity|must specify/;
+/** An answer with these words is about the object, and not about Slipway's rights or the namespace. */
+const OF_THE_OBJECT = /denied the request|denied request|is forbidden(?!.*being terminated)/;
+/** Of those, what no further try will change. The rest, such as a quota or a missing class, has the time of a rollout. */
+const FOR_GOOD = /denied the request|denied request|violates PodSecurity|must specify/;
 
 export interface Wishes {
   readonly programs: readonly Program[];
@@ -40,7 +43,8 @@ export interface ReconcilerOptions {
   readonly site: Site;
   readonly images: Images;
   readonly placed: readonly string[];
-  /** Called when `placed` has grown, before anything is made. */
+  readonly begun: Memory["begun"];
+  /** Called when `placed` has grown, before anything is made, and when `begun` has. */
   readonly onPlaced: () => void;
   readonly onWarning: (message: string) => void;
 }
@@ -53,6 +57,8 @@ export class Reconciler {
   readonly refusals = new Map<string, Refusal>();
   /** Deployments of which something may be in the namespace. */
   readonly placed: Set<string>;
+  /** See `Memory`. */
+  readonly begun: Map<string, string>;
   /** What others have changed, each with its deployment. */
   changes: ReadonlyMap<string, string> = new Map();
   /** Why the last deletion has failed. */
@@ -66,13 +72,15 @@ export class Reconciler {
   constructor(options: ReconcilerOptions) {
     this.#options = options;
     this.placed = new Set(options.placed);
+    this.begun = new Map(Object.entries(options.begun));
   }
 
   /** A command's Job or pod was made, and is no longer there. It is never made again. */
   hasLost({ name, role }: Program): boolean {
     const kind = role === "release" ? "Job" : "Pod";
     const { namespace } = this.#options;
-    const { at = Number.POSITIVE_INFINITY, wasThere = false } = this.#applied.get(`${kind} ${name}`) ?? {};
+    const { at = Number.POSITIVE_INFINITY, wasThere = this.begun.has(name) } =
+      this.#applied.get(`${kind} ${name}`) ?? {};
     return (
       namespace.isCurrent &&
       namespace.get(kind, name) === undefined &&
@@ -111,6 +119,8 @@ export class Reconciler {
     };
     if (unknown.size === 0)
       for (const key of this.#applied.keys()) if (!keys.has(key)) this.#applied.delete(key);
+    for (const [name, deployment] of this.begun)
+      if (!names.has(name) && !releasing.has(deployment)) this.begun.delete(name);
     for (const name of this.refusals.keys()) if (!names.has(name)) this.refusals.delete(name);
     for (const [image, { at }] of this.#pulls) if (Date.now() - at > PULL_MS) this.#pulls.delete(image);
     try {
@@ -159,7 +169,8 @@ export class Reconciler {
     const there = this.#options.namespace.get(kind, metadata.name);
     const applied = this.#applied.get(key);
     if (there !== undefined) this.#applied.set(key, { at: applied?.at ?? 0, wasThere: true });
-    if (kind === "Job" || kind === "Pod") return there === undefined && applied === undefined;
+    if (kind === "Job" || kind === "Pod")
+      return there === undefined && applied === undefined && !this.begun.has(metadata.name);
     if (Date.now() - (applied?.at ?? 0) < AGAIN_MS || there?.metadata.deletionTimestamp !== undefined)
       return false;
     return there === undefined || annotationOf(there, "digest") !== annotationOf(wanted, "digest");
@@ -195,6 +206,9 @@ export class Reconciler {
         `${site.region}: somebody has deleted the ${key}. Slipway has made it again, because it has to run.`,
       );
     this.#applied.set(key, { at: Date.now(), wasThere: false });
+    if (kind !== "Job") return;
+    this.begun.set(metadata.name, labelOf(wanted, "deployment"));
+    this.#options.onPlaced();
   }
 
   async #requireGrants({ spec }: Program): Promise<void> {
@@ -206,8 +220,11 @@ export class Reconciler {
             .call<ClusterObject>(namespace.pathOf(kind, name))
             .catch((error: unknown) => (hasStatus(error, 404) ? undefined : Promise.reject(error)))
         : undefined;
-      if (object !== undefined && isGranted(annotationOf(object, "grant"), place)) continue;
-      const command = `kubectl -n ${namespace.name} annotate ${kind.toLowerCase()} ${name} ${ANNOTATIONS.grant}=${place.split("/")[0]}`;
+      const grant = object && annotationOf(object, "grant");
+      if (isGranted(grant, place)) continue;
+      // Those who have it keep it, and the project's previews do not get it.
+      const wider = [...granteesOf(grant), place].join(",");
+      const command = `kubectl -n ${namespace.name} annotate --overwrite ${kind.toLowerCase()} ${name} ${ANNOTATIONS.grant}=${wider}`;
       throw new NotGranted(
         `${PATCH_FILE} names the ${kind} ${name}, which is missing or not meant for ${place}. The cluster's administrator allows it with: ${command}`,
       );
@@ -275,6 +292,6 @@ function refusalOf(error: unknown): Omit<Refusal, "at"> {
   return {
     code: "cluster_refused",
     reason: `the cluster refuses it: ${reason}`,
-    isFinal: !/exceeded quota/.test(reason),
+    isFinal: isInvalid || FOR_GOOD.test(reason),
   };
 }
