@@ -6,8 +6,9 @@
  */
 
 import { documentKey, type DocumentChange } from "@holdfast/engine";
-import { HoldfastError, type HistoryPoint } from "@holdfast/protocol";
+import type { HistoryPoint } from "@holdfast/protocol";
 
+import { documentText, keepDocuments } from "../engine/documents.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 
 const HOUR_MS = 3_600_000;
@@ -66,7 +67,7 @@ export class History {
     this.#pending = new Map();
     const changes = [FINE, COARSE].flatMap((tier): DocumentChange[] => {
       const key = this.#keyOf(tier, startOf(tier, this.#pendingAt));
-      const interval = intervalIn(this.#engine.tables.documents.get(documentKey(key))?.text ?? "[]");
+      const interval = intervalIn(documentText(this.#engine.tables, key) ?? "[]");
       for (const [name, [count, sum]] of pending) addTo(interval, name, count, sum);
       return [{ key, text: JSON.stringify([...interval]) }, ...this.#tooOld(tier)];
     });
@@ -117,15 +118,6 @@ export class History {
 
   #keyOf(tier: Tier, at: number): string {
     return `history/${this.#owner}/${tier.name}/${String(at).padStart(TIME_DIGITS, "0")}`;
-  }
-}
-
-/** Does not wait. If the engine accepts nothing now, its health says why. */
-export function keepDocuments(engine: HistoryEngine, changes: readonly DocumentChange[]): void {
-  try {
-    engine.submit({ kind: "keep-documents" }, () => {}, undefined, changes);
-  } catch (error) {
-    if (!(error instanceof HoldfastError)) throw error;
   }
 }
 

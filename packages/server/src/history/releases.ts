@@ -1,9 +1,10 @@
 /** When each service got new code. The tables only know when a deployment was first registered: not a roll back, nor new code at its address. */
 
-import { documentKey, type Tables } from "@holdfast/engine";
+import type { Tables } from "@holdfast/engine";
 import type { Release } from "@holdfast/protocol";
 
-import { HISTORY_KEPT_MS, keepDocuments, type HistoryEngine } from "./history.ts";
+import { documentText, keepDocuments } from "../engine/documents.ts";
+import { HISTORY_KEPT_MS, type HistoryEngine } from "./history.ts";
 
 const KEY = "history/releases";
 const RELEASES_MAX = 2_000;
@@ -16,8 +17,8 @@ export function noteReleases(engine: HistoryEngine): void {
   if (text !== notedText(engine.tables)) keepDocuments(engine, [{ key: KEY, text }]);
 }
 
-function notedText({ documents }: Tables): string {
-  return documents.get(documentKey(KEY))?.text ?? "[]";
+function notedText(tables: Tables): string {
+  return documentText(tables, KEY) ?? "[]";
 }
 
 /**

@@ -5,9 +5,9 @@ import { HoldfastError, type Incident, type IncidentReport } from "@holdfast/pro
 import { bringUpToDate } from "../admin/invocations/invocation-counts.ts";
 import type { Problem } from "../admin/problems.ts";
 import { iso } from "../base/shown-time.ts";
+import { keepDocuments } from "../engine/documents.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { EngineHistory } from "../history/engine-history.ts";
-import { keepDocuments } from "../history/history.ts";
 import { sample, type Sample } from "../metrics/sample.ts";
 import type { Webhook } from "../webhook/webhook.ts";
 import { addFinalFailures } from "./final-failures.ts";

@@ -6,10 +6,11 @@
  * before, it is the same incident, and nobody is told anything. While it lasts, its severity only rises.
  */
 
-import { documentKey, hashText, type DocumentChange, type Tables } from "@holdfast/engine";
+import { hashText, type DocumentChange, type Tables } from "@holdfast/engine";
 import { INCIDENT_SEVERITIES, type Incident, type IncidentSeverity } from "@holdfast/protocol";
 
 import { iso } from "../base/shown-time.ts";
+import { documentsUnder } from "../engine/documents.ts";
 import { DAY, MINUTE, type Finding } from "./finding.ts";
 
 const COUNTS_AFTER_MS = MINUTE;
@@ -53,14 +54,9 @@ export class Ledger {
   readonly #grown = new Set<Entry>();
   readonly #startedAt: number;
 
-  constructor({ documents }: Tables, now: number) {
+  constructor(tables: Tables, now: number) {
     this.#startedAt = now;
-    const stored = documents.scan(
-      documentKey(PREFIX),
-      documentKey(`${PREFIX}~`),
-      2 * (LASTING_MAX + OVER_MAX),
-    );
-    for (const [, { text }] of stored) {
+    for (const { text } of documentsUnder(tables, PREFIX, 2 * (LASTING_MAX + OVER_MAX))) {
       const entry = JSON.parse(text) as Entry;
       if (entry.isOver === true) this.#over.push(entry);
       else this.#lasting.set(entry.worst.identity, entry);

@@ -13,8 +13,7 @@
 
 import { randomUUID } from "node:crypto";
 
-import { documentKey } from "@holdfast/engine";
-
+import { documentText, documentsUnder } from "../engine/documents.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import {
   ROWS_PER_ROUND,
@@ -50,15 +49,13 @@ export class OutboxTaker {
   async recover(): Promise<void> {
     const { tables } = this.#engine;
     await this.#table.ensure();
-    const isNew = tables.documents.get(documentKey(ENGINE_ID)) === undefined;
-    if (isNew)
+    if (documentText(tables, ENGINE_ID) === undefined)
       await this.#engine.propose({ kind: "keep-documents" }, [{ key: ENGINE_ID, text: randomUUID() }]);
     await new Promise<void>((resolve, reject) => this.#engine.whenDurable(resolve, reject));
-    const from = documentKey(RECEIPTS);
     for (;;) {
-      const receipts = tables.documents.scan(from, `${from}~`, ROWS_PER_ROUND);
+      const receipts = documentsUnder(tables, RECEIPTS, ROWS_PER_ROUND);
       if (receipts.length === 0) return;
-      await this.#finish(receipts.map(([key]) => rowOfReceipt(key.slice(from.length))));
+      await this.#finish(receipts.map(({ key }) => rowOfReceipt(key.slice(RECEIPTS.length))));
     }
   }
 
@@ -78,7 +75,7 @@ export class OutboxTaker {
 
   /** Resolves with the id of the last row that it has looked at. */
   async #take(refusedAfter: string | undefined): Promise<string | undefined> {
-    const engineId = this.#engine.tables.documents.get(documentKey(ENGINE_ID))?.text ?? "";
+    const engineId = documentText(this.#engine.tables, ENGINE_ID) ?? "";
     const { bodyBytesMax } = this.#limits;
     const ids: string[] = [];
     let bytes = 0;

@@ -5,12 +5,12 @@
  * answer and the note of it sends that message again, with the same `id`. The address is a secret, and is in no text.
  */
 
-import { documentKey, type DocumentChange } from "@holdfast/engine";
+import type { DocumentChange } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
+import { documentText, keepDocuments } from "../engine/documents.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { keepDocuments, type HistoryEngine } from "../history/history.ts";
 
 export const WEBHOOK_FAILS = "webhook-fails";
 
@@ -32,7 +32,7 @@ export type WebhookMessage = {
   readonly [field: string]: unknown;
 };
 
-export type WebhookEngine = HistoryEngine & Pick<EngineAccess, "whenDurable">;
+export type WebhookEngine = Pick<EngineAccess, "tables" | "submit" | "whenDurable">;
 export type WebhookOptions = {
   /** Checked by `checkWebAddress`. A user and a password in it are sent as basic authentication. */
   readonly url: string;
@@ -56,9 +56,7 @@ export class Webhook {
     this.#engine = engine;
     this.#options = options;
     this.#key = `webhook/${options.owner}`;
-    this.#waiting = JSON.parse(
-      engine.tables.documents.get(documentKey(this.#key))?.text ?? "[]",
-    ) as WebhookMessage[];
+    this.#waiting = JSON.parse(documentText(engine.tables, this.#key) ?? "[]") as WebhookMessage[];
     this.#goOn();
   }
 

@@ -7,7 +7,7 @@
  * - The place: how far it has come. Each change carries it in its own record, so a crash cannot part the two.
  */
 
-import { documentKey, type DocumentChange, type Tables } from "@holdfast/engine";
+import type { DocumentChange, Tables } from "@holdfast/engine";
 import {
   formatDuration,
   tagTexts,
@@ -17,6 +17,7 @@ import {
 } from "@holdfast/protocol";
 
 import { iso } from "../../base/shown-time.ts";
+import { documentText, documentsUnder } from "../../engine/documents.ts";
 import type { ReadFilter } from "../invocations/invocation-search.ts";
 import type { Operator } from "../operators.ts";
 import type { ActionRequest } from "./action-request.ts";
@@ -118,7 +119,7 @@ export function planRemovals(id: string, { alone, through }: Steps): readonly Do
 
 /** Removes parts of a plan that an earlier process has not finished. */
 export function leftoverRemovals(tables: Tables, id: string): readonly DocumentChange[] {
-  return read(tables, `${PLANS}${id}/`).map(({ key }) => removal(key));
+  return documentsUnder(tables, `${PLANS}${id}/`, ROWS_MAX).map(({ key }) => removal(key));
 }
 
 function removal(key: string): DocumentChange {
@@ -127,18 +128,20 @@ function removal(key: string): DocumentChange {
 
 /** All jobs that are kept, the oldest first. */
 export function readJobs(tables: Tables): readonly Job[] {
-  const jobs = read(tables, JOBS).map(({ text }) => JSON.parse(text) as Job);
+  const jobs = documentsUnder(tables, JOBS, ROWS_MAX).map(({ text }) => JSON.parse(text) as Job);
   return jobs.toSorted((a, b) => a.orderedAt - b.orderedAt);
 }
 
 export function readPlace(tables: Tables, id: string): Place | undefined {
-  const text = tables.documents.get(documentKey(PLACES + id))?.text;
+  const text = documentText(tables, PLACES + id);
   return text === undefined ? undefined : (JSON.parse(text) as Place);
 }
 
 export function readSteps(tables: Tables, id: string): Steps {
-  const alone = read(tables, `${PLANS}${id}/alone/`).flatMap(({ text }) => JSON.parse(text) as string[]);
-  const pairs = read(tables, `${PLANS}${id}/through/`).flatMap(
+  const alone = documentsUnder(tables, `${PLANS}${id}/alone/`, ROWS_MAX).flatMap(
+    ({ text }) => JSON.parse(text) as string[],
+  );
+  const pairs = documentsUnder(tables, `${PLANS}${id}/through/`, ROWS_MAX).flatMap(
     ({ text }) => JSON.parse(text) as Array<[id: string, top: number]>,
   );
   return { alone, through: pairs.map(([each, top]) => ({ id: each, top: alone[top] ?? "" })) };
@@ -161,15 +164,4 @@ export function filterText(filter: ReadFilter): string {
   const { tags, ...rest } = shownFilter(filter);
   const conditions = Object.entries(rest).map(([name, value]) => `${name} ${String(value)}`);
   return [...conditions, ...tagTexts(tags).map((tag) => `tag ${tag}`)].join(", ");
-}
-
-function read(
-  tables: Tables,
-  prefix: string,
-): ReadonlyArray<{ readonly key: string; readonly text: string }> {
-  const from = documentKey(prefix);
-  const start = documentKey("").length;
-  return tables.documents
-    .scan(from, `${from}\uffff`, ROWS_MAX)
-    .map(([key, { text }]) => ({ key: key.slice(start), text }));
 }

@@ -6,10 +6,11 @@
 
 import { setTimeout as wait } from "node:timers/promises";
 
-import { documentKey, refuseDeployment, type Invocation, type RecordBody } from "@holdfast/engine";
+import { refuseDeployment, type Invocation, type RecordBody } from "@holdfast/engine";
 import { CheckTally, HoldfastError, TagTally, type Objection, type Verdict } from "@holdfast/protocol";
 
 import { auditDocument } from "../../engine/audit-entry.ts";
+import { documentsUnder } from "../../engine/documents.ts";
 import type { Code, EngineAccess } from "../../engine/engine-access.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
 import type { BulkDeps } from "../actions/bulk-actions.ts";
@@ -107,12 +108,8 @@ export class RollBacks implements RollBackDesk {
   constructor(deps: RollBackDeps, closing: AbortSignal | undefined) {
     this.#deps = deps;
     this.#closing = closing;
-    const rows = deps.engine.tables.documents.scan(
-      documentKey(ORDERS),
-      documentKey(`${ORDERS}~`),
-      ORDERS_MAX,
-    );
-    for (const [, { text }] of rows) void this.#finish(JSON.parse(text) as Order, undefined);
+    for (const { text } of documentsUnder(deps.engine.tables, ORDERS, ORDERS_MAX))
+      void this.#finish(JSON.parse(text) as Order, undefined);
   }
 
   async begin(wanted: Wanted, operator: Operator, registration: RecordBody | undefined): Promise<Order> {
