@@ -2,7 +2,7 @@
 
 import { sentenceTime, type IncidentAction } from "@holdfast/protocol";
 
-import { allDeployments } from "../admin/deployments/deployment-lookup.ts";
+import { deploymentsOf } from "../admin/deployments/deployment-lookup.ts";
 import { releasesOf } from "../history/releases.ts";
 import { command, MINUTE, pageOf, type Handler } from "./finding.ts";
 import { isOf, type Survey } from "./survey.ts";
@@ -30,7 +30,7 @@ export function beginningOf(
   const { service } = of;
   const plain = { words: `since ${sentenceTime(since)}` };
   const [from, ...others] = new Set(deployments);
-  const serving = allDeployments(engine.tables).filter(({ revisions }) => Object.hasOwn(revisions, service));
+  const serving = deploymentsOf(engine.tables, service);
   const row = serving.find(({ id }) => id === from);
   if (row === undefined || others.length > 0) return plain;
   const releases = releasesOf(engine).filter((one) => one.service === service && one.at <= since + NOTED_MS);

@@ -1,8 +1,9 @@
 /** Finds calls whose code nobody serves: what the watch over versions knows, and delayed sends to handlers that are switched off. */
 
-import { IN_PROCESS_SCHEME, type DeploymentRow } from "@holdfast/engine";
+import type { DeploymentRow } from "@holdfast/engine";
 import { sentenceTime, withShownAddresses, type CheckReport, type IncidentAction } from "@holdfast/protocol";
 
+import { isSilent } from "../admin/deployments/deployment-reach.ts";
 import { MINUTE, nameOf, OPEN, openAction, pageOf, resumeAction, short, type Finding } from "./finding.ts";
 import type { Row, Seen, Survey } from "./survey.ts";
 
@@ -84,19 +85,13 @@ export class UnservedCalls {
       if (row === undefined || now - asked.at < (asked.isSilent ? ASK_SILENT_MS : ASK_MS)) return;
       this.#asked.set(id, asked);
       asked.at = now;
-      const isLambda = row.manifest.restate?.lambda !== undefined;
-      asked.isSilent = row.url.startsWith(IN_PROCESS_SCHEME)
-        ? !engine.hasOwnCode
-        : await engine.discover(row.url, row.headers, { isLambda }).then(
-            () => false,
-            () => true,
-          );
+      asked.isSilent = await isSilent(engine, row);
     });
     const { promise: late, resolve: giveUp } = Promise.withResolvers<void>();
     const stop = clock.after(ANSWER_MS, giveUp);
     await Promise.race([Promise.all(questions), late]);
     stop();
-    return [...this.#asked].flatMap(([id, { isSilent }]) => (isSilent ? [id] : []));
+    return [...this.#asked].flatMap(([id, asked]) => (asked.isSilent ? [id] : []));
   }
 }
 

@@ -11,6 +11,11 @@ export function allDeployments(tables: Tables): ReadonlyArray<Readonly<Deploymen
   return rows.toSorted((a, b) => b.createdAt - a.createdAt || (a.id < b.id ? -1 : 1));
 }
 
+/** Those that serve it, the newest first. */
+export function deploymentsOf(tables: Tables, service: string): ReadonlyArray<Readonly<DeploymentRow>> {
+  return allDeployments(tables).filter(({ revisions }) => Object.hasOwn(revisions, service));
+}
+
 /** Finds a deployment by id or by a prefix of it. */
 export function requireDeployment(tables: Tables, id: string): Readonly<DeploymentRow> {
   const row = tables.deployments.get(wholeDeploymentId(tables, id));

@@ -8,7 +8,13 @@ import type { Code, EngineAccess } from "../../engine/engine-access.ts";
 import { boolean, invalid, readFields, text } from "../../http/json-request.ts";
 import { findService } from "../../ingress/addressing.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
-import { allDeployments, requireDeployment, wholeDeploymentId } from "../deployments/deployment-lookup.ts";
+import {
+  allDeployments,
+  deploymentsOf,
+  requireDeployment,
+  wholeDeploymentId,
+} from "../deployments/deployment-lookup.ts";
+import { discoverAgain } from "../deployments/deployment-reach.ts";
 import { jsonOf, param, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
 import { countInvocations } from "../invocations/invocation-counts.ts";
 import { description, pausesIn } from "../limit-rules.ts";
@@ -99,9 +105,9 @@ export async function rollBackService(exchange: AdminExchange): Promise<AdminAns
 
 /** The deployments that serve it, in the order in which new calls last went to them: the present one first. */
 function servingOf(tables: Tables, service: string): readonly Row[] {
-  return allDeployments(tables)
-    .filter(({ revisions }) => Object.hasOwn(revisions, service))
-    .toSorted((a, b) => (b.revisions[service] ?? 0) - (a.revisions[service] ?? 0));
+  return deploymentsOf(tables, service).toSorted(
+    (a, b) => (b.revisions[service] ?? 0) - (a.revisions[service] ?? 0),
+  );
 }
 
 /** A second roll back leads neither to the broken deployment again nor further back, because two people may have the same idea. */
@@ -121,17 +127,15 @@ function targetOf(tables: Tables, service: string, wanted: string | undefined): 
 }
 
 async function manifestAt(engine: EngineAccess, to: Row, service: string): Promise<Code["manifest"]> {
-  const { id, url, headers } = to;
-  const manifest = await engine
-    .discover(url, headers, { isLambda: to.manifest.restate?.lambda !== undefined })
-    .catch((error: unknown) => {
-      if (!(error instanceof HoldfastError) || error.code !== "deployment-unreachable") throw error;
-      throw new HoldfastError(error.code, error.details, {
-        hint:
-          `Nothing was changed. Start the earlier version again; if it has another address now: holdfast deployments move ${id} URL. ` +
-          `Until then, holdfast services pause ${service} --because TEXT stops the damage.`,
-      });
+  const { id, url } = to;
+  const manifest = await discoverAgain(engine, to).catch((error: unknown) => {
+    if (!(error instanceof HoldfastError) || error.code !== "deployment-unreachable") throw error;
+    throw new HoldfastError(error.code, error.details, {
+      hint:
+        `Nothing was changed. Start the earlier version again; if it has another address now: holdfast deployments move ${id} URL. ` +
+        `Until then, holdfast services pause ${service} --because TEXT stops the damage.`,
     });
+  });
   if (manifest.services.some(({ name }) => name === service)) return manifest;
   throw invalid(`The handlers at ${url} no longer serve "${service}"`, { field: "to" });
 }

@@ -6,13 +6,14 @@
  * again. It works in the engine's spare time.
  */
 
-import { IN_PROCESS_SCHEME, type DeploymentRow, type Invocation } from "@holdfast/engine";
+import { IN_PROCESS_SCHEME, type Invocation } from "@holdfast/engine";
 import { HoldfastError, type CheckReport } from "@holdfast/protocol";
 
 import type { Engine } from "../../engine/engine.ts";
 import type { Sample } from "../../metrics/sample.ts";
 import { checkInvocations, type CheckOptions } from "../check/check.ts";
-import { allDeployments, takingOver } from "../deployments/deployment-lookup.ts";
+import { allDeployments, deploymentsOf, takingOver } from "../deployments/deployment-lookup.ts";
+import { isSilent } from "../deployments/deployment-reach.ts";
 import type { Problem } from "../problems.ts";
 import { moveInvocations } from "./move-invocations.ts";
 import {
@@ -203,18 +204,11 @@ export class VersionWatch {
   async #askOldDeployments(): Promise<void> {
     const { tables } = this.#engine;
     const newest = new Set(Array.from(tables.services.values(), ({ deployment }) => deployment));
-    const isSilent = async ({ id, url, headers, manifest }: Readonly<DeploymentRow>): Promise<boolean> => {
-      if (url.startsWith(IN_PROCESS_SCHEME)) return !this.#engine.hasOwnCode;
-      if (newest.has(id)) return false;
-      return await this.#engine
-        .discover(url, headers, { isLambda: manifest.restate?.lambda !== undefined })
-        .then(
-          () => false,
-          () => true,
-        );
-    };
-    const needed = allDeployments(tables).filter(({ live }) => live > 0);
-    const answers = await Promise.all(needed.map(isSilent));
+    // Attempts ask for the newest ones, unless those are in a process that does not run them.
+    const needed = allDeployments(tables).filter(
+      ({ id, url, live }) => live > 0 && (!newest.has(id) || url.startsWith(IN_PROCESS_SCHEME)),
+    );
+    const answers = await Promise.all(needed.map((row) => isSilent(this.#engine, row)));
     this.#silent = new Set(needed.filter((_, index) => answers[index]).map(({ id }) => id));
   }
 
@@ -286,9 +280,7 @@ export class VersionWatch {
   /** Other deployments than `newest` on which the service may have open invocations, also removed ones. */
   #olderOnes(service: string, newest: string): ReadonlySet<string> {
     const older = new Set([
-      ...allDeployments(this.#engine.tables).flatMap(({ id, live, revisions }) =>
-        live > 0 && Object.hasOwn(revisions, service) ? [id] : [],
-      ),
+      ...deploymentsOf(this.#engine.tables, service).flatMap(({ id, live }) => (live > 0 ? [id] : [])),
       ...this.#places.flatMap((place) => (place.service === service ? [place.deployment] : [])),
     ]);
     older.delete(newest);
