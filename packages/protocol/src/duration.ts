@@ -3,10 +3,10 @@
 /** A number with its unit, e.g. "500ms", "30s", "90m", "12h", "3d", "2w". */
 export type Duration = `${number}${"ms" | "s" | "m" | "h" | "d" | "w"}`;
 
-const SECOND = 1000;
-const MINUTE = 60 * SECOND;
-const HOUR = 60 * MINUTE;
-const DAY = 24 * HOUR;
+export const SECOND = 1000;
+export const MINUTE: number = 60 * SECOND;
+export const HOUR: number = 60 * MINUTE;
+export const DAY: number = 24 * HOUR;
 const WEEK = 7 * DAY;
 
 const TEXT_LENGTH_MAX = 100;

@@ -3,10 +3,7 @@
  * `holdfast services describe` and the console take them from here.
  */
 
-import { formatDuration } from "./duration.ts";
-
-const MINUTE = 60_000;
-const DAY = 24 * 60 * MINUTE;
+import { DAY, MINUTE, formatDuration } from "./duration.ts";
 
 type DurationOption = {
   readonly defaultMs: number;

@@ -3,6 +3,7 @@
 export { executedTimes } from "./execution-words.ts";
 export { ALL_STEPS, stepKey, StepKeys, type KeptKeys } from "./step-keys.ts";
 export {
+  JOURNAL_MISMATCH,
   awakeableSchemaSubject,
   CANCEL_SIGNAL,
   INPUT_REFUSED,
@@ -237,7 +238,7 @@ export { tlsFault } from "./tls-fault.ts";
 export { shownBytes } from "./shown-bytes.ts";
 export { shownSetting } from "./shown-setting.ts";
 export { inOneLine, shortText, shownLine, shownLines } from "./shown-text.ts";
-export { formatDuration, parseDuration, type Duration } from "./duration.ts";
+export { DAY, HOUR, MINUTE, SECOND, formatDuration, parseDuration, type Duration } from "./duration.ts";
 export { parseInstant } from "./instant.ts";
 export { decodeText } from "./file-text.ts";
 
@@ -348,6 +349,7 @@ export {
   type RestartFrom,
 } from "./invocation-actions.ts";
 export {
+  OPEN_STATUSES,
   BY_TAG,
   COUNTED_BY,
   INVOCATION_FILTERS,
@@ -403,6 +405,7 @@ export {
   type TagValues,
 } from "./tags.ts";
 export {
+  JOURNALS_END,
   checkHeadline,
   checkSentence,
   CheckTally,

@@ -4,7 +4,7 @@
  */
 
 import type { InvocationDetail } from "./admin/invocations.ts";
-import type { InvocationStatus } from "./invocation-filter.ts";
+import { OPEN_STATUSES, type InvocationStatus } from "./invocation-filter.ts";
 import type { Role } from "./roles.ts";
 
 export type ActionInfo = {
@@ -93,7 +93,6 @@ export type ActionOffer = {
   };
 };
 
-const OPEN = ["scheduled", "queued", "ready", "running", "backing-off", "suspended", "paused"] as const;
 const BY_ID = ["inv_1bcDe", "one invocation, by the first characters of its id"] as const;
 
 const INVOCATION_ACTIONS = {
@@ -105,7 +104,7 @@ const INVOCATION_ACTIONS = {
       "are cancelled too. An invocation that has not started ends at once; a paused one, or one that backs off, runs again to clean up.",
     past: "asked to cancel",
     unchanged: "is already being cancelled",
-    appliesTo: OPEN,
+    appliesTo: OPEN_STATUSES,
     role: "operator",
     isBulk: true,
     fields: {},
@@ -118,7 +117,7 @@ const INVOCATION_ACTIONS = {
     offers: [
       {
         name: "Cancel…",
-        statuses: OPEN,
+        statuses: OPEN_STATUSES,
         when: ({ cancelRequested }) => cancelRequested !== true,
         done: "Cancelled.",
         question: {
@@ -138,7 +137,7 @@ const INVOCATION_ACTIONS = {
       "that it has called and waits for are killed too; those that it has sent continue.",
     past: "killed",
     unchanged: "has already ended",
-    appliesTo: OPEN,
+    appliesTo: OPEN_STATUSES,
     role: "operator",
     isBulk: true,
     fields: {},
@@ -151,7 +150,7 @@ const INVOCATION_ACTIONS = {
     offers: [
       {
         name: "Kill…",
-        statuses: OPEN,
+        statuses: OPEN_STATUSES,
         look: "final",
         done: "Killed.",
         question: {

@@ -25,6 +25,11 @@ export const INVOCATION_STATUSES = [
 
 export type InvocationStatus = (typeof INVOCATION_STATUSES)[number];
 
+/** Of invocations that have not ended. */
+export const OPEN_STATUSES: readonly InvocationStatus[] = INVOCATION_STATUSES.filter(
+  (status) => status !== "completed",
+);
+
 /** What an open invocation waits for, in one word. Each has exactly one of them, and one that has completed has none. */
 export const INVOCATION_REASONS = [
   /** A promise or an awakeable, which someone outside settles. */

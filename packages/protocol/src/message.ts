@@ -252,6 +252,9 @@ export type SuspensionMessage = AwaitingSet & { readonly type: typeof MessageTyp
 export const ErrorBehavior = { Retry: 0, Pause: 1, Fail: 2 } as const;
 export type ErrorBehavior = (typeof ErrorBehavior)[keyof typeof ErrorBehavior];
 
+/** Code of the error with which an attempt ends if its code does not fit its journal. */
+export const JOURNAL_MISMATCH = 570;
+
 /** Ends an attempt with an error that is not the invocation's outcome. Codes: 500 user error, 570 journal mismatch, 571 protocol violation. */
 export type ErrorMessage = {
   readonly type: typeof MessageType.Error;

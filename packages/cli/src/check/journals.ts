@@ -8,6 +8,7 @@ import { Readable } from "node:stream";
 
 import type { Client } from "@holdfast/client";
 import {
+  JOURNALS_END,
   decodeMessage,
   FrameDecoder,
   FrameWriter,
@@ -20,7 +21,6 @@ import { CliError, usageError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
 
 export const EXPORT_HEAD = { format: "holdfast-journals", version: 1 } as const;
-export const EXPORT_END = '{"end":true}';
 
 const ANY_SIZE = { maxBodyBytes: 2 ** 31 - 1 };
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -33,7 +33,7 @@ export async function* journalsAt(
   let cause: unknown;
   try {
     for await (const line of createInterface({ input })) {
-      if (line === EXPORT_END) return;
+      if (line === JOURNALS_END) return;
       yield JSON.parse(line) as JournalLine;
     }
   } catch (error) {
@@ -75,7 +75,7 @@ async function* readExport(path: string): AsyncGenerator<JournalLine, void, void
     if (number === 1 && !text.startsWith(`${head},`))
       throw invalid("is no export of journals that this version reads");
     if (number === 1) continue;
-    if (text === EXPORT_END) return;
+    if (text === JOURNALS_END) return;
     let line: JournalLine;
     try {
       const { messages, ...invocation } = JSON.parse(text, revived) as JournalLine & { messages: Message[] };

@@ -1,5 +1,7 @@
 /** Which changes are shown, as the address has it. */
 
+import { DAY, HOUR } from "@holdfast/protocol";
+
 export type AuditQuery = {
   readonly name?: string;
   readonly action?: string;
@@ -8,14 +10,11 @@ export type AuditQuery = {
   readonly since?: string;
 };
 
-const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
-
 /** As the command line takes them. */
 export const PERIODS = [
-  { value: "1h", text: "In the last hour", ms: HOUR_MS },
-  { value: "1d", text: "In the last day", ms: DAY_MS },
-  { value: "7d", text: "In the last 7 days", ms: 7 * DAY_MS },
+  { value: "1h", text: "In the last hour", ms: HOUR },
+  { value: "1d", text: "In the last day", ms: DAY },
+  { value: "7d", text: "In the last 7 days", ms: 7 * DAY },
 ] as const;
 
 export function readAuditQuery({

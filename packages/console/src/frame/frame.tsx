@@ -1,12 +1,11 @@
 /** What is around every page: navigation, the health of the server, and the sign-in. */
 import type { HealthInfo } from "@holdfast/client";
-import { pauseLine, shownLine } from "@holdfast/protocol";
+import { OPEN_STATUSES, pauseLine, shownLine } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 
 import { ResumeButton } from "../limits/resume-button.tsx";
 import { Name } from "../parts/names.tsx";
-import { OPEN_STATUSES } from "../parts/open-statuses.ts";
 import { shownMoment } from "../parts/shown-time.ts";
 import { StateMark } from "../parts/state-mark.tsx";
 import { WaysOut } from "../services/ways-out.tsx";

@@ -1,11 +1,11 @@
 /** Lists that are often looked at: some that everyone has, and those that this browser keeps under a name. */
+import { OPEN_STATUSES } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { linkTo } from "../frame/place.ts";
 import { fieldOf } from "../parts/form-field.ts";
 import { Name } from "../parts/names.tsx";
-import { OPEN_STATUSES } from "../parts/open-statuses.ts";
 import { writeListQuery, type ListQuery } from "./list-query.ts";
 
 type View = { readonly name: string; readonly query: Readonly<Record<string, string>> };

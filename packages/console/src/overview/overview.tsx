@@ -1,5 +1,5 @@
 /** The incidents, worst first. Below them and small: what is planned, what has healed, and what open invocations wait for. */
-import type { Incident, WaitReason } from "@holdfast/protocol";
+import { OPEN_STATUSES, type Incident, type WaitReason } from "@holdfast/protocol";
 import type { JSX } from "preact";
 
 import { Page, unanswered } from "../frame/page.tsx";
@@ -8,7 +8,6 @@ import { errorText, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { useBulk } from "../parts/bulk.tsx";
 import { shownCount } from "../parts/names.tsx";
-import { OPEN_STATUSES } from "../parts/open-statuses.ts";
 import { StateMark, waitState } from "../parts/state-mark.tsx";
 import { IncidentCard, IncidentLine, Said } from "./incident.tsx";
 

@@ -1,9 +1,7 @@
 /** Durations and moments as people read them. */
 
-const SECOND = 1_000;
-const MINUTE = 60 * SECOND;
-const HOUR = 60 * MINUTE;
-const DAY = 24 * HOUR;
+import { DAY, HOUR, MINUTE, SECOND } from "@holdfast/protocol";
+
 const UNITS = [
   ["d", DAY],
   ["h", HOUR],

@@ -1,5 +1,6 @@
-/** What can be called, and the deployments that do the work. */
 import type { AdminClient, DeploymentInfo, ServiceInfo } from "@holdfast/client";
+/** What can be called, and the deployments that do the work. */
+import { OPEN_STATUSES } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -8,7 +9,6 @@ import { linkTo } from "../frame/place.ts";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { Moment, Name, shownCount } from "../parts/names.tsx";
-import { OPEN_STATUSES } from "../parts/open-statuses.ts";
 import { DONE, StateMark, waitState, type State } from "../parts/state-mark.tsx";
 import { DeploymentActions } from "./deployment-actions.tsx";
 import { SinceNames, Unserved } from "./open-work.tsx";

@@ -49,12 +49,14 @@ export type CheckedInvocation = {
   readonly tags?: Readonly<Record<string, string>>;
 };
 
-/** A line of `POST /journals`: an open invocation with all that a trial needs. The last line is `{"end":true}`. */
+/** A line of `POST /journals`: an open invocation with all that a trial needs. The last line is `JOURNALS_END`. */
 export type JournalLine = CheckedInvocation &
   TrialSubject & {
     /** Frames of the Start and of the journal's entries, in base64. */
     readonly frames: string;
   };
+
+export const JOURNALS_END = '{"end":true}';
 
 const LISTED_MAX = 1_000;
 

@@ -4,6 +4,7 @@
  */
 import {
   GOES_ON,
+  JOURNAL_MISMATCH,
   isCommandType,
   MessageType,
   sinceSubject,
@@ -18,7 +19,7 @@ import {
 
 import type { Environment, ValueCodec } from "../replay/environment.ts";
 import { LeftExecutions } from "../replay/executions.ts";
-import { JOURNAL_MISMATCH, type Mismatch } from "../replay/mismatch.ts";
+import { type Mismatch } from "../replay/mismatch.ts";
 import { Session, type Program } from "../replay/session.ts";
 import { queueMicrotask } from "../replay/turns.ts";
 import { failureObjection, HANGS, LOOPS, mismatchObjection, otherWait, unreadable } from "./objections.ts";

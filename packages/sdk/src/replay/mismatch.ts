@@ -1,6 +1,7 @@
 /** Explains a journal mismatch to the operator: the code no longer issues the commands that the journal holds. */
 import {
   ErrorBehavior,
+  JOURNAL_MISMATCH,
   MessageType,
   messageTypeName,
   type Command,
@@ -8,9 +9,6 @@ import {
   type ErrorMessage,
   type StartMessage,
 } from "@holdfast/protocol";
-
-/** Error code of an attempt that ended with a journal mismatch. */
-export const JOURNAL_MISMATCH = 570;
 
 export interface Mismatch {
   readonly start: StartMessage;

@@ -6,6 +6,7 @@
  * waits until the replay has matched: a note from code that does not fit the journal would outlast that code.
  */
 import {
+  JOURNAL_MISMATCH,
   MessageType,
   type EngineEnd,
   type EngineMessage,
@@ -22,7 +23,6 @@ import { validate, type StandardSchema } from "../standard-schema.ts";
 import type { Commands } from "./commands.ts";
 import type { Environment } from "./environment.ts";
 import { handlerError } from "./failure.ts";
-import { JOURNAL_MISMATCH } from "./mismatch.ts";
 
 export interface Noted {
   readonly note: SchemaNote;

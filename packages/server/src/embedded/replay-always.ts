@@ -6,6 +6,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 
 import {
+  JOURNAL_MISMATCH,
   endsAttempt,
   HANDED_OVER,
   isCommandType,
@@ -22,7 +23,6 @@ import { listenToReads, type OutsideRead } from "./outside-reads.ts";
 // The runtime's own, also in a test that replaces the global by a fake one.
 const { queueMicrotask } = globalThis;
 
-const JOURNAL_MISMATCH = 570;
 /** Lines of a mismatch that say what differs. */
 const DIFFERENCE = /^ {2}(?:recorded:|now:|they differ)/;
 /** A frame of a package or of Node. Loggers read the clock all the time, so such a read counts only when a replay differs. */

@@ -1,6 +1,7 @@
 /** The history of an engine: what is sampled into it, and how it is read. A call pays nothing: its meters count anyway. */
 
 import {
+  HOUR,
   withoutValues,
   type HistoryInfo,
   type HistorySeries,
@@ -19,7 +20,6 @@ import { emptyAt, slowerSince } from "./trends.ts";
 
 /** Time between two samples, ms. A release is known to this precision, unless its deployment is new. */
 const SAMPLE_MS = 60_000;
-const HOUR_MS = 3_600_000;
 const QUEUES_MAX = 50;
 /** Characters of a key or a step's name that tell series apart. */
 const NAME_LENGTH_MAX = 200;
@@ -123,7 +123,7 @@ export class EngineHistory {
     for (const { service, key, scope = "", queued } of queues)
       history.add(at, ["queue", service, key.slice(0, NAME_LENGTH_MAX), scope], 1, queued);
     // Once an hour, so that an idle server hardly writes.
-    if (disk === undefined || Math.floor(at / HOUR_MS) === Math.floor(this.#diskAt / HOUR_MS)) return;
+    if (disk === undefined || Math.floor(at / HOUR) === Math.floor(this.#diskAt / HOUR)) return;
     this.#diskAt = at;
     history.add(at, ["disk-free"], 1, disk.freeBytes);
     history.add(at, ["disk-used"], 1, disk.usedBytes);

@@ -6,16 +6,15 @@
  */
 
 import { documentKey, type DocumentChange } from "@holdfast/engine";
-import type { HistoryPoint } from "@holdfast/protocol";
+import { HOUR, type HistoryPoint } from "@holdfast/protocol";
 
 import { documentText, keepDocuments } from "../engine/documents.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 
-const HOUR_MS = 3_600_000;
 export const FINE_MS = 300_000;
-export const HISTORY_KEPT_MS = 30 * 24 * HOUR_MS;
-const FINE = { name: "fine", stepMs: FINE_MS, keptMs: 24 * HOUR_MS };
-const COARSE = { name: "hours", stepMs: HOUR_MS, keptMs: HISTORY_KEPT_MS };
+export const HISTORY_KEPT_MS = 30 * 24 * HOUR;
+const FINE = { name: "fine", stepMs: FINE_MS, keptMs: 24 * HOUR };
+const COARSE = { name: "hours", stepMs: HOUR, keptMs: HISTORY_KEPT_MS };
 /** Most series in one interval. Those that were added first stay. */
 const SERIES_MAX = 1_000;
 /** Documents that are read before the next pause, and old ones that one flush removes. */

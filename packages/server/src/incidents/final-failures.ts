@@ -1,12 +1,11 @@
 /** Finds handlers whose calls end with a failure far more often than they usually do. A refusal at its usual rate is none. */
 
 import { failureGroupOf, failureSeen } from "@holdfast/engine";
-import type { HistorySeries } from "@holdfast/protocol";
+import { HOUR, type HistorySeries } from "@holdfast/protocol";
 
 import { iso } from "../base/shown-time.ts";
 import {
   counted,
-  HOUR,
   mostCommon,
   nameOf,
   openAction,

@@ -1,26 +1,6 @@
 /** What one look finds, and the words and actions that several kinds of findings share. */
 
-import {
-  shellWord,
-  shortText,
-  type Incident,
-  type IncidentAction,
-  type InvocationStatus,
-} from "@holdfast/protocol";
-
-export const MINUTE = 60_000;
-export const HOUR = 60 * MINUTE;
-export const DAY = 24 * HOUR;
-
-export const OPEN: readonly InvocationStatus[] = [
-  "scheduled",
-  "queued",
-  "ready",
-  "running",
-  "suspended",
-  "backing-off",
-  "paused",
-];
+import { shellWord, shortText, type Incident, type IncidentAction } from "@holdfast/protocol";
 
 /** Characters of a user's text in a sentence. Incidents are stored and sent. */
 const TEXT_LENGTH_MAX = 400;

@@ -7,11 +7,11 @@
  */
 
 import { hashText, type DocumentChange, type Tables } from "@holdfast/engine";
-import { INCIDENT_SEVERITIES, type Incident, type IncidentSeverity } from "@holdfast/protocol";
+import { DAY, INCIDENT_SEVERITIES, MINUTE, type Incident, type IncidentSeverity } from "@holdfast/protocol";
 
 import { iso } from "../base/shown-time.ts";
 import { documentsUnder } from "../engine/documents.ts";
-import { DAY, MINUTE, type Finding } from "./finding.ts";
+import { type Finding } from "./finding.ts";
 
 const COUNTS_AFTER_MS = MINUTE;
 const NOTE_COUNTS_AFTER_MS = 5 * MINUTE;

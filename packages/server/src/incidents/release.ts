@@ -1,10 +1,10 @@
 /** Finds the release with which failures began, and the way back. */
 
-import { sentenceTime, type IncidentAction } from "@holdfast/protocol";
+import { MINUTE, sentenceTime, type IncidentAction } from "@holdfast/protocol";
 
 import { deploymentsOf } from "../admin/deployments/deployment-lookup.ts";
 import { releasesOf } from "../history/releases.ts";
-import { command, MINUTE, pageOf, type Handler } from "./finding.ts";
+import { command, pageOf, type Handler } from "./finding.ts";
 import { isOf, type Survey } from "./survey.ts";
 
 /** Failures that begin this soon after a release are its own, even if some calls have succeeded on it. */

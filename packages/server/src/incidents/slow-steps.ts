@@ -1,14 +1,12 @@
 /** Finds steps that run far longer than they usually do. */
 
-import { formatDuration, type HistorySeries } from "@holdfast/protocol";
+import { HOUR, MINUTE, formatDuration, type HistorySeries } from "@holdfast/protocol";
 
 import { stepSeriesName } from "../history/engine-history.ts";
 import { meanOf } from "../history/trends.ts";
 import {
   cancelAction,
   describeAction,
-  HOUR,
-  MINUTE,
   nameOf,
   pageOf,
   short,

@@ -2,6 +2,8 @@
 
 import { objectKeyOf, splitObjectKey } from "@holdfast/engine";
 import {
+  MINUTE,
+  OPEN_STATUSES,
   sentenceTime,
   type BlockedBy,
   type IncidentAction,
@@ -10,17 +12,7 @@ import {
 
 import { blockedByHolder } from "../admin/invocations/blocking-chain.ts";
 import { firstInQueue, storedQueues } from "../admin/objects.ts";
-import {
-  cancelAction,
-  counted,
-  describeAction,
-  MINUTE,
-  OPEN,
-  openAction,
-  pageOf,
-  short,
-  type Finding,
-} from "./finding.ts";
+import { cancelAction, counted, describeAction, openAction, pageOf, short, type Finding } from "./finding.ts";
 import { tagsOf, whose, type Survey } from "./survey.ts";
 
 /** A queue stands when its first has waited this long for the same holder. */
@@ -93,7 +85,7 @@ async function aboutQueue(survey: Survey, { object, length, since }: Queue, { te
   const queued = await firstInQueue(survey.engine, object, QUEUED_READ);
   const tags = tagsOf(
     queued.map(({ extras }) => ({ tags: extras?.tags })),
-    { service, key, ...inScope, status: OPEN.join() },
+    { service, key, ...inScope, status: OPEN_STATUSES.join() },
   );
   return {
     service,

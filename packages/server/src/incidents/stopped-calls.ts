@@ -1,15 +1,20 @@
 /** Finds calls that fail and are tried again, or are paused: a handler that fails for many, or a few poisoned calls. */
 
 import { failureGroupOf, failureSeen, newestFailure, type Tables } from "@holdfast/engine";
-import { HANDLER_RULE, sentenceTime, type IncidentAction, type IncidentSeverity } from "@holdfast/protocol";
+import {
+  DAY,
+  HANDLER_RULE,
+  HOUR,
+  MINUTE,
+  sentenceTime,
+  type IncidentAction,
+  type IncidentSeverity,
+} from "@holdfast/protocol";
 import { failingSince } from "@holdfast/storage";
 
 import {
   counted,
-  DAY,
   describeAction,
-  HOUR,
-  MINUTE,
   mostCommon,
   nameOf,
   pageOf,

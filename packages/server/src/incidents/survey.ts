@@ -4,11 +4,11 @@
  */
 
 import { objectKeyOf, type Invocation } from "@holdfast/engine";
-import { formatTagFilter, type HitTag, type Tags } from "@holdfast/protocol";
+import { OPEN_STATUSES, formatTagFilter, type HitTag, type Tags } from "@holdfast/protocol";
 import type { InvocationConditions, InvocationCount } from "@holdfast/storage";
 
 import type { Engine } from "../engine/engine.ts";
-import { counted, nameOf, OPEN, pageOf, type Finding, type Handler } from "./finding.ts";
+import { counted, nameOf, pageOf, type Finding, type Handler } from "./finding.ts";
 
 /** Rows that one search reads: its share of the first number, within the other two. */
 const ROWS_SHARED = 2_000;
@@ -113,7 +113,7 @@ export class Survey {
     for (const { service, queued } of [...own, ...callers]) add(service, queued);
     const behind = [...waiting.values()].reduce((sum, count) => sum + count, 0);
     const ownTags = tagsOf(own, list);
-    const tags = ownTags.length > 0 ? ownTags : tagsOf(callers, { status: OPEN.join() });
+    const tags = ownTags.length > 0 ? ownTags : tagsOf(callers, { status: OPEN_STATUSES.join() });
     const services = [...waiting.keys()].slice(0, SERVICES_SHOWN).join(", ");
     const them = own.length + unread === 1 ? "it" : "them";
     const atLeast = unread > 0 || !isWhole ? "at least " : "";

@@ -1,10 +1,17 @@
 /** Finds calls whose code nobody serves: what the watch over versions knows, and delayed sends to handlers that are switched off. */
 
 import type { DeploymentRow } from "@holdfast/engine";
-import { sentenceTime, withShownAddresses, type CheckReport, type IncidentAction } from "@holdfast/protocol";
+import {
+  MINUTE,
+  OPEN_STATUSES,
+  sentenceTime,
+  withShownAddresses,
+  type CheckReport,
+  type IncidentAction,
+} from "@holdfast/protocol";
 
 import { isSilent } from "../admin/deployments/deployment-reach.ts";
-import { MINUTE, nameOf, OPEN, openAction, pageOf, resumeAction, short, type Finding } from "./finding.ts";
+import { nameOf, openAction, pageOf, resumeAction, short, type Finding } from "./finding.ts";
 import type { Row, Seen, Survey } from "./survey.ts";
 
 /** A planned restart of handlers takes less than this. */
@@ -45,7 +52,7 @@ export class UnservedCalls {
         survey.rowsOf(invocations.slice(0, ROWS).map(({ id }) => id)),
       );
       if (seen.length === 0) continue;
-      const list = { service, handler, status: OPEN.join() };
+      const list = { service, handler, status: OPEN_STATUSES.join() };
       const {
         who,
         behind,
@@ -128,7 +135,7 @@ async function switchedOff(
   const service = seen[0]?.service;
   if (service === undefined) return undefined;
   const total = awaited.reduce((sum, name) => sum + delayedOf(name), live);
-  const list = live > 0 ? { deployment: id, status: OPEN.join() } : { service, status: "scheduled" };
+  const list = live > 0 ? { deployment: id, status: OPEN_STATUSES.join() } : { service, status: "scheduled" };
   const {
     who,
     behind,

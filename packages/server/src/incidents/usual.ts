@@ -1,9 +1,8 @@
 /** What is usual, from the history. Each reading is kept for a time, so that a look seldom reads any. */
 
-import type { HistorySeries, SeriesKind } from "@holdfast/protocol";
+import { DAY, HOUR, MINUTE, type HistorySeries, type SeriesKind } from "@holdfast/protocol";
 
 import type { EngineHistory } from "../history/engine-history.ts";
-import { DAY, HOUR, MINUTE } from "./finding.ts";
 
 export const RECENT_MS = 6 * HOUR;
 

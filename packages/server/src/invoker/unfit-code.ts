@@ -4,14 +4,13 @@
  */
 
 import type { Tables } from "@holdfast/engine";
-import { encodeMessage, ErrorBehavior, MessageType } from "@holdfast/protocol";
+import { JOURNAL_MISMATCH, encodeMessage, ErrorBehavior, MessageType } from "@holdfast/protocol";
 
 import type { Sent } from "./bounded-failure.ts";
 
 /** True if other code than the present one answered at `url` when an invocation was created. */
 export type HadOtherCode = (url: string, createdAt: number) => boolean;
 
-const JOURNAL_MISMATCH = 570;
 /** The SDK's words for a stored value that its schema refuses, and for a handler that it lacks. They have no code of their own. */
 export const STOPPED_AT_CODE: RegExp =
   / was accepted earlier, and |The schema of the present code adds to |this endpoint serves no handler /;

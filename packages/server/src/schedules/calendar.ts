@@ -3,10 +3,10 @@
  * here, because its own rule skips the 02:30 of "30 2,14 * * *" in spring, and runs it twice in autumn.
  */
 
-import { parseDuration, parseInstant, type ScheduleFields } from "@holdfast/protocol";
+import { DAY, HOUR, parseDuration, parseInstant, type ScheduleFields } from "@holdfast/protocol";
 import { CronDate, CronPattern } from "croner";
 
-import { DAY_MS, Zone } from "./zone.ts";
+import { Zone } from "./zone.ts";
 
 /** The first instant behind the given one. Infinite if there is none. */
 type Next = (after: number) => number;
@@ -14,7 +14,6 @@ type Next = (after: number) => number;
 /** The times of one expression. */
 type Cron = { readonly next: Next; readonly pattern: CronPattern };
 
-const HOUR_MS = 3_600_000;
 const NEVER = Number.POSITIVE_INFINITY;
 /** The year 9999 begins. The library knows no later one. */
 const LAST_TIME = 253_370_764_800_000;
@@ -80,8 +79,8 @@ export class Calendar {
     let count = 0;
     for (let hours = 0; first <= last && hours < hoursMax; hours++) {
       const offset = this.#zone.offsetAt(first);
-      const hour = Math.floor((first + offset) / HOUR_MS) * HOUR_MS - offset;
-      let end = Math.min(hour + HOUR_MS - 1, last);
+      const hour = Math.floor((first + offset) / HOUR) * HOUR - offset;
+      let end = Math.min(hour + HOUR - 1, last);
       if (this.#zone.offsetAt(end) !== offset) end = this.#zone.changeBetween(first, end) - 1;
       const secondOf = (instant: number): number => Math.floor((instant - hour) / 1_000);
       // The first may stand for times that the clocks jumped over. Behind it, an expression has all its seconds from its next one on.
@@ -138,10 +137,10 @@ function wheneverShown(nextWall: Next, zone: Zone): Next {
       // Offsets change at most once within a day, so that is how far this one is trusted.
       const offset = zone.offsetAt(from + 1);
       const instant = nextWall(from + offset) - offset;
-      const until = Math.min(instant, from + DAY_MS);
+      const until = Math.min(instant, from + DAY);
       if (zone.offsetAt(until) !== offset) from = zone.changeBetween(from + 1, until) - 1;
       else if (instant === until || instant === NEVER) return instant;
-      else from = Math.max(until, instant - DAY_MS);
+      else from = Math.max(until, instant - DAY);
     }
   };
 }

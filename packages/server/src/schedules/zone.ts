@@ -1,6 +1,6 @@
 /** Time zones. A wall time is what a zone's clocks show, as the milliseconds that the same reading has in UTC. */
 
-export const DAY_MS = 86_400_000;
+import { DAY } from "@holdfast/protocol";
 
 const OFFSET = /GMT(?:([+-])(\d\d):(\d\d)(?::(\d\d))?)?$/;
 
@@ -40,7 +40,7 @@ export class Zone {
 
   /** The instants at which its clocks show this: none if they jump over it, two if they are set back. Ascending. */
   instantsOf(wall: number): number[] {
-    const [before, after] = [this.offsetAt(wall - DAY_MS), this.offsetAt(wall + DAY_MS)];
+    const [before, after] = [this.offsetAt(wall - DAY), this.offsetAt(wall + DAY)];
     if (before === after) return [wall - before];
     return [before, after]
       .filter((offset) => this.offsetAt(wall - offset) === offset)
@@ -49,6 +49,6 @@ export class Zone {
 
   /** The first instant at which its clocks show this or more. */
   firstReaching(wall: number): number {
-    return this.instantsOf(wall)[0] ?? this.changeBetween(wall - DAY_MS, wall + DAY_MS);
+    return this.instantsOf(wall)[0] ?? this.changeBetween(wall - DAY, wall + DAY);
   }
 }

@@ -1,6 +1,6 @@
 /** What a server puts in front of its engine: both APIs, queries, backups, and the watch over problems. */
 
-import { withShownAddresses } from "@holdfast/protocol";
+import { HOUR, withShownAddresses } from "@holdfast/protocol";
 import type { ConfigEntryInfo, VersionInfo } from "@holdfast/protocol";
 import type { CheckpointStore } from "@holdfast/storage";
 
@@ -31,8 +31,6 @@ import { watchProblems } from "./problem-watch.ts";
 import { ServerBackups } from "./server-backups.ts";
 import { settings, type Setting } from "./settings.ts";
 import type { ListenerTls } from "./tls-settings.ts";
-
-const HOUR_MS = 3_600_000;
 
 export type ServedParts = {
   readonly config: LoadedConfig;
@@ -147,7 +145,7 @@ async function outboxOf(engine: Engine, values: Config): Promise<Outbox | undefi
 function startHourly(run: () => Promise<void>): NodeJS.Timeout {
   const tryIt = (): void => void run().catch(() => undefined);
   tryIt();
-  return setInterval(tryIt, HOUR_MS).unref();
+  return setInterval(tryIt, HOUR).unref();
 }
 
 /** Who may send requests, before it is known who it is. */

@@ -5,7 +5,7 @@
  */
 
 import { defaultFoldSettings as fold } from "@holdfast/engine";
-import type { ErrorCode } from "@holdfast/protocol";
+import { DAY, HOUR, MINUTE, SECOND, type ErrorCode } from "@holdfast/protocol";
 import { SEGMENT_BYTES_DEFAULT } from "@holdfast/storage/internals";
 
 import { defaultEngineLimits as engine, RETENTION_INTERVAL_MS } from "../engine/engine.ts";
@@ -54,10 +54,6 @@ export type Setting = NumberSetting | TextSetting | ListSetting | ChoiceSetting;
 const KIB = 1024;
 const MIB = 1024 * KIB;
 const GIB = 1024 * MIB;
-const SECOND = 1_000;
-const MINUTE = 60 * SECOND;
-const HOUR = 60 * MINUTE;
-const DAY = 24 * HOUR;
 const YEAR = 365 * DAY;
 
 const retry = fold.retryPolicy;

@@ -3,9 +3,9 @@ import { open, rename, rm } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 
-import { shownLine, type JournalLine } from "@holdfast/protocol";
+import { JOURNALS_END, shownLine, type JournalLine } from "@holdfast/protocol";
 
-import { EXPORT_END, EXPORT_HEAD, exportLine, journalsAt, messagesOf } from "../../check/journals.ts";
+import { EXPORT_HEAD, exportLine, journalsAt, messagesOf } from "../../check/journals.ts";
 import { Omission } from "../../check/left-out.ts";
 import { CliError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
@@ -47,7 +47,7 @@ export const exportJournals: Command = defineCommand({
         count += 1;
         yield `${names.length === 0 ? exportLine(line, messagesOf(line)) : lineWithout(omission, line)}\n`;
       }
-      yield `${EXPORT_END}\n`;
+      yield `${JOURNALS_END}\n`;
     }
     const partial = `${file}.${process.pid}.partial`;
     try {

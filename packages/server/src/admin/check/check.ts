@@ -3,7 +3,7 @@
 import { trialStart, usesRestateSdk, type Invocation } from "@holdfast/engine";
 import {
   CheckTally,
-  INVOCATION_STATUSES,
+  OPEN_STATUSES,
   verdictOfManifest,
   type CheckedInvocation,
   type CheckReport,
@@ -19,8 +19,6 @@ const TRIALS_MAX = 500;
 /** The same where each is a request to an app. */
 const REQUESTS_MAX = 20;
 const TRIAL_BYTES_MAX: number = 16 * 1024 * 1024;
-
-const OPEN = INVOCATION_STATUSES.filter((status) => status !== "completed");
 
 export type CheckOptions = {
   /** Default: all open invocations. */
@@ -95,7 +93,7 @@ export async function* openInvocations(
   engine: EngineAccess,
   filter: ReadFilter,
 ): AsyncGenerator<Readonly<Invocation>, void, void> {
-  for await (const matches of eachMatch(engine, { status: OPEN, ...filter })) {
+  for await (const matches of eachMatch(engine, { status: OPEN_STATUSES, ...filter })) {
     for (const { id } of matches) {
       await engine.pause();
       const row = engine.tables.invocations.get(id);

@@ -5,7 +5,7 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 
 import { trialStart, type Invocation } from "@holdfast/engine";
-import { FrameWriter, type JournalLine } from "@holdfast/protocol";
+import { FrameWriter, JOURNALS_END, type JournalLine } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { readFields } from "../../http/json-request.ts";
@@ -42,7 +42,7 @@ async function* piecesOf(engine: EngineAccess, filter: ReadFilter): AsyncGenerat
     yield piece;
     piece = "";
   }
-  yield `${piece}{"end":true}\n`;
+  yield `${piece}${JOURNALS_END}\n`;
 }
 
 function lineOf(engine: EngineAccess, row: Readonly<Invocation>): JournalLine {

@@ -1,7 +1,7 @@
 /** `GET /invocations/failures` */
 
 import type { DeploymentRow } from "@holdfast/engine";
-import { withoutValues, type FailureGroupInfo, type FailureReport } from "@holdfast/protocol";
+import { DAY, withoutValues, type FailureGroupInfo, type FailureReport } from "@holdfast/protocol";
 import type { FailureGroup, FoundFailures } from "@holdfast/storage";
 
 import { iso } from "../../base/shown-time.ts";
@@ -12,7 +12,6 @@ import { readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts"
 import { bringUpToDate } from "./invocation-counts.ts";
 import { readQueryTags } from "./invocation-search.ts";
 
-const DAY_MS = 86_400_000;
 const PARTS = 24;
 /** Invocations that are looked at. The store remembers what it has read, so this takes a tenth of a second from the second look on. */
 const LOOKED_MAX = 50_000;
@@ -21,7 +20,7 @@ export async function getFailures(exchange: AdminExchange): Promise<AdminAnswer>
   const { engine } = exchange;
   const query = readQuery(exchange, "after", "until", "service", "handler", "tags");
   const until = query.until === undefined ? engine.now() : instant(query.until, "until");
-  const after = query.after === undefined ? until - DAY_MS : instant(query.after, "after");
+  const after = query.after === undefined ? until - DAY : instant(query.after, "after");
   if (after >= until) throw invalid('"after" must be before "until"', { field: "after" });
   const isUpToDate = await bringUpToDate(engine);
   const found = await engine.store.findFailures({

@@ -1,6 +1,6 @@
 /** Determines the principal of a request from its token. */
 
-import { HoldfastError } from "@holdfast/protocol";
+import { HoldfastError, MINUTE, SECOND } from "@holdfast/protocol";
 
 import type { HttpRequest } from "../../http/exchange.ts";
 import type { TokenVerifier } from "./principal.ts";
@@ -17,8 +17,6 @@ export type AuthenticatorOptions = {
   readonly now: () => number;
 };
 
-const SECOND_MS = 1_000;
-const MINUTE_MS = 60_000;
 const BEARER = /^bearer +(\S+)$/i;
 
 /** Returns the principal, nearly always synchronously. Throws or rejects with a HoldfastError. */
@@ -31,8 +29,8 @@ export type Authenticate = (req: HttpRequest) => string | Promise<string>;
  */
 export function authenticator(options: AuthenticatorOptions): Authenticate {
   const { verifier, now } = options;
-  const rates = new Rates(options.principalRateMax, SECOND_MS, now);
-  const failures = new Rates(options.failuresMax, MINUTE_MS, now);
+  const rates = new Rates(options.principalRateMax, SECOND, now);
+  const failures = new Rates(options.failuresMax, MINUTE, now);
   const admit = (principal: string): string => {
     if (!rates.allows(principal)) {
       throw tooMany(
