@@ -116,7 +116,7 @@ export { isInputRefusal } from "./rules/refused-input.ts";
 export { SCHEDULE_RUNS_MAX } from "./limits.ts";
 export { updatedSet } from "./records/change-schedule.ts";
 export { keyOfRun } from "./records/schedules-due.ts";
-export { settingsOfSchedule } from "./rules/schedules.ts";
+export { newScheduleRow, settingsOfSchedule } from "./rules/schedules.ts";
 export type {
   DueTime,
   NotRun,

@@ -469,7 +469,12 @@ export {
   type ScheduleOptions,
   type ScheduleSettings,
 } from "./schedules.ts";
-export { scheduleOutcomeText, scheduleTargetText, scheduleTimingText } from "./schedule-words.ts";
+export {
+  scheduleStatusText,
+  scheduleOutcomeText,
+  scheduleTargetText,
+  scheduleTimingText,
+} from "./schedule-words.ts";
 export {
   CONCURRENCY_MAX,
   isUnlimited,
@@ -482,7 +487,6 @@ export {
   type RuleLimits,
 } from "./limit-rule.ts";
 export {
-  PRIORITY_MAX,
   PRIORITY_STEP_MS,
   queueOptionsOf,
   queueText,

@@ -32,13 +32,13 @@ export type Queueing = {
 
 type Given = { readonly [Name in keyof QueueOptions]?: unknown };
 
-export const PRIORITY_MAX = 10;
+const PRIORITY_MAX = 10;
 /** What one step of priority is worth, ms. */
 export const PRIORITY_STEP_MS = 60_000;
 const GROUP_CHARACTERS_MAX = 1_024;
 const WAIT_MS_MAX = 366 * 24 * 3_600_000;
 const DURATIONS = ["expireAfter", "debounce", "debounceMax"] as const;
-export const QUEUE_OPTION_NAMES = ["priority", ...DURATIONS, "singleton", "group"] as const;
+const QUEUE_OPTION_NAMES = ["priority", ...DURATIONS, "singleton", "group"] as const;
 
 /** Checks the options. Returns what is wrong with them as a text, and `undefined` if none is set. */
 export function readQueueOptions(given: Given | undefined): Queueing | string | undefined {

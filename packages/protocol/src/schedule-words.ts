@@ -1,6 +1,6 @@
 /** Schedules in words, for the command line and the console. */
 
-import type { ScheduleTime } from "./admin/schedules.ts";
+import type { ScheduleInfo, ScheduleTime } from "./admin/schedules.ts";
 import type { ScheduleFields, ScheduleSettings } from "./schedules.ts";
 
 /** E.g. "0 2 * * * Europe/Berlin" or "every 15m". */
@@ -10,6 +10,10 @@ export function scheduleTimingText({ cron = [], every, zone = "UTC" }: ScheduleF
 
 export function scheduleTargetText({ service, key, handler }: ScheduleSettings): string {
   return key === undefined ? `${service}/${handler}` : `${service}/${key}/${handler}`;
+}
+
+export function scheduleStatusText({ status, reason }: ScheduleInfo): string {
+  return reason === undefined ? status : `${status}: ${reason}`;
 }
 
 /** E.g. "ran, failed" or "skipped 3 times because the schedule was paused". */

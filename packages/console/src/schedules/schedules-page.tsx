@@ -1,6 +1,6 @@
 /** All schedules, each with its next time and its last outcome. */
 import type { ScheduleInfo } from "@holdfast/client";
-import { scheduleTargetText, scheduleTimingText } from "@holdfast/protocol";
+import { scheduleStatusText, scheduleTargetText, scheduleTimingText } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -117,7 +117,6 @@ function Line({ info, now }: { readonly info: ScheduleInfo; readonly now: number
   const {
     name,
     status,
-    reason,
     next: [next],
     times: [last],
   } = info;
@@ -137,7 +136,7 @@ function Line({ info, now }: { readonly info: ScheduleInfo; readonly now: number
         ) : (
           <span>
             {status === "paused" && <StateMark mark="pause" tone="stop" />}{" "}
-            <Name>{reason === undefined ? status : `${status}: ${reason}`}</Name>
+            <Name>{scheduleStatusText(info)}</Name>
           </span>
         )}
       </div>

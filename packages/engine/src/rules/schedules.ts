@@ -41,24 +41,16 @@ function timingOf({ cron, every, zone, start, end, jitter }: Partial<ScheduleSet
   return JSON.stringify([cron, every, zone, start, end, jitter]);
 }
 
-export function insertSchedule(
-  fold: Fold,
-  name: string,
-  given: Pick<ScheduleRow, "declared" | "set" | "paused">,
-): void {
-  const { at } = fold;
+type Given = Pick<ScheduleRow, "declared" | "set" | "paused">;
+
+export function newScheduleRow(name: string, given: Given, at: number): ScheduleRow {
   const counts = { ran: 0, skipped: 0, missed: 0, lastMissedAt: 0 };
   const times = { createdAt: at, modifiedAt: at, since: at };
-  const row: ScheduleRow = {
-    name,
-    ...given,
-    ...times,
-    timer: "",
-    running: [],
-    waiting: [],
-    entries: 0,
-    counts,
-  };
+  return { name, ...given, ...times, timer: "", running: [], waiting: [], entries: 0, counts };
+}
+
+export function insertSchedule(fold: Fold, name: string, given: Given): void {
+  const row = newScheduleRow(name, given, fold.at);
   fold.tables.schedules.insert(row);
   armSchedule(fold, row);
 }

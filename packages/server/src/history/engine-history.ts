@@ -52,7 +52,7 @@ export class EngineHistory {
   constructor(engine: Engine, sources: HistorySources) {
     this.#engine = engine;
     this.#sources = sources;
-    this.#history = new History(engine, "engine");
+    this.#history = new History(engine);
     this.#sampledAt = engine.now();
     noteReleases(engine);
     // What was counted before may have been sampled already.

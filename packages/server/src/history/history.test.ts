@@ -83,7 +83,7 @@ test("the queue of a key, and the disk with the time when it is full", async () 
 
 test("what is old is removed, and an interval has a bounded number of series", async () => {
   await using engine = await createTestEngine({ services: [] });
-  const history = new History(engine.engine, "test");
+  const history = new History(engine.engine);
   const begun = engine.engine.now();
   for (let day = 0; day < 40; day++) history.add(begun + day * DAY, ["one"], 1);
   history.flush();

@@ -41,14 +41,11 @@ export type Reading = {
 
 export class History {
   readonly #engine: HistoryEngine;
-  readonly #owner: string;
   #pending: Interval = new Map();
   #pendingAt = 0;
 
-  /** `owner` keeps the histories in one engine apart. */
-  constructor(engine: HistoryEngine, owner: string) {
+  constructor(engine: HistoryEngine) {
     this.#engine = engine;
-    this.#owner = owner;
   }
 
   /** Adds `count` values with this sum to the interval that `at` lies in. */
@@ -116,7 +113,7 @@ export class History {
   }
 
   #keyOf(tier: Tier, at: number): string {
-    return `history/${this.#owner}/${tier.name}/${String(at).padStart(TIME_DIGITS, "0")}`;
+    return `history/engine/${tier.name}/${String(at).padStart(TIME_DIGITS, "0")}`;
   }
 }
 

@@ -4,7 +4,7 @@
  */
 
 import { objectKeyOf, type Invocation } from "@holdfast/engine";
-import { OPEN_STATUSES, formatTagFilter, type HitTag, type Tags } from "@holdfast/protocol";
+import { OPEN_STATUSES, TagTally, formatTagFilter, type HitTag, type Tags } from "@holdfast/protocol";
 import type { InvocationConditions, InvocationCount } from "@holdfast/storage";
 
 import type { Engine } from "../engine/engine.ts";
@@ -165,17 +165,19 @@ export function tagsOf(
   all: ReadonlyArray<Pick<Seen, "tags">>,
   list: Readonly<Record<string, string>>,
 ): HitTag[] {
-  const pairs = all.flatMap(({ tags = {} }) => Object.entries(tags));
-  return [...Map.groupBy(pairs, ([name]) => name)]
-    .toSorted(([a], [b]) => Number(OF_PEOPLE.test(b)) - Number(OF_PEOPLE.test(a)))
+  const tally = new TagTally();
+  for (const { tags } of all) tally.add(tags);
+  return tally
+    .counts()
+    .toSorted((a, b) => Number(OF_PEOPLE.test(b.name)) - Number(OF_PEOPLE.test(a.name)))
     .slice(0, TAGS_SHOWN)
-    .map(([name, ofName]) => {
-      const values = [...Map.groupBy(ofName, ([, value]) => value)]
-        .map(([value, { length }]) => ({ value, count: length }))
-        .toSorted((a, b) => b.count - a.count || (a.value < b.value ? -1 : 1));
+    .map(({ name, distinct, values }) => {
       const page = (value: string): string =>
         pageOf(["invocations"], { ...list, tags: formatTagFilter({ [name]: value }) });
-      const shown = values.slice(0, VALUES_SHOWN).map((one) => ({ ...one, page: page(one.value) }));
-      return { name, distinct: values.length, values: shown };
+      return {
+        name,
+        distinct,
+        values: values.slice(0, VALUES_SHOWN).map((one) => ({ ...one, page: page(one.value) })),
+      };
     });
 }

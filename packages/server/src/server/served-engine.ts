@@ -132,7 +132,7 @@ export async function serveOperators(
 }
 
 function webhookOf(engine: Engine, { "incidents.webhook": url }: Config): Webhook | undefined {
-  return url === "" ? undefined : new Webhook(engine, { url, owner: "incidents", clock: engine.clock });
+  return url === "" ? undefined : new Webhook(engine, { url, clock: engine.clock });
 }
 
 async function outboxOf(engine: Engine, values: Config): Promise<Outbox | undefined> {

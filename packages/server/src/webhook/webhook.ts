@@ -14,6 +14,7 @@ import type { EngineAccess } from "../engine/engine-access.ts";
 
 export const WEBHOOK_FAILS = "webhook-fails";
 
+const KEY = "webhook/incidents";
 const ANSWER_MS_MAX = 10_000;
 /** The wait after a failure doubles from the first time to the second, ms. */
 const WAIT_MS_MIN = 2_000;
@@ -36,15 +37,12 @@ export type WebhookEngine = Pick<EngineAccess, "tables" | "submit" | "whenDurabl
 export type WebhookOptions = {
   /** Checked by `checkWebAddress`. A user and a password in it are sent as basic authentication. */
   readonly url: string;
-  /** Keeps the webhooks of one engine apart. */
-  readonly owner: string;
   readonly clock: Pick<Clock, "after">;
 };
 
 export class Webhook {
   readonly #engine: WebhookEngine;
   readonly #options: WebhookOptions;
-  readonly #key: string;
   readonly #closing = new AbortController();
   #waiting: readonly WebhookMessage[];
   #sending: Promise<void> | undefined;
@@ -55,8 +53,7 @@ export class Webhook {
   constructor(engine: WebhookEngine, options: WebhookOptions) {
     this.#engine = engine;
     this.#options = options;
-    this.#key = `webhook/${options.owner}`;
-    this.#waiting = JSON.parse(documentText(engine.tables, this.#key) ?? "[]") as WebhookMessage[];
+    this.#waiting = JSON.parse(documentText(engine.tables, KEY) ?? "[]") as WebhookMessage[];
     this.#goOn();
   }
 
@@ -82,7 +79,7 @@ export class Webhook {
   #keep(waiting: readonly WebhookMessage[], changes: readonly DocumentChange[] = []): void {
     this.#waiting = waiting;
     const text = waiting.length === 0 ? undefined : JSON.stringify(waiting);
-    keepDocuments(this.#engine, [...changes, { key: this.#key, text }]);
+    keepDocuments(this.#engine, [...changes, { key: KEY, text }]);
   }
 
   #goOn(): void {

@@ -1,6 +1,7 @@
 import {
   SCHEDULE_STATUSES,
   scheduleOutcomeText,
+  scheduleStatusText,
   scheduleTargetText,
   scheduleTimingText,
   type ScheduleInfo,
@@ -11,7 +12,6 @@ import type { ItemColumn } from "../../output/output.ts";
 import { relativeTime } from "../../output/time.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 import { choiceOf, readCount } from "../../shared/read-option.ts";
-import { statusText } from "./schedule-view.ts";
 
 const LIMIT_DEFAULT = 100;
 const PAGE_MAX = 1_000;
@@ -59,7 +59,7 @@ export const list: Command = defineCommand({
       ["NAME", ({ name }) => name],
       ["CALLS", scheduleTargetText, "shrinks"],
       ["WHEN", scheduleTimingText, "shrinks"],
-      ["STATUS", statusText, "shrinks"],
+      ["STATUS", scheduleStatusText, "shrinks"],
       ["NEXT", (info) => (info.status === "active" ? relativeTime(info.next[0], out.now) : undefined)],
       ["MISSED", ({ counts }) => counts.missed, "right"],
       [

@@ -1,6 +1,7 @@
 /** Prints a schedule. */
 import {
   scheduleOutcomeText,
+  scheduleStatusText,
   scheduleTargetText,
   scheduleTimingText,
   shownLine,
@@ -14,14 +15,12 @@ import { fullTime, relativeTime } from "../../output/time.ts";
 /** One line, after a change. */
 export function showChanged(out: Output, info: ScheduleInfo): void {
   const state =
-    info.status === "active" ? `next ${fullTime(info.next[0], out.now) ?? "never"}` : statusText(info);
+    info.status === "active"
+      ? `next ${fullTime(info.next[0], out.now) ?? "never"}`
+      : scheduleStatusText(info);
   out.result(info, () =>
     out.print(shownLine(`${info.name}: ${scheduleTargetText(info)}, ${scheduleTimingText(info)}, ${state}`)),
   );
-}
-
-export function statusText({ status, reason }: ScheduleInfo): string {
-  return reason === undefined ? status : `${status}: ${reason}`;
 }
 
 export function showSchedule(out: Output, info: ScheduleInfo): void {
@@ -31,7 +30,7 @@ export function showSchedule(out: Output, info: ScheduleInfo): void {
   out.fields([
     ["Name", info.name],
     ["Description", info.description],
-    ["Status", statusText(info)],
+    ["Status", scheduleStatusText(info)],
     ["Declared", info.declared ? `in code${overridden}` : undefined],
     ["Calls", scheduleTargetText(info)],
     ["Input", info.input === undefined ? undefined : JSON.stringify(info.input)],

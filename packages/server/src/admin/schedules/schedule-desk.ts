@@ -2,6 +2,7 @@
 
 import {
   SCHEDULE_RUNS_MAX,
+  newScheduleRow,
   settingsOfSchedule,
   updatedSet,
   type ScheduleChange,
@@ -122,18 +123,7 @@ export class ScheduleDesk {
         await this.#propose(name, { op: "pause", reason: "" });
       return this.#change(name, { op: "create", settings, replace, paused });
     }
-    const counts = { ran: 0, skipped: 0, missed: 0, lastMissedAt: 0 };
-    const unused = {
-      createdAt: now,
-      modifiedAt: now,
-      since: now,
-      timer: "",
-      running: [],
-      waiting: [],
-      entries: 0,
-      counts,
-    };
-    return scheduleInfo({ name, set: settings, ...unused }, [], NEXT_SHOWN);
+    return scheduleInfo(newScheduleRow(name, { set: settings }, now), [], NEXT_SHOWN);
   }
 
   async update(name: string, request: unknown): Promise<ScheduleInfo> {

@@ -46,7 +46,7 @@ export function placeOf({ target: { service, handler }, deployment = "" }: Reado
 }
 
 /** Why no attempt can begin at this place; undefined if its handler is registered. */
-export function missingAt(tables: Tables, place: Place): Objection | undefined {
+function missingAt(tables: Tables, place: Place): Objection | undefined {
   const id = place.deployment === "" ? tables.service(place.service)?.deployment : place.deployment;
   const row = tables.deployments.get(id ?? "");
   if (row === undefined && place.deployment !== "")

@@ -52,7 +52,7 @@ export class WatchRig {
     await this.#stop();
     await this.past.release(name, services);
     const { engine, history } = this.past;
-    this.webhook = new Webhook(engine, { url: this.#url, owner: "test", clock: engine.clock });
+    this.webhook = new Webhook(engine, { url: this.#url, clock: engine.clock });
     this.watch = new IncidentWatch(engine, {
       history,
       problems: () => [...this.problems, ...this.webhook.problems()],
