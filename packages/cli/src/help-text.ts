@@ -1,5 +1,7 @@
 /** Builds the help from the command table and the commands. */
+
 import { widthOf } from "@holdfast/client/text-table";
+import { capitalized } from "@holdfast/protocol";
 
 import { commandGroups, type CommandEntry } from "./command-table.ts";
 import { globalOptions, type ArgumentSpec, type Command, type OptionSpecs } from "./command.ts";
@@ -110,8 +112,4 @@ function wrapped(text: string, width: number): string[] {
     } else line = line === "" ? word : `${line} ${word}`;
   }
   return [...lines, line];
-}
-
-function capitalized(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
 }

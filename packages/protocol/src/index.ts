@@ -1,5 +1,6 @@
 /** What separately deployed programs must agree on. */
 
+export { counted } from "./counted.ts";
 export { executedTimes } from "./execution-words.ts";
 export { ALL_STEPS, stepKey, StepKeys, type KeptKeys } from "./step-keys.ts";
 export {
@@ -237,7 +238,7 @@ export { logLine } from "./log-line.ts";
 export { tlsFault } from "./tls-fault.ts";
 export { shownBytes } from "./shown-bytes.ts";
 export { shownSetting } from "./shown-setting.ts";
-export { inOneLine, shortText, shownLine, shownLines } from "./shown-text.ts";
+export { capitalized, inOneLine, shortText, shownLine, shownLines } from "./shown-text.ts";
 export { DAY, HOUR, MINUTE, SECOND, formatDuration, parseDuration, type Duration } from "./duration.ts";
 export { parseInstant } from "./instant.ts";
 export { decodeText } from "./file-text.ts";

@@ -16,6 +16,10 @@ export function shortText(text: string, lengthMax: number): string {
   return [text.slice(0, lengthMax).toWellFormed(), "… (", text.length, " characters)"].join("");
 }
 
+export function capitalized(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}
+
 /** For one line: escapes every control character, line breaks included. */
 export function shownLine(text: string): string {
   return text.replace(UNSAFE, escapeCharacter);

@@ -3,6 +3,7 @@ import type { Client } from "@holdfast/client";
 import {
   actionFields,
   actionInfo,
+  capitalized,
   shownLine,
   type BulkRequest,
   type InvocationAction,
@@ -277,8 +278,4 @@ function nothing(action: Action, { hasUsualStatuses = false }: Job): ExitCode {
 function declined(out: Output): ExitCode {
   out.note("Nothing was done.");
   return ExitCode.failed;
-}
-
-function capitalized(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
 }

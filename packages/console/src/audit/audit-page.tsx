@@ -1,5 +1,7 @@
 /** Who changed what, and why. Its filters are in the address. */
+
 import type { AuditEntry, AuditFilter, Page as ListPage } from "@holdfast/client";
+import { counted } from "@holdfast/protocol";
 import type { JSX } from "preact";
 
 import { Page } from "../frame/page.tsx";
@@ -69,7 +71,7 @@ function headingOf(
   if (items.length === 0) return isFiltered ? "No change matches" : "Nothing was changed yet";
   if (cursor !== undefined) return "Earlier changes";
   if (nextCursor !== undefined) return `The last ${shownCount(items.length)} changes`;
-  return `${shownCount(items.length)} ${items.length === 1 ? "change" : "changes"}`;
+  return counted(items.length, "change");
 }
 
 function Filters({ chosen }: { readonly chosen: AuditQuery }): JSX.Element {

@@ -1,5 +1,5 @@
 /** What goes wrong, in groups of one cause: first what began with the last deployment. */
-import type { FailureGroupInfo, FailureReport } from "@holdfast/protocol";
+import { counted, type FailureGroupInfo, type FailureReport } from "@holdfast/protocol";
 import { parseDuration } from "@holdfast/protocol";
 import type { JSX } from "preact";
 
@@ -118,7 +118,7 @@ function headingOf(
   now: number,
 ): string {
   if (items.length === 0) return "Nothing has failed in this time";
-  const all = items.length === 1 ? "1 kind of failure" : `${shownCount(items.length)} kinds of failure`;
+  const all = counted(items.length, "kind of failure", "kinds of failure");
   if (lastDeployment === undefined) return all;
   const last = begun[0]?.newWith ?? lastDeployment;
   const when = shownMoment(Date.parse(last.at), now);

@@ -1,6 +1,6 @@
 /** Tries many failed invocations once more. Counts them first, and says afterwards what was not done. */
 import type { AdminClient, BulkProgress } from "@holdfast/client";
-import { shownLine, tryAgain, type BulkRequest, type InvocationFilter } from "@holdfast/protocol";
+import { counted, shownLine, tryAgain, type BulkRequest, type InvocationFilter } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useRef, useState } from "preact/hooks";
 
@@ -131,7 +131,7 @@ function outcomeOf(plan: readonly BulkProgress[]): string {
   const stopped = plan.find((each) => each.stopped !== undefined)?.stopped;
   const [first] = plan.flatMap(({ failed }) => failed);
   return [
-    `${shownCount(done)} ${done === 1 ? "is" : "are"} on the way.`,
+    `${counted(done, "is", "are")} on the way.`,
     ...(first === undefined ? [] : [`${shownCount(refused)} refused: ${first.message}.`]),
     ...(stopped === undefined ? [] : [`Stopped early: ${stopped}.`]),
   ].join(" ");

@@ -65,8 +65,7 @@ function HandlerPlots({ history, series }: HandlerPlotsProps): JSX.Element {
   const marks = history.releases.map(({ at, deployment }) => ({ at, name: `release of ${deployment}` }));
   const counted = (kind: SeriesKind) => {
     const points = series.find((one) => one.kind === kind)?.points ?? [];
-    const total = points.reduce((sum, [, count]) => sum + count, 0);
-    return { total, values: new Map(points.map(([at, count]) => [at, count])) };
+    return { total: sumOf(points, 1), values: new Map(points.map(([at, count]) => [at, count])) };
   };
   const [calls, retries, failed] = [counted("calls"), counted("retries"), counted("failed")];
   const failures: PlotLine[] = [

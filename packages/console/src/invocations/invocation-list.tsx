@@ -2,6 +2,7 @@
 import type { InvocationSummary, Page as ListPage } from "@holdfast/client";
 import {
   INVOCATION_SORTS,
+  counted,
   parseTagFilter,
   shownLine,
   tagColumns,
@@ -17,7 +18,7 @@ import { goTo, linkTo } from "../frame/place.ts";
 import { errorText, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { useBulk } from "../parts/bulk.tsx";
-import { Moment, shortIds, shownCount, Target } from "../parts/names.tsx";
+import { Moment, shortIds, Target } from "../parts/names.tsx";
 import { sentenceOf } from "../parts/sentence.ts";
 import { shownDuration, shownMoment } from "../parts/shown-time.ts";
 import { StateMark, stateOf } from "../parts/state-mark.tsx";
@@ -71,20 +72,20 @@ function useInvocations(list: ListQuery) {
   );
   // The rows of the last request stay until there are new ones. Their cursor is of no use to this one.
   const nextCursor = page.value?.asked === asked ? page.value.nextCursor : undefined;
-  const counted = useAnswer(
+  const byStatus = useAnswer(
     () => admin.invocations.count("status", filterOf(filters, Date.now())),
     [JSON.stringify(filters)],
   );
   const services = useAnswer(() => admin.services.list(), []);
 
-  const total = counted.value?.items
+  const total = byStatus.value?.items
     .filter(({ status }) => (ONLY_STATUS[sort] ?? status) === status)
     .reduce((sum, { count }) => sum + count, 0);
   const refresh = (): void => {
     page.askAgain();
-    counted.askAgain();
+    byStatus.askAgain();
   };
-  const isCounting = total === undefined && counted.isSlow;
+  const isCounting = total === undefined && byStatus.isSlow;
   return { asked, page, nextCursor, total, isCounting, services: services.value ?? [], refresh };
 }
 
@@ -176,7 +177,7 @@ function PageLinks({ first, next, at, isSlow, onRefresh }: PageLinksProps): JSX.
 
 function headingOf(total: number | undefined, isSlow: boolean): string {
   if (total === undefined) return isSlow ? "Invocations, counting…" : "Invocations";
-  return `${shownCount(total)} ${total === 1 ? "invocation" : "invocations"}`;
+  return counted(total, "invocation");
 }
 
 function Empty({ filters, isLater }: { readonly filters: Filters; readonly isLater: boolean }): JSX.Element {

@@ -1,5 +1,7 @@
 /** One invocation: why it does not go on, what can be done about it, and all it has done. */
+
 import type { InvocationDetail } from "@holdfast/client";
+import { counted } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -73,8 +75,7 @@ export function InvocationPage({ id }: { readonly id: string }): JSX.Element {
       <WhoDidWhat detail={value} now={at} />
       <TimeSpent detail={value} now={at} />
       <h2>
-        Journal{" "}
-        <span>{value.journalEntries === 1 ? "1 entry" : `${shownCount(value.journalEntries)} entries`}</span>
+        Journal <span>{counted(value.journalEntries, "entry", "entries")}</span>
       </h2>
       <Journal detail={value} now={at} onRestart={setRestart} />
     </Page>
@@ -190,11 +191,7 @@ function Called({
 }: {
   readonly by: InvocationDetail;
 }): JSX.Element {
-  return (
-    <a href={linkTo(["invocations"], { caller: id })}>
-      {shownCount(calleeCount)} {calleeCount === 1 ? "invocation" : "invocations"}
-    </a>
-  );
+  return <a href={linkTo(["invocations"], { caller: id })}>{counted(calleeCount, "invocation")}</a>;
 }
 
 function Link({ id }: { readonly id: string }): JSX.Element {

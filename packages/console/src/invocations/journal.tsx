@@ -1,6 +1,6 @@
 /** The journal of an invocation, which is its timeline as well. Callees open in place, on the same scale. */
 import type { InvocationDetail, JournalEntryInfo } from "@holdfast/client";
-import { attemptsOf, executedTimes, shownLine } from "@holdfast/protocol";
+import { attemptsOf, counted, executedTimes, shownLine } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -104,9 +104,7 @@ function Attempts({ detail, scale, now }: AttemptsProps): JSX.Element | null {
   return (
     <div class="line attempts">
       <span class="index" />
-      <span class="what">
-        {detail.attempt === 1 ? "1 attempt" : `${shownCount(detail.attempt)} attempts`}
-      </span>
+      <span class="what">{counted(detail.attempt, "attempt")}</span>
       <span class="track" aria-hidden="true">
         {attempts.map(({ from, to }) => (
           <i key={from} class="f-attempt" style={placeOn(scale, from, to ?? now)} />

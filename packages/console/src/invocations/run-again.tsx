@@ -3,7 +3,7 @@
  * something that has succeeded is repeated, this says so and asks.
  */
 import type { InvocationActionResponse, InvocationDetail, RestartPlan, RestartStep } from "@holdfast/client";
-import type { InvocationActionRequest } from "@holdfast/protocol";
+import { capitalized, type InvocationActionRequest } from "@holdfast/protocol";
 import { shownLine } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
@@ -110,7 +110,7 @@ function optionsOf({ fromCommand, result, input }: Restart, typed: string): Rest
 }
 
 function sentenceFrom(reason: string): string {
-  return `${reason.charAt(0).toUpperCase()}${reason.slice(1)}.`;
+  return `${capitalized(reason)}.`;
 }
 
 type EditedProps = { readonly what: string; readonly before: string; readonly onInput?: () => void };

@@ -1,6 +1,6 @@
 /** One bar for the whole time of an invocation. Its parts add up. */
 import type { InvocationDetail } from "@holdfast/client";
-import { TIME_WORDS, TIMED_ENTRIES_MAX, timeSpent, type TimeKind } from "@holdfast/protocol";
+import { TIME_WORDS, TIMED_ENTRIES_MAX, capitalized, timeSpent, type TimeKind } from "@holdfast/protocol";
 import type { JSX } from "preact";
 
 import { BarWithLegend } from "../parts/bar.tsx";
@@ -28,7 +28,7 @@ export function TimeSpent({ detail, now }: TimeSpentProps): JSX.Element | null {
   const { totalMs, parts } = timeSpent(detail, entries, now);
   if (parts.length === 0) return null;
   const bar = parts.map(({ kind, ms }) => ({
-    title: TIME_WORDS[kind].replace(/^./, (first) => first.toUpperCase()),
+    title: capitalized(TIME_WORDS[kind]),
     fill: FILLS[kind],
     amount: ms,
   }));

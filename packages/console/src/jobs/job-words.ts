@@ -1,13 +1,13 @@
 /** What a job does and how far it is, in words. */
 import type { BulkProgress } from "@holdfast/client";
-import { actionInfo } from "@holdfast/protocol";
+import { actionInfo, counted } from "@holdfast/protocol";
 
 import type { BarPart } from "../parts/bar.tsx";
 import { shownCount } from "../parts/names.tsx";
 
 /** "Cancel 412 invocations" */
 export function jobHeading({ action, matched }: BulkProgress): string {
-  return `${actionInfo(action).title} ${shownCount(matched)} ${matched === 1 ? "invocation" : "invocations"}`;
+  return `${actionInfo(action).title} ${counted(matched, "invocation")}`;
 }
 
 export function jobSentence({ finished, stopped, failedCount }: BulkProgress): string {

@@ -1,5 +1,7 @@
 /** Actions on many invocations, the newest first. */
+
 import type { BulkProgress } from "@holdfast/client";
+import { counted } from "@holdfast/protocol";
 import type { JSX } from "preact";
 
 import { Page } from "../frame/page.tsx";
@@ -7,7 +9,7 @@ import { linkTo } from "../frame/place.ts";
 import { errorText, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { Bar } from "../parts/bar.tsx";
-import { Moment, Name, shownCount } from "../parts/names.tsx";
+import { Moment, Name } from "../parts/names.tsx";
 import { jobHeading, jobParts, jobSentence, whoOrdered } from "./job-words.ts";
 
 const EVERY_MS = 2_000;
@@ -40,7 +42,7 @@ export function JobsPage(): JSX.Element {
 function headingOf(jobs: readonly BulkProgress[] | undefined): string {
   if (jobs === undefined) return "Jobs";
   const running = jobs.filter(({ finished }) => !finished).length;
-  if (running > 0) return `${shownCount(running)} ${running === 1 ? "job runs" : "jobs run"}`;
+  if (running > 0) return counted(running, "job runs", "jobs run");
   return jobs.length === 0 ? "There was no job yet" : "No job runs";
 }
 

@@ -1,6 +1,6 @@
 /** How many invocations may run at once, and how fast: the rules, with how many run and wait under each. */
 import type { LimitRuleUse } from "@holdfast/client";
-import { ruleText } from "@holdfast/protocol";
+import { counted, ruleText } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -77,7 +77,7 @@ function headingOf(rules: readonly LimitRuleUse[]): string {
   const most = Math.max(...rules.map(({ waiting }) => waiting));
   if (most === 0) return "No invocation waits for its turn";
   const [fullest] = rules.filter(({ waiting }) => waiting === most);
-  return `${shownCount(most)} ${most === 1 ? "waits" : "wait"} for room under the rule ${fullest?.handler ?? fullest?.pattern}`;
+  return `${counted(most, "waits", "wait")} for room under the rule ${fullest?.handler ?? fullest?.pattern}`;
 }
 
 function Lead({ isWaiting }: { readonly isWaiting: boolean }): JSX.Element {

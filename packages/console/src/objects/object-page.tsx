@@ -1,6 +1,6 @@
 /** One key: who holds it and why it is not done, who waits for it, and its state. */
 import type { InvocationSummary, KeyQueue } from "@holdfast/client";
-import { shownLine } from "@holdfast/protocol";
+import { counted, shownLine } from "@holdfast/protocol";
 import type { JSX } from "preact";
 
 import { Page, unanswered } from "../frame/page.tsx";
@@ -73,7 +73,7 @@ function sqlText(text: string): string {
 function headingOf({ blockedBy, queued }: KeyQueue, now: number): JSX.Element {
   const holder = blockedBy?.chain[0]?.invocation;
   if (holder === undefined) return <>Nobody holds this key</>;
-  const waits = queued === 0 ? "" : `, and ${shownCount(queued)} ${queued === 1 ? "waits" : "wait"} for it`;
+  const waits = queued === 0 ? "" : `, and ${counted(queued, "waits", "wait")} for it`;
   return (
     <>
       Held by <Name>{holder.handler}</Name> for{" "}

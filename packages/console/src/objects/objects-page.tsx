@@ -1,5 +1,7 @@
 /** Keys of objects: those with the longest queues first. One is found by typing how it begins. */
+
 import type { ObjectInfo } from "@holdfast/client";
+import { counted } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
@@ -71,7 +73,7 @@ function headingOf(items: readonly ObjectInfo[] | undefined): string {
   const waited = items.filter(({ queued }) => queued > 0);
   const [longest] = waited;
   if (longest === undefined) return "No invocation waits for a key";
-  const count = `${shownCount(longest.queued)} ${longest.queued === 1 ? "invocation waits" : "invocations wait"}`;
+  const count = counted(longest.queued, "invocation waits", "invocations wait");
   return waited.length === 1
     ? `${count} for a key`
     : `${shownCount(waited.length)} keys have a queue, and in the longest ${count.replace(/ invocations?/, "")}`;

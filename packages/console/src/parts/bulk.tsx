@@ -1,6 +1,6 @@
 /** Acts on many invocations: the server counts first, then someone decides, then there is progress. The server goes on without the page. */
 import type { BulkProgress, BulkRequest, InvocationFilter } from "@holdfast/client";
-import { parseDuration } from "@holdfast/protocol";
+import { counted, parseDuration } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useRef, useState } from "preact/hooks";
 
@@ -202,7 +202,7 @@ function warningOf({ warning }: BulkOffer, { result }: BulkRequest): string | un
 function titleOf({ toDo }: BulkOffer, count: number | undefined): string {
   if (count === 0) return "There is none that this can be done with";
   if (count === undefined) return `${toDo("these")}?`;
-  return `${toDo(`${shownCount(count)} ${count === 1 ? "invocation" : "invocations"}`)}?`;
+  return `${toDo(counted(count, "invocation"))}?`;
 }
 
 type ProgressProps = {

@@ -1,5 +1,5 @@
 import type { InvocationSummary } from "@holdfast/client";
-import { inOneLine, invocationNote, shortText } from "@holdfast/protocol";
+import { capitalized, inOneLine, invocationNote, shortText } from "@holdfast/protocol";
 
 /** It stands in headings and rows. The page of the invocation has more of a failure below. */
 const LENGTH_MAX = 500;
@@ -8,5 +8,5 @@ const LENGTH_MAX = 500;
 export function sentenceOf(summary: InvocationSummary): string {
   const note = inOneLine(shortText(invocationNote(summary), LENGTH_MAX));
   // The message of a failure stays as it was written.
-  return summary.status === "completed" ? note : note.charAt(0).toUpperCase() + note.slice(1);
+  return summary.status === "completed" ? note : capitalized(note);
 }

@@ -1,9 +1,7 @@
 /** An input or a result, as far as the server shows it. */
-import type { ValuePreview } from "@holdfast/protocol";
+import { counted, type ValuePreview } from "@holdfast/protocol";
 import { shownLine, shownLines } from "@holdfast/protocol";
 import type { JSX } from "preact";
-
-import { shownCount } from "./names.tsx";
 
 type StoredValueProps = { readonly label: string; readonly value: ValuePreview };
 
@@ -16,7 +14,7 @@ export function StoredValue({ label, value }: StoredValueProps): JSX.Element {
         <bdi>{shownLine(label)}</bdi>
         <span>
           {truncated === true && "the beginning of "}
-          {shownCount(bytes)} {bytes === 1 ? "byte" : "bytes"}
+          {counted(bytes, "byte")}
           {base64 !== undefined && ", in base64"}
         </span>
       </figcaption>

@@ -1,6 +1,6 @@
 /** What an operator can do with one schedule. */
 import type { ScheduleInfo } from "@holdfast/client";
-import { scheduleOutcomeText } from "@holdfast/protocol";
+import { counted, scheduleOutcomeText } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -115,7 +115,7 @@ function BackfillForm({
       again: fieldOf(event, "again") !== "",
       dryRun,
     });
-    const count = `${shownCount(times.length)} ${times.length === 1 ? "time" : "times"}`;
+    const count = counted(times.length, "time");
     setSaid(
       `${count} ${dryRun ? "would run" : "handed to the schedule"}; ${shownCount(leftOut)} left out that ran or wait.`,
     );

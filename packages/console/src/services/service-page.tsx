@@ -1,5 +1,6 @@
 /** One service: its handlers with the options in force, and a form to call each. */
 import {
+  counted,
   formatDuration,
   shownDurations,
   shownLine,
@@ -15,7 +16,7 @@ import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { ServiceHistory } from "../history/history-plots.tsx";
 import { Facts, type Fact } from "../parts/facts.tsx";
-import { Name, shownCount } from "../parts/names.tsx";
+import { Name } from "../parts/names.tsx";
 import { CallForm } from "./call-form.tsx";
 import { PauseButton, RollBackButton } from "./ways-out.tsx";
 
@@ -33,8 +34,7 @@ export function ServicePage({ name }: { readonly name: string }): JSX.Element {
       title={name}
       heading={
         <>
-          <Name>{name}</Name> has {shownCount(handlers.length)}{" "}
-          {handlers.length === 1 ? "handler" : "handlers"}
+          <Name>{name}</Name> has {counted(handlers.length, "handler")}
         </>
       }
       same={{

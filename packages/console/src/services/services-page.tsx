@@ -1,6 +1,7 @@
-import type { AdminClient, DeploymentInfo, ServiceInfo } from "@holdfast/client";
 /** What can be called, and the deployments that do the work. */
-import { OPEN_STATUSES } from "@holdfast/protocol";
+
+import type { AdminClient, DeploymentInfo, ServiceInfo } from "@holdfast/client";
+import { OPEN_STATUSES, counted } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -89,7 +90,7 @@ function headingOf({ services, deployments }: Served): string {
   if (away > 0)
     return `${away === 1 ? "A deployment" : `${away} deployments`} with open work cannot be reached`;
   if (services.length === 0) return "No service is registered";
-  return `${shownCount(services.length)} ${services.length === 1 ? "service" : "services"} can be called`;
+  return `${counted(services.length, "service")} can be called`;
 }
 
 function Service({

@@ -1,6 +1,6 @@
 /** One SELECT over everything that the engine knows: a field, what can be asked for, and the answer as a table. */
 import type { AdminClient, QueryResponse } from "@holdfast/client";
-import { csvOf, QUERY_EXAMPLES, rowsAsObjects } from "@holdfast/protocol";
+import { counted, csvOf, QUERY_EXAMPLES, rowsAsObjects } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 
@@ -8,7 +8,6 @@ import { Page } from "../frame/page.tsx";
 import { goTo } from "../frame/place.ts";
 import { errorText, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
-import { shownCount } from "../parts/names.tsx";
 import { Problem } from "../parts/use-work.tsx";
 import type { Schema } from "./completion.ts";
 import { ResultTable } from "./result-table.tsx";
@@ -63,7 +62,7 @@ function headingOf(
   if (isSlow) return "Asking…";
   if (error !== undefined) return "This cannot be answered";
   if (value === undefined) return "Ask in SQL";
-  return value.rows.length === 1 ? "1 row" : `${shownCount(value.rows.length)} rows`;
+  return counted(value.rows.length, "row");
 }
 
 async function askForSchema(admin: AdminClient): Promise<Schema> {

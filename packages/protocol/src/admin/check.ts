@@ -1,5 +1,6 @@
 /** Bodies of the admin API about checks of new code, and how verdicts become a report. */
 
+import { counted, numberText } from "../counted.ts";
 import type { InvocationFilter } from "../invocation-filter.ts";
 import type { Objection, TrialSubject, Verdict } from "../verdict.ts";
 
@@ -110,7 +111,7 @@ export class CheckTally {
 
   /** Counts an invocation of a service that the code does not serve. */
   addOther(service: string): void {
-    counted(this.#otherServices, service);
+    increased(this.#otherServices, service);
   }
 
   report(): CheckReport {
@@ -125,7 +126,7 @@ export class CheckTally {
   }
 }
 
-function counted(counts: Map<string, number>, name: string): Map<string, number> {
+function increased(counts: Map<string, number>, name: string): Map<string, number> {
   return counts.set(name, (counts.get(name) ?? 0) + 1);
 }
 
@@ -139,7 +140,7 @@ export class TagTally {
 
   add(tags: CheckedInvocation["tags"] = {}): void {
     for (const [tag, value] of Object.entries(tags))
-      this.#tags.set(tag, counted(this.#tags.get(tag) ?? new Map<string, number>(), value));
+      this.#tags.set(tag, increased(this.#tags.get(tag) ?? new Map<string, number>(), value));
   }
 
   counts(): TagCounts {
@@ -161,13 +162,6 @@ export function checkHeadline({ total, goOn }: CheckReport): string {
 
 /** E.g. "6 stop at `migrate` (deploy.ts:41): the new code calls `backup` first." */
 export function checkSentence({ kind, count, at, place, reason }: CheckGroup): string {
-  const what =
-    kind === "stops"
-      ? `${numberText(count)} ${count === 1 ? "stops" : "stop"}`
-      : `Cannot tell for ${numberText(count)}`;
+  const what = kind === "stops" ? counted(count, "stops", "stop") : `Cannot tell for ${numberText(count)}`;
   return `${what}${at === undefined ? "" : ` at ${at}`}${place === undefined ? "" : ` (${place})`}: ${reason}.`;
-}
-
-export function numberText(count: number): string {
-  return String(count).replace(/\B(?=(?:\d{3})+$)/g, ",");
 }

@@ -1,6 +1,8 @@
 /** Bodies of the admin API about roll backs, and the words in which the command line and the console tell of one. */
 
-import { numberText, type CheckGroup, type TagCounts } from "./check.ts";
+import { counted, numberText } from "../counted.ts";
+import { capitalized } from "../shown-text.ts";
+import { type CheckGroup, type TagCounts } from "./check.ts";
 import { pauseLine, type LimitRuleInfo } from "./limit-rules.ts";
 
 /** `POST /services/{service}/roll-back` */
@@ -76,16 +78,17 @@ export function rollBackSentences({ to, services, going, notBegun, staying }: Ro
       : `New calls of ${named?.service} go to ${to.id} (${to.url}), in place of ${named?.from}.`,
     others.length > 0 &&
       `That deployment also serves ${others.map(({ service }) => service).join(", ")}, which ${others.length === 1 ? "goes" : "go"} back too.`,
-    count > 0 && `${some(count, "open invocation goes", "open invocations go")} back${whoseText(tags)}.`,
+    count > 0 && `${counted(count, "open invocation goes", "open invocations go")} back${whoseText(tags)}.`,
     count + stay === 0 && `No invocation is open on ${named?.from}.`,
-    tried > 0 && `${some(tried, "is", "are")} tried at once, without repeating a step that has succeeded.`,
-    waiting > 0 && `${some(waiting, "waits, and goes", "wait, and go")} on waiting.`,
-    running > 0 && `${some(running, "executes a step, and follows", "execute a step, and follow")} after it.`,
-    held > 0 && `${some(held, "was paused by hand, and stays", "were paused by hand, and stay")} paused.`,
+    tried > 0 && `${counted(tried, "is", "are")} tried at once, without repeating a step that has succeeded.`,
+    waiting > 0 && `${counted(waiting, "waits, and goes", "wait, and go")} on waiting.`,
+    running > 0 &&
+      `${counted(running, "executes a step, and follows", "execute a step, and follow")} after it.`,
+    held > 0 && `${counted(held, "was paused by hand, and stays", "were paused by hand, and stay")} paused.`,
     unchecked > 0 &&
-      `${some(unchecked, "is", "are")} not checked: where a journal does not fit, its invocation stops with a mismatch.`,
-    notBegun > 0 && `${some(notBegun, "queued call begins", "queued calls begin")} there.`,
-    stay > 0 && `${some(stay, "stays where it is", "stay where they are")}: keep that deployment running.`,
+      `${counted(unchecked, "is", "are")} not checked: where a journal does not fit, its invocation stops with a mismatch.`,
+    notBegun > 0 && `${counted(notBegun, "queued call begins", "queued calls begin")} there.`,
+    stay > 0 && `${counted(stay, "stays where it is", "stay where they are")}: keep that deployment running.`,
   ];
   return sentences.filter((sentence) => sentence !== false);
 }
@@ -93,7 +96,7 @@ export function rollBackSentences({ to, services, going, notBegun, staying }: Ro
 /** What someone has to know before they say yes. */
 export function rollBackCautions({ breaks, warnings, pauses }: RollBack): readonly string[] {
   return [
-    ...breaks.map((text) => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`),
+    ...breaks.map((text) => `${capitalized(text)}.`),
     ...warnings,
     ...pauses.map((rule) => `${pauseLine(rule)}. What goes back waits for the end of the pause.`),
   ];
@@ -103,7 +106,7 @@ export function rollBackCautions({ breaks, warnings, pauses }: RollBack): readon
 export function rollBackFailures({ failed: { count, tags, example } }: RollBack): string | undefined {
   if (count === 0) return undefined;
   const why = example === undefined ? "" : ` For example: ${example}`;
-  return `${some(count, "invocation has", "invocations have")} failed for good since the release${whoseText(tags)}.${why}`;
+  return `${counted(count, "invocation has", "invocations have")} failed for good since the release${whoseText(tags)}.${why}`;
 }
 
 /** Number of those that stay only because their SDK cannot be checked. */
@@ -119,8 +122,4 @@ function whoseText(tags: TagCounts): string {
     return `${name}: ${shown.join(", ")}${more > 0 ? ` and ${numberText(more)} more` : ""}`;
   });
   return each.length === 0 ? "" : ` (${each.join("; ")})`;
-}
-
-function some(count: number, one: string, many: string): string {
-  return `${numberText(count)} ${count === 1 ? one : many}`;
 }

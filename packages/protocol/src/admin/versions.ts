@@ -1,6 +1,7 @@
 /** Bodies of the admin API about open invocations and the code that they need. */
 
-import { numberText, type CheckReport } from "./check.ts";
+import { counted, numberText } from "../counted.ts";
+import { type CheckReport } from "./check.ts";
 import type { RegisterDeploymentResponse } from "./deployments.ts";
 
 /** A name that the newest code passes to `ctx.since`. Its calls can be deleted if both numbers are 0. */
@@ -30,12 +31,7 @@ export type UnservedCause = (typeof UNSERVED_CAUSES)[number];
 
 /** E.g. "12 invocations wait for a version that nobody serves". */
 export function unservedHeadline(count: number): string {
-  const who =
-    count === 0
-      ? "No invocation waits"
-      : count === 1
-        ? "1 invocation waits"
-        : `${numberText(count)} invocations wait`;
+  const who = count === 0 ? "No invocation waits" : counted(count, "invocation waits", "invocations wait");
   return `${who} for a version that nobody serves`;
 }
 
@@ -56,7 +52,7 @@ export function takeOverSentences(
   const sentences = [];
   if (own > 0)
     sentences.push(
-      `${numberText(own)} ${own === 1 ? "is" : "are"} bound to this address, where there is no other code.` +
+      `${counted(own, "is", "are")} bound to this address, where there is no other code.` +
         (stop > 0
           ? " What stops there waits untouched, and goes on when fitting code is registered with force."
           : ""),

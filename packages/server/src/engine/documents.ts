@@ -9,7 +9,7 @@ export function documentText({ documents }: Tables, key: string): string | undef
   return documents.get(documentKey(key))?.text;
 }
 
-/** Those whose keys begin with `prefix`, in the order of their keys.  */
+/** Those whose keys begin with `prefix`, in the order of their keys. */
 export function documentsUnder(
   { documents }: Tables,
   prefix: string,

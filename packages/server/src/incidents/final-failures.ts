@@ -1,11 +1,10 @@
 /** Finds handlers whose calls end with a failure far more often than they usually do. A refusal at its usual rate is none. */
 
 import { failureGroupOf, failureSeen } from "@holdfast/engine";
-import { HOUR, type HistorySeries } from "@holdfast/protocol";
+import { HOUR, counted, type HistorySeries } from "@holdfast/protocol";
 
 import { iso } from "../base/shown-time.ts";
 import {
-  counted,
   mostCommon,
   nameOf,
   openAction,

@@ -25,11 +25,6 @@ export function short(text: string): string {
   return shortText(text.trim().replaceAll(/\s+/g, " "), TEXT_LENGTH_MAX);
 }
 
-/** "1 call", "1,200 calls" */
-export function counted(count: number, one: string, many = `${one}s`): string {
-  return `${count.toLocaleString("en-US")} ${count === 1 ? one : many}`;
-}
-
 /** What follows "#" in the address of a page of the console. */
 export function pageOf(path: readonly string[], query: Readonly<Record<string, string>> = {}): string {
   const text = new URLSearchParams(query).toString();

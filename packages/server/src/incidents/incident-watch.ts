@@ -1,6 +1,6 @@
 /** Looks for incidents again and again, keeps them, and tells the webhook and the metrics. */
 
-import { HoldfastError, type Incident, type IncidentReport } from "@holdfast/protocol";
+import { HoldfastError, counted, type Incident, type IncidentReport } from "@holdfast/protocol";
 
 import { bringUpToDate } from "../admin/invocations/invocation-counts.ts";
 import type { Problem } from "../admin/problems.ts";
@@ -11,7 +11,7 @@ import type { EngineHistory } from "../history/engine-history.ts";
 import { sample, type Sample } from "../metrics/sample.ts";
 import type { Webhook } from "../webhook/webhook.ts";
 import { addFinalFailures } from "./final-failures.ts";
-import { counted, type Finding } from "./finding.ts";
+import { type Finding } from "./finding.ts";
 import { Ledger } from "./ledger.ts";
 import { addressOf, messageOf } from "./message.ts";
 import { findSlowSteps } from "./slow-steps.ts";

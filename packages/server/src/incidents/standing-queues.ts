@@ -4,6 +4,7 @@ import { objectKeyOf, splitObjectKey } from "@holdfast/engine";
 import {
   MINUTE,
   OPEN_STATUSES,
+  counted,
   sentenceTime,
   type BlockedBy,
   type IncidentAction,
@@ -12,7 +13,7 @@ import {
 
 import { blockedByHolder } from "../admin/invocations/blocking-chain.ts";
 import { firstInQueue, storedQueues } from "../admin/objects.ts";
-import { cancelAction, counted, describeAction, openAction, pageOf, short, type Finding } from "./finding.ts";
+import { cancelAction, describeAction, openAction, pageOf, short, type Finding } from "./finding.ts";
 import { tagsOf, whose, type Survey } from "./survey.ts";
 
 /** A queue stands when its first has waited this long for the same holder. */

@@ -6,6 +6,7 @@ import {
   HANDLER_RULE,
   HOUR,
   MINUTE,
+  counted,
   sentenceTime,
   type IncidentAction,
   type IncidentSeverity,
@@ -13,7 +14,6 @@ import {
 import { failingSince } from "@holdfast/storage";
 
 import {
-  counted,
   describeAction,
   mostCommon,
   nameOf,

@@ -1,10 +1,10 @@
 /** Findings that need no invocation: the server's own problems, a disk that fills up, and pauses. */
 
-import { DAY, formatDuration, sentenceTime, shownPattern } from "@holdfast/protocol";
+import { DAY, counted, formatDuration, sentenceTime, shownPattern } from "@holdfast/protocol";
 
 import { identityOf, type Problem } from "../admin/problems.ts";
 import { WEBHOOK_FAILS } from "../webhook/webhook.ts";
-import { counted, openAction, pageOf, short, type Finding } from "./finding.ts";
+import { openAction, pageOf, short, type Finding } from "./finding.ts";
 import type { Survey } from "./survey.ts";
 import type { Usual } from "./usual.ts";
 

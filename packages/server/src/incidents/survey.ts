@@ -4,11 +4,18 @@
  */
 
 import { objectKeyOf, type Invocation } from "@holdfast/engine";
-import { OPEN_STATUSES, TagTally, formatTagFilter, type HitTag, type Tags } from "@holdfast/protocol";
+import {
+  OPEN_STATUSES,
+  TagTally,
+  counted,
+  formatTagFilter,
+  type HitTag,
+  type Tags,
+} from "@holdfast/protocol";
 import type { InvocationConditions, InvocationCount } from "@holdfast/storage";
 
 import type { Engine } from "../engine/engine.ts";
-import { counted, nameOf, pageOf, type Finding, type Handler } from "./finding.ts";
+import { nameOf, pageOf, type Finding, type Handler } from "./finding.ts";
 
 /** Rows that one search reads: its share of the first number, within the other two. */
 const ROWS_SHARED = 2_000;

@@ -6,7 +6,14 @@
 
 import { readFileSync } from "node:fs";
 
-import { closestName, decodeText, HoldfastError, parseDuration, type LimitInfo } from "@holdfast/protocol";
+import {
+  capitalized,
+  closestName,
+  decodeText,
+  HoldfastError,
+  parseDuration,
+  type LimitInfo,
+} from "@holdfast/protocol";
 
 import { excessReason } from "../base/strict-json.ts";
 import { checkWebAddress } from "../webhook/webhook.ts";
@@ -101,7 +108,7 @@ function settingEntries(): Array<[SettingKey, Setting]> {
 }
 
 function invalid(reason: string, hint?: string): HoldfastError {
-  const message = reason.charAt(0).toUpperCase() + reason.slice(1);
+  const message = capitalized(reason);
   return new HoldfastError("config-invalid", {}, hint === undefined ? { message } : { message, hint });
 }
 
