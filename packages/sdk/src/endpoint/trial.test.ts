@@ -120,7 +120,7 @@ it("finds code that waits in front of a recorded command, and other arguments", 
     [waits.kind, waits.at, waits.reason],
     ["stops", "`a`", "the new code waits before it gets there"],
   );
-  assert.match(waits.edit, /Put a new wait into if \(ctx\.since/);
+  assert.match(waits.edit, /behind a new wait: if \(ctx\.since/);
   const guarded = async (ctx) => {
     if (ctx.since("approval")) await ctx.signal("approved");
     for (const name of ["a", "b"]) await ctx.run(name, never);
