@@ -522,9 +522,9 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
 /** Restores the undefined fields that JSON leaves out. */
 function readLimitRuleChanges(reader: BinaryReader): LimitRuleChange[] {
   const changes = reader.json() as ReadonlyArray<Partial<LimitRuleChange> & Omit<LimitRuleChange, "rule">>;
-  return changes.map(({ rule, ...rest }) => ({
-    ...rest,
-    rule: rule === undefined ? undefined : { ...rule, concurrency: rule.concurrency },
+  return changes.map((change) => ({
+    ...change,
+    rule: change.rule === undefined ? undefined : { ...change.rule, concurrency: change.rule.concurrency },
   }));
 }
 
