@@ -69,11 +69,12 @@ async function examine({ caller, options }: CommandContext): Promise<readonly Fi
   const isRunning = run !== undefined && isAlive(run.pid);
   const { isServing } = await import("../../platform/left-running.ts");
   const { examineConnectors } = await import("../../platform/examine-connectors.ts");
+  const buildsImages = config.containers !== undefined || config.kubernetes.length > 0;
   const edge = { subject: "visitors", isFine: true, text: "are served without Slipway, until end-apps" };
   const visitors = async (): Promise<Finding> =>
     (await isServing(dataDirectory)) ? edge : freePort("visitors", edgePort);
   return [
-    ...(await Promise.all([...TOOLS, ...(config.containers === undefined ? [] : [BUILDAH])].map(findTool))),
+    ...(await Promise.all([...TOOLS, ...(buildsImages ? [BUILDAH] : [])].map(findTool))),
     freeSpace(dataDirectory),
     ...(await findDatabase(config, isRunning)),
     ...(await examineConnectors(config)),
