@@ -9,7 +9,8 @@ export function selfCommand(): { readonly file: string; readonly args: readonly 
     file: process.execPath,
     // These warnings (a package.json without "type", an experimental feature) do not help a user of `dev`.
     args: [
-      ...process.execArgv,
+      // A test may have called the command. The child is no test, and would write over its report.
+      ...process.execArgv.filter((word) => !word.startsWith("--test")),
       "--disable-warning=MODULE_TYPELESS_PACKAGE_JSON",
       "--disable-warning=ExperimentalWarning",
       program,
