@@ -84,7 +84,7 @@ test("new calls and what is stuck go back together, and what failed for good is 
   for (const sentence of [
     "also serves mail, which goes back too",
     "4 open invocations go back (customer: ada, bo, held, sleeper)",
-    "2 are tried at once",
+    "2 are tried again",
     "1 was paused by hand",
     "1 queued call begins there",
     "1 stays where it is",

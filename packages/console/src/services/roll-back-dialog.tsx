@@ -84,7 +84,7 @@ export function RollBackDialog({ asked: { service, to }, onAsk, onChange, onEnd 
 function Told({ rollBack }: { readonly rollBack: RollBack }): JSX.Element {
   return (
     <>
-      {rollBackSentences(rollBack).map((sentence) => (
+      {rollBackSentences(rollBack, Date.now()).map((sentence) => (
         <p key={sentence}>
           <bdi>{shownLine(sentence)}</bdi>
         </p>

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { before, describe, test } from "node:test";
 
-import { handler, object, service, workflow, type ServedEndpoint } from "@holdfast/sdk";
+import { handler, object, service, workflow, type ServedEndpoint, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 import { z } from "zod";
 
@@ -196,5 +196,23 @@ describe("services in the console", IN_BROWSER, () => {
           await page.getByRole("button", { name: "Change the address…" }).first().click();
       },
     );
+  });
+
+  test("after a roll back, what has failed for good is run again from the dialog", async () => {
+    await rig.deploy([service("fees", { take: () => "taken" })]);
+    await rig.deploy([service("fees", { take: () => Promise.reject(new TerminalError("no such tariff")) })]);
+    await rig.send(["fees", "take"]);
+    await rig.reaches("fees", "take", ({ result }) => result === "failure");
+    const page = await rig.open("/services/fees");
+    await press(page, "Roll back…");
+    const dialog = page.getByRole("dialog");
+    await dialog
+      .getByText("1 invocation has failed for good since the release. For example: no such")
+      .waitFor();
+    await dialog.getByLabel("Why").fill("no fees");
+    await press(dialog, "Roll back");
+    await press(dialog, "Run 1 again from the failed step");
+    await dialog.getByText("1 of 1 run again.").waitFor();
+    await rig.reaches("fees", "take", ({ result }) => result === "success");
   });
 });

@@ -3,6 +3,7 @@
 import { counted, numberText } from "../counted.ts";
 import { capitalized } from "../shown-text.ts";
 import { type CheckGroup, type TagCounts } from "./check.ts";
+import { sentenceTime, withClockTimes } from "./incidents.ts";
 import { pauseLine, type LimitRuleInfo } from "./limit-rules.ts";
 
 /** `POST /services/{service}/roll-back` */
@@ -67,20 +68,23 @@ export type RollBack = {
 const VALUES_SHOWN = 10;
 
 /** What happens, in the present tense, which fits before and after. It leaves out `staying`, `failed` and `undo`. */
-export function rollBackSentences({ to, services, going, notBegun, staying }: RollBack): readonly string[] {
+export function rollBackSentences(rollBack: RollBack, now: number): readonly string[] {
+  const { to, services, going, notBegun, staying, pauses } = rollBack;
+  const earlier = `${to.id} (${to.url}, of ${withClockTimes(sentenceTime(Date.parse(to.createdAt)), now)})`;
+  const when = pauses.length === 0 ? "at once" : "again";
   const { count, waiting, running, held, unchecked, tags } = going;
   const stay = staying.reduce((sum, group) => sum + group.count, 0);
   const tried = count - waiting - running - held;
   const [named, ...others] = services;
   const sentences = [
     named?.wasBack === true
-      ? `New calls of ${named.service} go to ${to.id} (${to.url}) already.`
-      : `New calls of ${named?.service} go to ${to.id} (${to.url}), in place of ${named?.from}.`,
+      ? `New calls of ${named.service} go to ${earlier} already.`
+      : `New calls of ${named?.service} go to ${earlier}, in place of ${named?.from}.`,
     others.length > 0 &&
       `That deployment also serves ${others.map(({ service }) => service).join(", ")}, which ${others.length === 1 ? "goes" : "go"} back too.`,
     count > 0 && `${counted(count, "open invocation goes", "open invocations go")} back${whoseText(tags)}.`,
     count + stay === 0 && `No invocation is open on ${named?.from}.`,
-    tried > 0 && `${counted(tried, "is", "are")} tried at once, without repeating a step that has succeeded.`,
+    tried > 0 && `${counted(tried, "is", "are")} tried ${when}, without repeating a step that has succeeded.`,
     waiting > 0 && `${counted(waiting, "waits, and goes", "wait, and go")} on waiting.`,
     running > 0 &&
       `${counted(running, "executes a step, and follows", "execute a step, and follow")} after it.`,

@@ -85,7 +85,7 @@ export const rollBack: Command = defineCommand({
 
 function show(rollBack: RollBack, out: Output): void {
   out.print(out.paint("bold", rollBack.dryRun ? "The plan:" : "Rolled back."));
-  for (const sentence of rollBackSentences(rollBack)) out.print(shownLine(sentence));
+  for (const sentence of rollBackSentences(rollBack, out.now)) out.print(shownLine(sentence));
   for (const caution of rollBackCautions(rollBack)) out.print(out.paint("yellow", shownLine(caution)));
   const failures = rollBackFailures(rollBack);
   if (failures !== undefined) out.print(shownLine(failures));

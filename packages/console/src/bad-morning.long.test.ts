@@ -1,0 +1,293 @@
+/**
+ * Someone is on call on the bad morning. Each of their questions has its right answer within three clicks from the overview: on a phone
+ * and at a desk, with the mouse and with the keyboard. Then they stop the damage and mend it.
+ */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import { after, afterEach, before, describe, test } from "node:test";
+
+import { withClockTimes } from "@holdfast/protocol";
+import { until } from "@holdfast/testkit";
+
+import { BEHIND_APPROVAL, CUSTOMERS, UNPAID_ORDERS } from "../../server/src/admin/testing/shop-week/week.ts";
+import { badMorning } from "./testing/bad-morning.ts";
+import { IN_BROWSER, launch } from "./testing/browser.ts";
+import { findHardToUse, heading, openTab, press } from "./testing/tabs.ts";
+import { Visitor } from "./testing/visitor.ts";
+
+const CLICKS_MAX = 3;
+const PHONE = { width: 390, height: 844 };
+const DESK = { width: 1360, height: 900 };
+
+const opened = new AsyncDisposableStack();
+const complaints: string[] = [];
+let morning: Awaited<ReturnType<typeof badMorning>>;
+let browser;
+/** The idempotency keys that pages have shown for the step "charge", with their orders. */
+const keysSeen = new Map<string, string>();
+
+const incident = (you, name) => you.page.getByRole("article", { name });
+const payments = (you) => incident(you, /billing\/charge fails/);
+const dialog = (you) => you.page.getByRole("dialog");
+const list = (you) => you.page.getByRole("table", { name: "Invocations" });
+
+async function visitor(viewport, usesKeys): Promise<Visitor> {
+  const page = await openTab({ browser, complaints, look: { viewport } });
+  return new Visitor(page, morning.server.adminUrl, usesKeys);
+}
+
+/** Each way begins at the overview. A question with several parts has one for each. */
+const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> = {
+  "What needs someone right now?": [
+    async (you) => {
+      const titles = await you.page.getByRole("article").getByRole("heading").allInnerTexts();
+      assert.match(titles[0], /^Urgent\s+billing\/charge fails/);
+      for (const title of [/accounts\/ada/, /wait for each other/, /"download" of import/, /reminders/])
+        assert.equal(titles.filter((each) => title.test(each)).length, 1, `${title} in ${titles}`);
+      // One poisoned order can wait, and what sleeps is no incident.
+      assert.doesNotMatch(titles.join(), /shipping|trials|cleanup/);
+      await you.sees(/shipping\/ship/);
+    },
+  ],
+  "When did it begin, and with which release?": [
+    async (you) => {
+      const { createdAt } = await morning.holdfast.admin.deployments.get(morning.deployments["billing-2"]);
+      const time = withClockTimes(createdAt.replace(/:\d\d\.\d+Z$/, "Z"), Date.now());
+      await heading(you.page, `billing/charge fails since the release of ${time}`);
+      await you.button("Roll back…", payments(you));
+      await you.sees(`in place of ${morning.deployments["billing-2"]}`, dialog(you));
+    },
+  ],
+  "Whose orders are affected?": [
+    async (you) => {
+      await you.link(new RegExp(`^${UNPAID_ORDERS} calls of ${CUSTOMERS.length} customers`), payments(you));
+      await you.button("Count by customer");
+      const counted = you.page.locator(".by-tag").getByRole("link");
+      await counted.first().waitFor();
+      assert.deepEqual((await counted.allInnerTexts()).toSorted(), CUSTOMERS.toSorted());
+    },
+  ],
+  "Why has this customer's payment not gone through?": [
+    async (you) => {
+      await you.link("bo", payments(you));
+      await heading(you.page, "5 invocations");
+      await you.link("billing/charge", list(you));
+      await heading(
+        you.page,
+        /step `charge` failed \d+ times, next try .*401 for unpaid-\d*1: unknown API key/i,
+      );
+    },
+  ],
+  "Who is in whose way?": [
+    (you) => incident(you, "wallets/ada and wallets/bo wait for each other").waitFor(),
+    async (you) => {
+      await you.link("Who holds it");
+      await you.link("accounts/ada");
+      await heading(you.page, new RegExp(`^Held by raiseLimit for 5.*, and ${BEHIND_APPROVAL} wait for it$`));
+      await you.sees(/held by accounts\/ada\/raiseLimit, which waits for awakeable/);
+    },
+    async (you) => {
+      await you.link(/^1 Wait for their turn under a limit/);
+      await you.link("import/catalogue", list(you));
+      await you.link("import/catalogue", you.page.locator("h2:text('Who holds the slots') + ul"));
+      await heading(you.page, /^Executes step `download` since 2h/);
+    },
+  ],
+  "What happens if nobody acts?": [
+    (you) =>
+      you.sees(/Their tries end between .*\d\d:\d\d and .*\d\d:\d\d\. Then they are paused/, payments(you)),
+    async (you) => {
+      await you.goTo("Invocations");
+      await you.link("Delayed");
+      await heading(you.page, "8 invocations");
+      // All reminders were sent before the first removal, and they start by turns.
+      const [remind, remove] = ["reminders/remind", "cleanup/remove"];
+      const shown = async () => (await list(you).locator(".of").allTextContents()).join();
+      const soonestFirst = [remind, remove, remind, remove, remind, remove, remove, remove].join();
+      await until(async () => (await shown()) === soonestFirst, "the delayed sends, by their start");
+    },
+  ],
+  "Can just these be tried again, on code that works?": [
+    async (you) => {
+      await you.button("Roll back…", payments(you));
+      await you.sees(`New calls of billing go to ${morning.deployments["billing-1"]}`, dialog(you));
+      await you.sees(`${UNPAID_ORDERS} open invocations go back (customer: ada, bo, cy,`, dialog(you));
+      await you.sees(/tried at once/, dialog(you));
+    },
+  ],
+  "What keeps a card from being charged twice?": [
+    async (you) => {
+      await you.link("ada", payments(you));
+      await you.link("billing/charge", list(you));
+      await you.use(you.page.locator("summary", { hasText: "step charge" }));
+      const told = await you.page.getByText(/^Executed \d+ times, with the idempotency key/).innerText();
+      const order = /unpaid-\d+/.exec(await you.page.getByRole("main").innerText())[0];
+      keysSeen.set(/idempotency key ([\w:]+)/.exec(told)[1], order);
+    },
+  ],
+  "How is the damage stopped?": [
+    async (you) => {
+      await you.button("Pause billing…", payments(you));
+      await you.sees("No attempt begins", dialog(you));
+      await you.sees("Answer callers with 503", dialog(you));
+    },
+  ],
+  "What did the night shift change?": [
+    async (you) => {
+      await you.goTo("Who did what");
+      const entry = you.page.getByRole("listitem").filter({ hasText: "night-shift" });
+      assert.match(await entry.innerText(), /set limit imports: concurrency 1\s+imports slowed the database/);
+    },
+  ],
+  "Is the server itself well, and how long does its disk last?": [
+    async (you) => {
+      await you.goTo("Health");
+      await heading(you.page, /^The server (is healthy|works)/);
+      await you.sees(/At this rate the disk is full in (1[7-9]|2[0-2]) ?d/);
+    },
+  ],
+  "Where is a wrong value put right?": [
+    async (you) => {
+      await you.link("Who holds it");
+      await you.link("stock/product-3");
+      await you.button("Change onShelf");
+      assert.equal(await you.page.getByLabel("onShelf as JSON").inputValue(), "-40");
+    },
+  ],
+  "What takes longer than it should, and in which step?": [
+    (you) => incident(you, /The step "download" of import\/catalogue runs for 2h.*, usually 4s/).waitFor(),
+    async (you) => {
+      await you.goTo("Services");
+      await you.link("search");
+      const plot = you.page.getByRole("figure").filter({ hasText: "Step write the index" });
+      await you.sees(/slower since the release of .*: 9\d\d ?ms, before 150 ?ms/, plot);
+    },
+  ],
+};
+
+describe("the bad morning", IN_BROWSER, () => {
+  before(async () => {
+    const library = join(import.meta.dirname, "../../../tools/package/library.mjs");
+    execFileSync(process.execPath, [library, "console"]);
+    morning = await badMorning(opened);
+    browser = opened.use(await launch());
+    const needSomeone = async () =>
+      (await morning.holdfast.admin.incidents()).open.filter(
+        ({ severity, service }) => service && severity !== "note",
+      );
+    await until(async () => (await needSomeone()).length === 5, "five incidents", { timeoutMs: 240_000 });
+  });
+  afterEach(() => assert.deepEqual(complaints.splice(0), []));
+  after(() => opened.disposeAsync());
+
+  for (const viewport of [PHONE, DESK]) {
+    for (const usesKeys of [false, true]) {
+      test(`${viewport.width} pixels, ${usesKeys ? "keyboard" : "mouse"}`, async (t) => {
+        const you = await visitor(viewport, usesKeys);
+        t.after(() => you.page.context().close());
+        const counts: string[] = [];
+        for (const [question, ways] of Object.entries(QUESTIONS)) {
+          await t.test(question, async () => {
+            const clicks: number[] = [];
+            for (const way of ways) {
+              await you.begin();
+              await way(you);
+              clicks.push(you.clicks);
+            }
+            assert.ok(Math.max(...clicks) <= CLICKS_MAX, `${clicks} clicks`);
+            counts.push(clicks.join("/"));
+          });
+        }
+        t.diagnostic(`clicks: ${counts.join(" ")}`);
+      });
+    }
+  }
+
+  test("no incident, plot or dialog is hard to read, to hear, or wider than the window", async () => {
+    const { admin } = morning.holdfast;
+    const [{ id }] = (await admin.incidents()).open;
+    const [waiting] = (await admin.invocations.list({ status: ["ready"] })).items;
+    const dialogs = { "/services/billing": "Roll back…", "/services/mail": "Pause its calls…" };
+    const pages = [
+      "/",
+      `/incidents/${id}`,
+      `/invocations/${waiting.id}`,
+      "/objects/accounts/ada",
+      "/services/search",
+      "/health",
+    ];
+    const open = async (look) => {
+      const page = await openTab({ browser, complaints, look, blocked: ["**/changes*"] });
+      await page.goto(morning.server.adminUrl);
+      return page;
+    };
+    const found = await findHardToUse(
+      open,
+      morning.server.adminUrl,
+      [...pages, ...Object.keys(dialogs)],
+      async (page, path) => {
+        if (path in dialogs) await press(page, dialogs[path]);
+      },
+    );
+    assert.deepEqual(found, []);
+  });
+
+  test("the wrong value is mended, with the keyboard", async () => {
+    const you = await visitor(DESK, true);
+    await you.begin();
+    await QUESTIONS["Where is a wrong value put right?"][0](you);
+    await you.type(you.page.getByLabel("onShelf as JSON"), "40");
+    await you.button("Save");
+    await until(
+      async () => (await morning.holdfast.admin.state.get("stock", "product-3")).entries.onShelf === 40,
+    );
+  });
+
+  test("after a pause and a roll back, with the keyboard on a phone, every order is paid once", async () => {
+    const { holdfast, charged } = morning;
+    const paid = () => [...charged.values()].filter((order) => order.startsWith("unpaid-"));
+    const you = await visitor(PHONE, true);
+    await you.begin();
+    await you.button("Pause billing…", payments(you));
+    await you.type(dialog(you).getByLabel("Why"), "the gateway refuses our key");
+    await you.button("Pause", dialog(you));
+    await you.sees("billing/* is paused: the gateway refuses our key");
+
+    await you.button("Roll back…", payments(you));
+    await you.sees(`${UNPAID_ORDERS} open invocations go back`, dialog(you));
+    await you.type(dialog(you).getByLabel("Why"), "payments fail since the release");
+    await you.button("Roll back", dialog(you));
+    await you.sees("billing is rolled back", dialog(you));
+    await dialog(you).getByRole("button", { name: "Undo…" }).waitFor();
+    assert.deepEqual(paid(), []);
+    await you.button("Resume billing", dialog(you));
+    await you.button("Close", dialog(you));
+
+    const orders = Array.from({ length: UNPAID_ORDERS }, (_, n) => `unpaid-${n}`);
+    const open = async () =>
+      (await holdfast.admin.invocations.list({ service: "orders", status: ["running", "suspended"] })).items;
+    await until(
+      async () => (await open()).map(({ key }) => key).join() === "poisoned",
+      "only the poisoned order is open",
+      { timeoutMs: 120_000 },
+    );
+    // The bank charges once for each key, so an order with two keys would be here twice.
+    assert.deepEqual(paid().toSorted(), orders.toSorted());
+    assert.equal(new Set(charged.values()).size, charged.size);
+    assert.ok(keysSeen.size > 0);
+    for (const [key, order] of keysSeen) assert.equal(charged.get(key), order);
+
+    await you.link(/billing\/charge fails since the release of .* from .* to /);
+    await you.sees(/^Healed\./);
+    const { items } = await holdfast.admin.audit({ limit: 3 });
+    assert.deepEqual(
+      items.map(({ action, reason }) => [action, reason]),
+      [
+        ["resume calls", undefined],
+        ["roll back", "payments fail since the release"],
+        ["pause calls", "the gateway refuses our key"],
+      ],
+    );
+  });
+});
