@@ -248,6 +248,11 @@ describe("the bad morning", IN_BROWSER, () => {
     const { holdfast, charged } = morning;
     const paid = () => [...charged.values()].filter((order) => order.startsWith("unpaid-"));
     const you = await visitor(PHONE, true);
+    // The server keeps no incident that was gone within a minute.
+    const metrics = async () => (await fetch(`${morning.server.adminUrl}/metrics`)).text();
+    await until(async () => /^holdfast_incident\{.*"billing"/m.test(await metrics()), "the incident counts", {
+      timeoutMs: 120_000,
+    });
     await you.begin();
     await you.button("Pause billing…", payments(you));
     await you.type(dialog(you).getByLabel("Why"), "the gateway refuses our key");
@@ -261,6 +266,14 @@ describe("the bad morning", IN_BROWSER, () => {
     await you.sees("billing is rolled back", dialog(you));
     await dialog(you).getByRole("button", { name: "Undo…" }).waitFor();
     assert.deepEqual(paid(), []);
+    // The earlier release is not blamed for the calls that wait on it now.
+    const worst = async () => (await holdfast.admin.incidents()).open[0];
+    await until(
+      async () => (await worst()).actions.every(({ kind }) => kind !== "roll-back"),
+      "no roll back is offered",
+      { timeoutMs: 120_000 },
+    );
+    assert.match((await worst()).title, /^billing\/charge fails since the release of /);
     await you.button("Resume billing", dialog(you));
     await you.button("Close", dialog(you));
 

@@ -44,6 +44,8 @@ type Stopped = Seen & {
   readonly group: string;
   readonly cause: string;
   readonly deployment: string;
+  /** Another one after a roll back, until it has been tried again. */
+  readonly failedOn: string;
   readonly pausedAt: number | undefined;
   readonly end: TriesEnd | undefined;
 };
@@ -128,6 +130,7 @@ function stoppedOf(
     group: failureGroupOf(row, seen),
     cause: short(seen.where === "" ? seen.message : `${seen.where}: ${seen.message}`),
     deployment: row.deployment ?? "",
+    failedOn: (STOPPED.includes(row.status) ? row.deployment : row.recordedOn || row.deployment) ?? "",
     pausedAt,
     end: pausedAt === undefined ? triesEnd(tables, row, survey.now) : undefined,
   };
@@ -195,7 +198,7 @@ async function manyFail(
   const { words, rollBack } = beginningOf(
     survey,
     handler,
-    usual.map(({ deployment }) => deployment),
+    usual.map(({ failedOn }) => failedOn),
     since,
   );
   const current = survey.engine.tables.service(handler.service)?.deployment;
