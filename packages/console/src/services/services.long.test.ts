@@ -75,7 +75,7 @@ describe("services in the console", IN_BROWSER, () => {
 
   test("a deployment in use is removed only after the page has said what would be lost", async () => {
     const page = await rig.open("/services");
-    await page.getByRole("button", { name: "Remove…" }).last().click();
+    await page.getByRole("button", { name: "Remove…" }).first().click();
     const question = page.getByRole("region", { name: /^Remove dp_1/ });
     await question.getByText(/is in use: .*1 live invocation is bound to it/).waitFor();
     await press(question, "Leave it");
