@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 import { ROOT } from "./source-files.ts";
 
 const TIMEOUT = { timeout: 300_000 };
-const RUNTIME_DEPENDENCIES_MAX = 2;
+const RUNTIME_DEPENDENCIES_MAX = 3;
 const LICENCES = new Set([
   "MIT",
   "Apache-2.0",

@@ -62,12 +62,13 @@ function sidesOf({ journal, createdAt = "" }: Run): readonly ComparedSide[] {
       const outcome = entry.completedBy === undefined ? undefined : byIndex.get(entry.completedBy);
       const { value = isOutput(entry) ? entry.value : undefined, failure = entry.failure } = outcome ?? {};
       const { completedAt } = entry;
-      // A restart has kept the command with its old time, and executed it again.
-      const at = entry.at < createdAt && createdAt <= (completedAt ?? "") ? createdAt : entry.at;
+      // A restart keeps entries with their old times. A result that it has kept took no time in this run.
+      const at = entry.at < createdAt ? createdAt : entry.at;
+      const hasTaken = completedAt !== undefined && completedAt >= createdAt;
       return {
         entry,
         isOpen: entry.completed === false,
-        ...(completedAt === undefined ? {} : { tookMs: Date.parse(completedAt) - Date.parse(at) }),
+        ...(hasTaken ? { tookMs: Date.parse(completedAt) - Date.parse(at) } : {}),
         ...(value === undefined ? {} : { value }),
         ...(failure === undefined ? {} : { failure }),
       };
