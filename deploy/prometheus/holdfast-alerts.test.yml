@@ -12,6 +12,9 @@ tests:
       - { series: 'holdfast_disk_size_bytes{instance="a"}', values: "1000x60" }
       - { series: 'holdfast_problems{instance="a",code="degraded"}', values: "0x60" }
       - { series: 'holdfast_checkpoint_age_seconds{instance="a"}', values: "9x60" }
+      - { series: 'holdfast_blocked_invocations{instance="a"}', values: "0x60" }
+      - { series: 'holdfast_ended_invocations_total{instance="a",outcome="succeeded"}', values: "0+100x60" }
+      - { series: 'holdfast_ended_invocations_total{instance="a",outcome="failed"}', values: "0+1x60" }
       - { series: 'holdfast_ingress_refused_requests_total{instance="a",error="overloaded"}', values: "3x60" }
       - { series: 'holdfast_oldest_waiting_seconds{instance="a",reason="event"}', values: "1000000x60" }
       # Another server takes over after half an hour, and the one before is away for two minutes.
@@ -121,6 +124,30 @@ tests:
             exp_annotations:
               summary: "accounts/ada: queue, and 38 invocations are hit"
               action: "http://c/#/incidents/2 says who is hit, and has the way out. So does holdfast incidents."
+
+  - name: an engine without incidents has rules of its own for handlers and queues, and a server is not told twice
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_incidents{instance="server"}', values: "0x60" }
+      - { series: 'holdfast_blocked_invocations{instance="program"}', values: "7x60" }
+      - { series: 'holdfast_waiting_invocations{instance="program",reason="paused"}', values: "2x60" }
+      - { series: 'holdfast_oldest_waiting_seconds{instance="program",reason="key"}', values: "0+60x60" }
+      - { series: 'holdfast_ended_invocations_total{instance="program",outcome="failed"}', values: "0+20x60" }
+      - { series: 'holdfast_attempts_total{instance="program",outcome="failed"}', values: "0+80x60" }
+      - { series: 'holdfast_blocked_invocations{instance="server"}', values: "7x60" }
+      - { series: 'holdfast_waiting_invocations{instance="server",reason="paused"}', values: "2x60" }
+      - { series: 'holdfast_oldest_waiting_seconds{instance="server",reason="key"}', values: "0+60x60" }
+      - { series: 'holdfast_ended_invocations_total{instance="server",outcome="failed"}', values: "0+20x60" }
+      - { series: 'holdfast_attempts_total{instance="server",outcome="failed"}', values: "0+80x60" }
+    promql_expr_test:
+      - expr: sum by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples:
+          - { labels: '{alertname="HoldfastHandlersUnreachable", instance="program"}', value: 1 }
+          - { labels: '{alertname="HoldfastInvocationsPaused", instance="program"}', value: 1 }
+          - { labels: '{alertname="HoldfastInvocationsFail", instance="program"}', value: 1 }
+          - { labels: '{alertname="HoldfastAttemptsFail", instance="program"}', value: 1 }
+          - { labels: '{alertname="HoldfastQueueStuck", instance="program"}', value: 1 }
 
   - name: the rest of what needs a person at once
     interval: 1m

@@ -74,13 +74,54 @@ groups:
             {{ $labels.kind }}, and {{ $value }} invocations are hit
           action: "{{ $labels.page }} says who is hit, and has the way out. So does holdfast incidents."
 
+      # The next four, and the queues of keys in the fifth, are for metrics without incidents: engine.metrics() inside a program.
+      - alert: HoldfastHandlersUnreachable
+        expr: holdfast_blocked_invocations > 0 unless on (instance) holdfast_incidents
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $value }} invocations of {{ $labels.instance }} wait for handlers that cannot be reached"
+          action: "holdfast health names the address. Start the process there, or resume the invocations on another deployment."
+
+      - alert: HoldfastInvocationsPaused
+        expr: holdfast_waiting_invocations{reason="paused"} > 0 unless on (instance) holdfast_incidents
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $value }} invocations of {{ $labels.instance }} are paused"
+          action: "holdfast invocations list --status paused shows why. Mend the cause, then holdfast invocations resume --status paused."
+
+      - alert: HoldfastInvocationsFail
+        expr: >-
+          sum by (instance, service, handler) (rate(holdfast_ended_invocations_total{outcome="failed"}[10m]))
+          / sum by (instance, service, handler) (rate(holdfast_ended_invocations_total[10m]))
+          > 0.1 unless on (instance) holdfast_incidents
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of {{ $labels.service }}/{{ $labels.handler }} end with a failure"
+          action: "holdfast invocations list --result failure --after 1h shows the errors."
+
+      - alert: HoldfastAttemptsFail
+        expr: >-
+          sum by (instance, service, handler) (rate(holdfast_attempts_total{outcome="failed"}[10m]))
+          / sum by (instance, service, handler) (rate(holdfast_attempts_total[10m]))
+          > 0.5 unless on (instance) holdfast_incidents
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Most attempts of {{ $labels.service }}/{{ $labels.handler }} fail and are repeated"
+          action: "holdfast invocations list --status backing-off shows the errors."
+
       - alert: HoldfastQueueStuck
-        expr: holdfast_oldest_waiting_seconds{reason="limit"} > 1800
+        expr: >-
+          holdfast_oldest_waiting_seconds{reason="limit"} > 1800
+          or (holdfast_oldest_waiting_seconds{reason="key"} > 1800 unless on (instance) holdfast_incidents)
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "An invocation of {{ $labels.instance }} has waited under a limit for {{ $value | humanizeDuration }}"
-          action: "holdfast invocations list --status ready --order asc shows it, and describe what it waits for."
+          summary: "An invocation of {{ $labels.instance }} has been in a queue for {{ $value | humanizeDuration }}"
+          action: "holdfast invocations list --status queued,ready --order asc shows it, and describe what it waits for."
 
       - alert: HoldfastRefusesCalls
         expr: >-

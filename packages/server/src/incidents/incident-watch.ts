@@ -68,14 +68,13 @@ export class IncidentWatch {
   }
 
   measure(): readonly Sample[] {
-    return this.#ledger
-      .counting()
-      .slice(0, SERIES_MAX)
-      .map((incident) => {
-        const { kind, severity, service = "", handler = "", key = "" } = incident;
-        const page = addressOf(this.#sources.consoleUrl, incident);
-        return sample("holdfast_incident", incident.calls, kind, severity, service, handler, key, page);
-      });
+    const counting = this.#ledger.counting();
+    const each = counting.slice(0, SERIES_MAX).map((incident) => {
+      const { kind, severity, service = "", handler = "", key = "" } = incident;
+      const page = addressOf(this.#sources.consoleUrl, incident);
+      return sample("holdfast_incident", incident.calls, kind, severity, service, handler, key, page);
+    });
+    return [...each, sample("holdfast_incidents", counting.length)];
   }
 
   close(): void {

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { handler, object, service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
+import { sample } from "../metrics/sample.ts";
 import { START, WatchRig } from "./testing/watch-rig.ts";
 
 const tags = (customer: string) => ({ customer });
@@ -78,7 +79,8 @@ test("a release that fails for everybody pages once, across a restart and an abs
   assert.deepEqual(await rig.sent(2), ["began failing page", "healed failing page"]);
   await rig.release("second", broken);
   const past = (await rig.after(0)).healed.find(({ id }) => id === incident.id);
-  assert.deepEqual([past.impact, past.since, rig.watch.measure()], [incident.impact, incident.since, []]);
+  assert.deepEqual([past.impact, past.since], [incident.impact, incident.since]);
+  assert.deepEqual(rig.watch.measure(), [sample("holdfast_incidents", 0)]);
   assert.ok(past.healedAt > past.since);
 });
 

@@ -300,6 +300,12 @@ const process = {
       "What is wrong with the server or around it, by code. `degraded` and `failed` are about the server itself",
     advice: "`holdfast health` has a sentence for each that says what to do",
   },
+  holdfast_incidents: {
+    kind: "gauge",
+    meaning:
+      "Incidents, counted as in the next row but without its limit. Absent from `engine.metrics()`, like the next",
+    advice: "Where it is absent, the alert rules judge handlers and queues by their counters",
+  },
   holdfast_incident: {
     kind: "gauge",
     labels: ["kind", "severity", "service", "handler", "key", "page"],
