@@ -5,6 +5,8 @@ import { handler, object, service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { sample } from "../metrics/sample.ts";
+import { beginningOf } from "./release.ts";
+import { Survey } from "./survey.ts";
 import { START, WatchRig } from "./testing/watch-rig.ts";
 
 const tags = (customer: string) => ({ customer });
@@ -82,6 +84,70 @@ test("a release that fails for everybody pages once, across a restart and an abs
   assert.deepEqual([past.impact, past.since], [incident.impact, incident.since]);
   assert.deepEqual(rig.watch.measure(), [sample("holdfast_incidents", 0)]);
   assert.ok(past.healedAt > past.since);
+});
+
+test("an old release is not blamed when its successes are no longer kept", async (t) => {
+  const working = shop(() => undefined);
+  const rig = await WatchRig.start(t, working);
+  await rig.after(1);
+  let isDown = false;
+  await rig.release(
+    "second",
+    shop(() => (isDown ? new Error("down") : undefined)),
+  );
+  await order(rig, "ada bo");
+  await rig.after(2 * 24 * 60);
+  isDown = true;
+  await order(rig, "ada bo cy");
+  const [{ title, actions }] = (await rig.after(1)).open;
+  assert.match(title, /^billing\/charge fails since 2030-01-09/);
+  assert.equal(actions[0].kind, "pause");
+});
+
+test("after a roll back, the release that was taken back is not offered as the way out", async (t) => {
+  const { past } = await WatchRig.start(
+    t,
+    shop(() => undefined),
+  );
+  const { engine } = past;
+  const { manifest, metadata, headers } = engine.tables.deployments.get(
+    engine.tables.service("billing").deployment,
+  );
+  const wayOutOf = async (id: string) => {
+    await past.advanceTo(past.clock.now() + 120_000);
+    // Nothing is called, so nothing asks this address.
+    const deployment = { id, url: `http://127.0.0.1/${id}`, manifest, metadata, headers };
+    await engine.propose({
+      kind: "register-deployment",
+      ...deployment,
+      force: true,
+      breaking: false,
+      dryRun: false,
+    });
+    await past.advanceTo(past.clock.now() + 120_000);
+    const charge = { service: "billing", handler: "charge" };
+    return beginningOf(new Survey(engine, new Map()), charge, [id], engine.now()).rollBack?.to;
+  };
+  await wayOutOf("dp_good");
+  assert.equal(await wayOutOf("dp_broken"), "dp_good");
+  assert.equal(await wayOutOf("dp_good"), undefined);
+  assert.equal(await wayOutOf("dp_next"), "dp_good");
+});
+
+test("an old incident that is mended as soon as it is seen stays among the healed, and is not sent", async (t) => {
+  let error = new Error("down");
+  const services = shop(() => error);
+  const rig = await WatchRig.start(t, services);
+  rig.watch.close();
+  await order(rig, "ada bo cy");
+  // Their second tries come 120 to 160 seconds after the first.
+  await rig.past.advanceTo(START + 105_000);
+  await rig.release("first", services);
+  const [{ id }] = (await rig.after(0)).open;
+  error = undefined;
+  const { open, healed } = await rig.after(1);
+  assert.deepEqual([open, healed.map((one) => [one.id, one.severity])], [[], [[id, "page"]]]);
+  assert.deepEqual([(await rig.after(6)).healed.length, rig.asked], [1, 0]);
 });
 
 test("poisoned orders among good ones stay small, until they have been left paused for an hour", async (t) => {

@@ -77,6 +77,9 @@ export class Ledger {
     for (const [identity, entry] of this.#lasting) {
       const before = { ...entry };
       const isFound = this.#found.has(identity);
+      // It had lasted before it was first seen, as after a start. Who has just mended it finds it among the healed; nobody is told.
+      if (!isFound && entry.severity !== "note" && entry.seenAt - entry.since >= COUNTS_AFTER_MS)
+        entry.counted ??= "note";
       if (!isFound && (entry.counted === undefined || this.#hasBecomeWorse(entry))) {
         this.#lasting.delete(identity);
         if (entry.counted !== undefined) changes.push({ key: PREFIX + entry.id, text: undefined });
@@ -138,6 +141,8 @@ export class Ledger {
   }
 
   #goOn(entry: Entry, now: number): News["event"] | undefined {
+    // A severity counts only when it has lasted without a break.
+    if (entry.healedAt !== undefined) entry.risenAt = now;
     entry.healedAt = undefined;
     const { counted, severity, risenAt, worst } = entry;
     const waitMs = severity !== "note" ? COUNTS_AFTER_MS : worst.kind === "pause" ? 0 : NOTE_COUNTS_AFTER_MS;

@@ -42,10 +42,15 @@ export function beginningOf(
     (group) => isOf(of)(group) && group.deployment === row.id && group.result === "success",
   );
   const isFirst = to === undefined && releases.length < 2;
-  if (isFirst || (succeeded > 0 && since - at > SOON_MS)) return plain;
+  // That no success is stored says nothing once retention may have removed them.
+  const { journalRetentionMs } = engine.tables.handlerSettings(row.id, service, of.handler);
+  const mayHaveWorked = succeeded > 0 || survey.now - at > journalRetentionMs;
+  if (isFirst || (mayHaveWorked && since - at > SOON_MS)) return plain;
   const words = `since the release of ${sentenceTime(at)}`;
   const isCurrent = engine.tables.service(service)?.deployment === row.id;
-  if (!isCurrent || to === undefined || !serving.some(({ id }) => id === to)) return { words };
+  // After a roll back, the release before is the one that was taken back.
+  const isEarlier = serving.some(({ id, createdAt }) => id === to && createdAt <= row.createdAt);
+  if (!isCurrent || to === undefined || !isEarlier) return { words };
   const [page, line] = [
     pageOf(["services", service]),
     command("services", "roll-back", service, "--to", to, "--because", "it fails"),

@@ -93,7 +93,7 @@ async function aboutQueue(survey: Survey, { object, length, since }: Queue, { te
     key: short(key),
     since,
     impact: `${counted(length, "call")}${whose(tags, length > QUEUED_READ)} ${length === 1 ? "waits" : "wait"} for ${service}/${short(key)}`,
-    cause: short(text),
+    cause: short(text.replaceAll("`", "")),
     calls: length,
     tags,
     page: pageOf(["objects", service, key], inScope),
@@ -148,13 +148,16 @@ async function standing(
     title: `The queue of ${about.service}/${about.key} stands since ${sentenceTime(queue.since)}, behind ${BEHIND[reason] ?? short(cause.target)}`,
     outlook:
       until === undefined ? withoutEnd : `The wait ends by itself at ${sentenceTime(Date.parse(until))}`,
-    actions: [wayOut(cause), cancelAction("Cancel the holder", queue.holder)],
+    actions: [...waysOut(cause), cancelAction("Cancel the holder", queue.holder)],
   };
 }
 
-function wayOut({ id, service, key, waitingFor = [] }: InvocationSummary): IncidentAction {
+function waysOut({ id, service, key, waitingFor = [] }: InvocationSummary): IncidentAction[] {
   const wait = waitingFor.find(({ kind }) => kind === "awakeable" || kind === "promise");
-  if (wait === undefined) return describeAction("Look at the cause", id);
+  if (wait === undefined) return [describeAction("Look at the cause", id)];
   const what = wait.awakeableId === undefined ? [`${service}/${key}`, wait.name ?? ""] : [wait.awakeableId];
-  return openAction("Decide", pageOf(["invocations", id]), "promises", "resolve", ...what, "VALUE");
+  return [
+    describeAction("See what is asked", id),
+    openAction("Decide", pageOf(["invocations", id]), "promises", "resolve", ...what, "VALUE"),
+  ];
 }

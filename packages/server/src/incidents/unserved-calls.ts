@@ -1,6 +1,6 @@
 /** Finds calls whose code nobody serves: what the watch over versions knows, and delayed sends to handlers that are switched off. */
 
-import type { DeploymentRow } from "@holdfast/engine";
+import { IN_PROCESS_SCHEME, type DeploymentRow } from "@holdfast/engine";
 import {
   MINUTE,
   OPEN_STATUSES,
@@ -146,6 +146,9 @@ async function switchedOff(
   const refusal = engine.health().deploymentRefusals?.get(id);
   const actions: IncidentAction[] = [
     openAction("See the deployment", pageOf(["services"]), "deployments", "describe", id),
+    ...(url.startsWith(IN_PROCESS_SCHEME)
+      ? []
+      : [openAction("Change the address", pageOf(["services"]), "deployments", "move", id, "URL")]),
   ];
   return {
     identity: `unserved ${id}`,
