@@ -55,6 +55,7 @@ test("a mistake in the words ends with 2, on stderr, with what was probably mean
     [["send", "a/b", "--header", "x"], /name: value/],
     [["state", "get", "counter"], /not the address of an object/],
     [["state", "set", "counter/a", "count"], /name=json/],
+    [["promises", "resolve", "deploy/a", "approval", "VALUE"], /VALUE stands for your answer/],
     [["state", "set", "counter/a", "count=x"], /The value of count is not JSON/],
     [["state", "patch", "counter/a", "[1]"], /not a JSON object/],
     [["invocations", "list", "--status", "pausd"], /Did you mean "paused"\?/],

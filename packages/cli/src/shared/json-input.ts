@@ -53,6 +53,11 @@ function parse(text: string, what: string): unknown {
   try {
     return JSON.parse(text) as unknown;
   } catch (error) {
+    // Commands that others print have this word. With quotes it would pass, and decide something.
+    if (text === "VALUE")
+      throw usageError("VALUE stands for your answer", {
+        hint: `Put JSON in its place, such as true or '"yes"'.`,
+      });
     const isWord = /^[^\s{}[\]"]+$/.test(text);
     throw usageError(`The ${what} is not JSON: ${messageOf(error)}`, {
       hint: isWord
