@@ -44,7 +44,9 @@ export function ServiceHistory({ service }: { readonly service: string }): JSX.E
       </ul>
       {history !== undefined && handlers.size === 0 && <p class="empty">Nothing was called in this time.</p>}
       {history !== undefined && release !== undefined && handlers.size > 0 && (
-        <p class="more">A dashed line is a release; the last was at {shownMoment(release.at, history.to)}.</p>
+        <p class="more">
+          A dashed line is a release or a roll back; the last was at {shownMoment(release.at, history.to)}.
+        </p>
       )}
       {history !== undefined &&
         [...handlers].map(([handler, series]) => (
@@ -81,7 +83,7 @@ function HandlerPlots({ history, series }: HandlerPlotsProps): JSX.Element {
       {retries.total + failed.total > 0 && (
         <Plot title="Failures" lines={failures.filter(({ values }) => values.size > 0)} {...counting}>
           <em class="retry">{shownCount(retries.total)} tries</em>,{" "}
-          <em class="stop">{shownCount(failed.total)} calls for good</em>
+          <em class={failed.total > 0 ? "stop" : undefined}>{shownCount(failed.total)} calls for good</em>
         </Plot>
       )}
       {series

@@ -63,7 +63,7 @@ export function Overview(): JSX.Element {
           <Lines incidents={healed.slice(HEALED_SHOWN)} />
         </details>
       )}
-      <OpenCounts />
+      <OpenCounts incidents={open.map(({ id }) => id).join()} />
     </Page>
   );
 }
@@ -88,11 +88,12 @@ function Lines({
   );
 }
 
-function OpenCounts(): JSX.Element | null {
+/** Counts again at once when one of the `incidents` comes or goes, so that the two do not contradict each other. */
+function OpenCounts({ incidents }: { readonly incidents: string }): JSX.Element | null {
   const { admin } = useSession();
   const { value } = useAnswer(
     () => admin.invocations.count("reason", { status: OPEN_STATUSES }),
-    [],
+    [incidents],
     COUNT_EVERY_MS,
   );
   if (value === undefined) return null;

@@ -107,19 +107,19 @@ function valueAt({ counts = false }: PlotProps, { values }: PlotLine, at: number
   return values.get(at) ?? (counts ? 0 : undefined);
 }
 
-/** A single point is a dot. */
+/** A single point is a dot. Through intervals without a value the line stays level: a slope would begin before its cause. */
 function pathThrough(
   points: ReadonlyArray<readonly [x: number, value: number | undefined]>,
   top: number,
 ): string {
-  return points
-    .flatMap(([x, value]) =>
-      value === undefined
-        ? []
-        : [`${x.toFixed(2)} ${(SIZE - (value / (top || 1)) * HEIGHT_USED).toFixed(2)}`],
-    )
-    .map((point, place) => (place === 0 ? `M${point}h0` : `L${point}`))
-    .join("");
+  let path = "";
+  for (const [place, [x, value]] of points.entries()) {
+    if (value === undefined) continue;
+    const point = `${x.toFixed(2)} ${(SIZE - (value / (top || 1)) * HEIGHT_USED).toFixed(2)}`;
+    const [xBefore = x, before] = points[place - 1] ?? [];
+    path += path === "" ? `M${point}h0` : `${before === undefined ? `H${xBefore.toFixed(2)}` : ""}L${point}`;
+  }
+  return path;
 }
 
 /** "14:00:00: calls 12, release of dp_1" */
