@@ -60,7 +60,10 @@ test("no port is opened unless it is asked for", async () => {
 });
 
 test("a token is needed for every request, and for an address that others can reach", async () => {
-  await assert.rejects(open("open", { host: "0.0.0.0", port: 0, token: undefined }), /admin\.token is empty/);
+  await assert.rejects(open("open", { host: "0.0.0.0", port: 0, token: undefined }), {
+    message: /admin\.token is empty/,
+    hint: /^Give console a token/,
+  });
   await using engine = await open("open", { port: 0, token: "sesame" });
   const url = `${engine.consoleUrl}/invocations`;
   assert.equal(await statusOf(url, {}), 401);

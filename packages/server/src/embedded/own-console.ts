@@ -55,7 +55,11 @@ export async function openConsole(
   const { values } = config;
   requireSafeNode(process.versions.node);
   readAdminTokens(values["admin.tokens"]);
-  checkOpenAdmin(values, onWarning);
+  checkOpenAdmin(
+    values,
+    onWarning,
+    "Give console a token, or leave out its host. The environment is not read.",
+  );
   for (const warning of config.warnings) onWarning(warning);
   const log = new ServerLog("warn", ({ message }) => onWarning(message));
   opened.defer(() => log.close());

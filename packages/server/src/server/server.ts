@@ -127,7 +127,11 @@ function sinkOf({ onLog, onWarning, config }: ServerOptions): (line: LogLine) =>
 }
 
 /** A client of the admin API can register code and read every journal. */
-export function checkOpenAdmin(values: Config, onWarning: (message: string) => void): void {
+export function checkOpenAdmin(
+  values: Config,
+  onWarning: (message: string) => void,
+  hint = "Set admin.token (HOLDFAST_ADMIN_TOKEN) or admin.tokens, or bind the admin API to 127.0.0.1.",
+): void {
   const { "admin.host": host, "admin.port": port } = values;
   const hasToken = values["admin.token"] !== "" || values["admin.tokens"].length > 0;
   if (isLoopbackAddress(host) || hasToken) return;
@@ -140,7 +144,7 @@ export function checkOpenAdmin(values: Config, onWarning: (message: string) => v
     {},
     {
       message: `admin.host is ${host}, which others can reach, and admin.token is empty`,
-      hint: "Set admin.token (HOLDFAST_ADMIN_TOKEN) or admin.tokens, or bind the admin API to 127.0.0.1.",
+      hint,
     },
   );
 }
