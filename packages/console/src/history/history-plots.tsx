@@ -45,7 +45,8 @@ export function ServiceHistory({ service }: { readonly service: string }): JSX.E
       {history !== undefined && handlers.size === 0 && <p class="empty">Nothing was called in this time.</p>}
       {history !== undefined && release !== undefined && handlers.size > 0 && (
         <p class="more">
-          A dashed line is a release or a roll back; the last was at {shownMoment(release.at, history.to)}.
+          A dashed line is a release or a roll back; the last was at about{" "}
+          {shownMoment(release.at, history.to)}.
         </p>
       )}
       {history !== undefined &&

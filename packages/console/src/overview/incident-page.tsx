@@ -4,17 +4,14 @@ import type { JSX } from "preact";
 
 import { Page, unanswered } from "../frame/page.tsx";
 import { linkTo } from "../frame/place.ts";
-import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
 import { useBulk } from "../parts/bulk.tsx";
 import { IncidentFacts, Said } from "./incident.tsx";
+import { useIncidents } from "./use-incidents.ts";
 
-const EVERY_MS = 2_000;
 const STATES = { page: "Urgent", ticket: "Needs someone", note: "Planned, or small" };
 
 export function IncidentPage({ id }: { readonly id: string }): JSX.Element {
-  const { admin } = useSession();
-  const answer = useAnswer(() => admin.incidents(), [], EVERY_MS);
+  const answer = useIncidents();
   const bulk = useBulk(answer.askAgain);
   if (answer.value === undefined)
     return unanswered(answer, { title: "Incident", failed: "The incident could not be read" });

@@ -10,8 +10,8 @@ import { useBulk } from "../parts/bulk.tsx";
 import { shownCount } from "../parts/names.tsx";
 import { StateMark, waitState } from "../parts/state-mark.tsx";
 import { IncidentCard, IncidentLine, Said } from "./incident.tsx";
+import { useIncidents } from "./use-incidents.ts";
 
-const EVERY_MS = 2_000;
 /** A count needs a checkpoint, and a busy server makes one this often anyway. */
 const COUNT_EVERY_MS = 10_000;
 const HEALED_SHOWN = 5;
@@ -32,8 +32,7 @@ const REASONS: Readonly<Record<WaitReason, readonly [text: string, section?: str
 };
 
 export function Overview(): JSX.Element {
-  const { admin } = useSession();
-  const answer = useAnswer(() => admin.incidents(), [], EVERY_MS);
+  const answer = useIncidents();
   const bulk = useBulk(answer.askAgain);
   const { value, error } = answer;
   if (value === undefined)

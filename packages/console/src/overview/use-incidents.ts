@@ -1,0 +1,22 @@
+/** The server's incidents, kept up to date. */
+import type { IncidentReport } from "@holdfast/protocol";
+import { useEffect, useRef } from "preact/hooks";
+
+import { useSession } from "../frame/session.ts";
+import { useAnswer, type Answer } from "../frame/use-answer.ts";
+
+const EVERY_MS = 2_000;
+
+/** For some seconds the server repeats its last look, which lacks the change that made the page ask. Then the page asks again. */
+export function useIncidents(): Answer<IncidentReport> {
+  const { admin } = useSession();
+  const answer = useAnswer(() => admin.incidents(), [], EVERY_MS);
+  const lookedAt = useRef<string | undefined>(undefined);
+  useEffect(() => {
+    const isRepeated = answer.value !== undefined && answer.value.at === lookedAt.current;
+    lookedAt.current = answer.value?.at;
+    const timer = isRepeated ? setTimeout(answer.askAgain, EVERY_MS) : undefined;
+    return () => clearTimeout(timer);
+  }, [answer.value]);
+  return answer;
+}
