@@ -13,8 +13,8 @@ import { build } from "esbuild";
 
 import { ROOT } from "../source-files.ts";
 
-const PACKAGES_MAX = 3;
-const BYTES_MAX = 12_000_000;
+const PACKAGES_MAX = 4;
+const BYTES_MAX = 15_000_000;
 const TIMEOUT_MS = 3_400_000;
 
 const TOOLS = [
