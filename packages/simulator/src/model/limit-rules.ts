@@ -42,7 +42,10 @@ function rulesOf({ limitRules }: ModelState, bucket: string): LimitRule[] {
   return matching.sort((a, b) => (generality(a) < generality(b) ? -1 : 1));
 }
 
-/** The first rule that sets a limit decides it. One that says "unlimited", or nothing, ends the search for concurrency and rate. */
+/**
+ * The first rule that sets a limit decides it. One that says "unlimited", or nothing, ends the search for concurrency and rate. An
+ * operator's pause holds whatever the rules before it say.
+ */
 export function limitsOf(state: ModelState, bucket: string) {
   const rules = rulesOf(state, bucket);
   const lifts = rules.findIndex(
@@ -50,8 +53,10 @@ export function limitsOf(state: ModelState, bucket: string) {
       unlimited === true || [concurrency, rate, weight, queueing].every((each) => each === undefined),
   );
   const limiting = lifts < 0 ? rules : rules.slice(0, lifts);
+  const isPaused = rules.some(({ afterPause }) => afterPause !== undefined);
+  const slots = limiting.find((rule) => rule.concurrency !== undefined)?.concurrency ?? Infinity;
   return {
-    concurrency: limiting.find((rule) => rule.concurrency !== undefined)?.concurrency ?? Infinity,
+    concurrency: isPaused ? 0 : slots,
     rate: limiting.find((rule) => rule.rate !== undefined)?.rate,
     weight: rules.find((rule) => rule.weight !== undefined)?.weight ?? 1,
   };

@@ -113,3 +113,22 @@ test("they agree on what histories seldom reach: long outages, a cancel passed o
   w.attempt(old).return("late");
   w.lose(away);
 });
+
+test("they agree that a pause holds scopes with a rule of their own, and a limit of 0 does not", () => {
+  const w = new World({ services: [service("mail", ["send"])], watcher: modelWatcher() });
+  const set = (pattern, limits) => {
+    const rule = { concurrency: undefined, description: "", disabled: false, ...limits };
+    w.must({ kind: "change-limit-rules", changes: [{ pattern, rule, expectedVersion: -1 }] });
+  };
+  const send = () => ["big", "free", "small"].map((scope) => w.invoke("mail/send", { scope }));
+  const statuses = (ids) => ids.map((id) => w.tables.invocations.get(id)?.status);
+  set("big", { concurrency: 3 });
+  set("free", { unlimited: true });
+  set("*", { concurrency: 0 });
+  assert.deepEqual(statuses(send()), ["running", "running", "ready"]);
+  set("*", { concurrency: 0, afterPause: { concurrency: 0, description: "", disabled: false } });
+  const held = send();
+  assert.deepEqual(statuses(held), ["ready", "ready", "ready"]);
+  set("*", { concurrency: 2 });
+  assert.deepEqual(statuses(held), ["running", "running", "running"]);
+});
