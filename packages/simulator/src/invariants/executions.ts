@@ -155,9 +155,14 @@ export class ExecutionMonitor implements Monitor {
     return account !== undefined && this.#failed.get(account)?.has(begun.attempt) === true;
   }
 
-  /** Executions of killed or completed invocations delay no other. */
-  #isOfLastCall(other: Execution, { target }: Account): boolean {
-    if (other.account === undefined || !this.#refused.has(other.account)) return false;
+  /**
+   * Executions of killed or completed invocations delay no other. A lost attempt may arrive when its own invocation has failed: its steps
+   * do not wait for each other.
+   */
+  #isOfLastCall(other: Execution, account: Account): boolean {
+    if (other.account === undefined || other.account === account || !this.#refused.has(other.account))
+      return false;
+    const { target } = account;
     return (
       other.account.target.kind === "exclusive" && objectName(other.account.target) === objectName(target)
     );

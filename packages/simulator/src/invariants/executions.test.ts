@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { MessageType } from "@holdfast/protocol";
+
+import { ExecutionMonitor } from "./executions.ts";
+
+test("the steps of a failed call hold up those of the key's next call, and not each other", () => {
+  const target = { kind: "exclusive", service: "cart", key: "ada" };
+  const accounts = { failed: { target, outcome: { result: { kind: "failure" } } }, next: { target } };
+  const broken = [];
+  const judge = { holds: (id, isTrue) => isTrue || broken.push(id) };
+  const monitor = new ExecutionMonitor(judge, { account: (id) => accounts[id] });
+  const body = {
+    kind: "attempt-messages",
+    id: "failed",
+    attempt: 2,
+    messages: [{ type: MessageType.End, flags: 0, body: new Uint8Array() }],
+  };
+  monitor.follow({ record: { body }, outcome: { ok: true }, effects: [] });
+  const begin = (invocation, execution) => {
+    const step = { name: `step ${execution}`, key: `key ${execution}`, fence: execution };
+    monitor.observe(
+      { kind: "step-began", invocation, execution, attempt: 1, process: 1, elapsed: 0, ...step },
+      0,
+    );
+  };
+  // The first attempt was lost, and arrives only now.
+  begin("failed", 1);
+  begin("failed", 2);
+  assert.deepEqual(broken, []);
+  begin("next", 3);
+  assert.deepEqual(broken, ["SDK-4"]);
+});
