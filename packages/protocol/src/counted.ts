@@ -2,7 +2,8 @@
 
 /** "1,200" */
 export function numberText(count: number): string {
-  return String(count).replace(/\B(?=(?:\d{3})+$)/g, ",");
+  if (!Number.isSafeInteger(count) || count < 1_000) return String(count);
+  return `${numberText(Math.floor(count / 1_000))},${String(count % 1_000).padStart(3, "0")}`;
 }
 
 /** "1 call", "1,200 calls". The words may go on with a verb: `counted(n, "call waits", "calls wait")`. */
