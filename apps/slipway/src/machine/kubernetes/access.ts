@@ -125,7 +125,7 @@ export class AccessSource {
     };
   }
 
-  /** Never its `current-context`: whoever changes that for kubectl would move the region to another cluster. */
+  /** Ignores the file's `current-context`, or `kubectl config use-context` would move the region to another cluster. */
   async #contextIn(path: string) {
     const content = await read(path).catch((error: Error) => {
       throw path.includes(delimiter) ? new Error(`${error.message}. ${ONE_FILE}`) : error;

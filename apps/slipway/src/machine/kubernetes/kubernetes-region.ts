@@ -210,7 +210,7 @@ export class KubernetesRegion implements Region {
         const ended = conditionOf(job, "Failed");
         const wait = this.#waitOf(program);
         const lost = this.#reconciler.hasLost(program)
-          ? "its Job was deleted, so nobody knows how far it came"
+          ? "its Job was deleted, so Slipway cannot tell whether it finished"
           : undefined;
         const reason =
           patience.judge(wait, Date.now()) ?? lost ?? (ended && `its pod is gone: ${ended.message}`);
@@ -251,7 +251,7 @@ export class KubernetesRegion implements Region {
           return null;
         const wait = this.#waitOf(program);
         const reason = patience.judge(wait, Date.now());
-        // Somebody sits in front of it.
+        // A user waits for this command, so it fails when the cluster is away for long.
         if (reason !== undefined || (pod === undefined && patience.awayMs > DISPENSABLE_MS))
           throw new Error(reason ?? wait?.reason);
         return undefined;

@@ -27,7 +27,7 @@ export function waitOfObjects(namespace: Namespace, refusal: Refusal | undefined
   return refusal && { ...refusal, stage: refusal.isOfCluster === true ? "cluster" : "rollout" };
 }
 
-/** The number that the cluster aims at. An autoscaler, or somebody, may have changed it. */
+/** The Deployment's desired replicas. An autoscaler or an operator may have changed them. */
 export function replicasOf(namespace: Namespace, { name, spec }: Program): number {
   const replicas = namespace.get("Deployment", name)?.spec?.["replicas"];
   return typeof replicas === "number" ? replicas : (spec.count ?? 1);

@@ -94,7 +94,7 @@ export class Reconciler {
     if (!namespace.isCurrent) return;
     const keys = new Set<string>();
     const changes = new Map<string, string>();
-    // Without its pull, nobody knows which Secrets are a deployment's.
+    // Deployments whose image could not be resolved. The reconciler cannot tell which Secrets they need.
     const unknown = new Set<string>();
     for (const program of programs) {
       const objects = await this.#make(program, early.has(program.name));
