@@ -1,4 +1,4 @@
-// Runs what docs/transactions.md shows, on real databases.
+// Runs what docs/transactions.md and docs/outbox.md show, on real databases.
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -19,7 +19,7 @@ import { fulfil, open, placeOrder } from "./orders.ts";
 
 const fileAt = (path: string) => fileURLToPath(new URL(path, import.meta.url));
 const read = (path: string) => readFileSync(fileAt(path), "utf8");
-const page = read("../../../docs/transactions.md");
+const page = read("../../../docs/transactions.md") + read("../../../docs/outbox.md");
 const blocks = (language: string) =>
   [...page.matchAll(new RegExp(`^\`\`\`${language}\\n([^]*?)\\n\`\`\``, "gm"))].map(([, text]) => text);
 const ORDERS = "CREATE TABLE orders (id varchar(20) PRIMARY KEY, item text)";
@@ -29,9 +29,9 @@ async function migrated(kind) {
   const server = await kind.start();
   const url = await server.create();
   const pool = await openPool(url);
-  const statements = blocks("sql").find((text) =>
-    text.startsWith(kind === POSTGRES ? "-- PostgreSQL" : "-- MySQL"),
-  );
+  const statements = blocks("sql")
+    .filter((text) => text.startsWith(kind === POSTGRES ? "-- PostgreSQL" : "-- MySQL"))
+    .join("\n");
   for (const text of [...statements.split(";").slice(0, -1), ORDERS]) await pool.run(text);
   return { ...pool, url, [Symbol.asyncDispose]: () => pool.end().then(server.stop) };
 }

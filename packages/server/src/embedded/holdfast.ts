@@ -36,7 +36,7 @@ export type HoldfastOptions = {
   /** Overrides of the defaults for timeouts, retries, retention, and the size of journals and state. */
   readonly settings?: Partial<FoldSettings>;
   readonly limits?: Partial<EngineLimits>;
-  /** A table in your database whose rows start invocations: docs/transactions.md. */
+  /** A table in your database whose rows start invocations: docs/outbox.md. */
   readonly outbox?: OutboxOptions;
   /** How long `close` waits for running steps, e.g. "30s". A number is milliseconds. Default "10s". */
   readonly drainTimeout?: string | number;

@@ -331,7 +331,7 @@ const process = {
     meaning:
       "Rows in the outbox that are `waiting` or were `refused`, as counted every 5 s while its database answers",
     advice:
-      "The column `error` of a refused row says why: [transactions.md](transactions.md#rows-that-cannot-be-started)",
+      "The column `error` of a refused row says why: [outbox.md](outbox.md#rows-that-cannot-be-started)",
   },
   holdfast_outbox_oldest_seconds: {
     kind: "gauge",

@@ -353,7 +353,7 @@ export const settings = {
   "outbox.url": secret(
     text(
       "",
-      "Database with a table whose rows start invocations (docs/transactions.md): postgres://…, mysql://…, sqlite:PATH. Empty: none",
+      "Database with a table whose rows start invocations (docs/outbox.md): postgres://…, mysql://…, sqlite:PATH. Empty: none",
     ),
   ),
   "outbox.table": text(
