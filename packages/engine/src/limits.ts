@@ -64,6 +64,19 @@ const FOURTH_EDITION = 4;
  */
 const FIFTH_EDITION = 5;
 
+/**
+ * Changes of the sixth edition, by area.
+ *
+ * Admission:
+ *
+ * Cancellation:
+ *
+ * Schedule expressions:
+ *
+ * Schedule occurrences:
+ */
+const SIXTH_EDITION = 6;
+
 export function isSecondEdition({ edition = 1 }: Partial<FoldSettings>): boolean {
   return edition >= SECOND_EDITION;
 }
@@ -78,6 +91,10 @@ export function isFourthEdition({ edition = 1 }: Partial<FoldSettings>): boolean
 
 export function isFifthEdition({ edition = 1 }: Partial<FoldSettings>): boolean {
   return edition >= FIFTH_EDITION;
+}
+
+export function isSixthEdition({ edition = 1 }: Partial<FoldSettings>): boolean {
+  return edition >= SIXTH_EDITION;
 }
 
 /** Highest Restate protocol version of servers that predate the `restateVersionMax` setting. */
@@ -98,7 +115,7 @@ export const defaultFoldSettings: FoldSettings = {
   stateBytesMax: 256 * 1024 * 1024,
   inboxMax: 1_000_000,
   restateVersionMax: 7,
-  edition: FIFTH_EDITION,
+  edition: SIXTH_EDITION,
 };
 
 /** How much longer an invocation is kept each time that its retention ends while its restart still takes its awakeables. */

@@ -28,7 +28,7 @@ import { STORE_VERSION } from "./store/store-tables.ts";
 import { StoreCorruptError } from "./store/store.ts";
 
 /** Every format that was ever released. */
-const FORMATS = [3, 4, 5, 6];
+const FORMATS = [3, 4, 5, 6, 7];
 const SEGMENT_BYTES = 16 * 1024;
 
 // The commands of these handlers are recorded in the fixture: they must stay as they are.

@@ -57,7 +57,7 @@ import { openTls, type ListenerTls } from "./tls-settings.ts";
 import { spanExporterOf } from "./tracing-settings.ts";
 
 /** Highest edition of records that this program understands. Raise it when an older one would come to other tables from them. */
-export const EDITION = 2;
+export const EDITION = 3;
 const FILE_MODE = 0o600;
 /** How long a start waits for the shared log's system, and how often it asks, ms. */
 const PATIENCE_MS = 10_000;

@@ -51,7 +51,7 @@ async function backupOf(t: Cleaning, fixture: string): Promise<Buffer> {
   return all(await backUpStopped(directoryOf(t, fixture), "1.2.3"));
 }
 
-for (const fixture of ["3", "3-busy", "4", "4-busy", "5", "5-busy", "6", "6-busy"]) {
+for (const fixture of ["3", "3-busy", "4", "4-busy", "5", "5-busy", "6", "6-busy", "7", "7-busy"]) {
   test(`a stopped directory of format ${fixture} is backed up and restored with its log`, async (t) => {
     const before = await inspectDataDirectory(directoryOf(t, fixture));
     const backup = await backupOf(t, fixture);

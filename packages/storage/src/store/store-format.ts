@@ -39,8 +39,11 @@ export const PRESENT_FORMAT: StoreFormat = {
   summaryOf: stateOf,
 };
 
-/** Has the tables of the present one, so a store only gets the new number. */
-export const FORMAT_5: StoreFormat = { ...PRESENT_FORMAT, version: 5 };
+/** Older formats that have the current tables. Upgrading such a store only changes its format number. */
+export const RENUMBERED_FORMATS: readonly StoreFormat[] = [5, 6].map((version) => ({
+  ...PRESENT_FORMAT,
+  version,
+}));
 
 /** The texts of a group were columns of each invocation, the result was only in its value, and counts were a table of their own. */
 export const FORMAT_3: OldFormat = {

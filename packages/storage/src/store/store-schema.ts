@@ -4,7 +4,7 @@ import { DatabaseSync } from "node:sqlite";
 
 import { asDamage, storeDamage } from "./store-damage.ts";
 import { syncFile } from "./store-file.ts";
-import { FORMAT_5, OLD_FORMATS, PRESENT_FORMAT, type StoreFormat } from "./store-format.ts";
+import { OLD_FORMATS, PRESENT_FORMAT, RENUMBERED_FORMATS, type StoreFormat } from "./store-format.ts";
 import { APPLICATION_ID, SCHEMA, STORE_VERSION } from "./store-tables.ts";
 import { upgradedNotice, upgradeStore } from "./store-upgrade.ts";
 import { damageIn, schemaDamage } from "./store-verification.ts";
@@ -48,7 +48,7 @@ export async function prepareStoreFile(path: string, options: PrepareOptions): P
     const isChecked = statSync(path).size <= (options.checkedBytesMax ?? CHECKED_BYTES_MAX);
     const [found] = isChecked ? damageIn(database, PRESENT_FORMAT) : [schemaDamage(database, PRESENT_FORMAT)];
     if (found !== undefined) throw storeDamage(path, found, found.what);
-    if (format === FORMAT_5) {
+    if (RENUMBERED_FORMATS.includes(format)) {
       // One synced commit. The log is opened after it, so an older program never finds new records under the old number.
       database.exec(`PRAGMA user_version = ${STORE_VERSION}`);
       options.onNotice?.(upgradedNotice(path));
@@ -106,7 +106,9 @@ function isBlank(database: DatabaseSync): boolean {
 export function requireFormat(database: DatabaseSync, path: string): StoreFormat {
   if (pragma(database, "application_id") !== APPLICATION_ID) throw notAStore(path, undefined);
   const version = Number(pragma(database, "user_version"));
-  const format = [PRESENT_FORMAT, FORMAT_5, ...OLD_FORMATS].find((each) => each.version === version);
+  const format = [PRESENT_FORMAT, ...RENUMBERED_FORMATS, ...OLD_FORMATS].find(
+    (each) => each.version === version,
+  );
   if (format !== undefined) return format;
   throw new StoreFormatError(
     `Cannot open the store ${path}: it is of format ${version}, which this version of Holdfast does not know. ` +

@@ -7,7 +7,7 @@ import type { StoreTable } from "./store.ts";
  * Raised with every change of the tables, of the encoding of rows or records, and of the fold's edition: it is the first thing that an older
  * program looks at in a directory. `docs/decisions/store-sqlite.md` has what each format is.
  */
-export const STORE_VERSION = 6;
+export const STORE_VERSION = 7;
 
 /** Marks the file as ours: "HFST". */
 export const APPLICATION_ID = 0x48465354;

@@ -46,7 +46,7 @@ describe("a store of format 3", () => {
     for (const { status, result } of counts) assert.equal(result, status === "completed" ? "success" : "");
     const longest = store.findInvocations({ order: "longest", limit: 10_000 });
     assert.equal(longest.length, 301 * 2);
-    assert.match(notices.join("\n"), /of format 3.*\n.*of format 6 now/);
+    assert.match(notices.join("\n"), /of format 3.*\n.*of format 7 now/);
     assert.ok(readdirSync(dir).every((name) => !name.includes("upgrade")));
   });
 
@@ -91,7 +91,7 @@ describe("a store of format 3", () => {
         SqliteStore.open({ dir, fileBytesMax: 200_000 }),
         (error) =>
           error instanceof StoreUpgradeError &&
-          /from format 3 to format 6: the disk is full. That takes about \d+ MiB/.test(error.message),
+          /from format 3 to format 7: the disk is full. That takes about \d+ MiB/.test(error.message),
       ),
     );
     await (await SqliteStore.open({ dir })).close();
@@ -122,47 +122,48 @@ describe("a store of format 3", () => {
   }
 });
 
-describe("a store of format 5", () => {
-  let dir = "";
-  let file = "";
+for (const format of [5, 6])
+  describe(`a store of format ${format}`, () => {
+    let dir = "";
+    let file = "";
 
-  beforeEach(() => {
-    dir = new TemporaryDirectory().path;
-    file = join(dir, "checkpoint.db");
-    copyFileSync(new URL("../fixtures/data-format-5-busy/checkpoint.db", import.meta.url), file);
+    beforeEach(() => {
+      dir = new TemporaryDirectory().path;
+      file = join(dir, "checkpoint.db");
+      copyFileSync(new URL(`../fixtures/data-format-${format}-busy/checkpoint.db`, import.meta.url), file);
+    });
+
+    function formatOf(path: string): unknown {
+      using database = new DatabaseSync(path);
+      return database.prepare("PRAGMA user_version").get()?.["user_version"];
+    }
+
+    it("gets the present number in its own file, and says so once", async () => {
+      const before = { ino: statSync(file).ino, pages: readFileSync(file).subarray(100) };
+      const notices: string[] = [];
+      const options = { dir, onNotice: (notice: string) => notices.push(notice) };
+      await (await SqliteStore.open(options)).close();
+      await (await SqliteStore.open(options)).close();
+      assert.equal(formatOf(file), 7);
+      assert.deepEqual({ ino: statSync(file).ino, pages: readFileSync(file).subarray(100) }, before);
+      assert.deepEqual(notices, [`${file} is of format 7 now. Older versions of Holdfast cannot open it`]);
+    });
+
+    it("has the number in its files as soon as it is open, also while somebody reads it", async () => {
+      using reader = new DatabaseSync(file, { readOnly: true });
+      reader.exec("BEGIN; SELECT * FROM store");
+      await using _store = await SqliteStore.open({ dir });
+      using crashed = new TemporaryDirectory();
+      for (const name of ["checkpoint.db", "checkpoint.db-wal"])
+        copyFileSync(join(dir, name), crashed.file(name));
+      assert.equal(formatOf(crashed.file("checkpoint.db")), 7);
+    });
+
+    it("keeps its number if it is damaged", async () => {
+      const database = new DatabaseSync(file);
+      database.exec("UPDATE invocations SET size = size + 1");
+      database.close();
+      await assert.rejects(SqliteStore.open({ dir }), StoreCorruptError);
+      assert.equal(formatOf(file), format);
+    });
   });
-
-  function formatOf(path: string): unknown {
-    using database = new DatabaseSync(path);
-    return database.prepare("PRAGMA user_version").get()?.["user_version"];
-  }
-
-  it("gets the present number in its own file, and says so once", async () => {
-    const before = { ino: statSync(file).ino, pages: readFileSync(file).subarray(100) };
-    const notices: string[] = [];
-    const options = { dir, onNotice: (notice: string) => notices.push(notice) };
-    await (await SqliteStore.open(options)).close();
-    await (await SqliteStore.open(options)).close();
-    assert.equal(formatOf(file), 6);
-    assert.deepEqual({ ino: statSync(file).ino, pages: readFileSync(file).subarray(100) }, before);
-    assert.deepEqual(notices, [`${file} is of format 6 now. Older versions of Holdfast cannot open it`]);
-  });
-
-  it("has the number in its files as soon as it is open, also while somebody reads it", async () => {
-    using reader = new DatabaseSync(file, { readOnly: true });
-    reader.exec("BEGIN; SELECT * FROM store");
-    await using _store = await SqliteStore.open({ dir });
-    using crashed = new TemporaryDirectory();
-    for (const name of ["checkpoint.db", "checkpoint.db-wal"])
-      copyFileSync(join(dir, name), crashed.file(name));
-    assert.equal(formatOf(crashed.file("checkpoint.db")), 6);
-  });
-
-  it("keeps its number if it is damaged", async () => {
-    const database = new DatabaseSync(file);
-    database.exec("UPDATE invocations SET size = size + 1");
-    database.close();
-    await assert.rejects(SqliteStore.open({ dir }), StoreCorruptError);
-    assert.equal(formatOf(file), 5);
-  });
-});
