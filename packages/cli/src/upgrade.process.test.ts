@@ -19,7 +19,7 @@ function copyOf(format: number, directory: string): void {
   cpSync(fileURLToPath(new URL(fixture, import.meta.url)), directory, { recursive: true });
 }
 
-for (const format of [3, 4, 5, 6]) {
+for (const format of [3, 4, 5, 6, 7]) {
   test(`a server goes on with the work of one that wrote format ${format}, and repeats no step`, async () => {
     using data = new TemporaryDirectory();
     copyOf(format, data.path);
