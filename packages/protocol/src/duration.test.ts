@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import fc from "fast-check";
 
-import { formatDuration, parseDuration } from "./duration.ts";
+import { durationAmbiguity, formatDuration, parseDuration, parseStoredDuration } from "./duration.ts";
 
 const DURATIONS: ReadonlyArray<readonly [text: string, ms: number]> = [
   ["100ms", 100],
@@ -17,6 +17,11 @@ const DURATIONS: ReadonlyArray<readonly [text: string, ms: number]> = [
   ["1w", 604_800_000],
   ["  5m ", 300_000],
   ["1H", 3_600_000],
+  ["1H30M", 5_400_000],
+  ["1M30S", 90_000],
+  ["1MIN", 60_000],
+  ["5MS", 5],
+  ["PT1M", 60_000],
   ["0s", 0],
   ["PT1H", 3_600_000],
   ["PT1H30M", 5_400_000],
@@ -61,6 +66,21 @@ test("parseDuration() refuses everything else", () => {
     `${"1h".repeat(60)}`,
   ];
   for (const text of wrong) assert.equal(parseDuration(text), undefined, text);
+});
+
+test("a unit that can mean months is rejected with both spellings, and keeps its meaning where it is stored", () => {
+  for (const [text, storedMs, advice] of [
+    ["1M", 60_000, /"1m" for minutes.*"30d"/],
+    [" 3 M ", 180_000, /"3m" for minutes.*"90d"/],
+    ["1.5M", 90_000, /"1.5m"/],
+    ["1M 2d", 172_860_000, /"1M" can mean/],
+    ["1m2w", 1_209_660_000, /"1m" can mean.*"1min"/],
+  ] as const) {
+    assert.equal(parseDuration(text), undefined, text);
+    assert.equal(parseStoredDuration(text), storedMs, text);
+    assert.match(durationAmbiguity(text) ?? "", advice);
+  }
+  for (const text of ["1m", "1H30M", "1M or so", 5]) assert.equal(durationAmbiguity(text), undefined);
 });
 
 test("parseDuration() reads back what formatDuration() writes", () => {

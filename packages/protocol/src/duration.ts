@@ -46,9 +46,31 @@ const unitMs = new Map<string, number>([
 
 /**
  * Milliseconds of "90s", "1h30m", "1h 30m", "60 sec", "1.5d" or ISO-8601 ("PT1H", "P1DT12H", "P2W"). Undefined for
- * everything else: a bare number, a negative duration, units without a fixed length (months, years), more than 2^53 ms.
+ * everything else: a bare number, a negative duration, units without a fixed length (months, years), a unit that may mean
+ * months ("1M"), more than 2^53 ms.
  */
 export function parseDuration(text: string): number | undefined {
+  const ms = parseStoredDuration(text);
+  return ms === undefined || MAYBE_MONTHS.test(text) ? undefined : ms;
+}
+
+/**
+ * Many libraries write months as "M". It can only mean minutes after another unit ("1H30M") or before seconds ("1M30S").
+ * A leading "m" before days or weeks ("1m 15d") is in the position of months too.
+ */
+const MAYBE_MONTHS = /^\s*([\d.]+)\s*(?:(M)(?![a-zA-Z]|\s*[\d.]+\s*(?:[mM]?[sS]))|(m)\s*[\d.]+\s*[dDwW])/;
+
+/** Why `parseDuration` rejects a text that could mean minutes or months, and what to write instead. Otherwise undefined. */
+export function durationAmbiguity(text: unknown): string | undefined {
+  if (typeof text !== "string" || parseStoredDuration(text) === undefined) return undefined;
+  const [, count, upper, lower] = MAYBE_MONTHS.exec(text) ?? [];
+  if (count === undefined) return undefined;
+  const days = Math.round(Number(count) * 30);
+  return `"${count}${upper ?? lower}" can mean minutes or months. Write "${count}${upper === undefined ? "min" : "m"}" for minutes, or a number of days such as "${days}d"`;
+}
+
+/** Like `parseDuration`, but reads "1M" as one minute, as earlier versions did. Only for values that are already stored or recorded. */
+export function parseStoredDuration(text: string): number | undefined {
   const trimmed = text.trim();
   if (trimmed === "" || trimmed.length > TEXT_LENGTH_MAX) return undefined;
   if (trimmed === "0") return 0; // The one number that needs no unit.

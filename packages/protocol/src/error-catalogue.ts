@@ -127,7 +127,7 @@ export const errorCatalogue = {
     status: 400,
     source: "ingress",
     message: 'The delay "{delay}" is not a duration',
-    hint: "Write it as 90s, 1h30m or in ISO-8601 as PT1H30M.",
+    hint: "Write it as 90s, 1h30m, 30d or in ISO-8601 as PT1H30M. 1M is rejected because it can mean a minute or a month.",
   },
   "idempotency-key-invalid": {
     status: 400,

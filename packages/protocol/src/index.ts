@@ -239,7 +239,17 @@ export { tlsFault } from "./tls-fault.ts";
 export { shownBytes } from "./shown-bytes.ts";
 export { shownSetting } from "./shown-setting.ts";
 export { capitalized, inOneLine, shortText, shownLine, shownLines } from "./shown-text.ts";
-export { DAY, HOUR, MINUTE, SECOND, formatDuration, parseDuration, type Duration } from "./duration.ts";
+export {
+  DAY,
+  HOUR,
+  MINUTE,
+  SECOND,
+  durationAmbiguity,
+  formatDuration,
+  parseDuration,
+  parseStoredDuration,
+  type Duration,
+} from "./duration.ts";
 export { parseInstant } from "./instant.ts";
 export { decodeText } from "./file-text.ts";
 

@@ -1,5 +1,5 @@
 /** How a call waits for its start. Callers set it for one call, and limit rules for all calls that do not. */
-import { formatDuration, parseDuration, type Duration } from "./duration.ts";
+import { durationAmbiguity, formatDuration, parseDuration, type Duration } from "./duration.ts";
 
 /** Options of calls and sends. They take no part in the replay comparison, so a release may change them. */
 export type QueueOptions = {
@@ -59,6 +59,8 @@ export function readQueueOptions(given: Given | undefined): Queueing | string | 
     const value = given[name];
     if (!isSet(value)) continue;
     const ms = typeof value === "string" ? parseDuration(value) : value;
+    const ambiguity = ms === undefined ? durationAmbiguity(value) : undefined;
+    if (ambiguity !== undefined) return `${name}: ${ambiguity}`;
     if (typeof ms !== "number" || !(ms >= 0 && ms <= WAIT_MS_MAX))
       return `${name} takes a duration of at most a year, such as "30s"`;
     read[`${name}Ms`] = Math.ceil(Math.abs(ms));

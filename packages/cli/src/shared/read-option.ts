@@ -1,5 +1,5 @@
 /** Parses the values of options: numbers, durations, headers. */
-import { parseDuration, type Duration } from "@holdfast/protocol";
+import { durationAmbiguity, parseDuration, type Duration } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 
@@ -39,7 +39,8 @@ export function choiceOf<const T extends string>(choices: readonly T[], text: st
 export function readDuration(text: string | undefined, option: string): Duration | undefined {
   if (text === undefined) return undefined;
   if (parseDuration(text) !== undefined) return text as Duration;
-  throw usageError(`${option} "${text}" is not a duration`, { hint: "Write 90s, 1h30m, 3d or PT1H30M." });
+  const hint = durationAmbiguity(text) ?? "Write 90s, 1h30m, 3d or PT1H30M";
+  throw usageError(`${option} "${text}" is not a duration`, { hint: `${hint}.` });
 }
 
 /** Any number of headers, each as "name: value". */

@@ -9,7 +9,9 @@ import {
 } from "@holdfast/protocol";
 
 import { UsageError } from "../errors.ts";
+import type { Session } from "../replay/session.ts";
 import { optionalText, requireReference, textFrom } from "./arguments.ts";
+import { withRecordedDurations } from "./recorded-durations.ts";
 
 export interface CallAddress<Options> {
   readonly service: string;
@@ -27,6 +29,7 @@ export interface CallAddress<Options> {
  * derive it.
  */
 export function addressOf<Options extends FlowControl & QueueOptions>(
+  session: Session,
   handler: AnyHandlerRef,
   args: readonly unknown[],
 ): CallAddress<Options> {
@@ -36,7 +39,7 @@ export function addressOf<Options extends FlowControl & QueueOptions>(
   if (kind === "plain" || keyOf !== undefined) {
     const [input, options] = args as readonly [unknown, Options?];
     const key = keyOf === undefined ? "" : textFrom(keyOf(input), `the key of ${service}`);
-    return { service, handler: name, key, flow: flowOfCall(options), input, options };
+    return { service, handler: name, key, flow: flowOfCall(session, options), input, options };
   }
   const [key, input, options] = args as readonly [unknown, unknown, Options?];
   if (typeof key !== "string" || key === "") {
@@ -44,11 +47,21 @@ export function addressOf<Options extends FlowControl & QueueOptions>(
       `a call of ${service}/${name} needs a key: pass a non-empty string after the handler.`,
     );
   }
-  return { service, handler: name, key: key.toWellFormed(), flow: flowOfCall(options), input, options };
+  return {
+    service,
+    handler: name,
+    key: key.toWellFormed(),
+    flow: flowOfCall(session, options),
+    input,
+    options,
+  };
 }
 
-function flowOfCall(options: (FlowControl & QueueOptions) | undefined): CallAddress<unknown>["flow"] {
-  const queueing = readQueueOptions(options);
+function flowOfCall(
+  session: Session,
+  options: (FlowControl & QueueOptions) | undefined,
+): CallAddress<unknown>["flow"] {
+  const queueing = readQueueOptions(withRecordedDurations(session, options));
   if (typeof queueing === "string") throw new UsageError(`${queueing}.`);
   return queueing === undefined ? requireFlow(options) : { ...requireFlow(options), queueing };
 }

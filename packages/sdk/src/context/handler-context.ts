@@ -50,6 +50,7 @@ import { CheckedWaits } from "./checked-waits.ts";
 import { HandlerLog } from "./log.ts";
 import { DurableNamedPromise } from "./named-promise.ts";
 import { SeededRandom } from "./random.ts";
+import { withRecordedDurations } from "./recorded-durations.ts";
 import { SinceAnswers } from "./since.ts";
 import { StateOfKey } from "./state.ts";
 import { Waits } from "./waits.ts";
@@ -174,7 +175,8 @@ export class HandlerContext implements Context {
     enter(this, "ctx.run");
     const stepName = optionalText(name, "the name of ctx.run") ?? "";
     if (typeof step !== "function") refuseStep(stepName, step);
-    const known = options === undefined ? undefined : stepOptionsFrom(options as RunOptions<unknown>);
+    const given = withRecordedDurations(this.#session, options as RunOptions<unknown> | undefined);
+    const known = given === undefined ? undefined : stepOptionsFrom(given);
     return this.#session.run(stepName, step, known, this.run) as Promise<Output>;
   }
 
@@ -191,7 +193,7 @@ export class HandlerContext implements Context {
 
   call<Ref extends AnyHandlerRef>(handler: Ref, ...args: readonly unknown[]): CallPromise<Ref["~output"]> {
     const session = enter(this, "ctx.call");
-    const address = addressOf<CallOptions>(handler, args);
+    const address = addressOf<CallOptions>(session, handler, args);
     const { service, handler: name, key, flow, options } = address;
     const parameter = session.values.encode(address.input, `input of ${service}/${name}`, inputOf(address));
     const headers = headersFrom(options?.headers);
@@ -245,7 +247,7 @@ export class HandlerContext implements Context {
 
   #issueSend(handler: AnyHandlerRef, args: readonly unknown[]): Operation {
     const session = this.#session;
-    const address = addressOf<SendOptions>(handler, args);
+    const address = addressOf<SendOptions>(session, handler, args);
     const { service, handler: name, key, flow, options } = address;
     const parameter = session.values.encode(address.input, `input of ${service}/${name}`, inputOf(address));
     const start = this.#startAfter(options?.delay ?? undefined, "delay");
@@ -280,7 +282,7 @@ export class HandlerContext implements Context {
   #startAfter(delay: Duration | undefined, what: string): { invokeAt: number; afterMs?: number } {
     if (delay === undefined) return { invokeAt: 0 };
     const now = this.#session.environment.now();
-    const afterMs = waitMs(delay, what, now);
+    const afterMs = waitMs(withRecordedDurations(this.#session, delay), what, now);
     return { invokeAt: now + afterMs, afterMs };
   }
 

@@ -7,6 +7,7 @@ import { isTerminalError, textOf } from "../errors.ts";
 import type { Entry } from "../replay/commands.ts";
 import type { Operation } from "../replay/operations.ts";
 import type { Session } from "../replay/session.ts";
+import { withRecordedDurations } from "./recorded-durations.ts";
 
 export class Waits {
   readonly #session: Session;
@@ -22,7 +23,8 @@ export class Waits {
     what: "ctx.sleep" | "timeout" = "ctx.sleep",
   ): Operation<void> {
     const now = this.#session.environment.now();
-    return this.#rest(waitMs(duration, what, now), now, textOf(duration), name, entry);
+    const ms = waitMs(withRecordedDurations(this.#session, duration), what, now);
+    return this.#rest(ms, now, textOf(duration), name, entry);
   }
 
   sleepUntil(moment: Date | string | number, name: string | undefined, entry: Entry): Operation<void> {

@@ -2,7 +2,7 @@
  * Converts durations that users give into whole milliseconds, from 0 on: the only form that the engine accepts. Programs also
  * pass numbers, dates, and computed durations that are negative, fractions or NaN.
  */
-import { parseDuration, parseInstant, type Duration } from "@holdfast/protocol";
+import { durationAmbiguity, parseDuration, parseInstant, type Duration } from "@holdfast/protocol";
 
 import { isInstance, shown, textOf, UsageError } from "../errors.ts";
 
@@ -91,8 +91,6 @@ function computedMs(text: string): number | undefined {
 }
 
 function refuse(duration: unknown, what: string): never {
-  throw new UsageError(
-    `${what}: ${shown(duration)} is not a duration. ` +
-      'Write a number with its unit, e.g. "500ms", "30s", "3d".',
-  );
+  const advice = durationAmbiguity(duration) ?? 'Write a number with its unit, e.g. "500ms", "30s", "3d"';
+  throw new UsageError(`${what}: ${shown(duration)} is not a duration. ${advice}.`);
 }

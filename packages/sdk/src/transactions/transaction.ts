@@ -7,6 +7,7 @@ import { TICKET_PREFIX, UNDO_PREFIX } from "@holdfast/protocol";
 import type { Context, RunOptions, StepContext } from "../context.ts";
 import { stepOptionsFrom } from "../context/arguments.ts";
 import { sessionOf } from "../context/handler-context.ts";
+import { withRecordedDurations } from "../context/recorded-durations.ts";
 import { stepRetryPolicy } from "../definition/retry.ts";
 import type { CheckDurable } from "../durable.ts";
 import { shown, UsageError } from "../errors.ts";
@@ -63,7 +64,7 @@ export function transaction<Db extends Database, Output>(
     throw new UsageError(
       'transaction takes ctx, the database, a name and a function: (ctx, pool, "debit", (tx) => …).',
     );
-  const { isolationLevel, readOnly, undo, ...limits } = optionsFrom(options);
+  const { isolationLevel, readOnly, undo, ...limits } = optionsFrom(withRecordedDurations(session, options));
   const use = { session, name: name.toWellFormed(), isolationLevel, work: work as TicketUse["work"] };
   if (readOnly !== true)
     return start({ ...use, tickets: Tickets.of(adapter) }, limits, undo) as Promise<Output>;

@@ -3,7 +3,7 @@
  * here, because its own rule skips the 02:30 of "30 2,14 * * *" in spring, and runs it twice in autumn.
  */
 
-import { DAY, HOUR, parseDuration, parseInstant, type ScheduleFields } from "@holdfast/protocol";
+import { DAY, HOUR, parseStoredDuration, parseInstant, type ScheduleFields } from "@holdfast/protocol";
 import { CronDate, CronPattern } from "croner";
 
 import { Zone } from "./zone.ts";
@@ -30,7 +30,7 @@ export class Calendar {
   constructor({ cron = [], every, zone = "UTC", start, end }: ScheduleFields) {
     this.#start = parseInstant(start ?? "") ?? 0;
     this.#end = Math.min(parseInstant(end ?? "") ?? LAST_TIME, LAST_TIME);
-    this.#everyMs = parseDuration(every ?? "") ?? 0;
+    this.#everyMs = parseStoredDuration(every ?? "") ?? 0;
     if (every !== undefined && this.#everyMs === 0) throw new RangeError(`"${every}" is no interval`);
     this.#zone = new Zone(every === undefined ? zone : "UTC");
     this.#crons = every === undefined ? [cron].flat().map((each) => cronTimes(each, this.#zone)) : [];

@@ -5,7 +5,7 @@ import {
   flowProblem,
   HoldfastError,
   OVERLAPS,
-  parseDuration,
+  parseStoredDuration,
   parseInstant,
   shortText,
   type HandlerKind,
@@ -51,7 +51,7 @@ export const moment: Field<string> = (value, path) => {
 };
 
 const duration: Field<string> = (value, path) => {
-  if ((parseDuration(text(value, path)) ?? 0) >= SHORTEST_MS) return value as string;
+  if ((parseStoredDuration(text(value, path)) ?? 0) >= SHORTEST_MS) return value as string;
   throw scheduleInvalid(
     `"${path}" takes a duration of at least a second, such as "90s", "15m" or "1d"`,
     path,

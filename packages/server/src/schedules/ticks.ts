@@ -11,7 +11,7 @@ import {
   type ScheduleTick,
   type Tables,
 } from "@holdfast/engine";
-import { parseDuration, type ScheduleSettings } from "@holdfast/protocol";
+import { parseStoredDuration, type ScheduleSettings } from "@holdfast/protocol";
 
 import type { InvocationAddress } from "../partition/invocation-ids.ts";
 import { Calendar } from "./calendar.ts";
@@ -89,7 +89,7 @@ export class SchedulePlan {
     this.#row = row;
     this.#settings = settingsOfSchedule(row);
     this.#calendar = new Calendar(this.#settings);
-    this.#jitterMs = parseDuration(this.#settings.jitter ?? "") ?? 0;
+    this.#jitterMs = parseStoredDuration(this.#settings.jitter ?? "") ?? 0;
   }
 
   first(): PlannedTime | undefined {
@@ -107,7 +107,7 @@ export class SchedulePlan {
 
   /** The times from `first` on that are too late to run now. Its jitter does not make a time late. */
   late(first: PlannedTime, now: number): ScheduleTick["late"] {
-    const windowMs = parseDuration(this.#settings.catchUp ?? "");
+    const windowMs = parseStoredDuration(this.#settings.catchUp ?? "");
     const oldest = now - (windowMs ?? CATCH_UP_DEFAULT_MS);
     if (first.at >= oldest) return undefined;
     const from = Math.max(first.due, this.#row.since);

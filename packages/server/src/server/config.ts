@@ -11,6 +11,7 @@ import {
   closestName,
   decodeText,
   HoldfastError,
+  durationAmbiguity,
   parseDuration,
   type LimitInfo,
 } from "@holdfast/protocol";
@@ -216,8 +217,9 @@ function readValue(setting: Setting, key: string, raw: unknown, where: string): 
     }
     case "number": {
       const value = readNumber(setting, raw);
-      if (value === undefined) throw expected(describeNumber(setting));
-      return value;
+      if (value !== undefined) return value;
+      const ambiguity = setting.unit === "ms" ? durationAmbiguity(raw) : undefined;
+      throw expected(describeNumber(setting) + (ambiguity === undefined ? "" : `. ${ambiguity}`));
     }
   }
 }

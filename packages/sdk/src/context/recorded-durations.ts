@@ -1,0 +1,41 @@
+/**
+ * Earlier versions of the SDK read "1M" as one minute. It is now rejected as ambiguous, but a journal that already has the command must
+ * still replay. So the arguments of a recorded command keep their old meaning, and only a new command is rejected.
+ */
+import { parseDuration, parseStoredDuration } from "@holdfast/protocol";
+
+import type { Session } from "../replay/session.ts";
+
+/** Options that hold a duration, or further options. */
+const DURATION_OPTIONS = [
+  "timeout",
+  "stopTimeout",
+  "retry",
+  "initial",
+  "max",
+  "undo",
+  "expireAfter",
+  "debounce",
+  "debounceMax",
+];
+
+/** `given` is a duration or an object of options for the session's next command. */
+export function withRecordedDurations<Given>(session: Session, given: Given): Given {
+  return given === undefined || session.peekRecorded() === undefined ? given : (unambiguous(given) as Given);
+}
+
+/** Returns the same value if nothing in it is ambiguous. */
+function unambiguous(given: unknown): unknown {
+  if (typeof given === "string") {
+    const size = given.trim().replace(/^[+-]/, "");
+    const ms = parseDuration(size) === undefined ? parseStoredDuration(size) : undefined;
+    return ms === undefined ? given : given.replace(size, `${ms}ms`);
+  }
+  if (typeof given !== "object" || given === null) return given;
+  let options = given as Readonly<Record<string, unknown>>;
+  for (const name of DURATION_OPTIONS) {
+    const [value, replaced] = [options[name], unambiguous(options[name])];
+    if (!Object.is(value, replaced)) options = { ...options, [name]: replaced };
+  }
+  return options;
+}
