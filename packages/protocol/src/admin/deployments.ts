@@ -69,6 +69,8 @@ export type ServiceChange = {
   readonly takingOver?: readonly string[];
   /** Changes that can cause errors for callers or running invocations. */
   readonly warnings: readonly string[];
+  /** Warnings about the schedules that the service declares. Absent if there are none. */
+  readonly scheduleWarnings?: readonly string[];
 };
 
 export type ServiceInfo = {

@@ -16,6 +16,10 @@ export type ScheduleInfo = ScheduleSettings & {
   readonly status: (typeof SCHEDULE_STATUSES)[number];
   /** Why it is paused, or has ended. */
   readonly reason?: string;
+  /** When it runs, in English: "At 02:00 every day (Europe/Berlin)". For people; the wording may change. */
+  readonly meaning?: string;
+  /** Options that another scheduler reads differently, or that a new schedule can no longer use. Absent if there are none. */
+  readonly warnings?: readonly string[];
   /** True if code declares it, or did. */
   readonly declared: boolean;
   /** Options of a declared schedule that an operator has set, in place of the code's. */

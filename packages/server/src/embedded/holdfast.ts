@@ -24,6 +24,7 @@ import { embeddedFailures, endpointsOf } from "../invoker/own-endpoints.ts";
 import { writeMetrics, type MetricsFormat } from "../metrics/metrics-text.ts";
 import { ProcessMeter } from "../metrics/process-meter.ts";
 import type { Outbox } from "../outbox/outbox.ts";
+import { warnOfStoredSchedules } from "../schedules/stored-warnings.ts";
 import { openOutbox, type OutboxOptions } from "./embedded-outbox.ts";
 import { LocalClient } from "./local-client.ts";
 import { openConsole, type ConsoleOptions } from "./own-console.ts";
@@ -72,7 +73,7 @@ export class Holdfast extends LocalClient {
   #closed: Promise<void> | undefined;
 
   private constructor(engine: Engine, parts: Parts) {
-    super(engine);
+    super(engine, parts.onWarning);
     this.engine = engine;
     this.consoleUrl = parts.consoleUrl;
     this.#parts = parts;
@@ -112,6 +113,7 @@ export class Holdfast extends LocalClient {
       ...(own === undefined ? { onProblem: ({ message }) => onWarning(message) } : {}),
     });
     opened.defer(() => versions.close());
+    opened.use(warnOfStoredSchedules(engine, onWarning));
     // The console warns of all problems itself.
     const outbox = await openOutbox(engine, options.outbox, own === undefined ? onWarning : () => {});
     opened.defer(() => outbox?.close());

@@ -179,9 +179,9 @@ export class LocalClient {
   readonly #engine: Engine;
   #waiting = 0;
 
-  constructor(engine: Engine) {
+  constructor(engine: Engine, onWarning: (message: string) => void = () => {}) {
     this.#engine = engine;
-    this.schedules = localSchedules(engine);
+    this.schedules = localSchedules(engine, onWarning);
   }
 
   /** How many results are being waited for. */

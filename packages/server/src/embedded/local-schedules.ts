@@ -1,18 +1,24 @@
 /** Schedules of an engine in the same process. Requests take the form that they would have over HTTP. */
 
-import { scheduleJson, type Schedules } from "@holdfast/protocol";
+import { scheduleJson, type ScheduleInfo, type Schedules } from "@holdfast/protocol";
 
 import { ScheduleDesk } from "../admin/schedules/schedule-desk.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
+import { namedWarning } from "../schedules/schedule-review.ts";
 
-export function localSchedules(engine: EngineAccess): Schedules {
+/** `create` and `update` also pass the schedule's warnings to `warn`, because programs rarely read their result. */
+export function localSchedules(engine: EngineAccess, warn: (message: string) => void): Schedules {
   const desk = new ScheduleDesk(engine);
+  const reported = (info: ScheduleInfo): ScheduleInfo => {
+    for (const warning of info.warnings ?? []) warn(namedWarning(info.name, warning));
+    return copied(info);
+  };
   return {
     create: async (name, { service, handler }, options) =>
-      copied(await desk.create(copied({ ...scheduleJson(options), name, service, handler }))),
+      reported(await desk.create(copied({ ...scheduleJson(options), name, service, handler }))),
     get: async (name) => copied(await desk.get(name)),
     list: async (filter) => copied(await desk.list(filter)),
-    update: async (name, changes) => copied(await desk.update(name, copied(scheduleJson(changes)))),
+    update: async (name, changes) => reported(await desk.update(name, copied(scheduleJson(changes)))),
     pause: async (name, reason) => copied(await desk.pause(name, { reason })),
     resume: async (name) => copied(await desk.resume(name, {})),
     run: (name, options) => desk.run(name, options),

@@ -10,6 +10,7 @@ import { clearImmediate, setImmediate } from "node:timers";
 import { defaultFoldSettings, type FoldSettings } from "@holdfast/engine";
 import {
   parseDuration,
+  shownLine,
   type AnyHandlerRef,
   type ArgsOf,
   type FlowControl,
@@ -25,6 +26,7 @@ import { VirtualClock } from "../base/virtual-clock.ts";
 import { Engine, type EngineLimits } from "../engine/engine.ts";
 import { embeddedFailures, endpointsOf } from "../invoker/own-endpoints.ts";
 import type { CheckpointThresholds } from "../partition/checkpointer.ts";
+import { declaredWarnings } from "../schedules/schedule-review.ts";
 import { LocalClient, type LocalHandle, type LocalSendOptions, type LocalWorkflow } from "./local-client.ts";
 import { ReplayAlways } from "./replay-always.ts";
 import { StandstillWarning } from "./standstill.ts";
@@ -73,6 +75,11 @@ export function createTestEngine(options: TestEngineOptions): Promise<TestEngine
   return TestEngine.open(options);
 }
 
+/** For warnings about schedules. The engine's own warnings fail the test. */
+function printWarning(message: string): void {
+  console.warn(`holdfast: ${shownLine(message)}`);
+}
+
 export type TestEngineInternals = {
   /** Opens the log at each start. */
   readonly openLog?: (memory: LogMemory) => Promise<PartitionLog>;
@@ -97,7 +104,7 @@ export class TestEngine extends LocalClient {
     awaitedSchemas: ReadonlySet<unknown>,
     replays: ReplayAlways | undefined,
   ) {
-    super(engine);
+    super(engine, printWarning);
     this.#replays = replays;
     this.#awaitedSchemas = awaitedSchemas;
     this.engine = engine;
@@ -145,6 +152,7 @@ export class TestEngine extends LocalClient {
       },
     });
     untilOpen.move();
+    for (const { manifest } of served.values()) declaredWarnings(manifest.services).forEach(printWarning);
     return new TestEngine(engine, parts, awaitedSchemas, replays);
   }
 

@@ -26,6 +26,7 @@ import type { CheckpointStore, LogBatch, PartitionLog } from "@holdfast/storage"
 
 import type { Clock } from "../base/clock.ts";
 import type { FailureListener } from "../invoker/attempt-failure.ts";
+import { incompatible } from "../invoker/discovery-errors.ts";
 import { checkManifest, discover, discoveryPath, type DiscoveryOptions } from "../invoker/discovery.ts";
 import { EndpointAddresses } from "../invoker/endpoint-address.ts";
 import { FailureLog, type FailureLogOptions } from "../invoker/failure-log.ts";
@@ -51,6 +52,7 @@ import type { IdSecret } from "../partition/id-secret.ts";
 import { type InvocationAddress, InvocationIds } from "../partition/invocation-ids.ts";
 import { PartitionProcessor, type Recovery } from "../partition/processor.ts";
 import { Retention } from "../partition/retention.ts";
+import { declaredObjection } from "../schedules/schedule-review.ts";
 import { recordsOfTimers } from "../schedules/ticks.ts";
 import { InvocationTracer, type SpanSink } from "../tracing/invocation-tracer.ts";
 import type { Code, EngineAccess, EngineHealth } from "./engine-access.ts";
@@ -320,7 +322,15 @@ export class Engine implements EngineAccess {
     const restateVersionMax = this.#options.settings?.restateVersionMax;
     const asked = restateVersionMax === undefined ? options : { restateVersionMax, ...options };
     const sign = (): Readonly<Record<string, string>> => this.#signDiscovery(url, headers);
-    return discover(url, headers, this.#addresses, { sign, ...asked });
+    const found = discover(url, headers, this.#addresses, { sign, ...asked });
+    return found.then((manifest) => this.#withValidSchedules(url, manifest));
+  }
+
+  /** Separate from `checkManifest` because it needs the tables: code that is already registered keeps its schedules. */
+  #withValidSchedules(url: string, manifest: EndpointManifest): EndpointManifest {
+    const objection = declaredObjection(this.tables, manifest.services);
+    if (objection !== undefined) throw incompatible(url, objection);
+    return manifest;
   }
 
   async askDeployment(id: string, path: string, body: Uint8Array): Promise<WholeAnswer> {
@@ -481,7 +491,7 @@ export class Engine implements EngineAccess {
       kind: "register-deployment",
       id: this.#ids.forDeployment(),
       url,
-      manifest: checkManifest(url, endpoint.manifest),
+      manifest: this.#withValidSchedules(url, checkManifest(url, endpoint.manifest)),
       metadata: {},
       headers: {},
       // The program has already changed. Calls of a handler that it no longer serves fail with the reason.

@@ -3,18 +3,18 @@
  * here, because its own rule skips the 02:30 of "30 2,14 * * *" in spring, and runs it twice in autumn.
  */
 
-import { DAY, HOUR, parseStoredDuration, parseInstant, type ScheduleFields } from "@holdfast/protocol";
-import { CronDate, CronPattern } from "croner";
+import { DAY, HOUR, parseInstant, parseStoredDuration, type ScheduleFields } from "@holdfast/protocol";
+import type { CronPattern } from "croner";
 
+import { cronRules, NEVER, nextWallTime, type CronRule } from "./cron-rules.ts";
 import { Zone } from "./zone.ts";
 
 /** The first instant behind the given one. Infinite if there is none. */
 type Next = (after: number) => number;
 
-/** The times of one expression. */
+/** The times of one rule of an expression. */
 type Cron = { readonly next: Next; readonly pattern: CronPattern };
 
-const NEVER = Number.POSITIVE_INFINITY;
 /** The year 9999 begins. The library knows no later one. */
 const LAST_TIME = 253_370_764_800_000;
 
@@ -33,7 +33,8 @@ export class Calendar {
     this.#everyMs = parseStoredDuration(every ?? "") ?? 0;
     if (every !== undefined && this.#everyMs === 0) throw new RangeError(`"${every}" is no interval`);
     this.#zone = new Zone(every === undefined ? zone : "UTC");
-    this.#crons = every === undefined ? [cron].flat().map((each) => cronTimes(each, this.#zone)) : [];
+    const rules = every === undefined ? [cron].flat().flatMap(cronRules) : [];
+    this.#crons = rules.map((rule) => cronTimes(rule, this.#zone));
   }
 
   /** The first time behind `after`. Undefined if there is none. */
@@ -105,17 +106,10 @@ function secondsInHour({ minute, second }: CronPattern): bigint {
   return minute.reduceRight((bits, matches) => (bits << 60n) | (matches === 1 ? inMinute : 0n), 0n);
 }
 
-const LONG_NAME =
-  /\b(?:(?:sun|mon|tues|wednes|thurs|fri|satur)day|january|february|march|april|june|july|august|september|october|november|december)\b/gi;
-
-function cronTimes(expression: string, zone: Zone): Cron {
-  // Other schedulers take "MONDAY", and "5/15" for every fifteenth from 5 on.
-  const short = expression.replace(LONG_NAME, (name) => name.slice(0, 3));
-  const pattern = new CronPattern(short, undefined, { sloppyRanges: true });
+function cronTimes(rule: CronRule, zone: Zone): Cron {
+  const { pattern } = rule;
   const isEveryHour = pattern.hour.every((matches) => matches === 1);
-  // Not through the library's `Cron`, which reads the machine's clock.
-  const nextWall: Next = (wall) =>
-    new CronDate(new Date(wall), 0).increment(pattern, { domAndDow: false }, false)?.getTime() ?? NEVER;
+  const nextWall: Next = (wall) => nextWallTime(rule, wall);
   return { pattern, next: isEveryHour ? wheneverShown(nextWall, zone) : onceEach(nextWall, zone) };
 }
 

@@ -1,20 +1,23 @@
-/** Checks the settings of schedules, from manifests and from requests alike. */
+/**
+ * Checks the options of schedules, from manifests and from requests alike. The fields accept every value that a stored schedule can have.
+ * `requireUnambiguous` then rejects the values that only an existing schedule may keep.
+ */
 
 import {
   declaredScheduleName,
   flowProblem,
   HoldfastError,
   OVERLAPS,
-  parseStoredDuration,
   parseInstant,
-  shortText,
+  parseStoredDuration,
   type HandlerKind,
   type ScheduleFields,
 } from "@holdfast/protocol";
 
 import { boolean, list, oneOf, readFields, storable, text, type Field } from "../http/json-request.ts";
-import { Calendar } from "./calendar.ts";
-import { Zone } from "./zone.ts";
+import { cronDefect } from "./cron-review.ts";
+import { newObjection, objectionTo, type Objection } from "./schedule-review.ts";
+import { isUsableZone } from "./zone-review.ts";
 
 const NAME = /^[a-zA-Z0-9][\w.:@-]{0,199}$/;
 /** A time without a zone would mean something else on each machine. */
@@ -24,7 +27,6 @@ const TEXT_LENGTH_MAX = 1_000;
 /** The schedule's row holds it, and is written with each run. */
 const INPUT_BYTES_MAX = 256 * 1024;
 const SHORTEST_MS = 1_000;
-const SHOWN_LENGTH = 100;
 
 export function scheduleInvalid(reason: string, field?: string): HoldfastError {
   return new HoldfastError("schedule-invalid", { reason, ...(field === undefined ? {} : { field }) });
@@ -52,32 +54,28 @@ export const moment: Field<string> = (value, path) => {
 
 const duration: Field<string> = (value, path) => {
   if ((parseStoredDuration(text(value, path)) ?? 0) >= SHORTEST_MS) return value as string;
+  const advice = path.endsWith("every")
+    ? '. For calendar months or years, use "cron", such as "@monthly"'
+    : "";
   throw scheduleInvalid(
-    `"${path}" takes a duration of at least a second, such as "90s", "15m" or "1d"`,
+    `"${path}" takes a duration of at least a second, such as "90s", "15m" or "1d"${advice}`,
     path,
   );
 };
 
-/** For what other schedulers take, by how the expression begins or what the library says. */
-const WAYS_OUT: ReadonlyArray<readonly [RegExp, string]> = [
-  [/^(?:CRON_)?TZ=/i, 'its time zone belongs into the option "zone"'],
-  [/^@every\b/i, 'an interval belongs into the option "every"'],
-  [/From value is larger/, 'a range cannot wrap around. Write two, such as "22-23,0-2" or "FRI-SUN,MON"'],
-];
+function rejection({ reason, field, equivalent }: Objection, path: string = field): HoldfastError {
+  return new HoldfastError("schedule-invalid", {
+    reason,
+    field: path,
+    ...(equivalent === undefined ? {} : { equivalent }),
+  });
+}
 
 const expression: Field<string> = (value, path) => {
   const cron = shortField(value, path);
-  let reason = "no day has such a time";
-  try {
-    if (new Calendar({ cron }).next(0) !== undefined) return cron;
-  } catch (error) {
-    const message = (error as Error).message.replace(/^CronPattern: /, "").replace(/\.$/, "");
-    reason = WAYS_OUT.find(([sign]) => sign.test(`${cron.trim()} ${message}`))?.[1] ?? message;
-  }
-  throw scheduleInvalid(
-    `the cron expression "${shortText(cron, SHOWN_LENGTH)}" cannot be used: ${shortText(reason, 2 * SHOWN_LENGTH)}`,
-    path,
-  );
+  const reason = cronDefect(cron);
+  if (reason === undefined) return cron;
+  throw rejection(objectionTo("cron", cron) ?? { field: "cron", reason }, path);
 };
 
 const cron: Field<string | readonly string[]> = (value, path) => {
@@ -86,22 +84,10 @@ const cron: Field<string | readonly string[]> = (value, path) => {
   throw scheduleInvalid(`"${path}" takes 1 to ${EXPRESSIONS_MAX} expressions`, path);
 };
 
-/** Node knows abbreviations that the zone data do not have, with meanings that few expect: its "BST" is in Bangladesh. */
-const ABBREVIATION = /^(?!UTC|GMT|[CEMW]ET|[EMH]ST)[A-Z]{2}T$/i;
-
 const zone: Field<string> = (value, path) => {
-  const name = text(value, path);
-  if (ABBREVIATION.test(name))
-    throw scheduleInvalid(`"${name}" may mean several time zones. Name a place, such as Europe/London`, path);
-  try {
-    new Zone(name).offsetAt(0);
-    return name;
-  } catch {
-    throw scheduleInvalid(
-      `"${shortText(name, SHOWN_LENGTH)}" is not a time zone, such as Europe/Berlin or UTC`,
-      path,
-    );
-  }
+  const name = shortField(value, path);
+  if (isUsableZone(name)) return name;
+  throw rejection(objectionTo("zone", name) ?? { field: "zone", reason: "its time zone is unknown" }, path);
 };
 
 const input: Field<unknown> = (value, path) => {
@@ -125,6 +111,15 @@ export const SCHEDULE_FIELDS = {
   limitKey: text,
   description: shortField,
 } as const satisfies Record<keyof ScheduleFields, Field<unknown>>;
+
+/** Rejects a value that is easily misread, unless one of the `earlier` versions of the same schedule already has it. */
+export function requireUnambiguous(
+  fields: ScheduleFields,
+  ...earlier: ReadonlyArray<ScheduleFields | undefined>
+): void {
+  const objection = newObjection(fields, () => earlier);
+  if (objection !== undefined) throw rejection(objection);
+}
 
 /** Checks that the options fit each other, and a handler of this kind. */
 export function checkTogether(fields: ScheduleFields, kind: HandlerKind): void {

@@ -52,3 +52,12 @@ export class Zone {
     return this.instantsOf(wall)[0] ?? this.changeBetween(wall - DAY, wall + DAY);
   }
 }
+
+/** True if this machine knows the zone. */
+export function isZone(name: string): boolean {
+  try {
+    return Number.isFinite(new Zone(name).offsetAt(0));
+  } catch {
+    return false;
+  }
+}

@@ -23,6 +23,7 @@ import type { ServerLog } from "../logging/server-log.ts";
 import type { ProcessMeter } from "../metrics/process-meter.ts";
 import { Outbox } from "../outbox/outbox.ts";
 import { QueryHost } from "../query/query-host.ts";
+import { warnOfStoredSchedules } from "../schedules/stored-warnings.ts";
 import { Webhook } from "../webhook/webhook.ts";
 import { limitsOf, type Config, type LoadedConfig } from "./config.ts";
 import type { Listeners } from "./listeners.ts";
@@ -61,6 +62,7 @@ export async function serveEngine(
     onDefect: log.defect,
   });
   opened.defer(() => versions.close());
+  opened.use(warnOfStoredSchedules(engine, log.warn));
   const outbox = await outboxOf(engine, config.values);
   opened.defer(() => outbox?.close());
   const admin = await serveOperators(engine, { ...parts, outbox, versions }, opened);

@@ -17,6 +17,7 @@ import { iso } from "../../base/shown-time.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { boolean, invalid, readFields, record, required, text } from "../../http/json-request.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
+import { declaredWarnings } from "../../schedules/schedule-review.ts";
 import { jsonOf, param, queryBoolean, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
 import { restateDeployment } from "../restate/deployment-view.ts";
 import { allDeployments, requireDeployment, takingOver } from "./deployment-lookup.ts";
@@ -142,7 +143,8 @@ export function deploymentInfo(
  * version may register itself whenever it starts. Whoever meant to go back is told how.
  */
 function noChanges(tables: Tables, { id, manifest, revisions }: Readonly<DeploymentRow>): ServiceChange[] {
-  return manifest.services.map(({ name }) => {
+  return manifest.services.map((service) => {
+    const { name } = service;
     const newest = tables.service(name)?.deployment ?? id;
     const warning = `new calls still go to the newer deployment ${newest}. To go back: holdfast deployments activate ${id}`;
     return {
@@ -152,6 +154,7 @@ function noChanges(tables: Tables, { id, manifest, revisions }: Readonly<Deploym
       handlersAdded: [],
       handlersRemoved: [],
       warnings: newest === id ? [] : [warning],
+      ...scheduleWarningsOf(service),
     };
   });
 }
@@ -178,7 +181,13 @@ function changeOf(tables: Tables, service: ServiceManifest, deployment: string |
     handlersRemoved,
     ...(takingOver(service).length === 0 ? {} : { takingOver: takingOver(service) }),
     warnings: warningsOf(known?.manifest, service, handlersRemoved),
+    ...scheduleWarningsOf(service),
   };
+}
+
+function scheduleWarningsOf(service: ServiceManifest): Pick<ServiceChange, "scheduleWarnings"> {
+  const scheduleWarnings = declaredWarnings([service]);
+  return scheduleWarnings.length === 0 ? {} : { scheduleWarnings };
 }
 
 function warningsOf(

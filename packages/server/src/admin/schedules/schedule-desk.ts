@@ -30,6 +30,7 @@ import { Calendar } from "../../schedules/calendar.ts";
 import {
   checkTogether,
   moment,
+  requireUnambiguous,
   SCHEDULE_FIELDS,
   scheduleInvalid,
   scheduleName,
@@ -115,6 +116,7 @@ export class ScheduleDesk {
     this.#check(settings);
     const now = this.#engine.now();
     const known = this.#engine.tables.schedules.get(name);
+    requireUnambiguous(settings, known && settingsOfSchedule(known));
     if (known === undefined && new Calendar(settings).next(now) === undefined)
       throw scheduleInvalid("all its times have passed");
     if (dryRun !== true) {
@@ -129,6 +131,7 @@ export class ScheduleDesk {
   async update(name: string, request: unknown): Promise<ScheduleInfo> {
     const row = this.#row(name);
     const set = readFields(request, SCHEDULE_FIELDS);
+    requireUnambiguous(set, settingsOfSchedule(row), row.declared);
     const unset = Object.entries(request ?? {}).flatMap(([field, value]) =>
       value === null ? [field as keyof ScheduleSettings] : [],
     );

@@ -10,6 +10,7 @@ import {
 import type { ScheduleFields, ScheduleInfo, ScheduleTime } from "@holdfast/protocol";
 
 import { iso } from "../../base/shown-time.ts";
+import { scheduleMeaning, scheduleWarnings } from "../../schedules/schedule-review.ts";
 import { SchedulePlan } from "../../schedules/ticks.ts";
 
 const UNDECLARED = "the newest code no longer declares it";
@@ -37,9 +38,13 @@ export function scheduleInfo(
 ): ScheduleInfo {
   const { lastMissedAt, ...counts } = row.counts;
   const reason = reasonOf(row);
+  const settings = settingsOfSchedule(row);
+  const [meaning, warnings] = [scheduleMeaning(settings), scheduleWarnings(settings)];
   return {
     name: row.name,
-    ...settingsOfSchedule(row),
+    ...settings,
+    ...(meaning === undefined ? {} : { meaning }),
+    ...(warnings.length === 0 ? {} : { warnings }),
     status: statusOf(row),
     ...(reason === undefined || reason === "" ? {} : { reason }),
     declared: row.declared !== undefined,

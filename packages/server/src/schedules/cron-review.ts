@@ -1,0 +1,259 @@
+/**
+ * Decides whether a new schedule may use a cron expression.
+ *
+ * - An expression that can only come from a scheduler that reads it differently is rejected, with its equivalent.
+ * - An expression that is valid in several dialects keeps Holdfast's meaning, with a warning if the dialects disagree.
+ */
+
+import { formatDuration, parseDuration, parseInstant, shortText } from "@holdfast/protocol";
+
+import {
+  cronFields,
+  cronText,
+  fromQuartz,
+  fromSpring,
+  fromUnix,
+  fromVixie,
+  type CronFields,
+} from "./cron-dialects.ts";
+import { unpasted } from "./cron-pasted.ts";
+import { cronRules, everFires } from "./cron-rules.ts";
+import { cronWords } from "./cron-words.ts";
+import type { Equivalent, Review } from "./review.ts";
+import { reviewZone } from "./zone-review.ts";
+
+/** A review before it is put into words. `reason` and `advice` are set if the expression is rejected. */
+type Finding = {
+  readonly reason?: string;
+  readonly equivalent?: Equivalent;
+  readonly advice?: string;
+  readonly warning?: string;
+};
+
+/** An expression in Holdfast's syntax, with its meaning. */
+type Reading = { readonly cron: string; readonly words: string };
+
+const REASON_LENGTH_MAX = 200;
+const FIELD_NAMES = ["second", "minute", "hour", "day", "month", "weekday", "year"];
+const QUARTZ_NUMBERS = "Quartz and AWS number weekdays from 1 (Sunday) to 7, but in Holdfast 1 is Monday";
+const MACROS: ReadonlyMap<string, string> = new Map([
+  ["@minutely", "* * * * *"],
+  ["@every_minute", "* * * * *"],
+  ["@secondly", "* * * * * *"],
+  ["@every_second", "* * * * * *"],
+]);
+
+export function reviewCron(expression: string): Review {
+  const { parts, zone, isAws, faults } = unpasted(expression);
+  const text = parts.join(" ");
+  const found = nonCronFinding(text) ?? awsFinding(parts, isAws) ?? cronFinding(parts);
+  if (found.reason === undefined && faults.length === 0)
+    return found.warning === undefined ? {} : { warning: found.warning };
+  const bare = found.reason === undefined ? { cron: text } : found.equivalent;
+  const zoneObjection = zone === undefined ? undefined : reviewZone(zone).objection;
+  const zoned = bare?.cron === undefined || zone === undefined ? bare : { ...bare, zone };
+  const equivalent = zoneObjection === undefined ? zoned : undefined;
+  const options = Object.entries(equivalent ?? {}).map(([name, value]) => `${name} "${String(value)}"`);
+  const sentences = [
+    [...faults, found.reason].filter((reason) => reason !== undefined).join("; "),
+    equivalent === undefined ? undefined : `Use ${options.join(" with ")}`,
+    found.advice,
+    zoneObjection === undefined ? undefined : `The zone is rejected too: ${zoneObjection}`,
+    found.warning,
+  ];
+  const objection = sentences.filter((sentence) => sentence !== undefined).join(". ");
+  return { objection, ...(equivalent === undefined ? {} : { equivalent }) };
+}
+
+/** Why the calendar cannot use the expression at all. Undefined if it can. */
+export function cronDefect(expression: string): string | undefined {
+  try {
+    const fires = cronRules(expression).some(everFires);
+    return fires ? undefined : "it never fires, because no date matches its day, month, weekday and year";
+  } catch (error) {
+    const message = (error as Error).message
+      .replace(/^CronPattern: /, "")
+      .replace(/^configuration entry (\d)/, (_, index: string) => `the ${FIELD_NAMES[Number(index)]} field`)
+      .replace(/\.$/, "");
+    return shortText(message, REASON_LENGTH_MAX);
+  }
+}
+
+/** Intervals, single times and macros that other schedulers accept in place of an expression. */
+function nonCronFinding(text: string): Finding | undefined {
+  const [, rate, every] = /^(?:rate ?\((.*)\)|@every\b(.*))$/i.exec(text) ?? [];
+  const ms = parseDuration(rate ?? every ?? text) ?? 0;
+  if (rate !== undefined || every !== undefined || ms > 0) {
+    const reason = 'an interval belongs in the option "every"';
+    const advice = 'The interval counts from "start", or from 1970-01-01 in UTC if there is none';
+    return ms < 1_000 ? { reason } : { reason, equivalent: { every: formatDuration(ms) }, advice };
+  }
+  const once = /^at ?\((\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)\)$/i.exec(text)?.[1];
+  if (once !== undefined && parseInstant(`${once}Z`) !== undefined) {
+    const [year, ...rest] = once.split(/\D/).map(Number);
+    return {
+      reason: "it is a single time",
+      equivalent: { cron: `${rest.toReversed().join(" ")} * ${year}` },
+    };
+  }
+  const macro = MACROS.get(text.toLowerCase());
+  if (macro !== undefined)
+    return { reason: "Holdfast does not have this macro", equivalent: { cron: macro } };
+  if (/^@reboot$/i.test(text))
+    return {
+      reason: "a schedule cannot run at startup",
+      advice: "Call the handler when your program starts",
+    };
+  if (text.startsWith("@") && cronDefect(text) !== undefined)
+    return { reason: "the macros are @hourly, @daily, @midnight, @weekly, @monthly, @yearly and @annually" };
+  return undefined;
+}
+
+/** AWS has no second, and its sixth field is the year. Its "?" is in a position where no dialect with seconds allows one. */
+function awsFinding(parts: readonly string[], isWrapped: boolean): Finding | undefined {
+  const looksLikeAws = parts[2] === "?" || parts[4] === "?" || /^\d{4}/.test(parts[5] ?? "");
+  if (!isWrapped && !(parts.length === 6 && looksLikeAws)) return undefined;
+  const reason = "it has the format of AWS, which starts with the minute and ends with the year";
+  const fields = parts.length === 6 ? cronFields(["0", ...parts]) : undefined;
+  if (fields === undefined)
+    return { reason: "AWS's cron(...) has six fields: minute, hour, day, month, weekday and year" };
+  // Without "?" or the wrapper, AWS would reject it too, so its weekday numbers may be Unix's.
+  if (!isWrapped && !parts.includes("?"))
+    return { reason: 'a year needs seven fields, starting with the second, as in "0 0 12 * * * 2030"' };
+  return rejected(reason, fromQuartz(fields));
+}
+
+function cronFinding(parts: readonly string[]): Finding {
+  const text = parts.join(" ");
+  const fields = cronFields(parts);
+  const defect = cronDefect(text);
+  if (fields === undefined) {
+    if (defect === undefined) return {};
+    const advice = "Write minute, hour, day, month and weekday, optionally after the second";
+    return {
+      reason: `it needs five, six, or seven fields and has ${text === "" ? 0 : parts.length}`,
+      advice,
+    };
+  }
+  const found =
+    defect === undefined ? supportedFinding(parts, fields) : unsupportedFinding(parts, fields, defect);
+  // The note compares Spring with what the user is about to get: the equivalent, or else the expression itself.
+  const cron = found.reason === undefined ? text : found.equivalent?.cron;
+  const spring = parts.length === 6 && typeof cron === "string" ? springNote(fields, cron) : undefined;
+  const notes = [found.warning, spring].filter((note) => note !== undefined);
+  if (notes.length === 0) return found;
+  return { ...found, warning: [`It runs ${cronWords(String(cron))}`, ...notes].join(". ") };
+}
+
+/** Quartz has a second, and "?" in exactly one of the day fields. */
+function hasQuartzFormat(parts: readonly string[], { day, weekday }: CronFields): boolean {
+  return parts.length > 5 && (day === "?") !== (weekday === "?");
+}
+
+/** For an expression that the calendar can use. */
+function supportedFinding(parts: readonly string[], fields: CronFields): Finding {
+  const words = cronWords(parts.join(" "));
+  const vixie = fromVixie(fields);
+  if (vixie !== fields && readingOf(vixie)?.words !== words) return starFinding(fields);
+  const isQuartz = hasQuartzFormat(parts, fields);
+  const quartz = isQuartz || fields.day === "?" ? readingOf(fromQuartz(fields)) : undefined;
+  if (quartz !== undefined && quartz.words !== words) {
+    // Spring also has "?", but no year.
+    if (isQuartz && parts.length === 7) return rejected(quartzReason(fields), fromQuartz(fields));
+    return { warning: `${QUARTZ_NUMBERS}. In Quartz ${alternative(quartz)}` };
+  }
+  const { second, minute, hour, month, year } = fields;
+  if (![second, minute, hour, month, year].some((field) => field.includes("?"))) return {};
+  return { warning: 'Holdfast reads "?" as "*", but some schedulers replace it with their start time' };
+}
+
+function springNote(fields: CronFields, cron: string): string | undefined {
+  const translated = fromSpring(fields);
+  if (translated === undefined) return undefined;
+  const reading = readingOf(translated);
+  if (reading === undefined) return "In Spring it would never run";
+  return reading.words === cronWords(cron) ? undefined : `In Spring ${alternative(reading)}`;
+}
+
+function alternative({ cron, words }: Reading): string {
+  return `it would run ${words}; for that meaning, use "${cron}"`;
+}
+
+function quartzReason({ weekday }: CronFields): string {
+  return /\d/.test(weekday)
+    ? `it has the format of Quartz. ${QUARTZ_NUMBERS}`
+    : "it has the format of Quartz, which reads it differently";
+}
+
+function starFinding(fields: CronFields): Finding {
+  const either = { ...fields, day: fields.day.replace(/^[*?]\//, "1-31/") };
+  const cron = cronText({ ...either, weekday: fields.weekday.replace(/^[*?]\//, "0-6/") });
+  const reason =
+    'Vixie cron requires both the day and the weekday to match if one starts with "*", but other schedulers require only one';
+  return { ...rejected(reason, fromUnix(fields)), advice: `To run when either matches, use "${cron}"` };
+}
+
+/** For an expression that the calendar cannot use. */
+function unsupportedFinding(parts: readonly string[], fields: CronFields, defect: string): Finding {
+  const all = Object.values(fields);
+  if (all.some((field) => /(?:^|,)H(?:$|[,/(])|~/.test(field))) return hashedFinding(fields);
+  const isQuartzOnly =
+    fields.weekday === "L" || (hasQuartzFormat(parts, fields) && fromQuartz(fields) !== undefined);
+  const reading = readingOf(isQuartzOnly ? fromQuartz(fields) : fromUnix(fields));
+  if (reading === undefined)
+    return parts.length === 5
+      ? { reason: defect }
+      : {
+          reason: defect,
+          advice: `Its ${parts.length} fields are read as ${FIELD_NAMES.slice(0, parts.length).join(", ")}`,
+        };
+  const hasStep = all.some((field) => field.includes("/"));
+  const reason =
+    fields.weekday === "L"
+      ? 'a weekday of "L" means Saturday in Quartz and AWS. For the last Friday of the month, write "FRIL"'
+      : `a range cannot wrap around${hasStep ? ", and a step cannot be larger than its field" : ""}`;
+  const advice = [
+    hasStep
+      ? 'A step restarts in every minute, hour, day or month; for a fixed interval, use the option "every"'
+      : [],
+    isQuartzOnly && /\d/.test(fields.weekday) ? QUARTZ_NUMBERS : [],
+  ].flat();
+  return {
+    reason,
+    equivalent: { cron: reading.cron },
+    ...(advice.length > 0 ? { advice: advice.join(". ") } : {}),
+  };
+}
+
+/** Jenkins derives "H" from the name of the job, and OpenBSD draws "~" at random, so neither has an exact equivalent. */
+function hashedFinding(fields: CronFields): Finding {
+  const fixed = (field: string, first: string): string =>
+    field
+      .replace(/\bH\((\d+-\d+)\)\//g, "$1/")
+      .replace(/\bH\((\d+)-\d+\)/g, "$1")
+      .replace(/\bH\//g, "*/")
+      .replace(/\bH\b/g, first);
+  const { minute, hour, day, month, weekday } = fields;
+  const clock = { minute: fixed(minute, "0"), hour: fixed(hour, "0") };
+  const date = { day: fixed(day, "1"), month: fixed(month, "1"), weekday: fixed(weekday, "0") };
+  // Jenkins requires both day fields to match.
+  const example = readingOf(
+    fromSpring({ ...fields, ...clock, ...date, weekday: date.weekday.replace("*/", "0-6/") }),
+  );
+  return {
+    reason: 'Holdfast does not choose a value for "H" or "~"',
+    advice: `Use fixed values${example === undefined ? "" : `, such as "${example.cron}"`}, and spread the runs with the option "jitter"`,
+  };
+}
+
+function rejected(reason: string, translated: CronFields | undefined): Finding {
+  if (translated === undefined) return { reason: `${reason}; its weekday is invalid in that format` };
+  const cron = cronText(translated);
+  const defect = cronDefect(cron);
+  return defect === undefined ? { reason, equivalent: { cron } } : { reason: `${reason}; ${defect}` };
+}
+
+function readingOf(fields: CronFields | undefined): Reading | undefined {
+  const cron = fields === undefined ? undefined : cronText(fields);
+  return cron === undefined || cronDefect(cron) !== undefined ? undefined : { cron, words: cronWords(cron) };
+}

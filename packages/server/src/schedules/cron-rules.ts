@@ -1,0 +1,100 @@
+/**
+ * Parses a cron expression into rules, and finds the wall times that match a rule.
+ *
+ * Stored schedules are parsed with this code after every upgrade, so an expression that it accepts must never change its meaning.
+ * `cron-review.ts` decides which expressions a new schedule may use.
+ */
+
+import { DAY } from "@holdfast/protocol";
+import { CronDate, CronPattern } from "croner";
+
+/** The day "L-3", or "L-3W" for the Monday to Friday nearest to it. The library supports neither. */
+export type BeforeLast = { readonly days: number; readonly isNearestWeekday: boolean };
+
+/** An expression matches the times of any of its rules. With `beforeLast`, a time must match both that day and the pattern. */
+export type CronRule = { readonly pattern: CronPattern; readonly beforeLast?: BeforeLast };
+
+export const NEVER: number = Number.POSITIVE_INFINITY;
+
+const LONG_NAME =
+  /\b(?:(?:sun|mon|tues|wednes|thurs|fri|satur)day|january|february|march|april|june|july|august|september|october|november|december)\b/gi;
+const BEFORE_LAST = /^L-(\d+)(W?)$/i;
+const DAYS_BEFORE_LAST_MAX = 30;
+/** Each "L-n" is a rule with a search of its own. */
+const BEFORE_LAST_ITEMS_MAX = 7;
+/** Each round of a search advances by half a month or more, and a date falls on every weekday within 40 years. */
+const SEARCH_ROUNDS_MAX = 1_000;
+const LAST_DECADES = Date.UTC(9970, 0);
+
+/** Shortens "MONDAY" to "MON". */
+export function withShortNames(expression: string): string {
+  return expression.replace(LONG_NAME, (name) => name.slice(0, 3));
+}
+
+/** Throws if the expression is invalid. */
+export function cronRules(expression: string): CronRule[] {
+  const fields = withShortNames(expression).trim().split(/\s+/);
+  const dayAt = fields.length === 5 ? 2 : 3;
+  const [days, weekdays = ""] = [fields[dayAt]?.split(",") ?? [], fields[dayAt + 2]];
+  const offsets = days.filter((item) => BEFORE_LAST.test(item));
+  if (offsets.length === 0 || weekdays === "") return [{ pattern: patternOf(fields) }];
+  if (offsets.length > BEFORE_LAST_ITEMS_MAX)
+    throw new RangeError(`the day field can have at most ${BEFORE_LAST_ITEMS_MAX} items of the form L-n`);
+  // Without "+", a restricted weekday adds its own days instead of narrowing the day of the month.
+  const addsWeekdays = !/^(?:\+|[*?](?:,|$))/.test(weekdays);
+  const pattern = patternOf(fields.with(dayAt, "*").with(dayAt + 2, addsWeekdays ? "*" : weekdays));
+  const rules: CronRule[] = offsets.map((item) => ({ pattern, beforeLast: beforeLastOf(item) }));
+  const others = days.filter((item) => !BEFORE_LAST.test(item));
+  if (others.length > 0 || addsWeekdays)
+    rules.push({ pattern: patternOf(fields.with(dayAt, others.length > 0 ? others.join() : "*")) });
+  return rules;
+}
+
+function patternOf(fields: readonly string[]): CronPattern {
+  // `sloppyRanges` accepts "5/15": every fifteenth value, starting at 5.
+  return new CronPattern(fields.join(" "), undefined, { sloppyRanges: true });
+}
+
+function beforeLastOf(item: string): BeforeLast {
+  const [, days, suffix] = BEFORE_LAST.exec(item) ?? [];
+  if (Number(days) > DAYS_BEFORE_LAST_MAX)
+    throw new RangeError(`the offset in "${item}" can be at most ${DAYS_BEFORE_LAST_MAX}`);
+  return { days: Number(days), isNearestWeekday: suffix !== "" };
+}
+
+/** False if no date ever matches, such as February 30. */
+export function everFires(rule: CronRule): boolean {
+  // The library gives up only after centuries. Its last decades contain every kind of year, so a search there fails much sooner.
+  const pattern: CronPattern = Object.assign(Object.create(rule.pattern) as CronPattern, { starYear: true });
+  if (nextWallTime({ ...rule, pattern }, LAST_DECADES) === NEVER) return false;
+  return rule.pattern.starYear || nextWallTime(rule, 0) !== NEVER;
+}
+
+/** The first matching wall time after `wall`, or `NEVER`. */
+export function nextWallTime({ pattern, beforeLast }: CronRule, wall: number): number {
+  if (beforeLast === undefined) return nextOfPattern(pattern, wall);
+  for (let [round, from] = [0, wall]; round < SEARCH_ROUNDS_MAX; round++) {
+    const next = nextOfPattern(pattern, from);
+    if (next === NEVER) break;
+    const [year, month] = [new Date(next).getUTCFullYear(), new Date(next).getUTCMonth()];
+    const day = startOfDay(beforeLast, year, month);
+    if (day !== undefined && next >= day && next < day + DAY) return next;
+    from = (day !== undefined && next < day ? day : Date.UTC(year, month + 1)) - 1;
+  }
+  return NEVER;
+}
+
+function nextOfPattern(pattern: CronPattern, wall: number): number {
+  // Not through the library's `Cron`, which reads the machine's clock.
+  return new CronDate(new Date(wall), 0).increment(pattern, { domAndDow: false }, false)?.getTime() ?? NEVER;
+}
+
+/** Undefined if the month is too short. The nearest weekday is always in the same month. */
+function startOfDay({ days, isNearestWeekday }: BeforeLast, year: number, month: number): number | undefined {
+  const day = new Date(Date.UTC(year, month + 1, -days));
+  if (day.getUTCMonth() !== month) return undefined;
+  let shift = 0;
+  if (isNearestWeekday && day.getUTCDay() === 6) shift = day.getUTCDate() === 1 ? 2 : -1;
+  if (isNearestWeekday && day.getUTCDay() === 0) shift = days === 0 ? -2 : 1;
+  return day.getTime() + shift * DAY;
+}

@@ -1,0 +1,14 @@
+/** The result of checking one option of a schedule for a meaning that its author may not have intended. */
+
+import type { ScheduleFields } from "@holdfast/protocol";
+
+export type Equivalent = Pick<ScheduleFields, "cron" | "every" | "zone">;
+
+export type Review = {
+  /** Why a new schedule cannot use the value, and what to write instead. A schedule that already has the value keeps it. */
+  readonly objection?: string;
+  /** Options that mean what the rejected value means in the scheduler that it comes from. */
+  readonly equivalent?: Equivalent;
+  /** The value is accepted, but another scheduler reads it differently. */
+  readonly warning?: string;
+};

@@ -1,0 +1,160 @@
+/**
+ * Reviews the options of a schedule whose meaning can be misread: `cron`, `zone` and the durations.
+ *
+ * Earlier versions accepted some values that are rejected today. A schedule that already has such a value keeps it, with its meaning
+ * unchanged and a warning, so that an upgrade stops no schedule and no program that declares or creates the same schedule again.
+ */
+
+import type { Tables } from "@holdfast/engine";
+import {
+  declaredScheduleName,
+  durationAmbiguity,
+  formatDuration,
+  parseStoredDuration,
+  shortText,
+  type ScheduleFields,
+  type ServiceManifest,
+} from "@holdfast/protocol";
+
+import { reviewCron } from "./cron-review.ts";
+import { cronWords } from "./cron-words.ts";
+import type { Review } from "./review.ts";
+import { reviewZone } from "./zone-review.ts";
+
+const REVIEWED = ["cron", "zone", "every", "jitter", "catchUp"] as const;
+export type ReviewedField = (typeof REVIEWED)[number];
+
+export type Objection = Pick<Review, "equivalent"> & {
+  readonly field: ReviewedField;
+  readonly reason: string;
+};
+
+const SHOWN_LENGTH = 100;
+const CACHED_MAX = 5_000;
+
+/** Many schedules share a few expressions, and a list reviews every schedule. */
+function cached<Result>(compute: (expression: string) => Result): (expression: string) => Result {
+  const results = new Map<string, Result>();
+  return (expression) => {
+    if (results.size >= CACHED_MAX) results.clear();
+    const result = results.get(expression) ?? compute(expression);
+    results.set(expression, result);
+    return result;
+  };
+}
+
+const cachedReview = cached(reviewCron);
+const cachedWords = cached(cronWords);
+
+function reviewOf(field: ReviewedField, value: string): Review {
+  if (field === "cron") return cachedReview(value);
+  if (field === "zone") return reviewZone(value);
+  const ambiguity = durationAmbiguity(value);
+  if (ambiguity === undefined) return {};
+  return {
+    objection: field === "every" ? `${ambiguity}. For calendar months, use cron "@monthly"` : ambiguity,
+  };
+}
+
+function valuesOf(fields: ScheduleFields, field: ReviewedField): string[] {
+  return [fields[field] ?? []].flat();
+}
+
+function subject(field: ReviewedField, value: string): string {
+  return `${field === "cron" ? "cron expression" : field} "${shortText(value, SHOWN_LENGTH)}"`;
+}
+
+/** Why a new schedule cannot use this value, if there is a reason. */
+export function objectionTo(field: ReviewedField, value: string): Objection | undefined {
+  const { objection, equivalent } = reviewOf(field, value);
+  if (objection === undefined) return undefined;
+  const reason = `${subject(field, value)} cannot be used: ${objection}`;
+  return { field, reason, ...(equivalent === undefined ? {} : { equivalent }) };
+}
+
+/** The first objection to a value that none of the `earlier` versions of the same schedule has. */
+export function newObjection(
+  fields: ScheduleFields,
+  earlier: () => ReadonlyArray<ScheduleFields | undefined>,
+): Objection | undefined {
+  for (const field of REVIEWED)
+    for (const value of valuesOf(fields, field)) {
+      const objection = objectionTo(field, value);
+      if (objection !== undefined && !earlier().some((known) => valuesOf(known ?? {}, field).includes(value)))
+        return objection;
+    }
+  return undefined;
+}
+
+/** Why a service cannot be registered: it declares a schedule with a rejected value that no registered code has declared. */
+export function declaredObjection(tables: Tables, services: readonly ServiceManifest[]): string | undefined {
+  for (const { name, fields } of declaredBy(services)) {
+    const objection = newObjection(fields, () => [
+      tables.schedules.get(name)?.declared,
+      ...[...tables.deployments.loaded()]
+        .flatMap(([, row]) => declaredBy(row?.manifest.services ?? []))
+        .flatMap((known) => (known.name === name ? known.fields : [])),
+    ]);
+    if (objection !== undefined) return `the schedule "${name}" is invalid: ${objection.reason}`;
+  }
+  return undefined;
+}
+
+function declaredBy(services: readonly ServiceManifest[]): Array<{ name: string; fields: ScheduleFields }> {
+  return services.flatMap((service) =>
+    service.handlers.flatMap(({ name: handler, schedules = [] }) =>
+      schedules.map((fields) => ({ name: declaredScheduleName(service.name, handler, fields.name), fields })),
+    ),
+  );
+}
+
+export function scheduleWarnings(fields: ScheduleFields): string[] {
+  return REVIEWED.flatMap((field) =>
+    valuesOf(fields, field).flatMap((value) => {
+      const { objection, warning } = reviewOf(field, value);
+      if (objection !== undefined)
+        return `The ${subject(field, value)} is no longer accepted for new schedules: ${objection}. ${keptMeaning(field, value)}`;
+      return warning === undefined ? [] : `The ${subject(field, value)} is ambiguous. ${warning}.`;
+    }),
+  );
+}
+
+function keptMeaning(field: ReviewedField, value: string): string {
+  const length = formatDuration(parseStoredDuration(value) ?? 0);
+  const words = field === "zone" ? undefined : field === "cron" ? wordsOf(value) : length;
+  return `Until you change it, it keeps its meaning${words === undefined ? "" : `: ${words}`}.`;
+}
+
+/** A warning for a log, where the schedule has to be named. */
+export function namedWarning(name: string, warning: string): string {
+  return `Schedule "${name}": ${warning}`;
+}
+
+export function declaredWarnings(services: readonly ServiceManifest[]): string[] {
+  return declaredBy(services).flatMap(({ name, fields }) =>
+    scheduleWarnings(fields).map((warning) => namedWarning(name, warning)),
+  );
+}
+
+/** E.g. "At 02:00 every day (Europe/Berlin)". Undefined if the options are invalid, which no checked schedule is. */
+export function scheduleMeaning({
+  cron = [],
+  every,
+  zone = "UTC",
+  start,
+}: ScheduleFields): string | undefined {
+  const ms = parseStoredDuration(every ?? "");
+  if (ms !== undefined) return `Every ${formatDuration(ms)}, counted from ${start ?? "1970-01-01T00:00:00Z"}`;
+  const parts = [cron].flat().map(wordsOf);
+  if (parts.length === 0 || parts.includes(undefined)) return undefined;
+  return `${parts.join(", and ").replace(/^./, (letter) => letter.toUpperCase())} (${zone})`;
+}
+
+function wordsOf(expression: string): string | undefined {
+  try {
+    return cachedWords(expression);
+  } catch {
+    // A version without schedules stored manifests unchecked. Such a schedule has ended, and its status gives the reason.
+    return undefined;
+  }
+}

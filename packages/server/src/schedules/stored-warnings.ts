@@ -1,0 +1,43 @@
+/** After a start, logs the warnings of stored schedules, so that an operator learns of them without looking at each schedule. */
+
+import { settingsOfSchedule, type Tables } from "@holdfast/engine";
+
+import { namedWarning, newObjection, scheduleWarnings } from "./schedule-review.ts";
+
+const LOGGED_MAX = 10;
+/** Up to this many schedules are checked without yielding, so that a small program has its warnings when the engine has opened. */
+const IMMEDIATE_MAX = 100;
+
+type Source = { readonly tables: Tables; pause(): Promise<void> | undefined };
+
+/**
+ * Covers declared schedules, and others that have a value which is no longer accepted. A schedule that was created with a warning has
+ * shown it to its creator. The scan yields to other work, and stops when it is disposed.
+ */
+export function warnOfStoredSchedules(engine: Source, warn: (message: string) => void): AsyncDisposable {
+  let isStopped = false;
+  const scan = async (): Promise<void> => {
+    let [checked, found] = [0, 0];
+    for (const row of engine.tables.schedules.all()) {
+      const settings = settingsOfSchedule(row);
+      const isCovered = row.declared !== undefined || newObjection(settings, () => []) !== undefined;
+      const warnings = isCovered && row.ended === undefined ? scheduleWarnings(settings) : [];
+      if (warnings.length > 0 && ++found <= LOGGED_MAX)
+        for (const warning of warnings) warn(namedWarning(row.name, warning));
+      const pause = ++checked < IMMEDIATE_MAX ? undefined : engine.pause();
+      if (pause !== undefined) await pause;
+      if (isStopped) return;
+    }
+    if (found > LOGGED_MAX)
+      warn(`${found - LOGGED_MAX} more schedules have warnings. To find them, run: holdfast schedules list`);
+  };
+  const done = scan().catch((error: unknown) => {
+    if (!isStopped) warn(`The stored schedules could not be checked: ${String(error)}`);
+  });
+  return {
+    async [Symbol.asyncDispose]() {
+      isStopped = true;
+      await done;
+    },
+  };
+}
