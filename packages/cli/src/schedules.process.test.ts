@@ -16,7 +16,7 @@ const declaring = service("reports", {
   weekly: handler({ schedule: { cron: "@weekly" } }, async () => {}),
 });
 const rig = await CommandRig.open([declaring]);
-const { text, json, lines, refused } = rig.commands;
+const { run, text, json, lines, refused } = rig.commands;
 
 test("a schedule is created, run, paused, backfilled and deleted, and the audit says by whom", async () => {
   const create = [
@@ -82,4 +82,34 @@ test("a declared schedule ends with a deployment that drops it, and is back afte
   const { status, overridden } = await json("schedules", "describe", "reports/weekly");
   assert.deepEqual([status, overridden], ["active", ["jitter"]]);
   assert.deepEqual((await json("schedules", "update", "reports/weekly", "--unset", "jitter")).overridden, []);
+});
+
+test("create prints the meaning and the next three times, and every command prints the warnings", async () => {
+  const create = ["schedules", "create", "quartz", "reports/nightly", '{"full":false}', "--cron"];
+  const warning =
+    /Warning: .*In Quartz it would run at 12:00 on Monday; for that meaning, use "0 12 \* \* MON"/;
+  assert.match((await run(...create, "0 0 12 ? * 2", "--dry-run")).stderr, warning);
+  const { stdout, stderr } = await run(...create, "0 0 12 ? * 2");
+  assert.match(stdout, /\nAt 12:00 on Tuesday \(UTC\)\n/);
+  assert.equal(stdout.match(/Tuesday,? \d+ \w+ \d+ at 12:00:00/g)?.length, 3);
+  assert.match(stderr, warning);
+  for (const command of [["describe"], ["pause"], ["update", "--jitter", "1m"]])
+    assert.match((await run("schedules", command[0], "quartz", ...command.slice(1))).stderr, warning);
+  assert.match((await run("schedules", "list")).stderr, /Warning: Check the times of quartz\./);
+  assert.equal((await json("schedules", "describe", "quartz")).warnings.length, 1);
+  assert.equal((await json("schedules", "update", "quartz", "--cron", "0 12 * * MON")).warnings, undefined);
+  await refused(1, "schedule-invalid", "schedules", "update", "quartz", "--cron", "0 12 * * ? *");
+});
+
+test("registration prints the warnings of declared schedules, and rejects an expression that would be misread", async () => {
+  const declaringCron = (cron: string) =>
+    served([service("imports", { run: handler({ schedule: { cron } }, async () => {}) })]);
+  await using aws = await declaringCron("0 12 * * ? *");
+  assert.match((await run("deployments", "register", aws.url)).stderr, /Use cron "0 12 \* \* \*"/);
+  await refused(3, "schedule-not-found", "schedules", "describe", "imports/run");
+  await using spring = await declaringCron("0 0 6 1 * MON");
+  for (const time of ["first", "again"]) {
+    const { stderr } = await run("deployments", "register", spring.url);
+    assert.match(stderr, /Warning: Schedule "imports\/run": .*"0 6 1 \* \+MON"/, time);
+  }
 });

@@ -131,7 +131,7 @@ async function register(
     const services = response.changes.map(({ service }) => service);
     const deployment = response.deployment?.id;
     const warnings = response.changes.flatMap((change) =>
-      change.warnings.map((text) => `${change.service}: ${text}`),
+      [...change.warnings, ...(change.scheduleWarnings ?? [])].map((text) => `${change.service}: ${text}`),
     );
     if (out.isJson) {
       const event = { event: "registered", url, deployment, services, created: response.created };

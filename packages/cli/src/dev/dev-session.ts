@@ -123,7 +123,9 @@ export class DevSession {
     if (port !== this.#port && this.#port !== 0) reporter.moved(this.#port, port);
     this.#port = port;
     rememberPort(data, port);
-    const { deployment } = await admin.deployments.register({ url, force: true, breaking: true });
+    const { deployment, changes } = await admin.deployments.register({ url, force: true, breaking: true });
+    for (const warning of changes.flatMap(({ scheduleWarnings = [] }) => scheduleWarnings))
+      reporter.warning(warning);
     const id = deployment?.id ?? "";
     const all = await admin.services.list();
     reporter.ready({

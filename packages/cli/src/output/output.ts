@@ -68,6 +68,11 @@ export class Output {
     this.#environment.stderr.write(`${line}\n`);
   }
 
+  /** Prints warnings about the result. With `--json` they are part of the result instead. */
+  warnings(texts: readonly string[] = []): void {
+    for (const text of texts) this.note(`Warning: ${shownLine(text)}`);
+  }
+
   /** Prints a line that the next one replaces. Only on a terminal. */
   progress(line: string): void {
     if (this.isJson || this.#environment.stderr.isTTY !== true) return;

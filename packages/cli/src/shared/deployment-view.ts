@@ -48,6 +48,7 @@ export function showChanges(changes: readonly ServiceChange[], out: Output): voi
     ["", ({ change, revision }) => (change === "unchanged" ? "" : `revision ${revision}`)],
     ["", detailsOf],
   ]);
+  out.warnings(changes.flatMap(({ scheduleWarnings = [] }) => scheduleWarnings));
 }
 
 function detailsOf({ change, handlersAdded, handlersRemoved, warnings }: ServiceChange): string {

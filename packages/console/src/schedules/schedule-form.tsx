@@ -1,5 +1,5 @@
 /** Creates a schedule, or shows when it would run. */
-import type { ScheduleOptions } from "@holdfast/client";
+import type { ScheduleInfo, ScheduleOptions } from "@holdfast/client";
 import { decodeValue, OVERLAPS } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -10,6 +10,7 @@ import { useAnswer } from "../frame/use-answer.ts";
 import { fieldOf } from "../parts/form-field.ts";
 import { Problem, useWork } from "../parts/use-work.tsx";
 import { NextTimes } from "./next-times.tsx";
+import { ScheduleWarnings } from "./schedule-warnings.tsx";
 
 /** Each option that is a text, with its label and what to type. */
 const FIELDS = [
@@ -29,17 +30,17 @@ const FIELDS = [
 export function ScheduleForm({ onLeave }: { readonly onLeave: () => void }): JSX.Element {
   const { admin } = useSession();
   const { isBusy, problem, submitting } = useWork();
-  const [next, setNext] = useState<readonly string[]>([]);
+  const [preview, setPreview] = useState<ScheduleInfo>();
   const submit = submitting(async (event) => {
     const dryRun = event.submitter?.getAttribute("value") === "try";
     const [service = "", handler = ""] = fieldOf(event, "handler").split("/");
-    setNext([]);
+    setPreview(undefined);
     const info = await admin.schedules.create(
       fieldOf(event, "name"),
       { service, handler },
       { ...optionsIn(event), dryRun },
     );
-    if (dryRun) setNext(info.next);
+    if (dryRun) setPreview(info);
     else goTo(["schedules", info.name]);
   });
   return (
@@ -57,7 +58,13 @@ export function ScheduleForm({ onLeave }: { readonly onLeave: () => void }): JSX
         </button>
       </div>
       <Problem text={problem} />
-      <NextTimes times={next} now={Date.now()} />
+      {preview?.meaning !== undefined && (
+        <p>
+          <bdi>{preview.meaning}</bdi>
+        </p>
+      )}
+      <ScheduleWarnings warnings={preview?.warnings} />
+      <NextTimes times={preview?.next ?? []} now={Date.now()} />
     </form>
   );
 }

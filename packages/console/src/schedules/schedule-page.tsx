@@ -12,6 +12,7 @@ import { Moment, Name, shownCount } from "../parts/names.tsx";
 import { NextTimes } from "./next-times.tsx";
 import { Outcome } from "./outcome.tsx";
 import { ScheduleActions } from "./schedule-actions.tsx";
+import { ScheduleWarnings } from "./schedule-warnings.tsx";
 
 const EVERY_MS = 1_000;
 const INPUT_SHOWN = 300;
@@ -36,6 +37,7 @@ export function SchedulePage({ name }: { readonly name: string }): JSX.Element {
           Why: <Name>{info.reason}</Name>
         </p>
       )}
+      <ScheduleWarnings warnings={info.warnings} />
       {mayAct && <ScheduleActions info={info} onDone={askAgain} />}
       <Facts facts={factsOf(info, mayAct)} />
       <NextTimes times={info.status === "active" ? info.next : []} now={at} />
@@ -60,6 +62,7 @@ function factsOf(info: ScheduleInfo, seesInput: boolean): readonly Fact[] {
     ["What for", info.description],
     ["Calls", scheduleTargetText(info)],
     ["When", scheduleTimingText(info)],
+    ["Meaning", info.meaning],
     ["Input", input !== undefined && input.length > INPUT_SHOWN ? `${input.slice(0, INPUT_SHOWN)}…` : input],
     ["Scope", info.scope],
     ["Limit key", info.limitKey],

@@ -142,6 +142,7 @@ function Line({ info, now }: { readonly info: ScheduleInfo; readonly now: number
       </div>
       <span class="more">
         <Name>{scheduleTargetText(info)}</Name>
+        {info.warnings !== undefined && <b> · has a warning</b>}
         {last !== undefined && (
           <>
             {" · "}

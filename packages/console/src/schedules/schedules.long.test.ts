@@ -26,6 +26,10 @@ describe("schedules in the console", IN_BROWSER, () => {
     await page.getByLabel("Cron expression").fill("0 25 1 7 *");
     await press(page, "When would it run?");
     await page.getByText("Invalid value for hour: 25").waitFor();
+    await page.getByLabel("Cron expression").fill("0 0 12 ? * 2");
+    await press(page, "When would it run?");
+    await page.getByText("At 12:00 on Tuesday (UTC)").waitFor();
+    await page.getByText("In Quartz it would run at 12:00 on Monday").waitFor();
     await page.getByLabel("Cron expression").fill("0 5 1 7 *");
     await page.getByLabel("Input").fill('{"full":true}');
     await press(page, "When would it run?");
@@ -62,6 +66,7 @@ describe("schedules in the console", IN_BROWSER, () => {
       description: HOSTILE,
       input: HOSTILE,
     });
+    await schedules.update("reports/nightly", { cron: "0 0 12 ? * 2" });
     await schedules.run("reports/nightly");
     await schedules.pause("reports/nightly", HOSTILE);
     const paths = [

@@ -3,6 +3,7 @@ import type { JSX } from "preact";
 
 import { Name } from "../parts/names.tsx";
 import { StateMark } from "../parts/state-mark.tsx";
+import { ScheduleWarnings } from "../schedules/schedule-warnings.tsx";
 import { CheckGroups } from "./check-groups.tsx";
 import type { Trial } from "./trial.ts";
 
@@ -40,6 +41,7 @@ export function Changes({ trial: { changes, objections, open } }: { readonly tri
           </li>
         ))}
       </ul>
+      <ScheduleWarnings warnings={changes.flatMap(({ scheduleWarnings = [] }) => scheduleWarnings)} />
       {open !== undefined && (
         <>
           <p>

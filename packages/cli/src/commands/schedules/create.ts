@@ -4,10 +4,11 @@ import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 import { readValue } from "../../shared/json-input.ts";
 import { readScheduleOptions, scheduleOptions } from "./schedule-options.ts";
-import { showChanged, showSchedule } from "./schedule-view.ts";
+import { showPlanned, showSchedule } from "./schedule-view.ts";
 
 export const create: Command = defineCommand({
-  description: "Repeating it with the same settings changes nothing, so it can be part of a script.",
+  description:
+    "Prints the meaning of the schedule and its next three times. Repeating the command with the same settings changes nothing.",
   args: [{ name: "name", help: 'letters, digits, "_", ".", ":", "@" and "-"' }, ...callArgs],
   options: {
     ...scheduleOptions,
@@ -41,7 +42,7 @@ export const create: Command = defineCommand({
       replace: options.replace,
       dryRun: options["dry-run"],
     });
-    if (!options["dry-run"]) return showChanged(out, info);
+    if (!options["dry-run"]) return showPlanned(out, info);
     out.result(info, () => showSchedule(out, info));
     out.note("Nothing was created.");
   },

@@ -73,6 +73,11 @@ export const list: Command = defineCommand({
       columns,
       Object.keys(filter).length > 0 ? "No schedule matches." : "There are no schedules.",
     );
+    const warned = items.filter(({ warnings }) => warnings !== undefined).map(({ name }) => name);
+    if (warned.length > 0)
+      out.warnings([
+        `Check the times of ${warned.join(", ")}. For details, run: holdfast schedules describe NAME`,
+      ]);
     if (cursor !== undefined) out.note("There are more: --limit N shows more.");
   },
 });

@@ -12,15 +12,30 @@ import {
 import type { Output } from "../../output/output.ts";
 import { fullTime, relativeTime } from "../../output/time.ts";
 
-/** One line, after a change. */
-export function showChanged(out: Output, info: ScheduleInfo): void {
+const NEXT_AFTER_CHANGE = 3;
+
+function changedLine(out: Output, info: ScheduleInfo): string {
   const state =
     info.status === "active"
       ? `next ${fullTime(info.next[0], out.now) ?? "never"}`
       : scheduleStatusText(info);
-  out.result(info, () =>
-    out.print(shownLine(`${info.name}: ${scheduleTargetText(info)}, ${scheduleTimingText(info)}, ${state}`)),
-  );
+  return shownLine(`${info.name}: ${scheduleTargetText(info)}, ${scheduleTimingText(info)}, ${state}`);
+}
+
+/** One line, after a change. */
+export function showChanged(out: Output, info: ScheduleInfo): void {
+  out.result(info, () => out.print(changedLine(out, info)));
+  out.warnings(info.warnings);
+}
+
+/** After the times were set, so that a mistake in them is visible immediately. */
+export function showPlanned(out: Output, info: ScheduleInfo): void {
+  out.result(info, () => {
+    out.print(changedLine(out, info));
+    if (info.meaning !== undefined) out.print(shownLine(info.meaning));
+    showNext(out, info, NEXT_AFTER_CHANGE);
+  });
+  out.warnings(info.warnings);
 }
 
 export function showSchedule(out: Output, info: ScheduleInfo): void {
@@ -37,6 +52,7 @@ export function showSchedule(out: Output, info: ScheduleInfo): void {
     ["Scope", info.scope],
     ["Limit key", info.limitKey],
     ["When", scheduleTimingText(info)],
+    ["Meaning", info.meaning],
     ["Start", info.start],
     ["End", info.end],
     ["Jitter", info.jitter],
@@ -47,14 +63,8 @@ export function showSchedule(out: Output, info: ScheduleInfo): void {
     ["Running", info.running.length === 0 ? undefined : info.running.join(", ")],
     ["Waiting", info.waiting === 0 ? undefined : String(info.waiting)],
   ]);
-  if (info.next.length > 0) {
-    out.heading(info.status === "paused" ? "Next times, if it is resumed" : "Next times");
-    out.list(info.next, [
-      ["DUE", (due) => due],
-      ["IN ITS ZONE", (due) => wallTime(due, info.zone)],
-      ["WHEN", (due) => relativeTime(due, out.now)],
-    ]);
-  }
+  out.warnings(info.warnings);
+  showNext(out, info, info.next.length);
   if (info.times.length === 0) return;
   out.heading("Outcomes, newest first");
   out.list(info.times, [
@@ -62,6 +72,16 @@ export function showSchedule(out: Output, info: ScheduleInfo): void {
     ["BY", ({ by }) => by ?? "schedule"],
     ["INVOCATION", ({ invocationId }) => invocationId],
     ["OUTCOME", scheduleOutcomeText],
+  ]);
+}
+
+function showNext(out: Output, info: ScheduleInfo, count: number): void {
+  if (info.next.length === 0) return;
+  out.heading(info.status === "paused" ? "Next times, if it is resumed" : "Next times");
+  out.list(info.next.slice(0, count), [
+    ["DUE", (due) => due],
+    ["IN ITS ZONE", (due) => wallTime(due, info.zone)],
+    ["WHEN", (due) => relativeTime(due, out.now)],
   ]);
 }
 

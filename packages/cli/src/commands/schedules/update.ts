@@ -4,7 +4,7 @@ import { connectTo } from "../../shared/connect-to.ts";
 import { JSON_HELP, readValue } from "../../shared/json-input.ts";
 import { choiceOf } from "../../shared/read-option.ts";
 import { NAME_ARGUMENT, readScheduleOptions, scheduleOptions } from "./schedule-options.ts";
-import { showChanged } from "./schedule-view.ts";
+import { showPlanned } from "./schedule-view.ts";
 
 export const update: Command = defineCommand({
   description:
@@ -40,6 +40,6 @@ export const update: Command = defineCommand({
     };
     if (Object.keys(changes).length === 0)
       throw usageError("Name an option to change", { hint: 'For example: --cron "0 4 * * *"' });
-    showChanged(out, await connectTo(options, environment).admin.schedules.update(args[0] ?? "", changes));
+    showPlanned(out, await connectTo(options, environment).admin.schedules.update(args[0] ?? "", changes));
   },
 });
