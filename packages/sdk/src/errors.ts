@@ -86,6 +86,9 @@ export class PauseError extends MarkedError {
   override readonly name: string = "PauseError";
 }
 
+/** A codec found an unencrypted value where it accepts only encrypted ones. */
+export class UnencryptedValueError extends PauseError {}
+
 /** A handler used the SDK in a way that cannot work. It pauses the invocation, which can continue on a corrected deployment. */
 export class UsageError extends PauseError {
   override readonly name: string = "UsageError";
@@ -121,6 +124,7 @@ markErrorClasses({
   UnawaitedOperationError,
   NestedOperationError,
   MessageTooLargeError,
+  UnencryptedValueError,
 });
 
 /** True if the error is the invocation's outcome. */

@@ -20,6 +20,7 @@ import { Session, type Program } from "../replay/session.ts";
 import { scopeOf } from "../replay/stored-values.ts";
 import { describeIssues, type StandardIssue, type StandardSchema } from "../standard-schema.ts";
 import { reportTags } from "./report-tags.ts";
+import { decodeScheduledInput } from "./scheduled-input.ts";
 import { openTrial, verdictOf, type Trial } from "./trial.ts";
 
 export class ProgramTable {
@@ -72,8 +73,9 @@ function programOf(handler: DefinedHandler): Trial["program"] {
       const { service, handler: name, key } = session.start;
       const place = { kind: "input", service, handler: name, key, ...scopeOf(session.start) } as const;
       const { input: schema } = handler;
-      if (schema === undefined) return call(session, handler, input, decodeInput(session, input, place));
-      const decode = (): unknown => decodeInput(session, input, place);
+      if (schema === undefined)
+        return call(session, handler, input, decodeInput(session, handler, input, place));
+      const decode = (): unknown => decodeInput(session, handler, input, place);
       const what = `the input of ${service}/${name}`;
       const value = readThroughSchema(session, {
         schema,
@@ -119,9 +121,14 @@ function mayHaveFitted({ start, environment, notes }: Session, schema: StandardS
   );
 }
 
-function decodeInput(session: Session, input: InputCommand, place: ValuePlace): unknown {
+function decodeInput(
+  session: Session,
+  handler: DefinedHandler,
+  input: InputCommand,
+  place: ValuePlace,
+): unknown {
   try {
-    return session.environment.codec.decode(input.value, place);
+    return decodeScheduledInput(handler, input, () => session.environment.codec.decode(input.value, place));
   } catch (cause) {
     // The key may be missing only for now, so this pauses the invocation instead of failing the caller.
     if (cause instanceof PauseError) throw cause;

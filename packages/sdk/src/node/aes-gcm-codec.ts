@@ -12,7 +12,7 @@ import { createCipheriv, createDecipheriv, createHmac, randomBytes } from "node:
 
 import { decodeValue, encodeValue } from "@holdfast/protocol";
 
-import { PauseError } from "../errors.ts";
+import { PauseError, UnencryptedValueError } from "../errors.ts";
 import type { AesGcmCodecOptions } from "../node-options.ts";
 import type { ValueCodec, ValuePlace } from "../replay/environment.ts";
 
@@ -81,7 +81,7 @@ class AesGcmCodec implements ValueCodec {
     const envelope = readEnvelope(bytes);
     if (envelope === undefined) {
       if (this.#plain.has(place.kind)) return decodeValue(bytes);
-      throw new PauseError(
+      throw new UnencryptedValueError(
         `${nameOf(place)} is not encrypted, and this handler accepts only encrypted values. ` +
           `If callers without a key may send it, set the option of aesGcmCodec acceptPlain: ["${place.kind}"].`,
       );

@@ -1,0 +1,33 @@
+/**
+ * The engine has no codec, so the input of a scheduled run is never encrypted. Two such inputs need no protection, because the
+ * sender chose nothing: no input at all, and an input that the handler's own code declares.
+ */
+import { decodeValue, SCHEDULE_HEADER, scheduleJson, type InputCommand } from "@holdfast/protocol";
+
+import type { DefinedHandler } from "../definition/definition.ts";
+import { UnencryptedValueError } from "../errors.ts";
+
+/** `decode` reads the input with the codec. */
+export function decodeScheduledInput(
+  handler: DefinedHandler,
+  input: InputCommand,
+  decode: () => unknown,
+): unknown {
+  // The ingress drops this header from callers' requests.
+  if (!input.headers.some(([name]) => name === SCHEDULE_HEADER)) return decode();
+  if (input.value.length === 0) return undefined;
+  try {
+    return decode();
+  } catch (error) {
+    if (error instanceof UnencryptedValueError && isDeclared(handler, input.value))
+      return decodeValue(input.value);
+    throw error;
+  }
+}
+
+function isDeclared({ options }: DefinedHandler, bytes: Uint8Array): boolean {
+  const text = new TextDecoder().decode(bytes);
+  return [options.schedule ?? []]
+    .flat()
+    .some((schedule) => JSON.stringify(scheduleJson(schedule).input) === text);
+}
