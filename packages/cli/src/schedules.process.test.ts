@@ -69,6 +69,44 @@ test("a schedule is created, run, paused, backfilled and deleted, and the audit 
   );
 });
 
+test("a backfill takes dates in the schedule's zone, and asks before it may repeat work", async () => {
+  const create = [
+    "schedules",
+    "create",
+    "late",
+    "--cron",
+    "0 23 * * *",
+    "--zone",
+    "America/New_York",
+    "reports/weekly",
+  ];
+  const backfill = ["schedules", "backfill", "late", "--from", "2026-3-1", "--to", "2026-03-01"];
+  await text(...create);
+  assert.deepEqual((await json(...backfill)).times, ["2026-03-02T04:00:00.000Z"]);
+  await text("schedules", "delete", "late");
+  await text(...create);
+  await refused(4, "schedule-history-incomplete", ...backfill);
+  assert.equal((await json(...backfill, "--include-unknown")).times.length, 1);
+  await text("schedules", "delete", "late");
+});
+
+test("a release or a rollback that renames a service says that its schedule keeps running", async () => {
+  const charging = (name: string) =>
+    service(name, { charge: handler({ schedule: { cron: "@yearly" } }, async () => {}) });
+  const shop = service("shop", { hello: async () => {} });
+  await using first = await served([shop, charging("billing")]);
+  await using second = await served([shop, charging("invoicing")]);
+  await using alone = await served([charging("payments")]);
+  assert.doesNotMatch(await text("deployments", "register", first.url), /keeps running/);
+  const warning = /billing\/charge keeps running.*holdfast schedules pause billing\/charge/;
+  assert.match(await text("deployments", "register", alone.url, "--dry-run"), warning);
+  assert.match(await text("deployments", "register", second.url), warning);
+  await text("schedules", "pause", "billing/charge");
+  assert.doesNotMatch(await text("deployments", "register", alone.url, "--dry-run"), /billing/);
+  const { warnings } = await json("services", "roll-back", "shop", "--dry-run");
+  assert.match(warnings.join(), /invoicing\/charge keeps running/);
+});
+
 test("a declared schedule ends with a deployment that drops it, and is back after a roll back", async () => {
   await text("schedules", "update", "reports/weekly", "--jitter", "1h");
   await refused(4, "schedule-declared", "schedules", "delete", "reports/weekly");

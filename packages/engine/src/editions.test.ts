@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { FoldSettings } from "./limits.ts";
+import type { ScheduleChange } from "./schedule-rows.ts";
 import { object, RESTATE, service, workflow } from "./testing/handlers.ts";
 import { World } from "./testing/world.ts";
 
@@ -27,6 +28,30 @@ test("records of a server of the first edition have the same effect as there, un
 
   w.must({ kind: "engine-started", epoch: 2, settings: { ...w.tables.settings, edition: 2 } });
   assert.equal(statusOfNext(), "scheduled");
+});
+
+test("a schedule of the fifth edition keeps no replaced timing and no record of its runs", () => {
+  const w = new World({ settings: { edition: 5 } });
+  w.register([service("mail", ["send"])]);
+  const change = (what: ScheduleChange): unknown =>
+    w.must({ kind: "change-schedule", name: "job", change: what });
+  const settings = { service: "mail", handler: "send", cron: "@daily", zone: "Asia/Tokyo" };
+  change({ op: "create", settings, replace: false, paused: false });
+  change({ op: "create", settings, replace: false, paused: true });
+  w.advance(5_000);
+  change({ op: "update", set: { every: "1s" }, unset: [] });
+  change({ op: "backfill", times: [{ due: 1_000, id: w.idOf({ ...settings, key: "" }, undefined) }] });
+  const { paused, earlier, covered, formerZone, running } = w.tables.schedules.get("job");
+  assert.deepEqual([paused, earlier, covered, formerZone], [undefined, undefined, undefined, undefined]);
+  assert.deepEqual(Object.keys(running[0]).toSorted(), ["due", "entry", "id"]);
+
+  w.must({ kind: "engine-started", epoch: 2, settings: { ...w.tables.settings, edition: 6 } });
+  change({
+    op: "run",
+    overlap: "allow",
+    times: [{ due: w.now, id: w.idOf({ ...settings, key: "" }, undefined) }],
+  });
+  assert.deepEqual(w.tables.schedules.get("job").covered, [{ from: 0, until: w.now + 1, isLegacy: true }]);
 });
 
 test("on a server of the second edition a cancel reaches the callees of a caller whose deployment was removed", () => {

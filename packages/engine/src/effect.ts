@@ -87,6 +87,8 @@ export type OutcomeDetail = {
   readonly unchanged?: boolean;
   readonly notes?: readonly string[];
   readonly version?: number;
+  /** change-schedule: the occurrences that a backfill left out. */
+  readonly leftOut?: readonly number[];
   /** change-limit-rules: the new rule of each change, or the removed one. */
   readonly rules?: readonly LimitRule[];
 };

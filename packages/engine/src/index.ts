@@ -113,9 +113,11 @@ export { tellOfPassed } from "./rules/passed-entries.ts";
 export { trialStart } from "./rules/attempt-start.ts";
 export { tellOfSchemas } from "./rules/schema-stamp.ts";
 export { isInputRefusal } from "./rules/refused-input.ts";
-export { SCHEDULE_RUNS_MAX } from "./limits.ts";
+export { SCHEDULE_ENTRIES_MAX, SCHEDULE_RUNS_MAX } from "./limits.ts";
 export { updatedSet } from "./records/change-schedule.ts";
 export { keyOfRun } from "./records/schedules-due.ts";
+export { lookalikeKey } from "./rules/declared-schedules.ts";
+export { coveredPeriods, isCovered } from "./rules/schedule-coverage.ts";
 export { newScheduleRow, settingsOfSchedule } from "./rules/schedules.ts";
 export type {
   DueTime,
@@ -125,5 +127,6 @@ export type {
   ScheduleEntryRow,
   ScheduleRow,
   ScheduleTick,
+  ScheduleTiming,
 } from "./schedule-rows.ts";
 export { hasTags, tagOf, type Tags, type TagValues } from "@holdfast/protocol";

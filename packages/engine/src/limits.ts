@@ -74,6 +74,11 @@ const FIFTH_EDITION = 5;
  * Schedule expressions:
  *
  * Schedule occurrences:
+ * - occurrences that are due when a schedule's timing changes, or when code stops declaring it, keep their claim to an outcome;
+ * - a schedule records the periods in which it started runs, and a successor inherits them;
+ * - a backfill does not displace regular occurrences, and occurrences that catch up do not displace each other;
+ * - an occurrence that was due during a pause is skipped even if the schedule is resumed before it fires;
+ * - `create` with `paused` pauses an existing schedule; a schedule that returns from `every` to `cron` gets its zone back.
  */
 const SIXTH_EDITION = 6;
 
@@ -143,5 +148,7 @@ export const DEADLOCK_NAMES_MAX = 8;
 
 /** Entries in the history of a schedule. The keys of their rows depend on it. */
 export const SCHEDULE_ENTRIES_MAX = 100;
-/** Most runs of one schedule that are under way, and most times that wait for them. The schedule's row lists both. */
+/** Most periods in a schedule's record of the occurrences that ran. */
+export const SCHEDULE_PERIODS_MAX = 100;
+/** Most runs of one schedule in flight, and most that wait. Backfills have the same allowance again. The schedule's row lists them all. */
 export const SCHEDULE_RUNS_MAX = 1_000;

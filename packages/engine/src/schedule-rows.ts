@@ -7,6 +7,26 @@ import type { Overlap, ScheduleSettings } from "@holdfast/protocol";
 /** A time of a schedule. `at` is when it fires: `due` with its jitter. */
 export type PlannedTime = { readonly due: number; readonly at: number };
 
+/** The settings that determine when a schedule fires. */
+export type ScheduleTiming = Pick<ScheduleSettings, "cron" | "every" | "zone" | "start" | "end" | "jitter">;
+
+/** A timing that applied from `after` (exclusive) to `until` (inclusive). */
+export type EarlierTiming = {
+  readonly timing: ScheduleTiming;
+  readonly after: number;
+  readonly until: number;
+};
+
+/** A period in which a schedule started runs, from `from` (inclusive) to `until` (exclusive). */
+export type CoveredPeriod = {
+  readonly from: number;
+  readonly until: number;
+  /** Identifies a calendar, all of whose occurrences in the period ran. Absent if it is unknown which occurrences ran. */
+  readonly calendar?: number;
+  /** The period stands for the runs that started before the sixth edition. */
+  readonly isLegacy?: true;
+};
+
 export type ScheduleCounts = { ran: number; skipped: number; missed: number; lastMissedAt: number };
 
 export type ScheduleRow = {
@@ -17,8 +37,16 @@ export type ScheduleRow = {
   set: Partial<ScheduleSettings>;
   readonly createdAt: number;
   modifiedAt: number;
-  /** When its times were last changed. The calendar is asked only for later ones. */
+  /** When the timing last changed. The current timing applies only to later occurrences. */
   since: number;
+  /** Replaced timings that may still have occurrences without an outcome, oldest first. While there are any, the timer is due. */
+  earlier?: readonly EarlierTiming[];
+  /** Sorted by `from`. Absent until a run starts in the sixth edition. */
+  covered?: readonly CoveredPeriod[];
+  /** The zone that was set at run time before `every` replaced `cron`. It applies again when `cron` returns. */
+  formerZone?: string;
+  /** When the last pause ended. */
+  resumedAt?: number;
   /** Absent if it has ended, or until the server has worked it out: then its timer is due at once. */
   next?: PlannedTime;
   /** Key of its timer; "" without one. */
@@ -35,8 +63,14 @@ export type ScheduleRow = {
   readonly counts: ScheduleCounts;
 };
 
-/** `entry`: its number in the history. */
-export type ScheduleRun = { readonly id: string; readonly due: number; readonly entry: number };
+export type ScheduleRun = DueTime & {
+  /** Its number in the history. */
+  readonly entry: number;
+  /** `backfill`: a backfill requested it. `delayed`: a regular occurrence that an outage or a backfill kept from starting on time. */
+  readonly kind?: "backfill" | "delayed";
+  /** Only for a delayed run that has started. */
+  readonly startedAt?: number;
+};
 
 export type NotRun =
   | "overlap"
@@ -68,7 +102,12 @@ export type ScheduleEntryRow = {
 export type ScheduleTotalsRow = ScheduleCounts & { schedules: number };
 
 /** A time to run, with the id for its invocation. */
-export type DueTime = { readonly due: number; readonly id: string };
+export type DueTime = {
+  readonly due: number;
+  readonly id: string;
+  /** The calendar of the occurrence, and that calendar's next occurrence. Absent for a manual run, and before the sixth edition. */
+  readonly covers?: { readonly calendar: number; readonly until: number };
+};
 
 export type ScheduleChange =
   | {
@@ -85,12 +124,18 @@ export type ScheduleChange =
   | { readonly op: "pause"; readonly reason: string }
   | { readonly op: "resume" }
   | { readonly op: "delete" }
-  | { readonly op: "run" | "backfill"; readonly times: readonly DueTime[]; readonly overlap?: Overlap };
+  | {
+      readonly op: "run" | "backfill";
+      readonly times: readonly DueTime[];
+      readonly overlap?: Overlap;
+      /** Leaves out occurrences that ran or are waiting. Another backfill may have been applied since the server checked. */
+      readonly once?: true;
+    };
 
 /** What the server has worked out for a schedule whose timer is due. */
 export type ScheduleTick = {
   readonly timer: string;
-  /** Times that are too late to run. They come before `times`. */
+  /** Occurrences that are too late to run, or all remaining ones of an undeclared schedule. They come before `times`. */
   readonly late?: {
     readonly first: number;
     readonly last: number;

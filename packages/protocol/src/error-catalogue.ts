@@ -352,6 +352,13 @@ export const errorCatalogue = {
     message: 'There is a schedule "{name}" with other settings',
     hint: "Choose another name, update that schedule, or create this one with replace.",
   },
+  "schedule-history-incomplete": {
+    status: 409,
+    source: "admin",
+    message:
+      'The history of schedule "{name}" does not show whether {count} of the requested occurrences already ran ({first} to {last}): {reason}',
+    hint: "Nothing was started. Choose a range without these occurrences, or pass --include-unknown (includeUnknown in the API) to run them even if that repeats work.",
+  },
   "schedule-invalid": {
     status: 400,
     source: "admin",

@@ -113,11 +113,12 @@ function BackfillForm({
       from,
       to,
       again: fieldOf(event, "again") !== "",
+      includeUnknown: fieldOf(event, "includeUnknown") !== "",
       dryRun,
     });
-    const count = counted(times.length, "time");
+    const count = counted(times.length, "occurrence");
     setSaid(
-      `${count} ${dryRun ? "would run" : "handed to the schedule"}; ${shownCount(leftOut)} left out that ran or wait.`,
+      `${count} ${dryRun ? "would run" : "submitted"}; ${shownCount(leftOut)} left out because they already ran or are waiting.`,
     );
   });
   return (
@@ -132,7 +133,11 @@ function BackfillForm({
           <input type="datetime-local" name="to" />
         </label>
         <label class="check">
-          <input type="checkbox" name="again" value="yes" /> Also times that ran
+          <input type="checkbox" name="again" value="yes" /> Include occurrences that already ran
+        </label>
+        <label class="check">
+          <input type="checkbox" name="includeUnknown" value="yes" /> Include unknown occurrences, which may
+          already have run
         </label>
       </div>
       <div class="actions">

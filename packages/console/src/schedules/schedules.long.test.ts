@@ -50,7 +50,7 @@ describe("schedules in the console", IN_BROWSER, () => {
     await page.getByLabel("From", { exact: false }).first().fill("2020-01-01T00:00");
     await page.getByLabel("Until").fill("2023-01-01T00:00");
     await press(page, "Count them");
-    await page.getByText("3 times would run").waitFor();
+    await page.getByText("3 occurrences would run").waitFor();
     await press(page, "Run them, one after the other");
     await until(async () => (await schedules.get("yearly")).counts.ran === 4, "the backfill");
 

@@ -2,8 +2,10 @@
 import type { ScheduleSettings } from "@holdfast/protocol";
 
 import type { Outcome } from "../effect.ts";
+import { isSixthEdition } from "../limits.ts";
 import type { ChangeScheduleRecord } from "../record.ts";
 import type { Fold } from "../rules/fold.ts";
+import { isCovered, periodOfAllRuns } from "../rules/schedule-coverage.ts";
 import {
   armSchedule,
   changeSettings,
@@ -16,7 +18,7 @@ import {
 import { clearTimer } from "../rules/timers.ts";
 import type { ScheduleChange, ScheduleRow } from "../schedule-rows.ts";
 import { byCodeUnit } from "../tables/key-order.ts";
-import { admitTime } from "./schedules-due.ts";
+import { admitRequested } from "./schedules-due.ts";
 
 const OK: Outcome = { ok: true };
 const UNCHANGED: Outcome = { ok: true, detail: { unchanged: true } };
@@ -30,7 +32,7 @@ export function changeSchedule(fold: Fold, { name, change }: ChangeScheduleRecor
   const row = schedules.edit(name);
   switch (change.op) {
     case "update":
-      return replaceSet(fold, row, updatedSet(row.set, change));
+      return update(fold, row, change);
     case "pause":
       if (row.paused === change.reason && row.waiting.length === 0) return UNCHANGED;
       pauseSchedule(fold, row, change.reason);
@@ -38,22 +40,16 @@ export function changeSchedule(fold: Fold, { name, change }: ChangeScheduleRecor
       return OK;
     case "resume":
       if (row.paused === undefined && row.ended?.why !== "unreadable") return UNCHANGED;
+      if (row.paused !== undefined && isSixthEdition(fold.tables.settings)) row.resumedAt = fold.at;
       delete row.paused;
       row.modifiedAt = fold.at;
       if (row.ended?.why === "unreadable") planAnew(fold, row);
       return OK;
     case "delete":
-      if (row.declared !== undefined && row.ended?.why !== "undeclared") return refuseDeclared(name);
-      if (row.timer !== "") clearTimer(fold, row.timer);
-      schedules.delete(row);
-      return OK;
+      return remove(fold, row);
     case "run":
-    case "backfill": {
-      const overlap = change.overlap ?? settingsOfSchedule(row).overlap ?? "skip";
-      for (const time of change.times) admitTime(fold, row, time, overlap, { by: change.op });
-      armSchedule(fold, row);
-      return OK;
-    }
+    case "backfill":
+      return request(fold, row, change);
   }
 }
 
@@ -70,8 +66,51 @@ function create(
     insertSchedule(fold, name, { set: settings, ...(paused ? { paused: "" } : {}) });
     return OK;
   }
-  if (replace || isSame(known.set, settings)) return replaceSet(fold, schedules.edit(name), settings);
-  return { ok: false, code: "schedule-exists", message: `There is a schedule "${name}" with other settings` };
+  if (!replace && !isSame(known.set, settings))
+    return {
+      ok: false,
+      code: "schedule-exists",
+      message: `There is a schedule "${name}" with other settings`,
+    };
+  const row = schedules.edit(name);
+  if (replace) delete row.formerZone;
+  const outcome = replaceSet(fold, row, settings);
+  if (!paused || row.paused !== undefined || !isSixthEdition(fold.tables.settings)) return outcome;
+  pauseSchedule(fold, row, "");
+  armSchedule(fold, row);
+  return OK;
+}
+
+function update(fold: Fold, row: ScheduleRow, change: ScheduleChange & { op: "update" }): Outcome {
+  const zone = row.set.zone ?? row.formerZone;
+  const outcome = replaceSet(fold, row, updatedSet(row, change));
+  if (!isSixthEdition(fold.tables.settings)) return outcome;
+  if (zone !== undefined && row.set.every !== undefined && !change.unset.includes("zone"))
+    row.formerZone = zone;
+  else delete row.formerZone;
+  return outcome;
+}
+
+function remove(fold: Fold, row: ScheduleRow): Outcome {
+  const { schedules, settings } = fold.tables;
+  if (row.declared !== undefined && row.ended?.why !== "undeclared") return refuseDeclared(row.name);
+  if (row.timer !== "") clearTimer(fold, row.timer);
+  const period = isSixthEdition(settings) ? periodOfAllRuns([row], fold.at) : undefined;
+  if (period !== undefined) schedules.rememberDeleted(row.name, period);
+  schedules.delete(row);
+  return OK;
+}
+
+function request(fold: Fold, row: ScheduleRow, change: ScheduleChange & { op: "run" | "backfill" }): Outcome {
+  const overlap = change.overlap ?? settingsOfSchedule(row).overlap ?? "skip";
+  const waiting = new Set(row.waiting.map(({ due }) => due));
+  const leftOut: number[] = [];
+  for (const time of change.times) {
+    if (change.once === true && (waiting.has(time.due) || isCovered(row, time))) leftOut.push(time.due);
+    else admitRequested(fold, row, time, overlap, change.op);
+  }
+  armSchedule(fold, row);
+  return leftOut.length === 0 ? OK : { ok: true, detail: { leftOut } };
 }
 
 function replaceSet(fold: Fold, row: ScheduleRow, set: Partial<ScheduleSettings>): Outcome {
@@ -82,13 +121,18 @@ function replaceSet(fold: Fold, row: ScheduleRow, set: Partial<ScheduleSettings>
 
 /** What is set at run time after an update. `cron` and `every` replace each other. */
 export function updatedSet(
-  before: Partial<ScheduleSettings>,
+  { declared, set: before, formerZone }: Pick<ScheduleRow, "declared" | "set" | "formerZone">,
   { set, unset }: Pick<ScheduleChange & { op: "update" }, "set" | "unset">,
 ): Partial<ScheduleSettings> {
   const kept = Object.entries(withoutReplaced(before, set)).filter(
     ([name]) => !unset.some((each) => each === name),
   );
-  return { ...Object.fromEntries(kept), ...set };
+  const updated = { ...Object.fromEntries(kept), ...set };
+  const hasCron =
+    settingsOfSchedule({ ...(declared === undefined ? {} : { declared }), set: updated }).cron !== undefined;
+  return formerZone !== undefined && hasCron && !unset.includes("zone")
+    ? { zone: formerZone, ...updated }
+    : updated;
 }
 
 function isSame(one: object, other: object): boolean {

@@ -9,9 +9,10 @@ import {
   type ScheduleSettings,
 } from "@holdfast/protocol";
 
-import { SCHEDULE_RUNS_MAX } from "../limits.ts";
+import { isSixthEdition, SCHEDULE_RUNS_MAX } from "../limits.ts";
 import type { Fold } from "../rules/fold.ts";
 import { runOf } from "../rules/promises.ts";
+import { coverRun } from "../rules/schedule-coverage.ts";
 import {
   armSchedule,
   countTimes,
@@ -22,7 +23,14 @@ import {
 } from "../rules/schedules.ts";
 import { isRefusal, resolveTarget, submit } from "../rules/submit.ts";
 import { hasBegun } from "../rules/unclaimed-promises.ts";
-import type { DueTime, ScheduleEntryRow, ScheduleRow, ScheduleRun, ScheduleTick } from "../schedule-rows.ts";
+import type {
+  DueTime,
+  NotRun,
+  ScheduleEntryRow,
+  ScheduleRow,
+  ScheduleRun,
+  ScheduleTick,
+} from "../schedule-rows.ts";
 import { timerDue, type Tables } from "../tables/tables.ts";
 import { cancelInvocation } from "./cancel.ts";
 import { killInvocation } from "./kill.ts";
@@ -43,6 +51,8 @@ export function fireSchedules(fold: Fold, ticks: readonly ScheduleTick[]): void 
     row.timer = "";
     const owed = row.next?.due ?? fold.at;
     if (row.ended === undefined) plan(row, tick);
+    else if (row.earlier !== undefined) delete row.next;
+    forgetEarlier(row);
     startWaiting(fold, row);
     if (tick.problem !== undefined)
       noteNotRun(fold, row, { due: owed, why: "unreadable", detail: tick.problem });
@@ -60,55 +70,107 @@ function plan(row: ScheduleRow, { next, problem }: ScheduleTick): void {
   row.ended = problem === undefined ? { why: "over" } : { why: "unreadable", detail: problem };
 }
 
+/** Drops the earlier timings whose occurrences all have an outcome. */
+function forgetEarlier(row: ScheduleRow): void {
+  const next = row.next?.due ?? Number.POSITIVE_INFINITY;
+  const remaining = row.earlier?.filter(({ until }) => until >= next) ?? [];
+  if (remaining.length > 0) row.earlier = remaining;
+  else delete row.earlier;
+}
+
 function runTimes(fold: Fold, row: ScheduleRow, { late, times }: ScheduleTick): void {
   if (late !== undefined) {
     const { first, ...several } = late;
-    const why = row.paused === undefined ? "late" : "paused";
+    const why = whyNotActive(row, late.last) ?? "late";
     noteNotRun(fold, row, { due: first, why, ...(several.count > 1 ? { several } : {}) });
   }
   const { overlap = "skip" } = settingsOfSchedule(row);
+  const isCatchingUp = isSixthEdition(fold.tables.settings) && times.length > 1;
   for (const time of times) {
-    if (row.paused === undefined) admitTime(fold, row, time, overlap, {});
-    else noteNotRun(fold, row, { due: time.due, why: "paused" });
+    const why = whyNotActive(row, time.due);
+    if (why === undefined) admitRegular(fold, row, time, overlap, isCatchingUp);
+    else noteNotRun(fold, row, { due: time.due, why });
   }
 }
 
-/** Starts a time, lets it wait or skips it, by the rule for overlaps. The caller sets the timer afterwards. */
-export function admitTime(
+function whyNotActive({ ended, paused, resumedAt = 0 }: ScheduleRow, due: number): NotRun | undefined {
+  if (ended?.why === "undeclared") return "undeclared";
+  return paused !== undefined || due < resumedAt ? "paused" : undefined;
+}
+
+/** How an occurrence is admitted. Its overlap policy considers only the runs for which `isRival` holds. */
+type Admission = {
+  readonly overlap: Overlap;
+  readonly isRival: (run: ScheduleRun) => boolean;
+  readonly kind: ScheduleRun["kind"];
+  readonly by?: ScheduleEntryRow["by"];
+};
+
+const isBackfill = ({ kind }: ScheduleRun): boolean => kind === "backfill";
+
+/** A regular occurrence is never skipped because of a backfill or of a delayed run. It waits for them, and is then delayed itself. */
+function admitRegular(
   fold: Fold,
   row: ScheduleRow,
-  { due, id }: DueTime,
+  time: DueTime,
   overlap: Overlap,
-  asked: Pick<ScheduleEntryRow, "by">,
+  isCatchingUp: boolean,
 ): void {
-  const ahead = row.running[0] ?? row.waiting[0];
-  const isSkipped = overlap === "skip" || (overlap === "queue-one" && row.waiting.length > 0);
-  if (ahead !== undefined && isSkipped) {
-    noteNotRun(fold, row, { due, ...asked, why: "overlap", detail: ahead.id });
-    return;
-  }
+  if (overlap !== "skip" && overlap !== "queue-one")
+    return admit(fold, row, time, { overlap, isRival: (run) => !isBackfill(run), kind: undefined });
+  // Only `skip` can pass a delay on, because only `skip` drops delayed occurrences later and so bounds the backlog.
+  const isHeldUp =
+    overlap === "skip"
+      ? [...row.running, ...row.waiting].some(({ kind }) => kind !== undefined)
+      : row.running.some(isBackfill);
+  admit(fold, row, time, {
+    overlap,
+    isRival: ({ kind }) => !isCatchingUp && kind === undefined,
+    kind: isCatchingUp || isHeldUp ? "delayed" : undefined,
+  });
+}
+
+/** Admits a manual run or an occurrence of a backfill. The caller sets the timer afterwards. */
+export function admitRequested(
+  fold: Fold,
+  row: ScheduleRow,
+  time: DueTime,
+  overlap: Overlap,
+  by: "run" | "backfill",
+): void {
+  const kind = by === "backfill" && isSixthEdition(fold.tables.settings) ? by : undefined;
+  admit(fold, row, time, { overlap, isRival: () => true, kind, by });
+}
+
+/** Starts an occurrence, queues it or skips it. */
+function admit(fold: Fold, row: ScheduleRow, time: DueTime, { overlap, isRival, kind, by }: Admission): void {
+  const asked = { due: time.due, ...(by === undefined ? {} : { by }) };
+  const ahead = row.running.find(isRival) ?? row.waiting.find(isRival);
+  const isSkipped = overlap === "skip" || (overlap === "queue-one" && row.waiting.some(isRival));
+  if (ahead !== undefined && isSkipped)
+    return noteNotRun(fold, row, { ...asked, why: "overlap", detail: ahead.id });
   if (overlap === "cancel" || overlap === "kill") {
-    dropWaiting(fold, row, "replaced");
+    dropWaiting(fold, row, "replaced", isRival);
     const end = overlap === "cancel" ? cancelInvocation : killInvocation;
-    for (const run of row.running.slice()) end(fold, run.id);
+    for (const run of row.running.filter(isRival)) end(fold, run.id);
   }
-  if ((overlap === "allow" ? row.running : row.waiting).length >= SCHEDULE_RUNS_MAX) {
-    noteNotRun(fold, row, { due, ...asked, why: "backlog" });
-    return;
-  }
-  const entry = fold.tables.schedules.addEntry(row, { due, at: fold.at, outcome: "waiting", ...asked });
-  if (overlap === "allow") start(fold, row, { id, due, entry });
-  else {
-    row.waiting.push({ id, due, entry });
-    startWaiting(fold, row);
-  }
+  const peers = (overlap === "allow" ? row.running : row.waiting).filter(
+    (run) => isBackfill(run) === (kind === "backfill"),
+  );
+  if (peers.length >= SCHEDULE_RUNS_MAX) return noteNotRun(fold, row, { ...asked, why: "backlog" });
+  const entry = fold.tables.schedules.addEntry(row, { ...asked, at: fold.at, outcome: "waiting" });
+  const run = { ...time, entry, ...(kind === undefined ? {} : { kind }) };
+  if (overlap === "allow") return start(fold, row, run);
+  // Backfills wait after all other runs.
+  row.waiting.splice(kind === "backfill" ? row.waiting.length : peers.length, 0, run);
+  startWaiting(fold, row);
 }
 
 function startWaiting(fold: Fold, row: ScheduleRow): void {
   while (row.running.length === 0) {
     const run = row.waiting.shift();
     if (run === undefined) return;
-    start(fold, row, run);
+    start(fold, row, run.kind === "delayed" ? { ...run, startedAt: fold.at } : run);
   }
 }
 
@@ -143,6 +205,7 @@ function start(fold: Fold, row: ScheduleRow, run: ScheduleRun): void {
       return giveUp(fold, row, run.entry, "refused", submitted.refusal.message);
     return giveUp(fold, row, run.entry, "exists", submitted.row.id);
   }
+  if (isSixthEdition(tables.settings)) coverRun(row, run, fold.at);
   countTimes(fold, row, "ran");
   const entry = tables.schedules.editEntry(row, run.entry);
   if (entry !== undefined) Object.assign(entry, { at: fold.at, outcome: "ran", id: run.id });

@@ -1,10 +1,12 @@
 /** Keeps the declared schedules in step with the code that serves new calls, in the record that changes that code. */
 import { declaredScheduleName, type ScheduleSettings } from "@holdfast/protocol";
 
-import { isFifthEdition } from "../limits.ts";
+import { isFifthEdition, isSixthEdition } from "../limits.ts";
+import type { ScheduleRow } from "../schedule-rows.ts";
 import { byCodeUnit } from "../tables/key-order.ts";
 import type { Tables } from "../tables/tables.ts";
 import type { Fold } from "./fold.ts";
+import { addPeriod, periodOfAllRuns } from "./schedule-coverage.ts";
 import {
   armSchedule,
   changeSettings,
@@ -12,6 +14,9 @@ import {
   insertSchedule,
   noteNotRun,
   planAnew,
+  retireTiming,
+  settingsOfSchedule,
+  timingKey,
 } from "./schedules.ts";
 
 /** A schedule that is dropped keeps its row, so that a roll back finds history, pause and overrides as they were. */
@@ -20,9 +25,11 @@ export function followDeclaredSchedules(fold: Fold): void {
   // An older server stored the manifests of newer SDKs as they came, and set no timers for them.
   if (!isFifthEdition(settings)) return;
   const wanted = declaredIn(fold.tables);
+  const appeared: string[] = [];
   // The order of the services depends on whether the tables were loaded from a checkpoint.
   for (const [name, declared] of [...wanted].sort(([a], [b]) => byCodeUnit(a, b))) {
     const known = schedules.get(name);
+    if (known === undefined || known.ended?.why === "undeclared") appeared.push(name);
     if (known === undefined) insertSchedule(fold, name, { declared, set: {} });
     else if (
       known.ended?.why === "undeclared" ||
@@ -36,16 +43,52 @@ export function followDeclaredSchedules(fold: Fold): void {
   const dropped = [...schedules.declared()].filter(
     ({ name, ended }) => !wanted.has(name) && ended?.why !== "undeclared",
   );
-  for (const { name } of dropped) {
-    const row = schedules.edit(name);
-    row.ended = { why: "undeclared" };
-    row.modifiedAt = fold.at;
-    dropWaiting(fold, row, "undeclared");
+  if (isSixthEdition(settings) && appeared.length > 0) inheritRuns(fold, appeared, dropped);
+  for (const { name } of dropped) undeclare(fold, schedules.edit(name));
+}
+
+function undeclare(fold: Fold, row: ScheduleRow): void {
+  retireTiming(fold, row, settingsOfSchedule(row));
+  row.ended = { why: "undeclared" };
+  row.modifiedAt = fold.at;
+  dropWaiting(fold, row, "undeclared");
+  // With an earlier timing, the next tick gives the remaining occurrences their outcome.
+  if (row.earlier === undefined) {
     if (row.next !== undefined && row.next.due <= fold.at)
       noteNotRun(fold, row, { due: row.next.due, why: "undeclared" });
     delete row.next;
-    armSchedule(fold, row);
   }
+  armSchedule(fold, row);
+}
+
+/**
+ * A manifest does not say that a schedule was renamed. A schedule that appears may succeed one that the same release drops, or one
+ * with the same handler name and timing in another service. It inherits the period of their runs, so that a backfill asks first.
+ */
+function inheritRuns(
+  fold: Fold,
+  appeared: readonly string[],
+  dropped: ReadonlyArray<Readonly<ScheduleRow>>,
+): void {
+  const { schedules } = fold.tables;
+  const lookalikes = new Map<string, Array<Readonly<ScheduleRow>>>();
+  for (const row of schedules.declared())
+    if (row.declared !== undefined && !appeared.includes(row.name)) {
+      const key = lookalikeKey(row.declared);
+      lookalikes.set(key, [...(lookalikes.get(key) ?? []), row]);
+    }
+  for (const name of appeared) {
+    const row = schedules.edit(name);
+    const similar = row.declared === undefined ? [] : (lookalikes.get(lookalikeKey(row.declared)) ?? []);
+    const elsewhere = similar.filter(({ declared }) => declared?.service !== row.declared?.service);
+    const period = periodOfAllRuns([...dropped, ...elsewhere], fold.at);
+    if (period !== undefined) addPeriod(row, period, fold.at);
+  }
+}
+
+/** Equal for a declared schedule before and after its service is renamed. */
+export function lookalikeKey(declared: Omit<ScheduleSettings, "service">): string {
+  return `${declared.handler} ${timingKey(declared)}`;
 }
 
 function declaredIn(tables: Tables): ReadonlyMap<string, ScheduleSettings> {

@@ -7,8 +7,9 @@
  */
 import { shortText, type ScheduleSettings } from "@holdfast/protocol";
 
+import { isSixthEdition } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
-import type { NotRun, ScheduleEntryRow, ScheduleRow } from "../schedule-rows.ts";
+import type { NotRun, ScheduleEntryRow, ScheduleRow, ScheduleRun, ScheduleTiming } from "../schedule-rows.ts";
 import { timerDue } from "../tables/tables.ts";
 import { endedByRequest } from "./ended-by-request.ts";
 import type { Fold } from "./fold.ts";
@@ -17,6 +18,7 @@ import { clearTimer, setTimer } from "./timers.ts";
 const MESSAGE_LENGTH_MAX = 200;
 /** Nobody asked for these: someone should look. */
 const MISSED: ReadonlySet<NotRun> = new Set(["late", "backlog", "refused", "unreadable"]);
+const TIMING_FIELDS: ReadonlySet<string> = new Set(["cron", "every", "zone", "start", "end", "jitter"]);
 
 /** What holds: the code's settings, with those of an operator in their place. */
 export function settingsOfSchedule({
@@ -37,7 +39,7 @@ export function withoutReplaced(
 }
 
 /** The same for two schedules with the same times. */
-function timingOf({ cron, every, zone, start, end, jitter }: Partial<ScheduleSettings>): string {
+export function timingKey({ cron, every, zone, start, end, jitter }: ScheduleTiming): string {
   return JSON.stringify([cron, every, zone, start, end, jitter]);
 }
 
@@ -51,6 +53,8 @@ export function newScheduleRow(name: string, given: Given, at: number): Schedule
 
 export function insertSchedule(fold: Fold, name: string, given: Given): void {
   const row = newScheduleRow(name, given, fold.at);
+  const deleted = fold.tables.schedules.takeDeleted(name);
+  if (deleted !== undefined) row.covered = [deleted];
   fold.tables.schedules.insert(row);
   armSchedule(fold, row);
 }
@@ -61,10 +65,26 @@ export function changeSettings(
   row: ScheduleRow,
   changed: Partial<Pick<ScheduleRow, "declared" | "set">>,
 ): void {
-  const before = timingOf(settingsOfSchedule(row));
+  const before = settingsOfSchedule(row);
   Object.assign(row, changed);
   row.modifiedAt = fold.at;
-  if (timingOf(settingsOfSchedule(row)) !== before && row.ended?.why !== "undeclared") planAnew(fold, row);
+  if (timingKey(settingsOfSchedule(row)) === timingKey(before) || row.ended?.why === "undeclared") return;
+  retireTiming(fold, row, before);
+  planAnew(fold, row);
+}
+
+/**
+ * Call when `timing` stops applying. After an outage it may have any number of occurrences that are due and have no outcome. The fold
+ * has no calendar, so it keeps the timing until the server has listed them.
+ */
+export function retireTiming(fold: Fold, row: ScheduleRow, timing: ScheduleTiming): void {
+  if (!isSixthEdition(fold.tables.settings) || row.ended !== undefined) return;
+  if (row.next !== undefined && row.next.due > fold.at) return;
+  // The remaining jitter is cut short, because it would hold up the occurrences of the new timing.
+  if (row.next !== undefined) row.next = { due: row.next.due, at: Math.min(row.next.at, fold.at) };
+  if (row.next === undefined && row.since === fold.at) return;
+  const kept = Object.fromEntries(Object.entries(timing).filter(([name]) => TIMING_FIELDS.has(name)));
+  row.earlier = [...(row.earlier ?? []), { timing: kept, after: row.since, until: fold.at }];
 }
 
 /** Has the server work out the next time again. A time that is due already keeps its claim to an outcome. */
@@ -78,7 +98,7 @@ export function planAnew(fold: Fold, row: ScheduleRow): void {
 /** Sets the timer for what the schedule has to do next. Call after each change of `next`, `ended`, `running` or `waiting`. */
 export function armSchedule(fold: Fold, row: ScheduleRow): void {
   const canGoOn = row.waiting.length > 0 && row.running.length === 0;
-  const isUnplanned = row.next === undefined && row.ended === undefined;
+  const isUnplanned = row.next === undefined && (row.ended === undefined || row.earlier !== undefined);
   const due = canGoOn || isUnplanned ? fold.at : row.next?.at;
   if (row.timer !== "") {
     if (timerDue(row.timer) === due) return;
@@ -132,8 +152,15 @@ export function giveUp(fold: Fold, row: ScheduleRow, n: number, why: NotRun, det
     Object.assign(entry, { at: fold.at, outcome, why }, detail === undefined ? {} : { detail });
 }
 
-export function dropWaiting(fold: Fold, row: ScheduleRow, why: NotRun): void {
-  for (const { entry } of row.waiting.splice(0)) giveUp(fold, row, entry, why);
+export function dropWaiting(
+  fold: Fold,
+  row: ScheduleRow,
+  why: NotRun,
+  isDropped: (run: ScheduleRun) => boolean = () => true,
+  detail?: string,
+): void {
+  for (const { entry } of row.waiting.filter(isDropped)) giveUp(fold, row, entry, why, detail);
+  row.waiting = row.waiting.filter((run) => !isDropped(run));
 }
 
 /** Its timer goes on, so that the times of the pause have an outcome too. */
@@ -155,7 +182,18 @@ export function endScheduledRun(fold: Fold, run: Readonly<Invocation>): void {
   const result = failure === undefined ? "succeeded" : endedByRequest(run) ? "cancelled" : "failed";
   const entry = schedules.editEntry(row, known.entry);
   if (entry !== undefined) entry.result = result;
+  skipOverlapped(fold, row, known);
   if (result === "failed" && settingsOfSchedule(row).pauseOnFailure === true && row.paused === undefined)
     pauseSchedule(fold, row, `${run.id} failed: ${shortText(failure?.message ?? "", MESSAGE_LENGTH_MAX)}`);
   armSchedule(fold, row);
+}
+
+/**
+ * Applies the policy `skip` after a delayed run: it skips the occurrences that the run would have overlapped had it started on time.
+ * The delay itself therefore costs no occurrence, and the backlog still drains if runs take longer than the interval.
+ */
+function skipOverlapped(fold: Fold, row: ScheduleRow, { id, due, startedAt }: ScheduleRun): void {
+  if (startedAt === undefined || (settingsOfSchedule(row).overlap ?? "skip") !== "skip") return;
+  const endIfOnTime = due + fold.at - startedAt;
+  dropWaiting(fold, row, "overlap", (run) => run.kind === "delayed" && run.due < endIfOnTime, id);
 }

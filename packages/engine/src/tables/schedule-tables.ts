@@ -1,12 +1,13 @@
 /** The tables of schedules and their keys. They are stored in the table `meta`. */
 import { decodeJsonRow, encodeJsonRow } from "../codec/row-codec.ts";
 import { SCHEDULE_ENTRIES_MAX } from "../limits.ts";
-import type { ScheduleEntryRow, ScheduleRow, ScheduleTotalsRow } from "../schedule-rows.ts";
+import type { CoveredPeriod, ScheduleEntryRow, ScheduleRow, ScheduleTotalsRow } from "../schedule-rows.ts";
 import { Table, type RowSource } from "./table.ts";
 
 /** Declared schedules lie apart, so that a deploy does not read the others. */
 const DECLARED = "schedules/code/";
 const CREATED = "schedules/made/";
+const DELETED = "schedule-deleted/";
 const TOTALS_KEY = "schedule-totals";
 /** Sorts after every character of a name. */
 const AFTER_NAMES = "\u007f";
@@ -23,20 +24,22 @@ export class ScheduleTables {
   readonly #rows: Table<ScheduleRow>;
   readonly #entries: Table<ScheduleEntryRow>;
   readonly #totals: Table<ScheduleTotalsRow>;
+  readonly #deleted: Table<CoveredPeriod>;
 
   constructor(source: RowSource) {
     this.#rows = jsonTable(source);
     this.#entries = jsonTable(source);
     this.#totals = jsonTable(source);
+    this.#deleted = jsonTable(source);
   }
 
   /** For checkpoints. */
   get tables(): readonly unknown[] {
-    return [this.#rows, this.#entries, this.#totals];
+    return [this.#rows, this.#entries, this.#totals, this.#deleted];
   }
 
   get dirtyCount(): number {
-    return this.#rows.dirtyCount + this.#entries.dirtyCount;
+    return this.#rows.dirtyCount + this.#entries.dirtyCount + this.#deleted.dirtyCount;
   }
 
   get(name: string): Readonly<ScheduleRow> | undefined {
@@ -56,6 +59,18 @@ export class ScheduleTables {
     for (let n = 0; n < Math.min(entries, SCHEDULE_ENTRIES_MAX); n++) this.#entries.delete(entryKey(name, n));
     this.#rows.delete(rowKey(name));
     this.editTotals().schedules -= 1;
+  }
+
+  /** Remembers when a deleted schedule ran, for a later schedule with the same name. */
+  rememberDeleted(name: string, period: CoveredPeriod): void {
+    this.#deleted.insert(DELETED + name, period);
+  }
+
+  /** Returns and removes what `rememberDeleted` stored. */
+  takeDeleted(name: string): CoveredPeriod | undefined {
+    const period = this.#deleted.get(DELETED + name);
+    if (period !== undefined) this.#deleted.delete(DELETED + name);
+    return period;
   }
 
   declared(): Iterable<Readonly<ScheduleRow>> {

@@ -73,19 +73,22 @@ export type ScheduleFilter = {
 export type ScheduleCreation = {
   /** Takes the place of a schedule with this name. Its history stays, and so does a pause. */
   readonly replace?: boolean;
+  /** Creates the schedule paused. If the schedule already exists, pauses it. */
   readonly paused?: boolean;
   /** Checks it and answers with its next times, and creates nothing. */
   readonly dryRun?: boolean;
 };
 
 export type BackfillRequest = {
-  /** Both are included. */
+  /** Both ends are inclusive. A date without a time, such as "2030-01-31", means that whole day in the schedule's zone. */
   readonly from: Date | string;
   readonly to: Date | string;
-  /** Default "queue": one after the other. */
+  /** Default "queue": one run at a time. */
   readonly overlap?: Overlap;
-  /** Also the times of which the history says that they ran. */
+  /** Runs every occurrence in the range, including those that already ran. */
   readonly again?: boolean;
+  /** Also runs occurrences that may already have run. Without it, such a range throws `schedule-history-incomplete`. */
+  readonly includeUnknown?: boolean;
   readonly dryRun?: boolean;
 };
 
@@ -124,7 +127,7 @@ export interface Schedules {
   resume(name: string): Promise<ScheduleInfo>;
   /** Runs it now, also if it is paused or has ended. The rule for overlaps holds, so look at the outcome. */
   run(name: string, options?: { readonly overlap?: Overlap }): Promise<ScheduleTime>;
-  /** Runs past times, by the present settings. */
+  /** Runs the past occurrences of the current settings that have not run. */
   backfill(name: string, request: BackfillRequest): Promise<BackfillResponse>;
   /** Removes it with its history, and returns it. Runs that have begun go on. */
   delete(name: string): Promise<ScheduleInfo>;

@@ -1,9 +1,9 @@
 /**
  * The server's part in schedules, which the model takes from the records: SCH-1 (no time comes twice), SCH-2 (none is left out, and
- * none comes early), SCH-3 (those that are called late are, and the others are not).
+ * none comes early), SCH-3 (those that are called late are, and the others are not), SCH-4 (no occurrence starts two runs).
  */
 
-import { settingsOfSchedule, type PlannedTime, type ScheduleTick } from "@holdfast/engine";
+import { settingsOfSchedule, type PlannedTime, type ScheduleRow, type ScheduleTick } from "@holdfast/engine";
 import { parseDuration, type ScheduleSettings } from "@holdfast/protocol";
 
 import { periodOf } from "../world/plan-schedules.ts";
@@ -15,6 +15,8 @@ type Before = {
   readonly name: string;
   readonly settings: ScheduleSettings;
   readonly since: number;
+  /** The occurrences that have no outcome yet. The monitor keeps this list itself, across changes of the settings. */
+  readonly owed: readonly number[];
   readonly next: PlannedTime | undefined;
 };
 
@@ -27,6 +29,8 @@ export class ScheduleMonitor implements Monitor {
   #schedules = new Map<string, Before>();
   /** By name, the last time that has come. */
   readonly #last = new Map<string, number>();
+  /** The invocation of each occurrence that has started, by name and time. No backfill of the theme asks for a repeat. */
+  readonly #runs = new Map<string, string>();
 
   constructor(judge: Judge, fold: DurableFold) {
     this.#judge = judge;
@@ -40,13 +44,28 @@ export class ScheduleMonitor implements Monitor {
       const before = this.#schedules.get(tick.timer);
       if (before !== undefined) this.#check(before, tick, meta.now);
     }
-    const going = [...schedules.all()].filter(({ ended }) => ended === undefined);
-    this.#schedules = new Map(
-      going.map((row) => [
-        row.timer,
-        { name: row.name, settings: settingsOfSchedule(row), since: row.since, next: row.next },
-      ]),
-    );
+    const known = new Map([...this.#schedules.values()].map((before) => [before.name, before]));
+    this.#schedules = new Map();
+    for (const row of schedules.all()) {
+      this.#checkRuns(row);
+      if (row.ended !== undefined) continue;
+      const { name, since, next } = row;
+      const settings = settingsOfSchedule(row);
+      const earlier = known.get(name)?.owed.filter((due) => due <= since) ?? [];
+      const owed = [...earlier, ...timesOf(settings, since)].filter(
+        (due) => due > (this.#last.get(name) ?? 0),
+      );
+      this.#schedules.set(row.timer, { name, settings, since, next, owed });
+    }
+  }
+
+  #checkRuns({ name, running }: Readonly<ScheduleRow>): void {
+    for (const { id, due, covers } of running) {
+      if (covers === undefined) continue;
+      const first = this.#runs.get(`${name} ${due}`) ?? id;
+      this.#runs.set(`${name} ${due}`, first);
+      this.#judge.holds("SCH-4", first === id, () => `${name} started ${first} and ${id} for ${due}`);
+    }
   }
 
   #check(before: Before, tick: ScheduleTick, now: number): void {
@@ -59,7 +78,7 @@ export class ScheduleMonitor implements Monitor {
     const last = times.at(-1)?.due ?? late?.last;
     if (last !== undefined) this.#last.set(name, last);
 
-    const owed = timesOf(before);
+    const { owed } = before;
     const lateOnes = owed.filter((due) => due <= (late?.last ?? 0));
     const given = [...lateOnes, ...times.map(({ due }) => due), next?.due];
     const isWhole =
@@ -83,11 +102,15 @@ export class ScheduleMonitor implements Monitor {
   }
 }
 
-/** All that it still has: the one that was planned, and the multiples of its period. */
-function timesOf({ settings, since, next }: Before): number[] {
+/** The multiples of its period after `since`. */
+function timesOf(settings: ScheduleSettings, since: number): number[] {
   const period = periodOf(settings);
-  const times = next === undefined ? [] : [next.due];
-  const first = (Math.floor(Math.max(since, next?.due ?? 0) / period) + 1) * period;
-  for (let due = first; due <= Date.parse(settings.end ?? ""); due += period) times.push(due);
+  const times: number[] = [];
+  for (
+    let due = (Math.floor(since / period) + 1) * period;
+    due <= Date.parse(settings.end ?? "");
+    due += period
+  )
+    times.push(due);
   return times;
 }

@@ -106,8 +106,8 @@ function outcomeText(outcome: ModelOutcome | Outcome): string {
   if (!outcome.ok) return `refused ${outcome.code}`;
   const { detail } = outcome;
   if (detail === undefined) return "ok";
-  const { id, existed, result, removed, pending, unchanged, notes, version, rules } = detail;
-  const shown = { id, existed, removed, pending, unchanged, notes: notes?.length, version, rules };
+  const { id, existed, result, removed, pending, unchanged, notes, version, rules, leftOut } = detail;
+  const shown = { id, existed, removed, pending, unchanged, notes: notes?.length, version, rules, leftOut };
   return `ok ${textOf(shown)} ${result === undefined ? "" : resultText(result)}`;
 }
 

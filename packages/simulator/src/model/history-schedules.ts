@@ -31,7 +31,7 @@ export const scheduleHistories: HistoryTheme = {
 function drawFields(draws: Draws): ScheduleFields {
   return {
     ...draws.oneOf([{ every: "1s" }, { cron: "* * * * *" }, { cron: "* * * * *", zone: "UTC" }]),
-    overlap: draws.oneOf(OVERLAPS),
+    overlap: draws.oneOf(["skip", ...OVERLAPS]),
     ...draws.oneOf([{}, { pauseOnFailure: true }, { input: 7 }]),
   };
 }
@@ -40,10 +40,12 @@ function drawTimes(world: World, draws: Draws): ScheduleTick["times"] {
   const count =
     [...world.tables.invocations.all()].length > INVOCATIONS_MAX ? 0 : draws.oneOf([1, 1, 1, 2, 3]);
   // Few different times, so that the run of a workflow is asked for twice.
-  return Array.from({ length: count }, () => ({
-    due: 1_000 * draws.below(6),
-    id: world.idOf({ service: "mail", handler: "send", key: "" }, undefined),
-  }));
+  return Array.from({ length: count }, () => {
+    // Some lie around the present, where a pause or the duration of a delayed run decides their outcome.
+    const due = draws.below(2) === 0 ? 1_000 * draws.below(6) : world.now + draws.oneOf([-20, 0, 1]);
+    const covers = { calendar: draws.oneOf([1, 1, 1, 2]), until: due + (due < 6_000 ? 1_000 : 1) };
+    return { due, covers, id: world.idOf({ service: "mail", handler: "send", key: "" }, undefined) };
+  });
 }
 
 function drawChange(world: World, draws: Draws): ScheduleChange {
@@ -58,6 +60,7 @@ function drawChange(world: World, draws: Draws): ScheduleChange {
     "resume",
     "delete",
     "run",
+    "backfill",
     "backfill",
   ] as const);
   switch (op) {
@@ -76,8 +79,14 @@ function drawChange(world: World, draws: Draws): ScheduleChange {
       };
     case "pause":
       return { op, reason: draws.oneOf(["", "why"]) };
-    case "run":
     case "backfill":
+      return {
+        op,
+        times: drawTimes(world, draws),
+        overlap: draws.oneOf(["queue", draws.oneOf(OVERLAPS)]),
+        ...draws.oneOf([{}, { once: true }] as const),
+      };
+    case "run":
       return { op, times: drawTimes(world, draws), ...draws.oneOf([{}, { overlap: draws.oneOf(OVERLAPS) }]) };
     case "resume":
     case "delete":

@@ -143,12 +143,20 @@ export type ModelSchedule = {
   ended: "over" | "undeclared" | "unreadable" | undefined;
   since: number;
   next: PlannedTime | undefined;
+  /** The ends of replaced timings whose occurrences the server has yet to report. */
+  unsettled: number[];
+  /** The operator's zone, while an interval replaces the expression. */
+  shelvedZone: string | undefined;
+  resumedAt: number;
   readonly times: ModelTime[];
 };
 
 export type ModelTime = {
   readonly due: number;
   readonly id?: string;
+  readonly calendar?: number | undefined;
+  readonly kind?: "backfill" | "delayed" | undefined;
+  startedAt?: number;
   state: "waiting" | "running" | "succeeded" | "failed" | "cancelled" | NotRun;
 };
 

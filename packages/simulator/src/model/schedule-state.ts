@@ -29,6 +29,13 @@ export function timesThat({ times }: ModelSchedule, state: ModelTime["state"]): 
   return times.filter((time) => time.state === state);
 }
 
+/** The waiting occurrences in the order in which they will start: backfills last. */
+export function queueOf(schedule: ModelSchedule): ModelTime[] {
+  return timesThat(schedule, "waiting").toSorted(
+    (a, b) => Number(a.kind === "backfill") - Number(b.kind === "backfill"),
+  );
+}
+
 export function outcomeOf({ state }: ModelTime): "ran" | "waiting" | "skipped" | "missed" {
   if (state === "waiting") return state;
   if (["running", "succeeded", "failed", "cancelled"].includes(state)) return "ran";
@@ -43,7 +50,10 @@ export function dropWaiting(schedule: ModelSchedule, why: ModelTime["state"]): v
 export function arm(state: ModelState, schedule: ModelSchedule): void {
   const { name, next, ended } = schedule;
   const isFree = timesThat(schedule, "waiting").length > 0 && timesThat(schedule, "running").length === 0;
-  const due = isFree || (next === undefined && ended === undefined) ? state.now : next?.at;
+  const due =
+    isFree || (next === undefined && (ended === undefined || schedule.unsettled.length > 0))
+      ? state.now
+      : next?.at;
   const timer = [...state.timers.values()].find(({ kind, id }) => kind === "schedule" && id === name);
   if (timer?.due[0] === due) return;
   state.clearTimers((each) => each === timer);
@@ -63,6 +73,11 @@ export function endRun(state: ModelState, { id, source, result, cancel }: ModelI
       wasAsked || (code === 409 && /^(cancell?ed|killed|superseded|dropped)$/i.test(message))
         ? "cancelled"
         : "failed";
+  }
+  if (time.kind === "delayed" && (settingsOf(schedule).overlap ?? "skip") === "skip") {
+    const duration = state.now - (time.startedAt ?? 0);
+    for (const other of timesThat(schedule, "waiting"))
+      if (other.kind === "delayed" && other.due - time.due < duration) other.state = "overlap";
   }
   if (
     time.state === "failed" &&

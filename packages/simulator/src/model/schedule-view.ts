@@ -3,7 +3,7 @@
 import { settingsOfSchedule, type ScheduleRow, type Tables } from "@holdfast/engine";
 
 import type { ModelSchedule } from "./model-state.ts";
-import { outcomeOf, settingsOf, timesThat } from "./schedule-state.ts";
+import { outcomeOf, queueOf, settingsOf, timesThat } from "./schedule-state.ts";
 
 type Parts = Readonly<Record<string, string | number | undefined>>;
 
@@ -15,13 +15,14 @@ export function modelScheduleParts(schedule: ModelSchedule): Parts {
     settings: sortedText(settingsOf(schedule)),
     since: schedule.since,
     next: schedule.next?.at,
+    unsettled: schedule.unsettled.join(),
     ended: schedule.ended,
     paused: String(schedule.pause !== undefined),
     running: timesThat(schedule, "running")
       .map(({ id = "" }) => id)
       .toSorted()
       .join(),
-    waiting: timesThat(schedule, "waiting")
+    waiting: queueOf(schedule)
       .map(({ id }) => id)
       .join(),
     counts: `${count("ran")} ${count("skipped")} ${count("missed")}`,
@@ -47,6 +48,7 @@ export function scheduleRowParts({ schedules }: Tables, row: Readonly<ScheduleRo
     settings: sortedText(settingsOfSchedule(row)),
     since: row.since,
     next: row.next?.at,
+    unsettled: (row.earlier ?? []).map(({ until }) => until).join(),
     ended: row.ended?.why,
     paused: String(row.paused !== undefined),
     running: row.running

@@ -13,7 +13,7 @@ import {
 import { entryOf } from "./journal.ts";
 import { cancel, kill } from "./lifecycle.ts";
 import { Refused, type ModelSchedule, type ModelState, type ModelTime } from "./model-state.ts";
-import { arm, dropWaiting, overlay, settingsOf, timesThat } from "./schedule-state.ts";
+import { arm, dropWaiting, outcomeOf, overlay, queueOf, settingsOf, timesThat } from "./schedule-state.ts";
 import { handlerOf, schemaStamp, serviceOf } from "./services.ts";
 import { existing, requirePlace, resolve, submit } from "./submit.ts";
 
@@ -23,7 +23,10 @@ type Unchanged = { readonly unchanged: true } | undefined;
 const RUNS_MAX = 1_000;
 const TIMING = ["cron", "every", "zone", "start", "end", "jitter"] as const;
 
-export function changeSchedule(state: ModelState, { name, change }: Change): Unchanged {
+export function changeSchedule(
+  state: ModelState,
+  { name, change }: Change,
+): Unchanged | { readonly leftOut: number[] } {
   const schedule = state.schedules.get(name);
   if (change.op === "create") {
     if (name.includes("/")) throw new Refused("schedule-declared");
@@ -33,7 +36,10 @@ export function changeSchedule(state: ModelState, { name, change }: Change): Unc
         pause: change.paused ? { reason: "" } : undefined,
       });
     if (!change.replace && !isSame(schedule.operator, change.settings)) throw new Refused("schedule-exists");
-    return setByOperator(state, schedule, change.settings);
+    if (change.replace) schedule.shelvedZone = undefined;
+    const outcome = setByOperator(state, schedule, change.settings);
+    if (!change.paused || schedule.pause !== undefined) return outcome;
+    return changeSchedule(state, { kind: "change-schedule", name, change: { op: "pause", reason: "" } });
   }
   if (schedule === undefined) throw new Refused("schedule-not-found");
   switch (change.op) {
@@ -41,6 +47,12 @@ export function changeSchedule(state: ModelState, { name, change }: Change): Unc
       const set: Record<string, unknown> = { ...schedule.operator };
       for (const option of change.unset) delete set[option];
       overlay(set, change.set);
+      const zone = change.unset.includes("zone")
+        ? undefined
+        : (schedule.operator.zone ?? schedule.shelvedZone);
+      const hasCron = settingsOf({ ...schedule, operator: set }).cron !== undefined;
+      if (hasCron && zone !== undefined) set["zone"] ??= zone;
+      schedule.shelvedZone = set["every"] === undefined ? undefined : zone;
       return setByOperator(state, schedule, set);
     }
     case "pause":
@@ -51,6 +63,7 @@ export function changeSchedule(state: ModelState, { name, change }: Change): Unc
       break;
     case "resume":
       if (schedule.pause === undefined && schedule.ended !== "unreadable") return { unchanged: true };
+      if (schedule.pause !== undefined) schedule.resumedAt = state.now;
       schedule.pause = undefined;
       if (schedule.ended === "unreadable") beginAnew(state, schedule);
       return undefined;
@@ -61,17 +74,47 @@ export function changeSchedule(state: ModelState, { name, change }: Change): Unc
       state.clearTimers(({ kind, id }) => kind === "schedule" && id === name);
       return undefined;
     case "run":
-    case "backfill":
-      for (const time of change.times)
-        offer(state, schedule, time, change.overlap ?? settingsOf(schedule).overlap);
+    case "backfill": {
+      const leftOut: number[] = [];
+      const waiting = timesThat(schedule, "waiting").map(({ due }) => due);
+      for (const time of change.times) {
+        if (change.once === true && (waiting.includes(time.due) || hasRun(schedule, time)))
+          leftOut.push(time.due);
+        else offer(state, schedule, time, change.overlap ?? settingsOf(schedule).overlap, change.op);
+      }
+      arm(state, schedule);
+      return leftOut.length === 0 ? undefined : { leftOut };
+    }
   }
   arm(state, schedule);
   return undefined;
 }
 
+function hasRun({ times }: ModelSchedule, { due, covers }: DueTime): boolean {
+  if (covers === undefined) return false;
+  return times.some(
+    (time) => time.due === due && time.calendar === covers.calendar && outcomeOf(time) === "ran",
+  );
+}
+
 function add(state: ModelState, name: string, given: Partial<ModelSchedule>): undefined {
-  const none = { code: undefined, pause: undefined, ended: undefined, next: undefined };
-  const schedule = { name, ...none, operator: {}, since: state.now, times: [], ...given };
+  const none = {
+    code: undefined,
+    pause: undefined,
+    ended: undefined,
+    next: undefined,
+    shelvedZone: undefined,
+  };
+  const schedule = {
+    name,
+    ...none,
+    unsettled: [],
+    resumedAt: 0,
+    operator: {},
+    since: state.now,
+    times: [],
+    ...given,
+  };
   state.schedules.set(name, schedule);
   arm(state, schedule);
 }
@@ -104,8 +147,17 @@ function change(state: ModelState, schedule: ModelSchedule, changed: Partial<Mod
   if (hasOtherTimes && schedule.ended !== "undeclared") beginAnew(state, schedule);
 }
 
+/** The current timing ends. If one of its occurrences may be due, the server has to report them, without further jitter. */
+function endTiming({ now }: ModelState, schedule: ModelSchedule): void {
+  const { next, since, ended } = schedule;
+  if (ended !== undefined || (next === undefined ? since === now : next.due > now)) return;
+  schedule.unsettled.push(now);
+  if (next !== undefined && next.at > now) schedule.next = { due: next.due, at: now };
+}
+
 /** A time that is due already stays. */
 function beginAnew(state: ModelState, schedule: ModelSchedule): void {
+  endTiming(state, schedule);
   schedule.since = state.now;
   schedule.ended = undefined;
   if ((schedule.next?.due ?? 0) > state.now) schedule.next = undefined;
@@ -130,10 +182,9 @@ export function followCode(state: ModelState): void {
     const schedule = state.schedules.get(name);
     if (schedule?.code === undefined || declared.has(name) || schedule.ended === "undeclared") continue;
     dropWaiting(schedule, "undeclared");
-    if (schedule.next !== undefined && schedule.next.due <= state.now)
-      schedule.times.push({ due: schedule.next.due, state: "undeclared" });
+    endTiming(state, schedule);
     schedule.ended = "undeclared";
-    schedule.next = undefined;
+    if (schedule.unsettled.length === 0) schedule.next = undefined;
     arm(state, schedule);
   }
 }
@@ -149,47 +200,78 @@ export function tick(state: ModelState, { timer: key, late, times, next, problem
   if (schedule.ended === undefined) {
     schedule.next = next;
     if (next === undefined) schedule.ended = problem === undefined ? "over" : "unreadable";
-  }
+  } else schedule.next = undefined;
+  schedule.unsettled = schedule.unsettled.filter(
+    (end) => schedule.next !== undefined && schedule.next.due <= end,
+  );
   letIn(state, schedule);
   if (problem !== undefined) schedule.times.push({ due: owed, state: "unreadable" });
+  const excuse = (due: number): ModelTime["state"] | undefined => {
+    if (schedule.ended === "undeclared") return "undeclared";
+    return schedule.pause !== undefined || due < schedule.resumedAt ? "paused" : undefined;
+  };
   for (let count = late?.count ?? 0; count > 0; count--)
-    schedule.times.push({ due: late?.first ?? 0, state: schedule.pause === undefined ? "late" : "paused" });
+    schedule.times.push({ due: late?.first ?? 0, state: excuse(late?.last ?? 0) ?? "late" });
   for (const time of times) {
-    if (schedule.pause === undefined) offer(state, schedule, time, settingsOf(schedule).overlap);
-    else schedule.times.push({ due: time.due, state: "paused" });
+    const why = excuse(time.due);
+    if (why !== undefined) schedule.times.push({ due: time.due, state: why });
+    else offer(state, schedule, time, settingsOf(schedule).overlap, times.length > 1 ? "catch-up" : "timer");
   }
   arm(state, schedule);
 }
 
+type Origin = "timer" | "catch-up" | "run" | "backfill";
+
 function offer(
   state: ModelState,
   schedule: ModelSchedule,
-  { due, id }: DueTime,
-  overlap: Overlap = "skip",
+  { due, id, covers }: DueTime,
+  policy: Overlap | undefined,
+  origin: Origin,
 ): void {
-  const count = (of: ModelTime["state"]): number => timesThat(schedule, of).length;
+  const overlap = policy ?? "skip";
+  const skips = overlap === "skip" || overlap === "queue-one";
+  const rivals = (of: ModelTime["state"]): ModelTime[] =>
+    timesThat(schedule, of).filter(({ kind }) => {
+      if (origin === "run" || origin === "backfill") return true;
+      return skips ? origin === "timer" && kind === undefined : kind !== "backfill";
+    });
   if (overlap === "cancel" || overlap === "kill") {
-    dropWaiting(schedule, "replaced");
-    for (const run of timesThat(schedule, "running")) {
+    for (const time of rivals("waiting")) time.state = "replaced";
+    for (const run of rivals("running")) {
       const invocation = state.invocations.get(run.id ?? "");
       if (invocation !== undefined) (overlap === "kill" ? kill : cancel)(state, invocation);
     }
   }
   const isInTheWay =
-    overlap === "skip"
-      ? count("running") + count("waiting") > 0
-      : overlap === "queue-one" && count("waiting") > 0;
-  const isFull = count(overlap === "allow" ? "running" : "waiting") >= RUNS_MAX;
-  const time: ModelTime = { due, id, state: isInTheWay ? "overlap" : isFull ? "backlog" : "waiting" };
+    skips && rivals("waiting").length + (overlap === "skip" ? rivals("running").length : 0) > 0;
+  const kind = kindOf(schedule, overlap, origin);
+  const isFull =
+    timesThat(schedule, overlap === "allow" ? "running" : "waiting").filter(
+      (other) => (other.kind === "backfill") === (kind === "backfill"),
+    ).length >= RUNS_MAX;
+  const outcome = isInTheWay ? "overlap" : isFull ? "backlog" : "waiting";
+  const time: ModelTime = { due, id, kind, calendar: covers?.calendar, state: outcome };
   schedule.times.push(time);
   if (time.state !== "waiting") return;
   if (overlap === "allow") begin(state, schedule, time);
   else letIn(state, schedule);
 }
 
-/** Times stop waiting in their order, while nothing runs. */
+function kindOf(schedule: ModelSchedule, overlap: Overlap, origin: Origin): ModelTime["kind"] {
+  if (origin === "backfill") return origin;
+  if (origin === "run" || (overlap !== "skip" && overlap !== "queue-one")) return undefined;
+  const isHeldUp = schedule.times.some(({ state, kind }) =>
+    overlap === "skip"
+      ? (state === "running" || state === "waiting") && kind !== undefined
+      : state === "running" && kind === "backfill",
+  );
+  return origin === "catch-up" || isHeldUp ? "delayed" : undefined;
+}
+
+/** Waiting occurrences start while nothing runs. */
 function letIn(state: ModelState, schedule: ModelSchedule): void {
-  for (const time of schedule.times)
+  for (const time of queueOf(schedule))
     if (time.state === "waiting" && timesThat(schedule, "running").length === 0) begin(state, schedule, time);
 }
 
@@ -202,6 +284,7 @@ function begin(state: ModelState, schedule: ModelSchedule, time: ModelTime): voi
     ? `${settings.key ?? schedule.name}@${iso.replace(/\.000Z$/, "Z")}`
     : (settings.key ?? "");
   const id = time.id ?? "";
+  time.startedAt = state.now;
   try {
     const address = { service, handler, key };
     const target = {

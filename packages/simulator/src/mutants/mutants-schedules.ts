@@ -6,6 +6,8 @@ const DUE = "packages/engine/src/records/schedules-due.ts";
 const RULES = "packages/engine/src/rules/schedules.ts";
 const DECLARED = "packages/engine/src/rules/declared-schedules.ts";
 const TICKS = "packages/server/src/schedules/ticks.ts";
+const PLAN = "packages/server/src/schedules/schedule-plan.ts";
+const CHANGE = "packages/engine/src/records/change-schedule.ts";
 
 const all: readonly Mutant[] = [
   {
@@ -19,29 +21,29 @@ const all: readonly Mutant[] = [
     name: "schedule-repeats-time",
     breaks: "The last of the times that were too late also runs.",
     file: TICKS,
-    find: "next = plan.behind(late.last);",
-    replace: "next = plan.behind(late.last - 1);",
+    find: "next = plan.after(late.last);",
+    replace: "next = plan.after(late.last - 1);",
   },
   {
     name: "schedule-drops-times-silently",
     breaks: "Of several times that are due together, only the first has an outcome.",
     file: TICKS,
-    find: "next = plan.behind(next.due);",
-    replace: "next = plan.behind(now);",
+    find: "next = plan.after(next.due);",
+    replace: "next = plan.after(now);",
   },
   {
     name: "schedule-ignores-catch-up",
     breaks: "Times run however late they are.",
-    file: TICKS,
+    file: PLAN,
     find: "if (first.at >= oldest) return undefined;",
     replace: "return undefined;",
   },
   {
     name: "schedule-jitter-overtakes",
     breaks: "The jitter of a time reaches beyond the next one.",
-    file: TICKS,
+    file: PLAN,
     find: "% span)",
-    replace: "% this.#jitterMs)",
+    replace: "% jitterMs)",
   },
   {
     name: "schedule-runs-past-end",
@@ -61,14 +63,14 @@ const all: readonly Mutant[] = [
     name: "schedule-overlaps",
     breaks: "With the rule skip, a time waits for the run before it.",
     file: DUE,
-    find: 'overlap === "skip" ||',
-    replace: "",
+    find: 'const isSkipped = overlap === "skip" ||',
+    replace: "const isSkipped =",
   },
   {
     name: "schedule-queues-many",
     breaks: "With the rule queue-one, any number of times wait.",
     file: DUE,
-    find: "row.waiting.length > 0",
+    find: "row.waiting.some(isRival)",
     replace: "false",
   },
   {
@@ -82,8 +84,8 @@ const all: readonly Mutant[] = [
     name: "schedule-runs-while-paused",
     breaks: "A pause stops nothing.",
     file: DUE,
-    find: "if (row.paused === undefined) admitTime",
-    replace: "if (true) admitTime",
+    find: "return paused !== undefined ||",
+    replace: "return",
   },
   {
     name: "schedule-queue-stands-still",
@@ -126,6 +128,55 @@ const all: readonly Mutant[] = [
     file: DECLARED,
     find: 'if (row.ended?.why === "undeclared") planAnew(fold, row);',
     replace: "",
+  },
+  {
+    name: "schedule-change-forgets-outage",
+    breaks: "A change of settings drops the occurrences that were due and had no outcome.",
+    file: RULES,
+    find: "retireTiming(fold, row, before);",
+    replace: "",
+  },
+  {
+    name: "schedule-undeclared-forgets-outage",
+    breaks: "Code that drops a schedule leaves its due occurrences without an outcome.",
+    file: DECLARED,
+    find: "retireTiming(fold, row, settingsOfSchedule(row));",
+    replace: "",
+  },
+  {
+    name: "schedule-backfill-trusts-history",
+    breaks: "A backfill repeats the runs that have left the history.",
+    file: DUE,
+    find: "coverRun(row, run, fold.at);",
+    replace: "row.covered = [];",
+  },
+  {
+    name: "schedule-backfills-race",
+    breaks: "Two concurrent backfills both run the same occurrence.",
+    file: CHANGE,
+    find: "change.once === true &&",
+    replace: "false &&",
+  },
+  {
+    name: "schedule-backfill-displaces",
+    breaks: "A regular occurrence is skipped because a backfill is running.",
+    file: DUE,
+    find: "!isCatchingUp && kind === undefined",
+    replace: '!isCatchingUp && kind !== "delayed"',
+  },
+  {
+    name: "schedule-catches-up-once",
+    breaks: "Of the occurrences that catch up after an outage, only the oldest runs.",
+    file: DUE,
+    find: "times.length > 1",
+    replace: "false",
+  },
+  {
+    name: "schedule-create-ignores-paused",
+    breaks: "Creating an existing schedule as paused leaves it active.",
+    file: CHANGE,
+    find: "if (!paused ||",
+    replace: "if (true ||",
   },
 ];
 

@@ -1,5 +1,6 @@
 /** Adds schedules to a plan. They run its programs a dozen times at most, and operators get in their way. */
 
+import { SCHEDULE_ENTRIES_MAX } from "@holdfast/engine";
 import { OVERLAPS, scheduleJson } from "@holdfast/protocol";
 
 import type { Random } from "../random.ts";
@@ -28,16 +29,33 @@ export function withSchedules(random: Random, plan: Plan): Plan {
   const submissions = plan.operations.filter(
     (each): each is Submit => each.kind === "submit" && each.program.target.service !== "flow",
   );
+  const outageEnds = plan.faults.flatMap((fault) =>
+    fault.kind === "engine-crash" || fault.kind === "engine-stop" ? fault.at + fault.downMs : [],
+  );
   for (let count = submissions.length === 0 ? 0 : random.between(1, 3); count > 0; count--)
-    drawSchedule(random, `schedule-${count}`, random.pick(submissions), Math.max(plan.healAt, 8_000), add);
+    drawSchedule(
+      random,
+      `schedule-${count}`,
+      random.pick(submissions),
+      Math.max(plan.healAt, 8_000),
+      outageEnds,
+      add,
+    );
   return { ...plan, operations: operations.sort((a, b) => a.at - b.at || a.id - b.id) };
 }
 
-function drawSchedule(random: Random, name: string, submit: Submit, span: number, add: Add): void {
+function drawSchedule(
+  random: Random,
+  name: string,
+  submit: Submit,
+  span: number,
+  outageEnds: readonly number[],
+  add: Add,
+): void {
   const { program, scope, limitKey } = submit;
   const { target } = program;
   const iso = (at: number): string => new Date(WORLD_START_MS + at).toISOString();
-  const drawTiming = (): object => {
+  const drawTiming = (): { cron?: string; zone?: string; every?: string } => {
     const seconds = Math.ceil(span / random.between(3, 12) / 1_000);
     const cron = CRONS.find(([, period]) => period >= seconds)?.[0];
     return cron !== undefined && random.chance(0.4)
@@ -58,7 +76,8 @@ function drawSchedule(random: Random, name: string, submit: Submit, span: number
   });
   const ask = (at: number, path: string, body: object = {}): void =>
     add(at, { kind: "schedule", path, body: JSON.stringify(body) });
-  ask(50 + random.below(Math.floor(span / 4)), "/schedules", { ...settings, ...drawTiming() });
+  const timing = drawTiming();
+  ask(50 + random.below(Math.floor(span / 4)), "/schedules", { ...settings, ...timing });
   for (let count = random.below(5); count > 0; count--) {
     const at = random.below(Math.floor(span));
     const verb = random.pick(["pause", "run", "backfill", "replace"] as const);
@@ -70,5 +89,19 @@ function drawSchedule(random: Random, name: string, submit: Submit, span: number
         verb === "backfill" ? { from: iso(at - span / 3), to: iso(at) } : {},
       );
     if (verb === "pause") ask(at + random.below(Math.floor(span / 2)), `/schedules/${name}/resume`);
+  }
+  for (const at of outageEnds)
+    if (at < span && random.chance(0.3))
+      ask(at, "/schedules", { ...settings, ...drawTiming(), replace: true });
+  if (random.chance(0.4)) {
+    // The first backfill skips enough occurrences to push all others out of the history. The next two overlap each other.
+    const at = Math.floor(span / 2) + random.below(Math.floor(span / 2));
+    ask(at, `/schedules/${name}/backfill`, {
+      from: iso(-SCHEDULE_ENTRIES_MAX * 1.2 * periodOf(timing)),
+      to: iso(0),
+      overlap: "skip",
+    });
+    for (const from of [0, span / 4])
+      ask(at + 100, `/schedules/${name}/backfill`, { from: iso(from), to: iso(at) });
   }
 }

@@ -1,3 +1,5 @@
+import { counted } from "@holdfast/protocol";
+
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
 import { instantOf } from "../../invocations/filter-options.ts";
@@ -6,18 +8,27 @@ import { NAME_ARGUMENT, readOverlap, scheduleOptions } from "./schedule-options.
 
 export const backfill: Command = defineCommand({
   description:
-    "Runs the times between --from and --to, both included, one after the other. They follow from the present settings, which may " +
-    "differ from those of that day. Times of which the history says that they ran are left out.",
+    "Runs the occurrences from --from to --to, both inclusive, one at a time. The occurrences follow from the current settings. " +
+    "Those that already ran are left out. If the history cannot show whether an occurrence ran, the command fails and starts nothing.",
   args: [NAME_ARGUMENT],
   options: {
-    from: { type: "string", value: "TIME", help: "the first time, or this long ago: 3d" },
-    to: { type: "string", value: "TIME", help: "the last time, or this long ago; default now" },
-    again: { type: "boolean", help: "also times that ran" },
+    from: {
+      type: "string",
+      value: "TIME",
+      help: "start of the range: a time, a date in the schedule's zone, or this long ago: 3d",
+    },
+    to: {
+      type: "string",
+      value: "TIME",
+      help: "end of the range; a date includes that whole day; default now",
+    },
+    again: { type: "boolean", help: "also run occurrences that already ran" },
+    "include-unknown": { type: "boolean", help: "also run occurrences that may already have run" },
     overlap: {
       ...scheduleOptions.overlap,
-      help: "rule for overlaps; default queue, and allow runs all at once",
+      help: "overlap policy; default queue; allow runs them all concurrently",
     },
-    "dry-run": { type: "boolean", help: "show the times, and run none" },
+    "dry-run": { type: "boolean", help: "list the occurrences without running them" },
     ...changeOptions,
   },
   examples: [
@@ -26,17 +37,18 @@ export const backfill: Command = defineCommand({
       help: "what did not run in the last three days?",
     },
     {
-      line: "holdfast schedules backfill nightly --from 2026-03-01 --to 2026-04-01 --again",
-      help: "March once more",
+      line: "holdfast schedules backfill nightly --from 2026-03-01 --to 2026-03-31 --again",
+      help: "run all of March again",
     },
   ],
   async run({ args, options, out, environment }) {
     if (options.from === undefined)
       throw usageError("A backfill needs --from", { hint: "For example: --from 3d" });
     const answer = await connectTo(options, environment).admin.schedules.backfill(args[0] ?? "", {
-      from: instantOf(options.from, "--from", out.now),
-      to: instantOf(options.to ?? "0s", "--to", out.now),
+      from: boundOf(options.from, "--from", out.now),
+      to: boundOf(options.to ?? "0s", "--to", out.now),
       again: options.again,
+      ...(options["include-unknown"] ? { includeUnknown: true } : {}),
       dryRun: options["dry-run"],
       ...readOverlap(options.overlap),
     });
@@ -44,9 +56,17 @@ export const backfill: Command = defineCommand({
       const { times, leftOut } = answer;
       for (const time of times) out.print(time);
       const left =
-        leftOut === 0 ? "" : `; ${leftOut} left out, which ran or wait already (--again runs them)`;
-      const verb = options["dry-run"] ? "would be run" : "handed to the schedule";
-      out.note(`${times.length} ${times.length === 1 ? "time" : "times"} ${verb}${left}.`);
+        leftOut === 0
+          ? ""
+          : `; ${leftOut} left out because they already ran or are waiting (--again runs them)`;
+      const verb = options["dry-run"] ? "would run" : "submitted";
+      out.note(`${counted(times.length, "occurrence")} ${verb}${left}.`);
     });
   },
 });
+
+/** A date stays a date, because only the server knows the schedule's zone. */
+function boundOf(text: string, option: string, now: number): string {
+  const instant = instantOf(text, option, now);
+  return /^\d{4}[-/]\d\d?[-/]\d\d?$/.test(text.trim()) ? instant.slice(0, "2030-01-31".length) : instant;
+}

@@ -12,7 +12,7 @@ export const create: Command = defineCommand({
   args: [{ name: "name", help: 'letters, digits, "_", ".", ":", "@" and "-"' }, ...callArgs],
   options: {
     ...scheduleOptions,
-    paused: { type: "boolean", help: "create it paused" },
+    paused: { type: "boolean", help: "create it paused, or pause it if it exists" },
     replace: { type: "boolean", help: "take the place of a schedule with this name, and keep its history" },
     "dry-run": { type: "boolean", help: "show its next times, and create nothing" },
     ...changeOptions,

@@ -6,6 +6,7 @@ import { deploymentAt, IN_PROCESS_SCHEME, type DeploymentRow, type Tables } from
 import {
   HoldfastError,
   type DeploymentInfo,
+  type EndpointManifest,
   type RegisterDeploymentResponse,
   type ServiceChange,
   type ServiceManifest,
@@ -20,6 +21,7 @@ import { refusalOf } from "../../ingress/outcome.ts";
 import { declaredWarnings } from "../../schedules/schedule-review.ts";
 import { jsonOf, param, queryBoolean, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
 import { restateDeployment } from "../restate/deployment-view.ts";
+import { schedulesLeftRunning } from "../schedules/left-running.ts";
 import { allDeployments, requireDeployment, takingOver } from "./deployment-lookup.ts";
 
 export function listDeployments(exchange: AdminExchange): AdminAnswer {
@@ -64,7 +66,7 @@ export async function registerDeployment(exchange: AdminExchange): Promise<Admin
         isLambda: known?.manifest.restate?.lambda !== undefined,
       });
       return async () => ({
-        changes: manifest.services.map((service) => changeOf(engine.tables, service, known?.id)),
+        changes: changesOf(engine.tables, manifest, known?.id),
         outcome: await engine.propose({
           kind: "register-deployment",
           id: engine.deploymentId(),
@@ -157,6 +159,20 @@ function noChanges(tables: Tables, { id, manifest, revisions }: Readonly<Deploym
       ...scheduleWarningsOf(service),
     };
   });
+}
+
+/** Warnings about other services' schedules go to the first added service, which is the likely result of a rename. */
+function changesOf(
+  tables: Tables,
+  manifest: EndpointManifest,
+  deployment: string | undefined,
+): ServiceChange[] {
+  const changes = manifest.services.map((service) => changeOf(tables, service, deployment));
+  const warned = changes.find(({ change }) => change === "added") ?? changes[0];
+  const warnings = schedulesLeftRunning(tables, manifest, deployment);
+  return changes.map((each) =>
+    each === warned ? { ...each, warnings: [...each.warnings, ...warnings] } : each,
+  );
 }
 
 /**

@@ -1,10 +1,10 @@
 /** Everything that can be done with schedules, for the admin API and for an engine inside a program. Requests are unchecked JSON. */
 
 import {
-  SCHEDULE_RUNS_MAX,
   newScheduleRow,
   settingsOfSchedule,
   updatedSet,
+  type OutcomeDetail,
   type ScheduleChange,
   type ScheduleRow,
 } from "@holdfast/engine";
@@ -29,7 +29,6 @@ import { refusalOf } from "../../ingress/outcome.ts";
 import { Calendar } from "../../schedules/calendar.ts";
 import {
   checkTogether,
-  moment,
   requireUnambiguous,
   SCHEDULE_FIELDS,
   scheduleInvalid,
@@ -37,6 +36,7 @@ import {
   shortField,
 } from "../../schedules/schedule-check.ts";
 import { dueTime } from "../../schedules/ticks.ts";
+import { BACKFILL_FIELDS, planBackfill } from "./backfill-plan.ts";
 import { scheduleInfo, statusOf } from "./schedule-view.ts";
 
 const NEXT_SHOWN = 10;
@@ -119,13 +119,12 @@ export class ScheduleDesk {
     requireUnambiguous(settings, known && settingsOfSchedule(known));
     if (known === undefined && new Calendar(settings).next(now) === undefined)
       throw scheduleInvalid("all its times have passed");
-    if (dryRun !== true) {
-      // The pause comes first, so that no time of the new settings runs.
-      if (replace && paused && known !== undefined && known.paused === undefined)
-        await this.#propose(name, { op: "pause", reason: "" });
-      return this.#change(name, { op: "create", settings, replace, paused });
-    }
-    return scheduleInfo(newScheduleRow(name, { set: settings }, now), [], NEXT_SHOWN);
+    if (dryRun !== true) return this.#change(name, { op: "create", settings, replace, paused });
+    return scheduleInfo(
+      newScheduleRow(name, { set: settings, ...(paused ? { paused: "" } : {}) }, now),
+      [],
+      NEXT_SHOWN,
+    );
   }
 
   async update(name: string, request: unknown): Promise<ScheduleInfo> {
@@ -135,7 +134,7 @@ export class ScheduleDesk {
     const unset = Object.entries(request ?? {}).flatMap(([field, value]) =>
       value === null ? [field as keyof ScheduleSettings] : [],
     );
-    const settings = settingsOfSchedule({ ...row, set: updatedSet(row.set, { set, unset }) });
+    const settings = settingsOfSchedule({ ...row, set: updatedSet(row, { set, unset }) });
     this.#check(settings);
     return this.#change(name, { op: "update", set, unset });
   }
@@ -174,29 +173,21 @@ export class ScheduleDesk {
   }
 
   async backfill(name: string, request: unknown): Promise<BackfillResponse> {
-    const given = readFields(request, { from: moment, to: moment, overlap, again: boolean, dryRun: boolean });
-    const [from, to] = [Date.parse(required(given.from, "from")), Date.parse(required(given.to, "to"))];
-    if (to < from) throw backfillInvalid('"to" is before "from"');
+    const given = readFields(request, BACKFILL_FIELDS);
     const row = this.#row(name);
-    // Times that have not fired yet will do so by themselves.
-    const ahead = row.ended === undefined ? (row.next?.due ?? row.since + 1) : Number.POSITIVE_INFINITY;
-    const until = Math.min(to, this.#engine.now(), ahead - 1);
-    const all = new Calendar(settingsOfSchedule(row)).between(from - 1, until, SCHEDULE_RUNS_MAX + 1);
-    const room = SCHEDULE_RUNS_MAX - row.waiting.length;
-    if (all.length > room)
-      throw backfillInvalid(
-        `there are more than ${room} times between them, and ${SCHEDULE_RUNS_MAX} may wait`,
-      );
-    const ran = this.#engine.tables.schedules.history(row).filter(({ outcome }) => outcome === "ran");
-    const done = new Set(
-      given.again === true ? [] : [...ran, ...row.running, ...row.waiting].map(({ due }) => due),
-    );
-    const dues = all.filter((due) => !done.has(due));
+    const { occurrences, total } = planBackfill(this.#engine.tables, row, given, this.#engine.now());
+    let dues = occurrences.map(({ due }) => due);
     if (given.dryRun !== true && dues.length > 0) {
-      const times = dues.map((due) => dueTime(this.#engine, row, due));
-      await this.#propose(name, { op: "backfill", times, overlap: given.overlap ?? "queue" });
+      const detail = await this.#propose(name, {
+        op: "backfill",
+        times: occurrences.map((each) => ({ ...dueTime(this.#engine, row, each.due), ...each })),
+        overlap: given.overlap ?? "queue",
+        ...(given.again === true ? {} : { once: true }),
+      });
+      const leftOut = new Set(detail?.leftOut);
+      dues = dues.filter((due) => !leftOut.has(due));
     }
-    return this.#durable({ times: dues.map(iso), leftOut: all.length - dues.length });
+    return this.#durable({ times: dues.map(iso), leftOut: total - dues.length });
   }
 
   /** Refuses what every run would be refused for. */
@@ -215,10 +206,11 @@ export class ScheduleDesk {
     return row;
   }
 
-  async #propose(name: string, change: ScheduleChange): Promise<void> {
+  async #propose(name: string, change: ScheduleChange): Promise<OutcomeDetail | undefined> {
     if (change.op !== "create") this.#row(name);
     const outcome = await this.#engine.propose({ kind: "change-schedule", name, change });
     if (!outcome.ok) throw refusalOf(outcome, { name });
+    return outcome.detail;
   }
 
   async #change(name: string, change: ScheduleChange): Promise<ScheduleInfo> {
@@ -231,12 +223,4 @@ export class ScheduleDesk {
       this.#engine.whenDurable(() => resolve(answer), reject);
     });
   }
-}
-
-function backfillInvalid(reason: string): HoldfastError {
-  return new HoldfastError(
-    "request-invalid",
-    { reason },
-    { hint: "Give the first and the last time to run. A long span can be done in parts." },
-  );
 }

@@ -10,8 +10,8 @@ import {
 import type { ScheduleFields, ScheduleInfo, ScheduleTime } from "@holdfast/protocol";
 
 import { iso } from "../../base/shown-time.ts";
+import { SchedulePlan } from "../../schedules/schedule-plan.ts";
 import { scheduleMeaning, scheduleWarnings } from "../../schedules/schedule-review.ts";
-import { SchedulePlan } from "../../schedules/ticks.ts";
 
 const UNDECLARED = "the newest code no longer declares it";
 
@@ -72,7 +72,7 @@ function nextTimes(row: Readonly<ScheduleRow>, count: number): string[] {
   const times: string[] = [];
   try {
     const plan = new SchedulePlan(row);
-    for (let time = plan.first(); time !== undefined && times.length < count; time = plan.behind(time.due))
+    for (let time = plan.first(); time !== undefined && times.length < count; time = plan.after(time.due))
       times.push(iso(time.due));
   } catch {
     // This machine does not know the zone. The schedule ends with that reason when its timer is due.

@@ -18,6 +18,7 @@ import { discoverAgain } from "../deployments/deployment-reach.ts";
 import { jsonOf, param, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
 import { countInvocations } from "../invocations/invocation-counts.ts";
 import { description, pausesIn } from "../limit-rules.ts";
+import { schedulesOfService } from "../schedules/left-running.ts";
 import { failedSinceRelease } from "./failed-since-release.ts";
 import type { Source } from "./roll-back-order.ts";
 import { judgeBack } from "./roll-backs.ts";
@@ -183,10 +184,10 @@ function leftBehind(tables: Tables, sources: readonly Source[]): readonly string
       ([name, { deployment }]) =>
         sources[0]?.from === deployment && !sources.some(({ service }) => service === name),
     )
-    .map(
-      ([name, { deployment }]) =>
-        `The earlier deployment does not serve ${name}, which stays on ${deployment}.`,
-    );
+    .flatMap(([name, { deployment }]) => [
+      `The earlier deployment does not serve ${name}, which stays on ${deployment}.`,
+      ...schedulesOfService(tables, name),
+    ]);
 }
 
 async function notBegun(engine: EngineAccess, sources: readonly Source[]): Promise<number> {

@@ -1,0 +1,60 @@
+/**
+ * Records which occurrences of a schedule have started a run, so that a backfill does not repeat them.
+ *
+ * An occurrence covers the period up to the next occurrence of its calendar. Adjacent periods merge, so a schedule that never skips
+ * needs one period however long it runs. Invariant: every occurrence that started a run lies in a period. When there are too many
+ * periods, the record loses precision but never coverage.
+ */
+import { SCHEDULE_PERIODS_MAX } from "../limits.ts";
+import type { CoveredPeriod, DueTime, ScheduleRow } from "../schedule-rows.ts";
+
+export function coveredPeriods(row: Readonly<ScheduleRow>, now: number): readonly CoveredPeriod[] {
+  return row.covered ?? (row.counts.ran === 0 ? [] : [{ from: 0, until: now + 1, isLegacy: true }]);
+}
+
+/** True if the occurrence is known to have started a run. */
+export function isCovered(row: Readonly<ScheduleRow>, { due, covers }: Omit<DueTime, "id">): boolean {
+  if (covers === undefined) return false;
+  return (row.covered ?? []).some(
+    ({ from, until, calendar }) => calendar === covers.calendar && from <= due && due < until,
+  );
+}
+
+/** Call for every run that starts, before it is counted. */
+export function coverRun(row: ScheduleRow, { due, covers }: DueTime, now: number): void {
+  if (covers === undefined) row.covered = coveredPeriods(row, now);
+  else addPeriod(row, { from: due, ...covers }, now);
+}
+
+export function addPeriod(row: ScheduleRow, added: CoveredPeriod, now: number): void {
+  const periods: CoveredPeriod[] = [];
+  let merged = added;
+  for (const period of coveredPeriods(row, now)) {
+    const touches =
+      period.calendar === added.calendar && period.from <= added.until && added.from <= period.until;
+    if (touches) merged = { ...added, ...spanning([merged, period]) };
+    else periods.push(period);
+  }
+  periods.push(merged);
+  periods.sort((a, b) => a.from - b.from);
+  if (periods.length > SCHEDULE_PERIODS_MAX) periods.unshift(spanning(periods.splice(0, 2)));
+  row.covered = periods;
+}
+
+/** One imprecise period with all runs of these schedules, for a schedule that may be their successor. Undefined if none ran. */
+export function periodOfAllRuns(
+  rows: ReadonlyArray<Readonly<ScheduleRow>>,
+  now: number,
+): CoveredPeriod | undefined {
+  const periods = rows.flatMap((row) => coveredPeriods(row, now));
+  if (periods.length === 0) return undefined;
+  const { from, until } = spanning(periods);
+  return { from, until: Math.min(until, now + 1) };
+}
+
+function spanning(periods: readonly CoveredPeriod[]): CoveredPeriod {
+  return {
+    from: periods.reduce((least, { from }) => Math.min(least, from), Number.POSITIVE_INFINITY),
+    until: periods.reduce((most, { until }) => Math.max(most, until), 0),
+  };
+}

@@ -1,0 +1,133 @@
+/** Decides which occurrences a backfill runs. */
+
+import {
+  coveredPeriods,
+  isCovered,
+  SCHEDULE_ENTRIES_MAX,
+  SCHEDULE_RUNS_MAX,
+  settingsOfSchedule,
+  type DueTime,
+  type ScheduleEntryRow,
+  type ScheduleRow,
+  type Tables,
+} from "@holdfast/engine";
+import { DAY, HoldfastError, OVERLAPS } from "@holdfast/protocol";
+
+import { iso } from "../../base/shown-time.ts";
+import { boolean, oneOf, required, type Field } from "../../http/json-request.ts";
+import { Calendar } from "../../schedules/calendar.ts";
+import { moment } from "../../schedules/schedule-check.ts";
+import { coversOf } from "../../schedules/schedule-plan.ts";
+import { Zone } from "../../schedules/zone.ts";
+
+/** An instant, or for a date without a time, the wall time at which that day begins. */
+type Bound = { readonly time: number; readonly isDate: boolean };
+type Occurrence = Omit<DueTime, "id">;
+type Request = {
+  readonly from?: Bound;
+  readonly to?: Bound;
+  readonly again?: boolean;
+  readonly includeUnknown?: boolean;
+};
+
+const bound: Field<Bound> = (value, path) => ({
+  time: Date.parse(moment(value, path)),
+  isDate: /^\d{4}-\d\d-\d\d$/.test(value as string),
+});
+
+export const BACKFILL_FIELDS: {
+  readonly from: Field<Bound>;
+  readonly to: Field<Bound>;
+  readonly overlap: Field<(typeof OVERLAPS)[number]>;
+} & Readonly<Record<"again" | "includeUnknown" | "dryRun", Field<boolean>>> = {
+  from: bound,
+  to: bound,
+  overlap: oneOf(...OVERLAPS),
+  again: boolean,
+  includeUnknown: boolean,
+  dryRun: boolean,
+};
+
+/** Returns the occurrences to run, oldest first, and the `total` number of occurrences in the range. */
+export function planBackfill(
+  tables: Tables,
+  row: Readonly<ScheduleRow>,
+  request: Request,
+  now: number,
+): { readonly occurrences: readonly Occurrence[]; readonly total: number } {
+  const all = occurrencesIn(row, request, now);
+  let occurrences = all;
+  if (request.again !== true) {
+    const history = tables.schedules.history(row);
+    const ran = history.filter(({ outcome }) => outcome === "ran");
+    const done = new Set([...ran, ...row.running, ...row.waiting].map(({ due }) => due));
+    occurrences = all.filter((each) => !done.has(each.due) && !isCovered(row, each));
+    if (request.includeUnknown !== true) requireKnown(row, history, occurrences, now);
+  }
+  const waiting = row.waiting.filter(({ kind }) => kind === "backfill").length;
+  if (waiting + occurrences.length > SCHEDULE_RUNS_MAX)
+    throw backfillInvalid(
+      `${waiting} occurrences of earlier backfills are waiting, and ${occurrences.length} more would exceed the limit of ${SCHEDULE_RUNS_MAX}`,
+      "Wait for the earlier backfills, or choose a shorter range.",
+    );
+  return { occurrences, total: all.length };
+}
+
+function occurrencesIn(row: Readonly<ScheduleRow>, request: Request, now: number): Occurrence[] {
+  const settings = settingsOfSchedule(row);
+  const zone = new Zone(settings.zone ?? "UTC");
+  const [first, last] = [required(request.from, "from"), required(request.to, "to")];
+  const from = first.isDate ? zone.firstReaching(first.time) : first.time;
+  const to = last.isDate ? zone.firstReaching(last.time + DAY) - 1 : last.time;
+  if (to < from) throw backfillInvalid('"to" is before "from"', "Give the start of the range first.");
+  const calendar = new Calendar(settings);
+  const dues = calendar.between(from - 1, Math.min(to, now, firstPending(row) - 1), SCHEDULE_RUNS_MAX + 1);
+  if (dues.length > SCHEDULE_RUNS_MAX)
+    throw backfillInvalid(
+      `the schedule fires more than ${SCHEDULE_RUNS_MAX} times in this range`,
+      `Backfill the range in parts. The first part can end at ${iso(dues.at(-2) ?? to)}.`,
+    );
+  return dues.map((due) => ({ due, covers: coversOf(settings, calendar, due) }));
+}
+
+/** From this time on, the schedule's own timer gives occurrences their outcome. */
+function firstPending({ next, earlier, ended, since }: Readonly<ScheduleRow>): number {
+  if (ended !== undefined && earlier === undefined) return Number.POSITIVE_INFINITY;
+  return next?.due ?? (earlier?.[0]?.after ?? since) + 1;
+}
+
+/** Throws if one of the occurrences lies in a period with runs, and the history cannot show that it was not among them. */
+function requireKnown(
+  row: Readonly<ScheduleRow>,
+  history: ReadonlyArray<Readonly<ScheduleEntryRow>>,
+  occurrences: readonly Occurrence[],
+  now: number,
+): void {
+  const isComplete = row.entries <= SCHEDULE_ENTRIES_MAX;
+  // An entry that was dropped is for an earlier time than the oldest regular entry that is left.
+  const listedFrom = isComplete
+    ? 0
+    : (history.findLast(({ by }) => by === undefined)?.due ?? Number.POSITIVE_INFINITY);
+  const periods = coveredPeriods(row, now).filter(({ isLegacy }) => !(isLegacy === true && isComplete));
+  const unknown = occurrences.flatMap(({ due }) => {
+    if (due > row.since && due >= listedFrom) return [];
+    const period = periods.find(({ from, until }) => from <= due && due < until);
+    return period === undefined ? [] : [{ due, period }];
+  });
+  const [first] = unknown;
+  if (first === undefined) return;
+  throw new HoldfastError("schedule-history-incomplete", {
+    name: row.name,
+    count: unknown.length,
+    first: iso(first.due),
+    last: iso((unknown.at(-1) ?? first).due),
+    reason:
+      first.period.calendar === undefined
+        ? "the history no longer reaches back that far, or a deleted or renamed schedule ran in that period"
+        : "the schedule ran with different settings in that period",
+  });
+}
+
+function backfillInvalid(reason: string, hint: string): HoldfastError {
+  return new HoldfastError("request-invalid", { reason }, { hint });
+}

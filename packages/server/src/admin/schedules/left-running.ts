@@ -1,0 +1,45 @@
+/** Warns of declared schedules that outlive the release that replaces their code. */
+
+import { lookalikeKey, type ScheduleRow, type Tables } from "@holdfast/engine";
+import type { EndpointManifest } from "@holdfast/protocol";
+
+/**
+ * A service stays on its deployment when a release omits it, and so do its schedules. If the release renamed the service, both the old
+ * and the new schedule fire. Returns a warning for each active schedule of an omitted service that shares a deployment with a service
+ * of the release, or that looks like a new schedule of the release. `replaced`: the deployment that the release overwrites.
+ */
+export function schedulesLeftRunning(
+  tables: Tables,
+  { services }: EndpointManifest,
+  replaced?: string,
+): string[] {
+  const names = new Set(services.map(({ name }) => name));
+  const superseded = new Set(services.map(({ name }) => tables.service(name)?.deployment));
+  const added = new Set(
+    services
+      .filter(({ name }) => tables.service(name) === undefined)
+      .flatMap(({ handlers }) => handlers)
+      .flatMap(({ name, schedules = [] }) =>
+        schedules.map((each) => lookalikeKey({ ...each, handler: name })),
+      ),
+  );
+  return [...tables.schedules.declared()].flatMap((row) => {
+    if (row.declared === undefined || names.has(row.declared.service)) return [];
+    const deployment = tables.service(row.declared.service)?.deployment;
+    const isLeft = superseded.has(deployment) || added.has(lookalikeKey(row.declared));
+    return isLeft && deployment !== replaced ? warningOf(tables, row) : [];
+  });
+}
+
+/** The warnings for a service that a rollback leaves on the newer deployment. */
+export function schedulesOfService(tables: Tables, service: string): string[] {
+  return [...tables.schedules.all(`${service}/`)].flatMap((row) => warningOf(tables, row));
+}
+
+function warningOf(tables: Tables, { name, declared, ended, paused }: Readonly<ScheduleRow>): string[] {
+  if (declared === undefined || ended !== undefined || paused !== undefined) return [];
+  return [
+    `The schedule ${name} keeps running on ${tables.service(declared.service)?.deployment}, which still serves ${declared.service}. ` +
+      `If that service was renamed or removed, run: holdfast schedules pause ${name}`,
+  ];
+}

@@ -1,0 +1,133 @@
+/** The occurrences of a schedule that have no outcome yet, across changes of its timing. */
+
+import {
+  hashText,
+  settingsOfSchedule,
+  type DueTime,
+  type PlannedTime,
+  type ScheduleRow,
+  type ScheduleTick,
+  type ScheduleTiming,
+} from "@holdfast/engine";
+import { parseStoredDuration, parseInstant } from "@holdfast/protocol";
+
+import { Calendar } from "./calendar.ts";
+
+/** An occurrence may be this late without `catchUp`, so that a restart or a change of leader misses none. */
+const CATCH_UP_DEFAULT_MS = 60_000;
+/** Late cron occurrences are counted for this many hours that have any, so that many schedules do not delay the start. */
+const LATE_HOURS_MAX = 200;
+const FOREVER = Number.POSITIVE_INFINITY;
+
+type PlannedRow = Pick<ScheduleRow, "name" | "declared" | "set" | "since" | "next" | "earlier" | "ended">;
+type Several = NonNullable<ScheduleTick["late"]>;
+type Covers = NonNullable<DueTime["covers"]>;
+
+/** A timing that applies from `after` (exclusive) to `until` (inclusive). */
+type Stretch = {
+  readonly timing: ScheduleTiming;
+  readonly calendar: Calendar;
+  readonly after: number;
+  readonly until: number;
+};
+
+/** The period that an occurrence covers. Two timings have the same `calendar` if they differ only in their bounds or jitter. */
+export function coversOf(
+  { cron, every, zone = "UTC", start }: ScheduleTiming,
+  calendar: Calendar,
+  due: number,
+): Covers {
+  const intervalMs = parseStoredDuration(every ?? "");
+  const identity =
+    intervalMs === undefined
+      ? [[cron].flat(), zone]
+      : [intervalMs, (parseInstant(start ?? "") ?? 0) % intervalMs];
+  return { calendar: hashText(JSON.stringify(identity)), until: calendar.next(due) ?? due + 1 };
+}
+
+export class SchedulePlan {
+  readonly #row: PlannedRow;
+  readonly #catchUpMs: number | undefined;
+  readonly #current: Stretch;
+  /** Oldest first, without overlaps. An undeclared schedule has only its earlier timings. */
+  readonly #stretches: Stretch[] = [];
+
+  /** Throws what `Calendar` throws for the current settings. */
+  constructor(row: PlannedRow) {
+    const settings = settingsOfSchedule(row);
+    this.#row = row;
+    this.#catchUpMs = parseStoredDuration(settings.catchUp ?? "");
+    this.#current = { timing: settings, calendar: new Calendar(settings), after: row.since, until: FOREVER };
+    for (const earlier of row.earlier ?? []) {
+      try {
+        this.#stretches.push({ ...earlier, calendar: new Calendar(earlier.timing) });
+      } catch {
+        // This machine cannot read the replaced timing, which must not stop the settings that corrected it.
+      }
+    }
+    if (row.ended === undefined) this.#stretches.push(this.#current);
+  }
+
+  /** The stored occurrence comes first, whatever this machine's zone data say about it. */
+  first(): PlannedTime | undefined {
+    return this.#row.next ?? this.after(0);
+  }
+
+  /** The jitter is a function of name and time. It ends before the next occurrence, so occurrences keep their order. */
+  after(time: number): PlannedTime | undefined {
+    for (const { timing, calendar, after, until } of this.#stretches) {
+      const due = calendar.next(Math.max(time, after));
+      if (due === undefined || due > until) continue;
+      const jitterMs = parseStoredDuration(timing.jitter ?? "") ?? 0;
+      if (jitterMs === 0) return { due, at: due };
+      const span = Math.min(jitterMs, (calendar.next(due) ?? FOREVER) - due);
+      return { due, at: Math.min(until, due + (hashText(`${this.#row.name} ${due}`) % span)) };
+    }
+    return undefined;
+  }
+
+  covers(due: number): Covers {
+    const { timing, calendar } = this.#stretches.find(({ until }) => due <= until) ?? this.#current;
+    return coversOf(timing, calendar, due);
+  }
+
+  /** The occurrences from `first` on that are too late to run now. Jitter does not make an occurrence late. */
+  late(first: PlannedTime, now: number): Several | undefined {
+    const oldest = now - (this.#catchUpMs ?? CATCH_UP_DEFAULT_MS);
+    if (first.at >= oldest) return undefined;
+    // Without `catchUp`, the most recent occurrence runs however late it is.
+    const until = (this.#catchUpMs === undefined ? Math.min(oldest, this.#last(first, now)) : oldest) - 1;
+    if (until < first.due) return undefined;
+    let last = this.#last(first, until);
+    if (last > first.due && (this.after(last - 1)?.at ?? 0) >= oldest) last = this.#last(first, last - 1);
+    return this.#several(first, last);
+  }
+
+  /** All occurrences from `first` on, for a schedule that is no longer declared. */
+  remaining(first: PlannedTime): Several {
+    return this.#several(first, this.#last(first, this.#stretches.at(-1)?.until ?? first.due));
+  }
+
+  /** The last occurrence from `first` up to and including `limit`. */
+  #last(first: PlannedTime, limit: number): number {
+    for (const { calendar, after, until } of this.#stretches.toReversed()) {
+      const last = calendar.last(Math.max(first.due, after), Math.min(limit, until));
+      if (last !== undefined) return last;
+    }
+    return first.due;
+  }
+
+  #several(first: PlannedTime, last: number): Several {
+    const several = { first: first.due, last, count: 1, isMore: false };
+    for (const { calendar, after, until } of this.#stretches) {
+      const { count, isMore } = calendar.count(
+        Math.max(first.due, after),
+        Math.min(last, until),
+        LATE_HOURS_MAX,
+      );
+      several.count += count;
+      several.isMore ||= isMore;
+    }
+    return several;
+  }
+}
