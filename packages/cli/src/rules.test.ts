@@ -68,3 +68,20 @@ test("a pause is said everywhere, may refuse callers, and keeps the rule that wa
   const headers = { "x-holdfast-queue": "priority=high" };
   assert.equal((await fetch(`${server.ingressUrl}/mail/send`, { method: "POST", headers })).status, 400);
 });
+
+test("a rule that matches no handler is stored with a warning, in the response and in the list", async (t) => {
+  const { run, text } = await shell(t);
+  for (const [name, warning] of [
+    ["mial/*", /no deployment serves "mial"/],
+    ["mail/sned", /"mail" has no handler "sned"\. Use one of: send/],
+    ["mail/ada/*", /"mail" is a plain service and has no keys/],
+    ["cart/ada", /For a key, use cart\/ada\/\*/],
+  ]) {
+    assert.match((await run(`rules set --handler ${name} --concurrency 1`)).stderr, warning);
+    assert.match((await run("rules list")).stderr, warning);
+    assert.match(JSON.parse(await text("rules list --json"))[0].warning, warning);
+    await text(`rules delete --handler ${name}`);
+  }
+  for (const name of ["mail/*", "mail/send", "cart/ada/*"])
+    assert.equal((await run(`rules set --handler ${name} --concurrency 1`)).stderr, "");
+});

@@ -148,6 +148,11 @@ function Rule({ rule, onEdit, onDone }: RuleProps): JSX.Element {
           <bdi>{description}</bdi>
         </span>
       )}
+      {rule.warning !== undefined && (
+        <span class="more">
+          <strong>Warning:</strong> <bdi>{rule.warning}</bdi>
+        </span>
+      )}
       <Problem text={problem} />
     </>
   );

@@ -19,6 +19,8 @@ export type LimitRuleInfo = LimitRuleOptions & {
   /** Changes whenever the limit changes. */
   readonly version: number;
   readonly modifiedAt: string;
+  /** Present if the pattern is probably a mistake, for example because it matches no registered handler. */
+  readonly warning?: string;
 };
 
 /** A rule with the invocations under it. Of several matching rules, only the most specific one applies. */

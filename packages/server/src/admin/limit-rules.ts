@@ -34,6 +34,7 @@ import {
   requireRule,
   resumeRule,
 } from "../engine/limit-rule-changes.ts";
+import { newRuleWarning, unmatchedRuleWarning } from "../engine/limit-rule-warning.ts";
 import { boolean, count, invalid, readFields, required, text, type Field } from "../http/json-request.ts";
 import { findHandler, findService } from "../ingress/addressing.ts";
 import { jsonOf, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
@@ -52,7 +53,7 @@ export async function listLimitRules(exchange: AdminExchange): Promise<AdminAnsw
   const rules = [...tables.limitRules.values()].toSorted((a, b) => (a.pattern < b.pattern ? -1 : 1));
   const items = rules.map((rule): LimitRuleUse => {
     const use = uses.get(rule.pattern) ?? { lanes: 0, running: 0, waiting: 0 };
-    return { ...ruleInfo(rule), ...use };
+    return { ...ruleInfo(rule, unmatchedRuleWarning(tables, rule.pattern)), ...use };
   });
   return { body: { items } };
 }
@@ -88,7 +89,7 @@ export async function putLimitRule(exchange: AdminExchange): Promise<AdminAnswer
   };
   const [rule] = await changeRules(exchange.engine, [change]);
   if (rule === undefined) throw new Error("A rule was set, and is not there");
-  return { body: ruleInfo(rule) };
+  return { body: ruleInfo(rule, newRuleWarning(exchange.engine.tables, name)) };
 }
 
 /** The pattern is in the query, because "." and ".." are valid scopes but no valid path segments. */
@@ -167,10 +168,10 @@ export function pausesIn({ limits }: Tables, prefix = ""): { readonly pauses?: r
   const paused = [...limits.rules.values()].filter(
     (rule) => rule.concurrency === 0 && !rule.disabled && rule.pattern.startsWith(prefix),
   );
-  return { pauses: paused.slice(0, PAUSES_SHOWN).map(ruleInfo) };
+  return { pauses: paused.slice(0, PAUSES_SHOWN).map((rule) => ruleInfo(rule)) };
 }
 
-function ruleInfo(rule: LimitRule): LimitRuleInfo {
+function ruleInfo(rule: LimitRule, warning?: string): LimitRuleInfo {
   return {
     pattern: rule.pattern,
     ...(rule.pattern.startsWith(HANDLER_RULE) ? { handler: shownPattern(rule.pattern) } : {}),
@@ -182,6 +183,7 @@ function ruleInfo(rule: LimitRule): LimitRuleInfo {
     disabled: rule.disabled,
     version: rule.version,
     modifiedAt: iso(rule.modifiedAt),
+    ...(warning === undefined ? {} : { warning }),
   };
 }
 

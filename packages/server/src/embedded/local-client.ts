@@ -51,6 +51,7 @@ import {
   requirePattern,
   resumeRule,
 } from "../engine/limit-rule-changes.ts";
+import { newRuleWarning } from "../engine/limit-rule-warning.ts";
 import { awakeableInput } from "../ingress/awakeables.ts";
 import { checkEncoded } from "../ingress/input-check.ts";
 import { schemaOfPromise } from "../ingress/promises.ts";
@@ -177,10 +178,12 @@ export class LocalClient {
   /** Creates, reads and changes schedules. Those in the definitions need nothing of this. */
   readonly schedules: Schedules;
   readonly #engine: Engine;
+  readonly #onWarning: (message: string) => void;
   #waiting = 0;
 
   constructor(engine: Engine, onWarning: (message: string) => void = () => {}) {
     this.#engine = engine;
+    this.#onWarning = onWarning;
     this.schedules = localSchedules(engine, onWarning);
   }
 
@@ -338,12 +341,20 @@ export class LocalClient {
    * Limits how many invocations run at once, and how fast they start. The pattern "acme" is for the scope "acme", "*" for each scope,
    * "acme/eu" for the limit key "eu" in the scope "acme", and "handler:mail/*" for all callers of the service "mail" together. `null`
    * removes a rule. Rules that are not named stay. The rules are durable, and also apply to invocations that are waiting.
+   * A rule that matches no registered handler is stored, and reported as a warning.
    *
    * @example await engine.setLimitRules({ "*": 2, acme: 10 }); // ten for the tenant "acme", two for each other
    * @example await engine.setLimitRules({ "handler:mail/*": { rate: "100/1s", concurrency: 20 }, acme: { weight: 3 } });
    */
   async setLimitRules(rules: LimitRules): Promise<void> {
-    await changeRules(this.#engine, changesOf(rules));
+    const changes = changesOf(rules);
+    await changeRules(this.#engine, changes);
+    for (const { pattern, rule } of changes) if (rule !== undefined) this.#warnAbout(pattern);
+  }
+
+  #warnAbout(pattern: string): void {
+    const warning = newRuleWarning(this.#engine.tables, pattern);
+    if (warning !== undefined) this.#onWarning(warning);
   }
 
   /**
@@ -355,7 +366,8 @@ export class LocalClient {
     pattern: string,
     { because, refuse = false }: { readonly because: string; readonly refuse?: boolean },
   ): Promise<void> {
-    await pauseRule(this.#engine, requirePattern(pattern), { because, refuse });
+    const rule = await pauseRule(this.#engine, requirePattern(pattern), { because, refuse });
+    this.#warnAbout(rule.pattern);
   }
 
   /** Ends a pause, and brings back the rule that was there before it. */

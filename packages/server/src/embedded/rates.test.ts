@@ -127,6 +127,23 @@ describe("the rule of a handler", () => {
     assert.deepEqual([r.begun.join(""), r.times], ["lsssl", [0, 1_000, 2_000, 3_000, 4_000]]);
   });
 
+  it("is reported as a warning if it matches no handler, and so is a pause", async (t) => {
+    const warnings = [];
+    t.mock.method(console, "warn", (message) => warnings.push(message));
+    const services = [service("mail", { send: async () => {} })];
+    await using engine = await createTestEngine({ services });
+    await engine.setLimitRules({
+      "handler:mail/send": 1,
+      "handler:mail/sned": 1,
+      "handler:gone/*": null,
+      acme: 1,
+    });
+    await engine.pauseCalls("handler:mial", { because: "test" });
+    assert.equal(warnings.length, 2);
+    assert.match(warnings[0], /mail\/sned matches no registered handler/);
+    assert.match(warnings[1], /no deployment serves "mial"/);
+  });
+
   it("counts what was running before it was set", async () => {
     const gate = new Gate();
     await using r = await rig({}, (ctx) => ctx.run("wait", () => gate.pass()));

@@ -30,5 +30,6 @@ export const list: Command = defineCommand({
       ["DESCRIPTION", ({ description }) => description, "shrinks"],
     ];
     out.result(rules, () => out.list(rules, columns, none));
+    for (const { warning } of rules) if (warning !== undefined) out.note(warning);
   },
 });

@@ -1,4 +1,4 @@
-import { serviceOfRule, type LimitRuleOptions } from "@holdfast/protocol";
+import type { LimitRuleOptions } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command, type ValuesOf } from "../../command.ts";
@@ -73,19 +73,7 @@ export const set: Command = defineCommand({
     });
     const state = rule.disabled ? ", disabled" : "";
     out.result(rule, () => out.print(`${shownName(rule)}: ${shownLimit(rule)}${state}`));
-    if (rule.handler === undefined) {
-      const [first, ...rest] = rule.pattern.split("/");
-      const mayBeService = rest.length === 1 && first !== "*";
-      if (mayBeService && (await admin.services.list()).some(({ name }) => name === first))
-        out.note(
-          `This rule is for a scope named ${first}. For the service, use --handler '${rule.pattern}'.`,
-        );
-      return;
-    }
-    const [service, name = ""] = [serviceOfRule(rule.pattern), rule.handler.split("/").at(-1)];
-    const known = (await admin.services.list()).find((each) => each.name === service);
-    if (known === undefined || (name !== "*" && !known.handlers.some((each) => each.name === name)))
-      out.note(`No deployment serves ${rule.handler} yet. The rule applies as soon as one does.`);
+    if (rule.warning !== undefined) out.note(rule.warning);
   },
 });
 
