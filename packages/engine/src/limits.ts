@@ -68,6 +68,10 @@ const FIFTH_EDITION = 5;
  * Changes of the sixth edition, by area.
  *
  * Admission:
+ * - a delayed call that arrives after `debounceMax` starts a new series and does not supersede the waiting call;
+ * - a replacement does not expire unless the call that it replaces could;
+ * - new calls get a share of a queue that retries and resumptions fill;
+ * - a call that leaves the queue of its scope without starting does not use up the scope's turn.
  *
  * Cancellation:
  *
@@ -137,6 +141,9 @@ export const EVENTS_MAX = 20;
 
 /** Number of times without an attempt that are kept with an invocation. */
 export const BREAKS_MAX = 40;
+
+/** Most consecutive retries and resumptions that a queue starts while a new call waits in it. Stored logs depend on this value. */
+export const RESUME_STREAK_MAX = 4;
 
 /** Most limit rules. They are stored in one row, which is written whole with every change. */
 export const LIMIT_RULES_MAX = 10_000;

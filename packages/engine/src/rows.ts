@@ -288,7 +288,7 @@ export type BucketRow = {
   running: number;
   /** Number of ready invocations, in this bucket and below. */
   waiting: number;
-  /** Ready invocations of this bucket itself: `begun` have had an attempt, and start first; `fresh` have not. */
+  /** Ready invocations of this bucket itself: `begun` have had an attempt; `fresh` have not. */
   readonly begun: Places;
   readonly fresh: Places;
   /**
@@ -300,6 +300,8 @@ export type BucketRow = {
   readonly lines: Map<string, Places>;
   /** Starts that it has had since its turn came. */
   startsInTurn: number;
+  /** Consecutive turns of its own lines that went to retries and resumptions. 0 while those lines are empty. */
+  resumeStreak: number;
   /** It takes no turns, because an invocation in it has a claim. */
   isParked: boolean;
   /** Number of invocations that have a slot here and still wait for their handler. The rate keeps a start for each. */

@@ -8,11 +8,14 @@ export type QueueOptions = {
    * low priority is overtaken only for a while.
    */
   readonly priority?: number;
-  /** The call fails with `queue-expired` if it has not begun this long after it was due. 0: unless it can begin at once. */
+  /**
+   * The call fails with `queue-expired` if it has not started this long after it was due. With 0, it fails unless it can start immediately.
+   * A call that replaces a started singleton does not expire.
+   */
   readonly expireAfter?: Duration | number;
   /** The call starts after this time, unless a newer one of its group comes first: then it ends with `superseded`. */
   readonly debounce?: Duration | number;
-  /** With `debounce`: the newest call starts at the latest this long after the first of a series. */
+  /** With `debounce`: the newest call starts at the latest this long after the first of a series. Its `delay` still applies. */
   readonly debounceMax?: Duration | number;
   /** One call of the group at a time. While there is one, a new call is dropped, or cancels it and starts when it has ended. */
   readonly singleton?: "drop" | "replace";

@@ -288,6 +288,7 @@ const bucket: BucketRow = {
   turns: new Set(["", "api"]),
   lines: new Map(),
   startsInTurn: 0,
+  resumeStreak: 0,
   isParked: false,
   promised: 0,
   debt: undefined,

@@ -163,23 +163,40 @@ export function decodeDeployment(value: Uint8Array): DeploymentRow {
   };
 }
 
-type BucketRest = Pick<BucketRow, "startsInTurn" | "isParked" | "promised" | "debt" | "timer"> & {
+type BucketRest = Pick<
+  BucketRow,
+  "startsInTurn" | "resumeStreak" | "isParked" | "promised" | "debt" | "timer"
+> & {
   readonly lines: ReadonlyArray<readonly [string, Places]>;
 };
 
 const NO_REST: BucketRest = {
   lines: [],
   startsInTurn: 0,
+  resumeStreak: 0,
   isParked: false,
   promised: 0,
   debt: undefined,
   timer: "",
 };
 
+/** A `resumeStreak` of 0 is omitted, so a row without one has the same bytes as in format 6. */
+function restText({
+  lines,
+  startsInTurn,
+  resumeStreak,
+  isParked,
+  promised,
+  debt,
+  timer,
+}: BucketRest): string {
+  const streak = resumeStreak === 0 ? {} : { resumeStreak };
+  return JSON.stringify({ lines, startsInTurn, isParked, promised, debt, timer, ...streak });
+}
+
 export function encodeBucket(row: BucketRow): Uint8Array {
-  const { lines, startsInTurn, isParked, promised, debt, timer } = row;
-  const rest = JSON.stringify({ lines: [...lines], startsInTurn, isParked, promised, debt, timer });
-  const hasRest = rest !== JSON.stringify(NO_REST);
+  const rest = restText({ ...row, lines: [...row.lines] });
+  const hasRest = rest !== restText(NO_REST);
   begin(hasRest ? LIMITS_VERSION : VERSION);
   writer.uint(row.running);
   writer.uint(row.waiting);

@@ -5,6 +5,7 @@
 import { formatDuration, type Failure, type Queueing } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
+import { isSixthEdition } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
 import { dropEmptyGroup, editGroup, groupKeyOf } from "./call-groups.ts";
 import { cancelCallTree } from "./cancel-tree.ts";
@@ -19,7 +20,7 @@ export function begin(fold: Fold, row: Invocation, wanted: number): void {
   const isDebounced = queueing !== undefined && (queueing.debounceMs ?? 0) > 0;
   // It is in no object's inbox, which is what "queued" would mean if it ended here.
   if (queueing !== undefined) enterStatus(fold, row, "scheduled");
-  const startAt = isDebounced ? Math.max(wanted, debounce(fold, row, queueing)) : wanted;
+  const startAt = isDebounced ? Math.max(wanted, debounce(fold, row, queueing, wanted)) : wanted;
   if (startAt <= fold.at) {
     becomeDue(fold, row);
     return;
@@ -29,13 +30,21 @@ export function begin(fold: Fold, row: Invocation, wanted: number): void {
   row.timer = setTimer(fold, startAt, { kind: "start", id: row.id, completionId: 0 });
 }
 
-/** Ends the call of its group that waits for its start. Returns when this one starts. */
-function debounce(fold: Fold, row: Invocation, { debounceMs = 0, debounceMaxMs }: Queueing): number {
+/**
+ * Supersedes the waiting call of the group. Returns the time at which the debounce of this call ends. `delayedUntil`: the end of its delay.
+ *
+ * Once `debounceMax` has passed, only a call that is due immediately supersedes. A delayed call would postpone the start again, so it
+ * leaves the waiting call alone and starts a new series.
+ */
+function debounce(fold: Fold, row: Invocation, queueing: Queueing, delayedUntil: number): number {
+  const { debounceMs = 0, debounceMaxMs = Number.POSITIVE_INFINITY } = queueing;
   const group = editGroup(fold.tables, must(groupKeyOf(row), "group of a debounced call"));
-  const older = group.debounced;
+  const isSeriesOver =
+    group.since + debounceMaxMs <= fold.at && delayedUntil > fold.at && isSixthEdition(fold.tables.settings);
+  const older = isSeriesOver ? "" : group.debounced;
   if (older === "") group.since = fold.at;
   group.debounced = row.id;
-  const latest = debounceMaxMs === undefined ? Number.POSITIVE_INFINITY : group.since + debounceMaxMs;
+  const latest = group.since + debounceMaxMs;
   if (older !== "") supersede(fold, older, row);
   return Math.min(timeAfter(fold, debounceMs), latest);
 }
@@ -48,16 +57,27 @@ export function becomeDue(fold: Fold, row: Invocation): void {
     return;
   }
   const key = groupKeyOf(row);
+  const mayExpire = key === undefined || !replacesUnexpiring(fold, key, queueing);
   if (key === undefined) startOrQueue(fold, row);
   else enterGroup(fold, row, key, queueing);
   const { expireAfterMs } = queueing;
-  if (expireAfterMs === undefined || row.attempt > 0 || row.status === "completed") return;
+  if (expireAfterMs === undefined || !mayExpire || row.attempt > 0 || row.status === "completed") return;
   if (expireAfterMs === 0) {
     expireWaiting(fold, row);
     return;
   }
   const timer = { kind: "expiry", id: row.id, completionId: 0 } as const;
   setExtras(row, { expiry: setTimer(fold, timeAfter(fold, expireAfterMs), timer) });
+}
+
+/**
+ * True if the call will cancel a singleton that has started or cannot expire. If the replacement then expired, for example while it waits
+ * for the cleanup, neither call would complete.
+ */
+function replacesUnexpiring({ tables }: Fold, key: string, { singleton }: Queueing): boolean {
+  if (singleton !== "replace" || !isSixthEdition(tables.settings)) return false;
+  const active = tables.groups.get(key)?.active ?? "";
+  return active !== "" && tables.invocations.get(active)?.extras?.expiry === undefined;
 }
 
 function enterGroup(fold: Fold, row: Invocation, key: string, { singleton }: Queueing): void {

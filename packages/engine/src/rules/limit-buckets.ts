@@ -156,6 +156,7 @@ export function editBucket(tables: Tables, bucket: string): BucketRow {
       turns: new Set(),
       lines: new Map(),
       startsInTurn: 0,
+      resumeStreak: 0,
       isParked: false,
       promised: 0,
       debt: undefined,

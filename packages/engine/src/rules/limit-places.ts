@@ -1,8 +1,9 @@
 /** Tells people where a ready invocation waits, and for how long. The fold does not use it. It reads a bounded number of rows. */
+import { RESUME_STREAK_MAX } from "../limits.ts";
 import type { BucketRow, Invocation, LimitRule } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import { allBucketsOf, closingRule, isFull, pathTo, pausesOf } from "./limit-buckets.ts";
-import { idAt, linesOf, OWN_LINES, placeOf, waitsSince, type Place } from "./limit-queues.ts";
+import { BEGUN, idAt, linesOf, OWN_LINES, placeOf, waitsSince, type Place } from "./limit-queues.ts";
 import { timeOfStart } from "./limit-rates.ts";
 import { bucketName, HANDLER_PARTS, isOfHandlers, weightOf } from "./limit-rules.ts";
 
@@ -81,8 +82,13 @@ function amongLines(
   own: Place,
   bucket: Readonly<BucketRow>,
 ): Position {
-  let [place, isExact] = [1, true];
+  let [place, isExact, others] = [1, true, 0];
+  const isResuming = own.line === BEGUN;
   for (const [line, { head, tail, length }] of linesOf(bucket)) {
+    if ((line === BEGUN) !== isResuming) {
+      others += length;
+      continue;
+    }
     const isAhead = (seq: number): boolean => {
       const other = tables.invocations.get(idAt(tables, { ...own, line, seq }) ?? "");
       return other !== undefined && waitsSince(other) < waitsSince(row);
@@ -97,7 +103,12 @@ function amongLines(
     place += Math.min(from - head, line === own.line ? length - 1 : length);
     isExact &&= from === head || tail - head === length;
   }
-  return { place, isExact };
+  // New calls and resuming invocations interleave: see `firstOf`.
+  const streak = Math.min(bucket.resumeStreak, RESUME_STREAK_MAX);
+  const between = isResuming
+    ? Math.floor((place - 1 + streak) / RESUME_STREAK_MAX)
+    : place * RESUME_STREAK_MAX - streak;
+  return { place: place + Math.min(others, between), isExact };
 }
 
 /** Adds the starts that the others get in the rounds that this turn needs. */

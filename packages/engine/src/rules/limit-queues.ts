@@ -13,6 +13,7 @@
 import { PRIORITY_STEP_MS } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
+import { isSixthEdition, RESUME_STREAK_MAX } from "../limits.ts";
 import type { BucketRow, Claim, Invocation, Places } from "../rows.ts";
 import { bucketInbox, inboxKey, type Tables } from "../tables/tables.ts";
 import { setExtras } from "./fold.ts";
@@ -22,7 +23,7 @@ import { NO_SCOPE, weightOf } from "./limit-rules.ts";
 /** Entry in `turns` that stands for the bucket's own lines. */
 export const OWN_LINES = "";
 /** Names of lines. Those of priorities are the number. */
-const BEGUN = "begun";
+export const BEGUN = "begun";
 const FRESH = "fresh";
 const CLAIMS = "claims";
 
@@ -83,12 +84,16 @@ function exit(tables: Tables, place: Place): void {
 }
 
 /**
- * Brings the rows from a bucket up to the top in line with a change in it. `waiting`: by how many more wait there. `hadTurn`: the change
- * was its turn, which passes on when a bucket has had as many as its weight.
+ * Brings the rows from a bucket up to the top in line with a change in it. `waiting`: by how many more wait there. `served`: the
+ * invocation whose turn the change was, if any. The turn passes on when a bucket has had as many as its weight.
  */
-function update(tables: Tables, lowest: string, waiting: number, hadTurn: boolean): void {
+function update(tables: Tables, lowest: string, waiting: number, served?: Readonly<Invocation>): void {
+  const hadTurn = served !== undefined;
+  const own = editBucket(tables, lowest);
   let turn = OWN_LINES;
-  let waits = linesOf(editBucket(tables, lowest)).length > 0;
+  let waits = linesOf(own).length > 0;
+  if (!waits || served?.attempt === 0) own.resumeStreak = 0;
+  else if (hadTurn && isSixthEdition(tables.settings)) own.resumeStreak += 1;
   let isTurnOver = hadTurn;
   for (const bucket of pathTo(lowest).reverse()) {
     const row = editBucket(tables, bucket);
@@ -108,7 +113,7 @@ function update(tables: Tables, lowest: string, waiting: number, hadTurn: boolea
 export function joinQueue(tables: Tables, row: Invocation): void {
   const { bucket, line } = placeOf(row);
   row.inboxSeq = enter(tables, bucket, line, row.id);
-  update(tables, bucket, 1, false);
+  update(tables, bucket, 1);
 }
 
 /** Removes an invocation from its line. Its claim must have ended. */
@@ -116,35 +121,35 @@ export function leaveQueue(tables: Tables, row: Invocation, hadTurn: boolean): v
   const place = placeOf(row);
   exit(tables, place);
   row.inboxSeq = 0;
-  update(tables, place.bucket, -1, hadTurn);
+  update(tables, place.bucket, -1, hadTurn ? row : undefined);
 }
 
 /** Parks a bucket on the path of an invocation, whose turn this was, and queues its claim in its scope. */
 export function makeClaim(tables: Tables, row: Invocation, parked: string): void {
   tables.buckets.edit(parked).isParked = true;
-  update(tables, placeOf(row).bucket, 0, true);
+  update(tables, placeOf(row).bucket, 0, row);
   const bucket = must(scopeBucketOf(row.target), "scope of a claim");
   setExtras(row, { claim: { parked, bucket, seq: enter(tables, bucket, CLAIMS, row.id) } });
-  update(tables, bucket, 1, false);
+  update(tables, bucket, 1);
 }
 
 /** Moves a claim whose turn has come in its scope to the bucket of its handler. The invocation counts as waiting there already. */
 export function moveClaim(tables: Tables, row: Invocation, claim: Claim): void {
   exit(tables, placeOfClaim(claim));
-  update(tables, claim.bucket, -1, true);
+  update(tables, claim.bucket, -1, row);
   const bucket = must(row.extras?.handlerBucket, "handler of a claim");
   setExtras(row, { claim: { ...claim, bucket, seq: enter(tables, bucket, CLAIMS, row.id) } });
-  update(tables, bucket, 0, false);
+  update(tables, bucket, 0);
 }
 
 /** `hadTurn`: it starts. That is a turn of its scope; the one at its handler it has had before. */
 export function endClaim(tables: Tables, row: Invocation, claim: Claim, hadTurn: boolean): void {
   exit(tables, placeOfClaim(claim));
-  if (claim.bucket === row.extras?.handlerBucket) update(tables, claim.bucket, 0, false);
-  else update(tables, claim.bucket, -1, hadTurn);
+  if (claim.bucket === row.extras?.handlerBucket) update(tables, claim.bucket, 0);
+  else update(tables, claim.bucket, -1, hadTurn ? row : undefined);
   setExtras(row, { claim: undefined });
   tables.buckets.edit(claim.parked).isParked = false;
-  update(tables, placeOf(row).bucket, 0, false);
+  update(tables, placeOf(row).bucket, 0);
 }
 
 /**
@@ -193,15 +198,21 @@ export function nextInService(tables: Tables, service: string): string | undefin
   return undefined;
 }
 
-/** The next one of a bucket's own lines. */
+/**
+ * The next invocation of a bucket's own lines. Retries and resumptions go first, because others may wait for them and for their locks.
+ * They can fill a queue indefinitely, so the oldest new call goes first after `RESUME_STREAK_MAX` of them.
+ */
 function firstOf(tables: Tables, bucket: string, row: Readonly<BucketRow>): string {
   const heads = linesOf(row).map(([line, { head }]) =>
     must(idAt(tables, { bucket, line, seq: head }), `first place in the bucket ${bucket}`),
   );
-  // Invocations that have had an attempt go first, because others may wait for them and for the locks that they hold.
-  if (row.begun.length > 0 || heads.length === 1) return must(heads[0], `a line in ${bucket}`);
+  if (heads.length === 1) return must(heads[0], `a line in ${bucket}`);
   const rows = heads.map((id) => must(tables.invocations.get(id), `the ready invocation ${id}`));
-  return must(rows.sort(byAge)[0], `a line in ${bucket}`).id;
+  const [oldestNew] = rows.filter(({ attempt }) => attempt === 0).sort(byAge);
+  if (oldestNew !== undefined && row.resumeStreak >= RESUME_STREAK_MAX) return oldestNew.id;
+  // At most two: the head of `begun`, and a claim. They alternate, so that neither starves the other.
+  const resuming = rows.filter(({ attempt }) => attempt > 0);
+  return must(resuming[row.resumeStreak % 2] ?? resuming[0] ?? oldestNew, `a line in ${bucket}`).id;
 }
 
 /** From when on an invocation counts as waiting. */

@@ -4,6 +4,7 @@
  * Invariant: between two records, whoever is first in a queue has a closed bucket. So when buckets open, it is enough to look in those.
  */
 import { assert } from "../assert.ts";
+import { isSixthEdition } from "../limits.ts";
 import type { Claim, Invocation } from "../rows.ts";
 import { timerDue, type Tables } from "../tables/tables.ts";
 import { runAttempt } from "./attempt-start.ts";
@@ -71,8 +72,11 @@ export function releaseSlot(fold: Fold, row: Invocation): void {
   const isQueued = row.status === "ready" && row.inboxSeq !== 0;
   if (!row.hasSlot && !isQueued) return;
   const opened: Opened = [];
-  // In the queue of a scope, leaving has always cost the turn, and logs depend on that. What expires must not starve its scope so.
-  const costsTurn = row.extras?.handlerBucket === undefined && row.extras?.expiry === undefined;
+  // Before the sixth edition, leaving the queue of a scope used up its turn, so repeated cancellations starved the scope's other calls.
+  const costsTurn =
+    !isSixthEdition(fold.tables.settings) &&
+    row.extras?.handlerBucket === undefined &&
+    row.extras?.expiry === undefined;
   if (isQueued) leave(fold, row, costsTurn, opened);
   else giveBack(fold.tables, row, opened);
   setHandlerBucket(row, undefined);

@@ -500,6 +500,7 @@ export const anyBucket: fc.Arbitrary<BucketRow> = fc.record(
     turns: texts.map((each) => new Set(each)),
     lines: fc.array(fc.tuple(anyText, places), { maxLength: 2 }).map((lines) => new Map(lines)),
     startsInTurn: number,
+    resumeStreak: number,
     isParked: fc.boolean(),
     promised: number,
     debt: fc.option(fc.record({ amount: number, at: number, rate }, PLAIN), { nil: undefined }),

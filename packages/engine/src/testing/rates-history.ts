@@ -25,12 +25,14 @@ const ENDED_MAX = 4;
 export const ratesHistory: HistoryTheme = {
   step(world, draws) {
     if (!world.tables.limits.services.has("mail")) setRule(world, draws, "handler:mail/*");
-    const kind = draws.below(16);
+    const kind = draws.below(18);
     if (kind < 5) send(world, draws);
     else if (kind < 9) finishOne(world, draws);
     else if (kind < 11) world.advance(draws.oneOf([5, 50, 100, 400, 61_000]));
     else if (kind < 12) fireLate(world, draws);
     else if (kind < 13) setRule(world, draws, draws.oneOf(PATTERNS));
+    else if (kind < 15) retryRunning(world, draws);
+    else if (kind < 16) cancelQueued(world, draws);
   },
   /** What has expired waits for its timer. */
   end: (world) => world.fireDue(),
@@ -68,6 +70,8 @@ function queueingOf(draws: Draws): Queueing {
       { priority: draws.oneOf([1, -1]) },
       { expireAfterMs: draws.oneOf([0, 40, 300]) },
       { debounceMs: 100, ...(draws.below(2) === 1 ? { debounceMaxMs: 150 } : {}) },
+      { singleton: "replace", expireAfterMs: draws.oneOf([0, 40]) },
+      { debounceMs: 100, debounceMaxMs: draws.oneOf([0, 50]) },
       { singleton: draws.oneOf(["drop", "replace", "replace"] as const) },
     ]);
   return { ...some(), ...(draws.below(3) === 2 ? some() : {}) };
@@ -101,7 +105,8 @@ function send(world: World, draws: Draws): void {
       const target = { ...address, kind: address.key === "" ? "plain" : "exclusive" } as const;
       const input = encodeMessage({ type: MessageType.Input, headers: [], value: new Uint8Array(0) });
       const source = { kind: "ingress", id: "" } as const;
-      const call = { id, target, input, inputHash: 0, idempotencyKey: undefined, startAt: 0, source };
+      const startAt = draws.oneOf([0, 0, 0, world.now + 450]);
+      const call = { id, target, input, inputHash: 0, idempotencyKey: undefined, startAt, source };
       draws.apply({ kind: "invoke", ...call, ...(options === undefined ? {} : { extras: options }) });
       continue;
     }
@@ -125,6 +130,32 @@ function send(world: World, draws: Draws): void {
 function finishOne(world: World, draws: Draws): void {
   const running = idsWith(world, (status) => status === "running");
   if (running.length > 0) world.attempt(draws.oneOf(running)).end();
+}
+
+/** Two limit keys queue in a paused scope, and one call is cancelled before the scope resumes. */
+function cancelQueued(world: World, draws: Draws): void {
+  if (idsWith(world, (status) => status !== "completed").length >= LIVE_MAX) return;
+  const setConcurrency = (concurrency: number): void => {
+    const rule = { concurrency, description: "", disabled: false };
+    draws.apply({ kind: "change-limit-rules", changes: [{ pattern: "u", rule, expectedVersion: -1 }] });
+  };
+  setConcurrency(0);
+  const outcomes = ["a", "a", "b"].map((limitKey) => world.tryInvoke("hasty/go", { scope: "u", limitKey }));
+  const cancelled = draws.oneOf(outcomes);
+  if (cancelled.ok) draws.apply({ kind: "cancel", id: cancelled.detail?.id ?? "" });
+  setConcurrency(1);
+}
+
+/** Running attempts fail several times in a row, so that retries compete with new calls for the rates. */
+function retryRunning(world: World, draws: Draws): void {
+  for (let round = draws.below(8); round >= 0; round--) {
+    for (const id of idsWith(world, (status) => status === "running")) {
+      const attempt = world.tables.invocations.get(id)?.attempt ?? 0;
+      const failure = { code: "connection-lost", message: "lost", counted: false, pause: false };
+      draws.apply({ kind: "attempt-lost", id, attempt, ...failure, retryDelayMs: 0 });
+    }
+    world.advance(draws.oneOf([100, 1_000]));
+  }
 }
 
 /** Time passes without the timers, as when the engine was away. Then only the first of them fires. */

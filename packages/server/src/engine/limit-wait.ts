@@ -51,6 +51,12 @@ function allowedBy({ rule: { concurrency, rate }, isFull }: LimitWait): string {
   return isFull || rate === undefined ? `${concurrency} at once` : rateText(rate);
 }
 
+/** True if a newer call of its group can still supersede this scheduled call. */
+export function canBeSuperseded(tables: Tables, row: Readonly<Invocation>): boolean {
+  const key = groupKeyOf(row);
+  return key !== undefined && tables.groups.get(key)?.debounced === row.id;
+}
+
 function outsideOfQueues(tables: Tables, row: Readonly<Invocation>): LimitWaitText {
   const key = groupKeyOf(row);
   const group = key === undefined ? undefined : tables.groups.get(key);

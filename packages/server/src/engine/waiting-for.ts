@@ -27,7 +27,7 @@ import {
 
 import { listed } from "../base/shown-length.ts";
 import { iso } from "../base/shown-time.ts";
-import { limitWaitText, ordinal } from "./limit-wait.ts";
+import { canBeSuperseded, limitWaitText, ordinal } from "./limit-wait.ts";
 
 export type WaitContext = {
   readonly tables: Tables;
@@ -77,7 +77,7 @@ function waitsOf(context: WaitContext, row: Readonly<Invocation>): readonly Wait
             since: iso(row.createdAt),
             until: iso(row.scheduledAt),
           },
-          sentence: `starts ${comes(row.scheduledAt, now)}${(row.extras?.queueing?.debounceMs ?? 0) > 0 ? ", unless a newer call of its group comes" : ""}`,
+          sentence: `starts ${comes(row.scheduledAt, now)}${canBeSuperseded(context.tables, row) ? ", unless a newer call of its group comes" : ""}`,
         },
       ];
     case "queued":

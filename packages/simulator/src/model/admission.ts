@@ -11,7 +11,12 @@ import { engineFailure } from "./texts.ts";
 export function debounced(state: ModelState, invocation: ModelInvocation, startAt: number): number {
   const { debounceMs = 0, debounceMaxMs = Infinity } = invocation.queueing;
   if (debounceMs === 0) return startAt;
-  const older = memberOf(state, invocation, "debounced");
+  let older = memberOf(state, invocation, "debounced");
+  // After `debounceMax`, a delayed call starts a new series, and the waiting call keeps its start.
+  if (older !== undefined && startAt > state.now && state.now - (older.seriesSince ?? 0) >= debounceMaxMs) {
+    older.role = undefined;
+    older = undefined;
+  }
   invocation.role = "debounced";
   invocation.seriesSince = older?.seriesSince ?? state.now;
   if (older !== undefined) complete(state, older, engineFailure(409, "superseded"));
@@ -22,6 +27,7 @@ export function becomeDue(state: ModelState, invocation: ModelInvocation): void 
   const { singleton, expireAfterMs } = invocation.queueing;
   const active = memberOf(state, invocation, "active");
   const next = memberOf(state, invocation, "next");
+  const isExempt = singleton === "replace" && active !== undefined && active.expiresAt === undefined;
   invocation.role = undefined;
   if (singleton === undefined || active === undefined) {
     if (singleton !== undefined) invocation.role = "active";
@@ -33,7 +39,8 @@ export function becomeDue(state: ModelState, invocation: ModelInvocation): void 
     if (next !== undefined) complete(state, next, engineFailure(409, "superseded"));
     if (active.cancel === "none") cancel(state, active);
   }
-  if (expireAfterMs === undefined || invocation.attempt > 0 || invocation.status === "completed") return;
+  if (expireAfterMs === undefined || isExempt || invocation.attempt > 0 || invocation.status === "completed")
+    return;
   if (expireAfterMs === 0) return expireWaiting(state, invocation);
   const due = latest(state.now + expireAfterMs);
   invocation.expiresAt = due;

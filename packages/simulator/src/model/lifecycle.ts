@@ -82,9 +82,7 @@ function run(state: ModelState, invocation: ModelInvocation): void {
 export function stopRunning(state: ModelState, invocation: ModelInvocation, status: InvocationStatus): void {
   const hadSlot = takesSlot(invocation);
   const wasQueued = invocation.readySince !== undefined;
-  // Leaving the queue of a scope costs the turn, unless the call could expire.
-  const costsTurn = invocation.handlerBucket === undefined && invocation.expiresAt === undefined;
-  if (wasQueued) leaveQueue(state, invocation, costsTurn);
+  if (wasQueued) leaveQueue(state, invocation, false);
   invocation.status = status;
   if (takesSlot(invocation)) return;
   invocation.handlerBucket = undefined;

@@ -12,6 +12,9 @@ import { areOpen } from "./limit-buckets.ts";
 import { limitsOf, prefixes, scopeBuckets, SCOPES, SERVICES } from "./limit-rules.ts";
 import type { ModelInvocation, ModelState } from "./model-state.ts";
 
+/** A new call is next after this many consecutive retries and resumptions. */
+const STREAK_MAX = 4;
+
 export type Ticket = {
   readonly invocation: ModelInvocation;
   readonly places: readonly string[];
@@ -63,7 +66,9 @@ function weightOf(state: ModelState, place: string): number {
 }
 
 /** Call after each change of tickets. A place that gets its first one goes to the end, as does one that has used up its turn. */
-export function noteTurns(state: ModelState, hadTurn: readonly string[] = []): void {
+export function noteTurns(state: ModelState, served?: Ticket): void {
+  const hadTurn = served?.places ?? [];
+  noteStreaks(state, served);
   const live = new Set(ticketsIn(state).flatMap((ticket) => livePlaces(state, ticket)));
   for (const place of state.turns.keys()) if (!live.has(place)) state.turns.delete(place);
   state.turnsTaken += 1;
@@ -73,6 +78,15 @@ export function noteTurns(state: ModelState, hadTurn: readonly string[] = []): v
     if (turn === undefined || (hadTurn.includes(place) && turn.starts >= weightOf(state, place)))
       state.turns.set(place, { since: state.turnsTaken, starts: 0 });
   }
+}
+
+function noteStreaks(state: ModelState, served: Ticket | undefined): void {
+  const { streaks } = state;
+  const last = served?.places.at(-1);
+  if (last !== undefined)
+    streaks.set(last, served?.invocation.attempt === 0 ? 0 : (streaks.get(last) ?? 0) + 1);
+  const occupied = new Set(ticketsIn(state).map(({ places }) => places.at(-1)));
+  for (const place of streaks.keys()) if (!occupied.has(place)) streaks.delete(place);
 }
 
 /** The ticket whose turn it is: first in the queues of scopes, then in those of services, by their names. */
@@ -89,9 +103,15 @@ export function nextTicket(state: ModelState): Ticket | undefined {
   const heads = neighbours.filter(
     ({ line, arrival }) => !neighbours.some((other) => other.line === line && other.arrival < arrival),
   );
-  return (
-    heads.find(({ line }) => line === "begun") ?? heads.sort((a, b) => byAge(a.invocation, b.invocation))[0]
+  const streak = state.streaks.get(first?.places.at(-1) ?? "") ?? 0;
+  const [fresh] = heads
+    .filter(({ invocation }) => invocation.attempt === 0)
+    .sort((a, b) => byAge(a.invocation, b.invocation));
+  const [begun, claim] = ["begun", "claims"].map((name) =>
+    heads.find(({ line, invocation }) => line === name && invocation.attempt > 0),
   );
+  const resuming = streak % 2 === 0 ? (begun ?? claim) : (claim ?? begun);
+  return streak >= STREAK_MAX ? (fresh ?? resuming) : (resuming ?? fresh);
 }
 
 export function isAtHandler({ places }: Ticket): boolean {

@@ -31,9 +31,9 @@ export function joinQueue(state: ModelState, invocation: ModelInvocation): void 
 
 export function leaveQueue(state: ModelState, invocation: ModelInvocation, hadTurn: boolean): void {
   endClaim(state, invocation, false);
-  const { places } = ownTicket(invocation);
+  const ticket = ownTicket(invocation);
   invocation.readySince = undefined;
-  noteTurns(state, hadTurn ? places : []);
+  noteTurns(state, hadTurn ? ticket : undefined);
 }
 
 /** The claim leaves its queue, and then its place at the handler takes turns again. */
@@ -42,7 +42,7 @@ function endClaim(state: ModelState, invocation: ModelInvocation, hadTurn: boole
   const [ticket] = claimTicket(invocation);
   if (claim === undefined || ticket === undefined) return;
   claim.isOver = true;
-  noteTurns(state, hadTurn && !claim.holdsSlots ? ticket.places : []);
+  noteTurns(state, hadTurn && !claim.holdsSlots ? ticket : undefined);
   invocation.claim = undefined;
   noteTurns(state);
   if (claim.holdsSlots) setTimers(state, scopeBuckets(target));
@@ -68,13 +68,13 @@ function takeTurn(state: ModelState, ticket: Ticket): boolean {
       since: state.turnsTaken,
       isOver: false,
     };
-    noteTurns(state, places);
+    noteTurns(state, ticket);
     setTimers(state, scopeBuckets(target));
     return false;
   }
   if (!isLate && claim !== undefined && !areOpen(state, prefixes(handlerBucket))) {
     invocation.claim = { ...claim, holdsSlots: true, since: state.turnsTaken };
-    noteTurns(state, places);
+    noteTurns(state, ticket);
     setTimers(state, scopeBuckets(target));
     return false;
   }

@@ -224,6 +224,8 @@ export class ModelState {
   readonly documents = new Map<string, string>();
   /** When a part of a limit bucket last had its turn, or when the first invocation began to wait there: see `limit-queues.ts`. */
   readonly turns = new Map<string, { readonly since: number; starts: number }>();
+  /** By the last place of a ticket: consecutive turns there that went to invocations which had started before. */
+  readonly streaks = new Map<string, number>();
   /** By bucket. */
   readonly debts = new Map<string, ModelDebt>();
   turnsTaken = 0;

@@ -16,12 +16,16 @@ const QUEUES = [
   "singleton=drop",
   "singleton=replace",
   "singleton=replace, debounce=50ms, expireAfter=5s",
+  "singleton=replace, expireAfter=0",
+  "debounce=100ms, debounceMax=150ms",
 ];
 const STEP = { kind: "run", plan: "value", times: 1, ms: 1 } as const;
 const BODIES: ReadonlyArray<Program["body"]> = [
   [STEP],
   [{ ...STEP, plan: "slow", ms: 300 }],
   [STEP, { kind: "sleep", ms: 100, named: false }, STEP],
+  // Each retry queues again under a rate.
+  [{ ...STEP, plan: "flaky", times: 3 }],
 ];
 
 export function withRates(random: Random, plan: Plan): Plan {
@@ -35,12 +39,13 @@ export function withRates(random: Random, plan: Plan): Plan {
   for (let crowd = random.between(2, 4); crowd > 0; crowd--) {
     const at = 10 + random.below(plan.healAt * 0.8);
     const queue = random.chance(0.7) ? random.pick(QUEUES) : undefined;
+    const delayMs = random.pick([0, 0, 120]);
     const program: Program = { target: { service: "plain" }, body: random.pick(BODIES) };
     for (let count = random.between(4, 10); count > 0; count--) {
       const scope = random.pick([{}, { scope: "s" }, { scope: "s" }, { scope: "t" }]);
       const options = queue === undefined || random.chance(0.3) ? {} : { queue };
       const sentAt = at + random.below(400);
-      const of = add(sentAt, { kind: "submit", mode: "send", program, delayMs: 0, ...scope, ...options });
+      const of = add(sentAt, { kind: "submit", mode: "send", program, delayMs, ...scope, ...options });
       if (random.chance(0.15))
         add(sentAt + 50 + random.below(300), { kind: random.pick(["cancel", "kill"] as const), of });
     }
