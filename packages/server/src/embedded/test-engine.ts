@@ -75,7 +75,7 @@ export function createTestEngine(options: TestEngineOptions): Promise<TestEngine
   return TestEngine.open(options);
 }
 
-/** For warnings about schedules. The engine's own warnings fail the test. */
+/** For warnings about schedules and limit rules. The engine's own warnings fail the test. */
 function printWarning(message: string): void {
   console.warn(`holdfast: ${shownLine(message)}`);
 }
