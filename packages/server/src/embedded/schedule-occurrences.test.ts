@@ -201,6 +201,19 @@ test("a date in a backfill means that whole day in the schedule's zone", async (
   );
 });
 
+test("a date as start or end gets a warning if the whole day in the zone has other occurrences", async () => {
+  await using engine = await started({ cron: "0 2 * * *", zone: "Asia/Tokyo" });
+  const warningsOf = async (changes) =>
+    ((await engine.schedules.update("job", changes)).warnings ?? []).join();
+  assert.match(await warningsOf({ start: "2030-01-10" }), /set start to "2030-01-09T15:00:00.000Z"/);
+  assert.equal(await warningsOf({ end: "2030-01-31" }), "");
+  assert.match(
+    await warningsOf({ cron: "0 12 * * *", end: "2030-01-31" }),
+    /set end to "2030-01-31T14:59:59.999Z"/,
+  );
+  assert.equal(await warningsOf({ start: "2030-01-10", end: "2030-01-31T00:00Z" }), "");
+});
+
 test("creating an identical schedule as paused pauses it", async () => {
   await using engine = await started({ every: "1h" });
   assert.equal(

@@ -18,6 +18,7 @@ import {
 
 import { reviewCron } from "./cron-review.ts";
 import { cronWords } from "./cron-words.ts";
+import { dateWarnings } from "./date-bounds.ts";
 import type { Review } from "./review.ts";
 import { reviewZone } from "./zone-review.ts";
 
@@ -132,7 +133,9 @@ export function namedWarning(name: string, warning: string): string {
 
 export function declaredWarnings(services: readonly ServiceManifest[]): string[] {
   return declaredBy(services).flatMap(({ name, fields }) =>
-    scheduleWarnings(fields).map((warning) => namedWarning(name, warning)),
+    [...scheduleWarnings(fields), ...dateWarnings(fields, fields)].map((warning) =>
+      namedWarning(name, warning),
+    ),
   );
 }
 

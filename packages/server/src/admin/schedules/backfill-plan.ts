@@ -11,14 +11,14 @@ import {
   type ScheduleRow,
   type Tables,
 } from "@holdfast/engine";
-import { DAY, HoldfastError, OVERLAPS } from "@holdfast/protocol";
+import { HoldfastError, OVERLAPS } from "@holdfast/protocol";
 
 import { iso } from "../../base/shown-time.ts";
 import { boolean, oneOf, required, type Field } from "../../http/json-request.ts";
 import { Calendar } from "../../schedules/calendar.ts";
+import { dayIn, isDate } from "../../schedules/date-bounds.ts";
 import { moment } from "../../schedules/schedule-check.ts";
 import { coversOf } from "../../schedules/schedule-plan.ts";
-import { Zone } from "../../schedules/zone.ts";
 
 /** An instant, or for a date without a time, the wall time at which that day begins. */
 type Bound = { readonly time: number; readonly isDate: boolean };
@@ -32,7 +32,7 @@ type Request = {
 
 const bound: Field<Bound> = (value, path) => ({
   time: Date.parse(moment(value, path)),
-  isDate: /^\d{4}-\d\d-\d\d$/.test(value as string),
+  isDate: isDate(value),
 });
 
 export const BACKFILL_FIELDS: {
@@ -75,10 +75,9 @@ export function planBackfill(
 
 function occurrencesIn(row: Readonly<ScheduleRow>, request: Request, now: number): Occurrence[] {
   const settings = settingsOfSchedule(row);
-  const zone = new Zone(settings.zone ?? "UTC");
   const [first, last] = [required(request.from, "from"), required(request.to, "to")];
-  const from = first.isDate ? zone.firstReaching(first.time) : first.time;
-  const to = last.isDate ? zone.firstReaching(last.time + DAY) - 1 : last.time;
+  const from = first.isDate ? dayIn(settings.zone, first.time).start : first.time;
+  const to = last.isDate ? dayIn(settings.zone, last.time).end : last.time;
   if (to < from) throw backfillInvalid('"to" is before "from"', "Give the start of the range first.");
   const calendar = new Calendar(settings);
   const dues = calendar.between(from - 1, Math.min(to, now, firstPending(row) - 1), SCHEDULE_RUNS_MAX + 1);

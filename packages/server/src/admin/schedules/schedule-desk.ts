@@ -27,6 +27,7 @@ import { findHandler, findService } from "../../ingress/addressing.ts";
 import { checkEncoded } from "../../ingress/input-check.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
 import { Calendar } from "../../schedules/calendar.ts";
+import { dateWarnings } from "../../schedules/date-bounds.ts";
 import {
   checkTogether,
   requireUnambiguous,
@@ -119,12 +120,15 @@ export class ScheduleDesk {
     requireUnambiguous(settings, known && settingsOfSchedule(known));
     if (known === undefined && new Calendar(settings).next(now) === undefined)
       throw scheduleInvalid("all its times have passed");
-    if (dryRun !== true) return this.#change(name, { op: "create", settings, replace, paused });
-    return scheduleInfo(
-      newScheduleRow(name, { set: settings, ...(paused ? { paused: "" } : {}) }, now),
-      [],
-      NEXT_SHOWN,
-    );
+    const info =
+      dryRun === true
+        ? scheduleInfo(
+            newScheduleRow(name, { set: settings, ...(paused ? { paused: "" } : {}) }, now),
+            [],
+            NEXT_SHOWN,
+          )
+        : await this.#change(name, { op: "create", settings, replace, paused });
+    return withDateWarnings(info, request);
   }
 
   async update(name: string, request: unknown): Promise<ScheduleInfo> {
@@ -136,7 +140,7 @@ export class ScheduleDesk {
     );
     const settings = settingsOfSchedule({ ...row, set: updatedSet(row, { set, unset }) });
     this.#check(settings);
-    return this.#change(name, { op: "update", set, unset });
+    return withDateWarnings(await this.#change(name, { op: "update", set, unset }), request);
   }
 
   /** `reason` holds if the request has none. */
@@ -223,4 +227,10 @@ export class ScheduleDesk {
       this.#engine.whenDurable(() => resolve(answer), reject);
     });
   }
+}
+
+/** Only the request shows that a bound was a date: the schedule stores it as a time. */
+function withDateWarnings(info: ScheduleInfo, request: unknown): ScheduleInfo {
+  const added = dateWarnings(info, request ?? {});
+  return added.length === 0 ? info : { ...info, warnings: [...(info.warnings ?? []), ...added] };
 }
