@@ -1,4 +1,5 @@
 /** What `transaction` needs of a database. The SDK imports no driver, so it describes each by the methods that it calls. */
+import { UsageError } from "../errors.ts";
 
 export const ISOLATION_LEVELS = ["read committed", "repeatable read", "serializable"] as const;
 
@@ -9,17 +10,23 @@ export interface TransactionMode {
   /** Undefined: the default of the database. */
   readonly isolationLevel: IsolationLevel | undefined;
   readonly readOnly: boolean;
-  /** Aborts when nobody needs the transaction any more. It is then not committed, whether the adapter heeds this or not. */
+  /** Aborts when the step times out or is cancelled. The transaction is then not committed, even if the adapter ignores the signal. */
   readonly signal: AbortSignal;
 }
 
-/** Makes `transaction` work with a query builder or another driver. docs/transactions.md has one for Kysely. */
+/** Makes `transaction` work with a query builder or another driver. docs/transactions.md has adapters for Kysely, Drizzle and Prisma. */
 export interface DatabaseAdapter<Tx> {
   readonly dialect: "postgres" | "mysql" | "sqlite";
   /** Begins, and calls `work`. Commits if that resolves; rolls back and rejects with its error if it rejects. */
   transaction<Result>(work: (tx: Tx) => Promise<Result>, mode: TransactionMode): Promise<Result>;
-  /** Runs a statement without parameters in `tx`, or else by itself. Resolves with the rows that it returns, as objects. */
+  /** Runs a statement without parameters in `tx`, or else outside of any transaction. Resolves with its rows, as objects. */
   query(text: string, tx?: Tx): Promise<readonly unknown[]>;
+}
+
+/** The first row of what an adapter's `query` resolved with, or undefined if there is none. */
+export function firstRow(rows: readonly unknown[]): unknown {
+  if (Array.isArray(rows)) return rows[0];
+  throw new UsageError("The `query` of an adapter has to resolve with a list of rows.");
 }
 
 /** A `Pool` of `pg`. */

@@ -5,29 +5,26 @@ import type { StepContext } from "../context.ts";
 import { isPauseError, StepExhaustedError, terminalErrorOf, TerminalError, UsageError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { messageOf } from "../replay/failure.ts";
-import type { Session } from "../replay/session.ts";
 import { ENDS_ATTEMPT } from "../replay/steps.ts";
-import type { IsolationLevel } from "./database.ts";
+import { commitFailure } from "./commit-failure.ts";
+import { callFunction, type OpenTransaction, type TransactionPlan } from "./function-call.ts";
+import { defaultsOf } from "./session-settings.ts";
 import type { Tickets, TicketState } from "./tickets.ts";
 
-export type TicketUse = {
-  readonly session: Session;
+export type TicketUse = TransactionPlan & {
   readonly tickets: Tickets;
-  readonly name: string;
   readonly ticket: string;
-  readonly isolationLevel: IsolationLevel | undefined;
   /** Of the step's `retry`. */
   readonly attempts: number;
-  readonly work: (tx: unknown, step: StepContext) => unknown;
+  /** Runs in the transaction before the function. It returns the function to call in its place. */
+  readonly prepare?: (tx: unknown) => Promise<TransactionPlan["work"]>;
 };
 
 export async function useTicket(use: TicketUse, step: StepContext): Promise<unknown> {
-  const { tickets, isolationLevel } = use;
-  const mode = { isolationLevel, readOnly: false, signal: step.signal };
   try {
     // The last attempt has timed out, perhaps in its COMMIT. This execution only asks what has become of it.
     if (step.attempt > use.attempts) throw timedOut(use);
-    return await tickets.db.transaction((tx) => workOnce(use, tx, step), mode);
+    return await commitOnce(use, step);
   } catch (error) {
     if (step.signal.aborted || isPauseError(error) || isTicketUsed(error)) throw error;
     const state = await stateAfter(use, error, step);
@@ -36,23 +33,48 @@ export async function useTicket(use: TicketUse, step: StepContext): Promise<unkn
   }
 }
 
-async function workOnce(use: TicketUse, tx: unknown, step: StepContext): Promise<unknown> {
+async function commitOnce(use: TicketUse, step: StepContext): Promise<unknown> {
+  const { db, tickets, name, ticket, isolationLevel } = use;
+  const defaults = await defaultsOf(db);
+  // The result comes from here, because an adapter might not pass it on.
+  let finished: { readonly value: unknown } | undefined;
+  const work = async (tx: unknown): Promise<unknown> => {
+    finished = undefined;
+    finished = { value: await workOnce(use, { tx, step, defaults }) };
+    return finished.value;
+  };
+  try {
+    await db.transaction(work, { isolationLevel, readOnly: false, signal: step.signal });
+  } catch (error) {
+    throw finished === undefined ? error : commitFailure(name, error);
+  }
+  if (finished === undefined || !(db.confirmsCommit || (await tickets.read(ticket)).kind === "committed"))
+    throw new Error(
+      `the adapter reported success, but transaction ${JSON.stringify(name)} was not committed`,
+    );
+  return finished.value;
+}
+
+async function workOnce(use: TicketUse, open: OpenTransaction): Promise<unknown> {
   const { session, tickets, name, ticket } = use;
+  const { tx } = open;
   const { state, mark } = await tickets.take(ticket, tx);
   if (state.kind === "committed") return resultOf(use, state.result);
   // From an old attempt this never reaches the journal. The newest attempt records it, and takes a new ticket.
   if (state.kind === "gone") throw new TerminalError(TICKET_USED, { status: 410 });
   if (state.kind === "taken") throw committedInPart(name);
-  const value = await use.work(tx, step);
+  const isHeld = async (): Promise<boolean> => {
+    const now = await tickets.read(ticket, tx);
+    return now.kind === "taken" && now.mark === mark;
+  };
   // Before the commit, so that a result that cannot be stored rolls the work back.
-  const bytes = session.values.encode(
-    value,
-    `result of transaction ${JSON.stringify(name)}`,
-    placeOf(ticket),
-  );
-  if (!(await tickets.store(ticket, mark, bytes, tx))) throw rolledBack(name);
-  step.signal.throwIfAborted();
-  return value;
+  const store = async (value: unknown): Promise<void> => {
+    const root = `result of transaction ${JSON.stringify(name)}`;
+    const bytes = session.values.encode(value, root, placeOf(ticket));
+    if (!(await tickets.store(ticket, mark, bytes, tx))) throw rolledBack(name);
+  };
+  const work = (await use.prepare?.(tx)) ?? use.work;
+  return await callFunction({ ...use, work }, { ...open, ticket: { isHeld, store } });
 }
 
 /**
@@ -69,7 +91,7 @@ async function stateAfter(
   if (!isLast) return await tickets.read(ticket).catch(() => undefined);
   let state: TicketState;
   try {
-    await tickets.close([ticket]);
+    await tickets.close(ticket);
     state = await tickets.read(ticket);
   } catch (cause) {
     const message = `${messageOf(error)}; and the database cannot be asked whether the transaction was committed`;
@@ -103,13 +125,13 @@ function timedOut({ name, attempts }: TicketUse): StepExhaustedError {
 function committedInPart(name: string): UsageError {
   return new UsageError(
     `a part of transaction ${JSON.stringify(name)} was committed without its result. Its function must not COMMIT, and in MySQL ` +
-      "not change tables' definitions. Look at the data, then give the step its result with `holdfast invocations complete-step`.",
+      "it must not change a table's definition. Check the data, then give the step its result with `holdfast invocations complete-step`.",
   );
 }
 
 function rolledBack(name: string): UsageError {
   return new UsageError(
-    `transaction ${JSON.stringify(name)} was rolled back, and its function went on, so its later statements were committed one by ` +
-      "one. It must not ROLLBACK, nor catch the error of a deadlock: let it throw.",
+    `transaction ${JSON.stringify(name)} was rolled back before its function returned, so later statements may have been committed ` +
+      "individually. The function must not ROLLBACK. Check the data before you resume the invocation.",
   );
 }

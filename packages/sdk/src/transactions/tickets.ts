@@ -3,30 +3,33 @@
  * (no result), or committed (it has the result). A ticket without a row cannot be used, and its random id never comes again. So
  * deleting a row lets no late execution do the work a second time.
  *
- * Statements have no parameters, which every driver writes in its own way. Their only values are checked ids and base64.
+ * The journal records a ticket as `ID@SCHEMA`, and every statement names that schema. A session with a tenant's search path would
+ * otherwise look in another table, miss a committed row, and repeat the work. Tickets of SQLite and of older SDKs have no schema.
+ *
+ * Statements have no parameters, because every driver writes them differently. Their only values are checked ids and base64.
  */
 import { decodeBase64, encodeBase64 } from "@holdfast/protocol";
 
 import { UsageError } from "../errors.ts";
 import { messageOf } from "../replay/failure.ts";
-import type { DatabaseAdapter } from "./database.ts";
+import { firstRow, type DatabaseAdapter } from "./database.ts";
+import { defaultsOf, quoteName, readDefaults, TABLE } from "./session-settings.ts";
 
-const TABLE = "holdfast_transactions";
-
-const CREATE_TABLE = {
-  postgres: `CREATE TABLE IF NOT EXISTS ${TABLE} (id varchar(36) PRIMARY KEY, created_ms bigint NOT NULL, result text)`,
-  mysql: `CREATE TABLE IF NOT EXISTS ${TABLE} (id varchar(36) PRIMARY KEY, created_ms bigint NOT NULL, result longtext) ENGINE=InnoDB`,
-  sqlite: `CREATE TABLE IF NOT EXISTS ${TABLE} (id text PRIMARY KEY, created_ms integer NOT NULL, result text)`,
+const COLUMNS = {
+  postgres: `(id varchar(36) PRIMARY KEY, created_ms bigint NOT NULL, result text)`,
+  mysql: `(id varchar(36) PRIMARY KEY, created_ms bigint NOT NULL, result longtext) ENGINE=InnoDB`,
+  sqlite: `(id text PRIMARY KEY, created_ms integer NOT NULL, result text)`,
 } as const;
 
-const ID = /^[0-9a-f-]{36}$/;
+const TICKET = /^[0-9a-f-]{36}(?:@.+)?$/s;
+const ID_LENGTH = 36;
 /** Begins the column `result` while a transaction has the ticket, and once it has its result. */
 const [TAKEN, RESULT] = ["!", "="];
 /** In a row that only `byKey` has inserted. */
 const GONE = "-";
 /** An open ticket of this age was most likely left by a crash or a kill. If not, its step takes a new one. */
 const OPEN_MS_MAX = 30 * 86_400_000;
-/** Whoever gets an id that begins like this, one in 256, deletes old open tickets. */
+/** Ids with this prefix (1 in 256) trigger the deletion of old open tickets. */
 const SWEEPS = "00";
 const IDS_PER_STATEMENT = 500;
 
@@ -55,10 +58,13 @@ export class Tickets {
     return tickets;
   }
 
-  /** Inserts an open ticket. Creates the table only if that fails, because the user may lack the right to. */
+  /** Inserts an open ticket. Creates the table only if that fails, because the user may lack the privilege. */
   async issue(): Promise<string> {
-    const id = await this.#insert().catch(async () => {
-      const notCreated = await this.db.query(CREATE_TABLE[this.db.dialect]).then(() => undefined, messageOf);
+    const ticket = await this.#insert().catch(async () => {
+      await readDefaults(this.db);
+      const table = await this.#table();
+      const create = `CREATE TABLE IF NOT EXISTS ${table} ${COLUMNS[this.db.dialect]}`;
+      const notCreated = await this.db.query(create).then(() => undefined, messageOf);
       return await this.#insert().catch((error: unknown) => {
         if (notCreated === undefined || notCreated === messageOf(error)) throw error;
         throw new Error(`${messageOf(error)}; and ${TABLE} cannot be created: ${notCreated}`, {
@@ -66,77 +72,90 @@ export class Tickets {
         });
       });
     });
-    if (id.startsWith(SWEEPS)) this.#sweep().catch(leaveRows);
-    return id;
+    if (ticket.startsWith(SWEEPS)) this.#sweep().catch(leaveRows);
+    return ticket;
   }
 
   async #insert(): Promise<string> {
-    const id = crypto.randomUUID();
-    await this.db.query(`INSERT INTO ${TABLE} (id, created_ms) VALUES ('${id}', ${Date.now()})`);
-    return id;
+    const { home } = await defaultsOf(this.db);
+    const ticket = crypto.randomUUID() + (home === null ? "" : `@${home}`);
+    const row = `('${idOf(ticket)}', ${Date.now()})`;
+    await this.db.query(`INSERT INTO ${await this.#table(ticket)} (id, created_ms) VALUES ${row}`);
+    return ticket;
+  }
+
+  /** The qualified name of the table that has this ticket, or of the pool's own table. */
+  async #table(ticket = ""): Promise<string> {
+    const schema = schemaOf(ticket) ?? (await defaultsOf(this.db)).home;
+    return schema === null ? TABLE : `${quoteName(this.db, schema)}.${TABLE}`;
   }
 
   /** Reads first, because a DELETE with this condition would lock every row in MySQL. */
   async #sweep(): Promise<void> {
+    const table = await this.#table();
     const old = `result IS NULL AND created_ms < ${Date.now() - OPEN_MS_MAX}`;
-    const rows = await this.db.query(`SELECT id FROM ${TABLE} WHERE ${old} LIMIT ${IDS_PER_STATEMENT}`);
-    if (rows.length > 0) await this.close(rows.map((row) => (row as { readonly id: string }).id));
+    const rows = await this.db.query(`SELECT id FROM ${table} WHERE ${old} LIMIT ${IDS_PER_STATEMENT}`);
+    const ids = rows.map((row) => (row as { readonly id: string }).id);
+    if (ids.length > 0) await this.db.query(`${this.#delete(table, ids)} AND result IS NULL`);
   }
 
   /**
    * Takes an open ticket for `tx`, and waits while another transaction has it. The state is "open" if `tx` has it now: `store` then
    * takes the mark. If it is "gone", `tx` has to be rolled back.
    */
-  async take(id: string, tx: unknown): Promise<{ readonly state: TicketState; readonly mark: string }> {
+  async take(ticket: string, tx: unknown): Promise<{ readonly state: TicketState; readonly mark: string }> {
+    const table = await this.#table(ticket);
     const mark = TAKEN + crypto.randomUUID();
     let state: TicketState;
     if (this.db.dialect === "postgres") {
-      const text = `${byKey(id)} SET result = coalesce(old_row.result, '${mark}') RETURNING result`;
+      const text = `${byKey(table, ticket)} SET result = coalesce(old_row.result, '${mark}') RETURNING result`;
       state = stateOf(await this.db.query(text, tx));
     } else {
       await this.db.query(
-        `UPDATE ${TABLE} SET result = '${mark}' WHERE ${among([id])} AND result IS NULL`,
+        `UPDATE ${table} SET result = '${mark}' WHERE ${among([ticket])} AND result IS NULL`,
         tx,
       );
-      state = await this.read(id, tx);
+      state = await this.read(ticket, tx);
     }
     return { state: state.kind === "taken" && state.mark === mark ? { kind: "open" } : state, mark };
   }
 
-  /** False if the mark is gone: the transaction was rolled back in between, and its function went on. */
-  async store(id: string, mark: string, result: Uint8Array, tx: unknown): Promise<boolean> {
+  /** Returns false if the mark is gone, which means that the transaction was rolled back while its function was running. */
+  async store(ticket: string, mark: string, result: Uint8Array, tx: unknown): Promise<boolean> {
+    const table = await this.#table(ticket);
     const set = `SET result = '${RESULT}${encodeBase64(result)}'`;
     if (this.db.dialect === "postgres") {
-      const text = `${byKey(id)} ${set} WHERE old_row.result = '${mark}' RETURNING left(result, 1) AS result`;
+      const text = `${byKey(table, ticket)} ${set} WHERE old_row.result = '${mark}' RETURNING left(result, 1) AS result`;
       return stateOf(await this.db.query(text, tx)).kind === "committed";
     }
-    const mine = `${among([id])} AND result = '${mark}'`;
-    if ((await this.db.query(`SELECT id FROM ${TABLE} WHERE ${mine}`, tx)).length === 0) return false;
-    await this.db.query(`UPDATE ${TABLE} ${set} WHERE ${mine}`, tx);
+    const mine = `${among([ticket])} AND result = '${mark}'`;
+    if ((await this.db.query(`SELECT id FROM ${table} WHERE ${mine}`, tx)).length === 0) return false;
+    await this.db.query(`UPDATE ${table} ${set} WHERE ${mine}`, tx);
     return true;
   }
 
   /** In a transaction it locks the row, and so sees what was committed after that transaction began. */
-  async read(id: string, tx?: unknown): Promise<TicketState> {
+  async read(ticket: string, tx?: unknown): Promise<TicketState> {
     const lock = tx === undefined || this.db.dialect === "sqlite" ? "" : " FOR UPDATE";
-    return stateOf(await this.db.query(`SELECT result FROM ${TABLE} WHERE ${among([id])}${lock}`, tx));
+    const text = `SELECT result FROM ${await this.#table(ticket)} WHERE ${among([ticket])}${lock}`;
+    return stateOf(await this.db.query(text, tx));
   }
 
   /** For an undo: deletes the ticket together with what `tx` changes, and returns what it was. */
-  async revoke(id: string, tx: unknown): Promise<TicketState> {
-    const state = await this.read(id, tx);
-    if (state.kind !== "gone") await this.db.query(this.#delete([id]), tx);
+  async revoke(ticket: string, tx: unknown): Promise<TicketState> {
+    const state = await this.read(ticket, tx);
+    if (state.kind !== "gone") await this.db.query(this.#delete(await this.#table(ticket), [ticket]), tx);
     return state;
   }
 
-  /** Deletes those that are open, and waits for transactions that have one. Afterwards each is committed, or can never be. */
-  async close(ids: readonly string[]): Promise<void> {
-    await this.db.query(`${this.#delete(ids)} AND result IS NULL`);
+  /** Deletes the ticket if it is open, and waits for a transaction that has it. Afterwards it is committed, or never can be. */
+  async close(ticket: string): Promise<void> {
+    await this.db.query(`${this.#delete(await this.#table(ticket), [ticket])} AND result IS NULL`);
   }
 
-  /** Deletes a ticket whose result the engine has. Never rejects: after a failure, the row goes with the next one. */
-  forget(id: string): Promise<void> {
-    this.#recorded.add(id);
+  /** Deletes a ticket whose result the engine has. Never rejects: after a failure, the row is deleted with the next one. */
+  forget(ticket: string): Promise<void> {
+    this.#recorded.add(ticket);
     if (this.#hasRoundBegun) this.#round = this.#round.then(() => this.#deleteRecorded()).catch(leaveRows);
     this.#hasRoundBegun = false;
     return this.#round;
@@ -144,19 +163,26 @@ export class Tickets {
 
   async #deleteRecorded(): Promise<void> {
     this.#hasRoundBegun = true;
-    const all = [...this.#recorded];
+    // A schema that has been dropped must not prevent the deletions in the others.
+    const groups = Map.groupBy(this.#recorded, schemaOf).values();
+    await Promise.allSettled(Array.from(groups, (tickets) => this.#deleteAll(tickets)));
+  }
+
+  async #deleteAll(all: string[]): Promise<void> {
+    const table = await this.#table(all[0]);
     while (all.length > 0) {
-      const ids = all.splice(0, IDS_PER_STATEMENT);
-      await this.db.query(this.#delete(ids));
-      for (const id of ids) this.#recorded.delete(id);
+      const tickets = all.splice(0, IDS_PER_STATEMENT);
+      await this.db.query(this.#delete(table, tickets));
+      for (const ticket of tickets) this.#recorded.delete(ticket);
     }
   }
 
   /** With a list of ids, MySQL and MariaDB may read all of so small a table: they then wait for every open transaction, and hold up new ones. */
-  #delete(ids: readonly string[]): string {
-    if (this.db.dialect !== "mysql" || ids.length === 1) return `DELETE FROM ${TABLE} WHERE ${among(ids)}`;
-    const wanted = ids.map((id) => `SELECT _binary'${requireTicket(id)}' AS id`).join(" UNION ALL ");
-    return `DELETE t FROM (${wanted}) w STRAIGHT_JOIN ${TABLE} t FORCE INDEX (PRIMARY) WHERE t.id = w.id`;
+  #delete(table: string, tickets: readonly string[]): string {
+    if (this.db.dialect !== "mysql" || tickets.length === 1)
+      return `DELETE FROM ${table} WHERE ${among(tickets)}`;
+    const wanted = tickets.map((ticket) => `SELECT _binary'${idOf(ticket)}' AS id`).join(" UNION ALL ");
+    return `DELETE ${table} FROM (${wanted}) w STRAIGHT_JOIN ${table} FORCE INDEX (PRIMARY) WHERE ${table}.id = w.id`;
   }
 }
 
@@ -164,15 +190,13 @@ export class Tickets {
  * The beginning of an update for PostgreSQL that always goes by the primary key. A plain UPDATE reads all of so small a table, and then
  * serializable transactions that have nothing in common make each other fail.
  */
-function byKey(id: string): string {
-  const row = `('${requireTicket(id)}', 0, '${GONE}')`;
-  return `INSERT INTO ${TABLE} AS old_row (id, created_ms, result) VALUES ${row} ON CONFLICT (id) DO UPDATE`;
+function byKey(table: string, ticket: string): string {
+  const row = `('${idOf(ticket)}', 0, '${GONE}')`;
+  return `INSERT INTO ${table} AS old_row (id, created_ms, result) VALUES ${row} ON CONFLICT (id) DO UPDATE`;
 }
 
 function stateOf(rows: readonly unknown[]): TicketState {
-  if (!Array.isArray(rows))
-    throw new UsageError("The `query` of an adapter has to resolve with a list of rows.");
-  const { result: text } = (rows[0] ?? { result: GONE }) as { readonly result?: unknown };
+  const { result: text } = (firstRow(rows) ?? { result: GONE }) as { readonly result?: unknown };
   if (text === GONE) return { kind: "gone" };
   if (text === null) return { kind: "open" };
   if (typeof text === "string" && text.startsWith(TAKEN)) return { kind: "taken", mark: text };
@@ -186,13 +210,21 @@ export function leaveRows(): void {
 }
 
 /** Operators can give a step any result, so what the journal calls a ticket is checked. */
-export function requireTicket(id: unknown): string {
-  if (typeof id === "string" && ID.test(id)) return id;
+export function requireTicket(ticket: unknown): string {
+  if (typeof ticket === "string" && TICKET.test(ticket)) return ticket;
   throw new UsageError(
-    "The recorded ticket of a transaction is no UUID. Restart from the command before it.",
+    "The recorded ticket of a transaction does not begin with a UUID. Restart from the command before it.",
   );
 }
 
-function among(ids: readonly string[]): string {
-  return `id IN (${ids.map((id) => `'${requireTicket(id)}'`).join(", ")})`;
+function idOf(ticket: string): string {
+  return requireTicket(ticket).slice(0, ID_LENGTH);
+}
+
+function schemaOf(ticket: string): string | undefined {
+  return ticket.length > ID_LENGTH ? ticket.slice(ID_LENGTH + 1) : undefined;
+}
+
+function among(tickets: readonly string[]): string {
+  return `id IN (${tickets.map((ticket) => `'${idOf(ticket)}'`).join(", ")})`;
 }

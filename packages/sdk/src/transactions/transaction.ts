@@ -15,7 +15,9 @@ import { DurablePromise } from "../replay/operations.ts";
 import type { Session } from "../replay/session.ts";
 import { OWN_STEPS, type RunUndoStep, type StepUndo } from "../replay/undo.ts";
 import { ISOLATION_LEVELS, type Database, type IsolationLevel, type TransactionOf } from "./database.ts";
-import { adapterOf } from "./drivers.ts";
+import { driverOf } from "./drivers/driver-of.ts";
+import { callFunction, type TransactionPlan } from "./function-call.ts";
+import { defaultsOf } from "./session-settings.ts";
 import { isTicketUsed, resultOf, useTicket, type TicketUse } from "./ticket-use.ts";
 import { leaveRows, requireTicket, Tickets } from "./tickets.ts";
 
@@ -43,8 +45,8 @@ const CLEAN_UP_MS_MAX = 1_000;
 const removals = new WeakMap<Session, Promise<void>>();
 
 /**
- * Runs `work` in a transaction of your database, and commits it exactly once: also if the process dies behind the commit, or an old
- * attempt is still running. `work` itself may be called again after a rollback.
+ * Runs `work` in a transaction of your database and commits it exactly once, even if the process dies after the commit or an earlier
+ * attempt is still running. `work` itself may be called again after a rollback. Its `tx` rejects statements once the transaction has ended.
  *
  * @param db A pool of `pg` or `mysql2/promise`, a `DatabaseSync` of `node:sqlite`, or an adapter.
  * @param name Shown to operators and compared on replay.
@@ -59,22 +61,23 @@ export function transaction<Db extends Database, Output>(
   options?: TransactionOptions<TransactionOf<Db>, Output>,
 ): Promise<Output> {
   const session = sessionOf(ctx, "transaction");
-  const adapter = adapterOf(db);
+  const driver = driverOf(db);
   if (typeof name !== "string" || typeof work !== "function")
     throw new UsageError(
       'transaction takes ctx, the database, a name and a function: (ctx, pool, "debit", (tx) => …).',
     );
   const { isolationLevel, readOnly, undo, ...limits } = optionsFrom(withRecordedDurations(session, options));
-  const use = { session, name: name.toWellFormed(), isolationLevel, work: work as TicketUse["work"] };
-  if (readOnly !== true)
-    return start({ ...use, tickets: Tickets.of(adapter) }, limits, undo) as Promise<Output>;
-  const read = (step: StepContext): unknown =>
-    adapter.transaction(async (tx) => await use.work(tx, step), {
-      isolationLevel,
-      readOnly,
-      signal: step.signal,
-    });
-  return session.run(use.name, read, limits, transaction) as Promise<Output>;
+  const plan = { session, db: driver, name: name.toWellFormed(), isolationLevel, work: work as Plan["work"] };
+  if (readOnly === true)
+    return session.run(plan.name, (step) => read(plan, step), limits, transaction) as Promise<Output>;
+  return start({ ...plan, tickets: Tickets.of(driver) }, limits, undo) as Promise<Output>;
+}
+
+async function read(plan: TransactionPlan, step: StepContext): Promise<unknown> {
+  const { db, isolationLevel } = plan;
+  const defaults = await defaultsOf(db);
+  const mode = { isolationLevel, readOnly: true, signal: step.signal };
+  return await db.transaction((tx) => callFunction(plan, { tx, step, defaults }), mode);
 }
 
 type Options = TransactionOptions<unknown, unknown>;
@@ -146,7 +149,7 @@ async function withTicket(plan: Plan, { retry }: Limits, steps: StepRunner): Pro
     } catch (error) {
       if (isTicketUsed(error)) continue;
       // After a cancel or a timeout it may have been committed. Then the row stays, for the undo or for a restart.
-      cleanUp(session, () => tickets.close([ticket]).catch(leaveRows));
+      cleanUp(session, () => tickets.close(ticket).catch(leaveRows));
       throw error;
     }
   }
@@ -182,14 +185,16 @@ function undoOf(plan: Plan, one: Try, given: NonNullable<Options["undo"]>): Step
   const { run: takeBack, ...limits } = typeof given === "function" ? { run: given } : given;
   const { session, tickets, name } = plan;
   const { ticket } = one;
-  const work = async (tx: unknown, step: StepContext): Promise<void> => {
+  const prepare = async (tx: unknown): Promise<Plan["work"]> => {
     const state = await tickets.revoke(ticket, tx);
-    if (one.recorded !== undefined) await takeBack(tx, one.recorded.value, step);
-    else if (state.kind === "committed")
-      await takeBack(tx, resultOf({ session, ticket }, state.result), step);
+    return async (handle, step) => {
+      if (one.recorded !== undefined) await takeBack(handle, one.recorded.value, step);
+      else if (state.kind === "committed")
+        await takeBack(handle, resultOf({ session, ticket }, state.result), step);
+    };
   };
   const steps = async (runStep: RunUndoStep): Promise<void> => {
-    await withTicket({ ...plan, name: UNDO_PREFIX + name, work }, limits, {
+    await withTicket({ ...plan, name: UNDO_PREFIX + name, prepare }, limits, {
       issue: (run) => runStep(`${UNDO_PREFIX}ticket: ${name}`, run, limits),
       use: (run) => runStep(UNDO_PREFIX + name, run, { ...limits, asksAfterTimeout: true }),
     });

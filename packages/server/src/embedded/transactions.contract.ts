@@ -10,32 +10,12 @@ import { temporaryDirectory, until } from "@holdfast/testkit";
 import { sinceNames } from "../admin/versions/since-names.ts";
 import { loadConfig } from "../server/config.ts";
 import { startServer } from "../server/server.ts";
-import { createTestEngine } from "./test-engine.ts";
 import { restart } from "./testing/bank.ts";
 import { statusOf } from "./testing/semantics-rig.ts";
-import { openPool } from "./testing/user-pool.ts";
+import { intercepted, openShop } from "./testing/shop-database.ts";
 
+const ignore = () => {};
 const AT_ONCE = { initial: "1ms", max: "1ms" };
-
-/** Lets a test make statements of the SDK fail, or wait: `around` gets the text, and a function that sends it. */
-function intercepted({ dialect, db }, around) {
-  const wrap = (target, methods) =>
-    new Proxy(target, {
-      get(_, name) {
-        const value = methods[name] ?? target[name];
-        return typeof value === "function" ? value.bind(target) : value;
-      },
-    });
-  const querying = (target) => ({
-    query: async (first) => around(first.sql ?? first, () => target.query(first)),
-  });
-  if (dialect === "sqlite") {
-    const prepare = (text) => ({ all: () => around(text, () => db.prepare(text).all()) });
-    return wrap(db, { prepare, exec: (text) => around(text, () => db.exec(text)) });
-  }
-  const take = dialect === "mysql" ? "getConnection" : "connect";
-  return wrap(db, { ...querying(db), [take]: () => db[take]().then((one) => wrap(one, querying(one))) });
-}
 
 /** Runs `then` when the answer is there, be it at once or later. */
 const behind = (answer, then) => (answer instanceof Promise ? answer.then(then) : then(answer));
@@ -46,50 +26,7 @@ export function transactionContract(kind) {
     before(async () => (server = await kind.start()));
     after(() => server.stop());
 
-    async function open(t) {
-      const pool = await openPool(await server.create());
-      t.after(pool.end);
-      const { run } = pool;
-      await run("CREATE TABLE ledger (cents int)");
-      const book = async (tx, cents) => void (await run(`INSERT INTO ledger VALUES (${cents})`, tx));
-      const ledger = async () =>
-        (await run("SELECT cents FROM ledger ORDER BY cents")).map(({ cents }) => cents);
-      const tickets = () => run("SELECT result FROM holdfast_transactions");
-      const cleaned = () => until(async () => (await tickets()).length === 0);
-      /** Starts the handler. `ended` moves the clock until an invocation has ended or paused, and resolves with its outcome. */
-      const start = async (handler, options = {}) => {
-        const shop = service("shop", { pay: handler });
-        const logged = [];
-        const engine = await createTestEngine({
-          services: [shop],
-          ...options,
-          log: ({ message }) => logged.push(message),
-        });
-        t.after(() => engine.close());
-        const { invocationId: id } = await engine.send(shop.pay);
-        const ended = async (which = id) => {
-          await until(
-            async () => (await engine.advance("1s"), /completed|paused/.test(statusOf(engine, which))),
-          );
-          if (statusOf(engine, which) === "paused") return `paused: ${logged.join()}`;
-          return engine
-            .handle(which)
-            .attach()
-            .catch(({ message }) => `failed: ${message}`);
-        };
-        return { engine, id, ended };
-      };
-      return {
-        ...pool,
-        pool,
-        book,
-        ledger,
-        tickets,
-        cleaned,
-        start,
-        outcome: async (handler) => (await start(handler)).ended(),
-      };
-    }
+    const open = (t) => openShop(t, server);
 
     it("commits, keeps the types of the result, and deletes its row", async (t) => {
       const { db, book, ledger, cleaned, outcome } = await open(t);
@@ -316,16 +253,24 @@ export function transactionContract(kind) {
 
     it("pauses if its function ends the transaction, or if it is used wrongly", async (t) => {
       const { db, run, book, ledger, outcome } = await open(t);
+      for (const text of ["ROLLBACK", " commit", "BEGIN"]) {
+        const swallows = (tx) => book(tx, 1).then(() => run(text, tx).then(ignore, ignore));
+        assert.match(
+          await outcome((ctx) => transaction(ctx, db, "t", swallows)),
+          /^paused: .*was rolled back/,
+        );
+      }
+      assert.deepEqual(await ledger(), []);
+      // The comment hides the statement until it has been executed.
+      const hides = (text) => (tx) => book(tx, 1).then(() => run(`/* hidden */ ${text}`, tx));
       assert.match(
-        await outcome((ctx) => transaction(ctx, db, "t", async (tx) => void (await run("ROLLBACK", tx)))),
+        await outcome((ctx) => transaction(ctx, db, "t", (tx) => hides("ROLLBACK")(tx).then(ignore))),
         /^paused: .*was rolled back/,
       );
-      const commits = (tx) =>
-        book(tx, 1)
-          .then(() => run("COMMIT", tx))
-          .then(() => Promise.reject(new Error("and then")));
       assert.match(
-        await outcome((ctx) => transaction(ctx, db, "t", commits)),
+        await outcome((ctx) =>
+          transaction(ctx, db, "t", (tx) => hides("COMMIT")(tx).then(() => book(tx, 2))),
+        ),
         /^paused: .*committed without its result/,
       );
       assert.deepEqual(await ledger(), [1]);

@@ -48,6 +48,7 @@ export const MARIADB = {
     const stop = () => server.kill().then(() => folder[Symbol.dispose]());
     return {
       create: () => server.createDatabase(PASSWORD),
+      administer: (text: string) => server.query(text),
       kill: () => server.kill(),
       restart: () => server.restart(),
       stop,

@@ -1,7 +1,7 @@
 /** The pool that a user's program would have, for an address as in `outbox.url`. Only that driver is loaded. */
 import { DatabaseSync } from "node:sqlite";
 
-export async function openPool(url: string) {
+export async function openPool(url: string, connections = 10) {
   if (url.startsWith("sqlite:")) {
     const db = new DatabaseSync(url.slice("sqlite:".length), { timeout: 60_000 });
     const run = async (text: string, tx = db) =>
@@ -12,7 +12,11 @@ export async function openPool(url: string) {
     return { dialect: "sqlite", db, run, end: async () => db.close() };
   }
   if (url.startsWith("mysql:")) {
-    const db = (await import("mysql2/promise")).createPool({ uri: url, allowPublicKeyRetrieval: true });
+    const db = (await import("mysql2/promise")).createPool({
+      uri: url,
+      allowPublicKeyRetrieval: true,
+      connectionLimit: connections,
+    });
     return {
       dialect: "mysql",
       db,
@@ -20,7 +24,10 @@ export async function openPool(url: string) {
       end: () => db.end(),
     };
   }
-  const db = new (await import("pg")).default.Pool({ connectionString: url }).on("error", () => {});
+  const db = new (await import("pg")).default.Pool({ connectionString: url, max: connections }).on(
+    "error",
+    () => {},
+  );
   return {
     dialect: "postgres",
     db,

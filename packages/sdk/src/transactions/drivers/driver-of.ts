@@ -1,0 +1,41 @@
+/** Chooses the driver for the database that was passed to `transaction`. */
+import { shown, UsageError } from "../../errors.ts";
+import type { DatabaseAdapter, MysqlPool, PgPool, SqliteDatabase } from "../database.ts";
+import { custom } from "./custom.ts";
+import type { Driver } from "./driver.ts";
+import { mysql, type MysqlConnection } from "./mysql.ts";
+import { postgres, type PgClient } from "./postgres.ts";
+import { sqlite } from "./sqlite.ts";
+
+const DIALECTS: readonly unknown[] = ["postgres", "mysql", "sqlite"];
+
+/** One for each pool or file, because the driver for SQLite queues its transactions. */
+const drivers = new WeakMap<object, Driver>();
+
+export function driverOf(db: unknown): Driver {
+  if (typeof db !== "object" || db === null) throw notADatabase(`was given ${shown(db)}`);
+  let driver = drivers.get(db);
+  if (driver === undefined) drivers.set(db, (driver = recognize(db)));
+  return driver;
+}
+
+function recognize(db: object): Driver {
+  const has = (...names: readonly string[]): boolean =>
+    names.every((name) => typeof Reflect.get(db, name) === "function");
+  if (has("transaction", "query") && DIALECTS.includes(Reflect.get(db, "dialect")))
+    return custom(db as DatabaseAdapter<unknown>);
+  if (has("getConnection", "promise"))
+    throw notADatabase("was given a pool with callbacks: pass `pool.promise()`");
+  if (has("getConnection")) return mysql(db as MysqlPool<MysqlConnection>);
+  if (has("connect") && "totalCount" in db) return postgres(db as PgPool<PgClient>);
+  if (has("connect", "query"))
+    throw notADatabase("was given one connection, on which the transactions of all invocations would mix");
+  if (has("exec", "prepare") && "isTransaction" in db) return sqlite(db as SqliteDatabase);
+  throw notADatabase("was given another object. docs/transactions.md shows adapters for query builders");
+}
+
+function notADatabase(instead: string): UsageError {
+  return new UsageError(
+    `transaction takes a pool of pg or mysql2/promise, a DatabaseSync of node:sqlite, or an adapter, and ${instead}.`,
+  );
+}

@@ -1,0 +1,72 @@
+/** What `transaction` needs of a database in addition to an adapter, and the parts that the drivers share. */
+import type { DatabaseAdapter } from "../database.ts";
+import type { StatementGate, StatementOutcome } from "../statement-gate.ts";
+
+export interface Driver<Tx = unknown> extends DatabaseAdapter<Tx> {
+  /** True if `transaction` resolves only when the database has confirmed the commit. An application's adapter may not check that. */
+  readonly confirmsCommit: boolean;
+  /** Returns the handle for the transaction's function. It behaves like `tx`, but its statements pass the gate. */
+  guard(tx: Tx, gate: StatementGate): Tx;
+  /** Returns false if the statement with this outcome has ended the transaction, and undefined if the driver cannot tell. */
+  isOpenAfter(outcome: StatementOutcome, tx: Tx): boolean | undefined | Promise<boolean>;
+}
+
+export type Method = (...args: unknown[]) => unknown;
+
+/** Calls the method `name` of `target`. */
+export function invoke(target: object, name: PropertyKey, args: readonly unknown[]): unknown {
+  return Reflect.apply(Reflect.get(target, name) as Method, target, args);
+}
+
+/** Returns a view of `target` in which `overrides` replace members. All other methods throw once the gate has closed. */
+export function guarded<Target extends object>(
+  target: Target,
+  gate: StatementGate,
+  overrides: object = {},
+): Target {
+  const view: Target = new Proxy(target, {
+    get(_, name) {
+      if (Object.hasOwn(overrides, name) && name in target) return Reflect.get(overrides, name) as unknown;
+      const value: unknown = Reflect.get(target, name);
+      if (typeof value !== "function" || name === "constructor" || name === "Promise") return value;
+      return (...args: unknown[]): unknown => {
+        gate.requireOpen();
+        const result = invoke(target, name, args);
+        return result === target ? view : result;
+      };
+    },
+  });
+  return view;
+}
+
+/** The SQL text in the first argument of a driver's `query`. */
+export function sqlOf(query: unknown): unknown {
+  const { sql, text } = Object(query) as { readonly sql?: unknown; readonly text?: unknown };
+  return text ?? sql ?? query;
+}
+
+/** Sends a statement whose result goes to the Node-style callback `report`. `send` receives the callback to pass to the driver. */
+export function runWithCallback(
+  gate: StatementGate,
+  sql: unknown,
+  report: Method,
+  send: (done: Method) => void,
+): void {
+  const statement = (): Promise<unknown[]> =>
+    new Promise((resolve, reject) => send((error, ...results) => (error ? reject(error) : resolve(results))));
+  void gate.run(statement, sql).then((results) => report(null, ...results), report);
+}
+
+/** The runtime's own functions, also in a test that replaces the globals later. */
+const { setImmediate, setTimeout } = globalThis as {
+  readonly setImmediate?: (callback: () => void) => unknown;
+  readonly setTimeout: (callback: () => void) => unknown;
+};
+
+/**
+ * Resolves in a new event-loop task. A SQLite transaction starts there, so that no other code is waiting to run: unless its function
+ * awaits I/O, it ends before any other connection of this process can block on its lock.
+ */
+export function inNewTask(): Promise<void> {
+  return new Promise((resolve) => void (setImmediate ?? setTimeout)(resolve));
+}

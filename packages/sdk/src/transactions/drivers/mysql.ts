@@ -1,0 +1,120 @@
+/** The driver for a pool of `mysql2/promise`. */
+import type { MysqlPool } from "../database.ts";
+import type { StatementGate, StatementOutcome } from "../statement-gate.ts";
+import { guarded, invoke, runWithCallback, sqlOf, type Driver, type Method } from "./driver.ts";
+import { keepConnection, pooled } from "./pooled.ts";
+
+export type MysqlConnection = {
+  /** The same connection, with callbacks and streams. */
+  readonly connection: object;
+  query(options: object): Promise<readonly [readonly unknown[], unknown]>;
+  release(): void;
+  destroy(): void;
+};
+
+/** The flag SERVER_STATUS_IN_TRANS of the protocol's OK packet. */
+const IN_TRANSACTION = 1;
+
+export function mysql(pool: MysqlPool<MysqlConnection>): Driver<MysqlConnection> {
+  const query = (
+    text: string,
+    connection = pool as unknown as MysqlConnection,
+  ): Promise<readonly unknown[]> => rowsOf(text, connection);
+  const adapter = pooled<MysqlConnection>({
+    take: () => pool.getConnection(),
+    giveBack: (connection, isBroken) => (isBroken ? connection.destroy() : connection.release()),
+    query,
+    begin: ({ isolationLevel, readOnly }) => [
+      ...(isolationLevel === undefined ? [] : [`SET TRANSACTION ISOLATION LEVEL ${isolationLevel}`]),
+      `START TRANSACTION${readOnly ? " READ ONLY" : ""}`,
+    ],
+    commit: (connection) => query("COMMIT", connection),
+  });
+  return { ...adapter, dialect: "mysql", confirmsCommit: true, guard, isOpenAfter };
+}
+
+async function rowsOf(sql: string, connection: MysqlConnection): Promise<readonly unknown[]> {
+  return (await connection.query({ sql, rowsAsArray: false, nestTables: false }))[0];
+}
+
+function guard(connection: MysqlConnection, gate: StatementGate): MysqlConnection {
+  const queued =
+    (target: object, name: string): Method =>
+    (...given) => {
+      // mysql2 reads the parameters during the call, so callers may reuse them while the statement is queued here.
+      const args = gate.isIdle ? given : given.map(copyOf);
+      return gate.run(() => invoke(target, name, args), target === connection ? sqlOf(args[0]) : undefined);
+    };
+  const prepare = async (...args: unknown[]): Promise<object> => {
+    const statement = (await queued(connection, "prepare")(...args)) as object;
+    const close = (): unknown => invoke(statement, "close", []);
+    return guarded(statement, gate, { execute: queued(statement, "execute"), close });
+  };
+  return guarded(connection, gate, {
+    ...controlMethods(gate),
+    query: queued(connection, "query"),
+    execute: queued(connection, "execute"),
+    prepare,
+    get connection() {
+      return guardCallbacks(connection.connection, gate);
+    },
+  });
+}
+
+function guardCallbacks(connection: object, gate: StatementGate): object {
+  const statement =
+    (name: string): Method =>
+    (...args) => {
+      const last = args.at(-1);
+      const sql = sqlOf(args[0]);
+      if (typeof last === "function") {
+        const rest = args.slice(0, -1).map(copyOf);
+        return runWithCallback(gate, sql, last as Method, (done) =>
+          invoke(connection, name, [...rest, done]),
+        );
+      }
+      // A stream has to be returned synchronously, so it cannot be queued.
+      gate.requireAllowed(sql);
+      return invoke(connection, name, args);
+    };
+  return guarded(connection, gate, {
+    ...controlMethods(gate),
+    query: statement("query"),
+    execute: statement("execute"),
+    promise: () => guard(invoke(connection, "promise", []) as MysqlConnection, gate),
+  });
+}
+
+function controlMethods(gate: StatementGate): object {
+  return {
+    beginTransaction: () => gate.requireAllowed("START TRANSACTION"),
+    commit: () => gate.requireAllowed("COMMIT"),
+    rollback: () => gate.requireAllowed("ROLLBACK"),
+    reset: () => gate.requireAllowed("ROLLBACK"),
+    changeUser: () => gate.requireAllowed("ROLLBACK"),
+    release: keepConnection,
+    [Reflect.get(Symbol, "asyncDispose") as symbol]: keepConnection,
+  };
+}
+
+/** Copies arrays and plain objects. */
+function copyOf(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(copyOf);
+  if (typeof value !== "object" || value === null || Object.getPrototypeOf(value) !== Object.prototype)
+    return value;
+  return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, copyOf(each)]));
+}
+
+/** An error packet has no status, and which errors roll back depends on the server and its settings. So the server is asked. */
+function isOpenAfter(outcome: StatementOutcome, connection: MysqlConnection): boolean | Promise<boolean> {
+  if ("value" in outcome) {
+    const [result] = [outcome.value].flat();
+    if (![result].flat().some(isOutsideTransaction)) return true;
+  }
+  return rowsOf("DO 0", connection).then((packet) => !isOutsideTransaction(packet));
+}
+
+function isOutsideTransaction(packet: unknown): boolean {
+  const status = (packet as { readonly serverStatus?: unknown } | undefined)?.serverStatus;
+  return typeof status === "number" && (status & IN_TRANSACTION) === 0;
+}

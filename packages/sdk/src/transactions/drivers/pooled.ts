@@ -1,0 +1,47 @@
+/** Runs transactions on connections of a pool. */
+import type { DatabaseAdapter, TransactionMode } from "../database.ts";
+
+export type Pool<Connection> = {
+  take(): Promise<Connection>;
+  /** A broken connection is closed, and the database rolls its transaction back. */
+  giveBack(connection: Connection, isBroken: boolean): void;
+  query(text: string, connection?: Connection): Promise<readonly unknown[]>;
+  begin(mode: TransactionMode): readonly string[];
+  /** Rejects unless the database has committed. */
+  commit(connection: Connection, mode: TransactionMode): Promise<unknown>;
+};
+
+export function pooled<Connection>(pool: Pool<Connection>): Omit<DatabaseAdapter<Connection>, "dialect"> {
+  return {
+    query: (text, tx) => pool.query(text, tx),
+    async transaction(work, mode) {
+      const connection = await pool.take();
+      let isTaken = true;
+      const giveBack = (isBroken: boolean): void => {
+        if (isTaken) pool.giveBack(connection, isBroken);
+        isTaken = false;
+      };
+      // Closing the connection frees the locks even if `work` hangs.
+      const close = (): void => giveBack(true);
+      mode.signal.addEventListener("abort", close);
+      try {
+        mode.signal.throwIfAborted();
+        for (const text of pool.begin(mode)) await pool.query(text, connection);
+        const result = await work(connection);
+        await pool.commit(connection, mode);
+        return result;
+      } catch (error) {
+        if (isTaken) await pool.query("ROLLBACK", connection).catch(close);
+        throw error;
+      } finally {
+        mode.signal.removeEventListener("abort", close);
+        giveBack(false);
+      }
+    },
+  };
+}
+
+/** Replaces `release` in a function's handle. */
+export function keepConnection(): void {
+  // The connection returns to the pool when the transaction has ended.
+}

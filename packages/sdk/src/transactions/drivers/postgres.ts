@@ -1,0 +1,80 @@
+/** The driver for a `Pool` of `pg`. */
+import type { PgPool } from "../database.ts";
+import type { StatementGate, StatementOutcome } from "../statement-gate.ts";
+import { guarded, invoke, runWithCallback, sqlOf, type Driver, type Method } from "./driver.ts";
+import { keepConnection, pooled } from "./pooled.ts";
+
+type PgResult = { readonly command?: string; readonly rows: readonly unknown[] };
+
+export type PgClient = {
+  readonly connection: unknown;
+  query(text: string): Promise<PgResult>;
+  release(isBroken: boolean): void;
+  on(event: "error", listener: () => void): unknown;
+  off(event: "error", listener: () => void): unknown;
+};
+
+/** A cursor, a stream or a COPY. */
+type Submittable = { readonly submit: Method; handleError(error: unknown, connection: unknown): void };
+
+/** Command tags of statements that can end a transaction. ROLLBACK TO SAVEPOINT and PREPARE have them too. */
+const ENDING_TAGS: readonly unknown[] = ["COMMIT", "ROLLBACK", "PREPARE"];
+/** The two timestamps are equal in the first statement of a transaction, and so outside of a transaction block. */
+const SELECT_IF_OPEN = "SELECT 1 WHERE transaction_timestamp() <> statement_timestamp()";
+
+/** Without a listener, the loss of a connection would end the process. */
+function leaveToNextStatement(): void {
+  // The next statement rejects.
+}
+
+export function postgres(pool: PgPool<PgClient>): Driver<PgClient> {
+  const adapter = pooled<PgClient>({
+    async take() {
+      const client = await pool.connect();
+      client.on("error", leaveToNextStatement);
+      return client;
+    },
+    giveBack(client, isBroken) {
+      client.release(isBroken);
+      if (!isBroken) client.off("error", leaveToNextStatement);
+    },
+    query: async (text, client = pool as unknown as PgClient) => (await client.query(text)).rows,
+    begin: ({ isolationLevel, readOnly }) => [
+      `BEGIN${isolationLevel === undefined ? "" : ` ISOLATION LEVEL ${isolationLevel}`}${readOnly ? " READ ONLY" : ""}`,
+    ],
+    async commit(client, { readOnly }) {
+      if ((await client.query("COMMIT")).command === "ROLLBACK" && !readOnly)
+        throw new Error("PostgreSQL responded to COMMIT with ROLLBACK, because a statement had failed");
+    },
+  });
+  return { ...adapter, dialect: "postgres", confirmsCommit: true, guard, isOpenAfter };
+}
+
+function guard(client: PgClient, gate: StatementGate): PgClient {
+  const send = (...args: unknown[]): unknown => invoke(client, "query", args);
+  const query = (...args: unknown[]): unknown => {
+    const [first] = args;
+    const last = args.at(-1);
+    const sql = sqlOf(first);
+    if (isSubmittable(first)) {
+      // The statements after it wait in the queue of `pg`, which is safe: after a failure PostgreSQL rejects all of them.
+      gate.run(() => void send(...args), sql).catch((error) => first.handleError(error, client.connection));
+      return first;
+    }
+    if (typeof last !== "function") return gate.run(() => send(...args), sql);
+    return runWithCallback(gate, sql, last as Method, (done) => send(...args.slice(0, -1), done));
+  };
+  return guarded(client, gate, { query, release: keepConnection });
+}
+
+function isSubmittable(query: unknown): query is Submittable {
+  return typeof (query as Partial<Submittable> | undefined)?.submit === "function";
+}
+
+/** A failure leaves the transaction open: PostgreSQL then accepts only a rollback, which may be to a savepoint. */
+function isOpenAfter(outcome: StatementOutcome, client: PgClient): boolean | Promise<boolean> {
+  if ("error" in outcome) return true;
+  const results = [outcome.value].flat(2) as readonly (PgResult | undefined)[];
+  if (!results.some((result) => ENDING_TAGS.includes(result?.command))) return true;
+  return client.query(SELECT_IF_OPEN).then(({ rows }) => rows.length > 0);
+}

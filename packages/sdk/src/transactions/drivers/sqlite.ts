@@ -1,0 +1,81 @@
+/** The driver for a `DatabaseSync` of `node:sqlite`. */
+import type { SqliteDatabase } from "../database.ts";
+import type { StatementGate, StatementOutcome } from "../statement-gate.ts";
+import { guarded, inNewTask, invoke, type Driver, type Method } from "./driver.ts";
+
+/** The methods of a prepared statement, and of a tag store, that execute SQL. */
+const EXECUTING = ["run", "get", "all", "iterate"];
+
+/** There is one connection, so transactions and single statements are queued. Every transaction of SQLite is serializable. */
+export function sqlite(db: SqliteDatabase): Driver<SqliteDatabase> {
+  let last: Promise<unknown> = Promise.resolve();
+  const queued = <Result>(work: () => Result | Promise<Result>, before = last): Promise<Result> => {
+    const done = before.then(() => {
+      if (db.isTransaction) throw new Error("other code has a transaction open on this connection to SQLite");
+      return work();
+    });
+    last = done.catch(() => undefined);
+    return done;
+  };
+  return {
+    dialect: "sqlite",
+    confirmsCommit: true,
+    query: async (text, tx) =>
+      tx === undefined ? await queued(() => db.prepare(text).all()) : tx.prepare(text).all(),
+    transaction: (work, { readOnly, signal }) =>
+      queued(async () => {
+        signal.throwIfAborted();
+        db.exec(readOnly ? "BEGIN; PRAGMA query_only = ON" : "BEGIN IMMEDIATE");
+        try {
+          const result = await work(db);
+          db.exec("COMMIT");
+          return result;
+        } finally {
+          if (readOnly) db.exec("PRAGMA query_only = OFF");
+          if (db.isTransaction) db.exec("ROLLBACK");
+        }
+      }, last.then(inNewTask)),
+    guard,
+    isOpenAfter: () => db.isTransaction,
+  };
+}
+
+/** Statements are synchronous, so they need no queue. A conflict clause, a trigger or a full disk can end the transaction. */
+function guard(db: SqliteDatabase, gate: StatementGate): SqliteDatabase {
+  const checked = (execute: () => unknown, sql?: unknown): unknown => {
+    // The function may also have used the connection itself.
+    if (!db.isTransaction) gate.endedBy({ value: undefined });
+    gate.requireAllowed(sql);
+    let outcome: StatementOutcome = { value: undefined };
+    try {
+      return execute();
+    } catch (error) {
+      outcome = { error };
+      throw error;
+    } finally {
+      if (!db.isTransaction) gate.endedBy(outcome);
+    }
+  };
+  const guardStatement = (statement: object, sql?: unknown): object => {
+    const executing =
+      (name: string): Method =>
+      (...args) => {
+        const result = checked(() => invoke(statement, name, args), sql);
+        return name === "iterate" ? guardIterator(result as object) : result;
+      };
+    return guarded(statement, gate, Object.fromEntries(EXECUTING.map((name) => [name, executing(name)])));
+  };
+  // The statement executes when the first row is read.
+  const guardIterator = (iterator: object): object =>
+    Object.assign(Object.create(Object.getPrototypeOf([].values()) as object) as object, {
+      next: () => checked(() => invoke(iterator, "next", [])),
+      return: () => invoke(iterator, "return", []),
+    });
+  return guarded(db, gate, {
+    exec: (sql: string) => checked(() => db.exec(sql), sql),
+    prepare: (...args: unknown[]) =>
+      guardStatement(checked(() => invoke(db, "prepare", args)) as object, args[0]),
+    createTagStore: (...args: unknown[]) =>
+      guardStatement(checked(() => invoke(db, "createTagStore", args)) as object),
+  });
+}

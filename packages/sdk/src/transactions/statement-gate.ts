@@ -1,0 +1,156 @@
+/**
+ * Every statement that a transaction's function sends through its handle passes this gate. A closed gate never opens again.
+ *
+ * Statements reach the driver one at a time. A driver's own queue would send the next statement even if the previous one has ended
+ * the transaction, as a deadlock does in MySQL, and the database would then commit that statement on its own.
+ */
+import { UsageError } from "../errors.ts";
+import { messageOf } from "../replay/failure.ts";
+import { DurablePromise } from "../replay/operations.ts";
+
+export type StatementOutcome = { readonly value: unknown } | { readonly error: unknown };
+
+/** Returns false if the statement with this outcome has ended the transaction. A rejection counts as false. */
+export type OpenCheck = (outcome: StatementOutcome) => boolean | Promise<boolean>;
+
+const TRANSACTION_CONTROL =
+  /^\s*(?:begin(?!\s+not\s+atomic)|start\s+transaction|commit|end|abort|rollback(?!\s+(?:work\s+|transaction\s+)?to\b))\b/i;
+
+export class StatementGate {
+  /** The transaction's name, quoted. */
+  readonly #name: string;
+  readonly #isOpenAfter: OpenCheck;
+  /** One promise for each statement that is queued or in flight. None of them rejects. */
+  readonly #pending = new Set<Promise<void>>();
+  readonly #failed: { readonly error: unknown; readonly promise: DurablePromise<unknown> }[] = [];
+  /** The last statement in the queue, while the queue is not empty. */
+  #tail: Promise<void> | undefined = undefined;
+  /** Completes the sentence "the statement was not sent, because …". */
+  #closedBecause: string | undefined = undefined;
+  #fatal: { readonly error: unknown } | undefined = undefined;
+  #hasReturned = false;
+
+  constructor(name: string, isOpenAfter: OpenCheck) {
+    this.#name = JSON.stringify(name);
+    this.#isOpenAfter = isOpenAfter;
+  }
+
+  get isIdle(): boolean {
+    return this.#tail === undefined;
+  }
+
+  /** The error of the most recent statement that failed, whether or not the function handled it. */
+  get lastError(): unknown {
+    return this.#failed.at(-1)?.error;
+  }
+
+  /** The reason why the transaction must not commit, if there is one. */
+  get failure(): { readonly error: unknown } | undefined {
+    return this.#fatal ?? this.#failed.find(({ promise }) => !promise.awaited);
+  }
+
+  /** Throws if the gate is closed. The transaction cannot commit afterwards, because a part of its work is missing. */
+  requireOpen(): void {
+    if (this.#closedBecause === undefined) return;
+    const message = `a statement of transaction ${this.#name} was not sent, because ${this.#closedBecause}`;
+    const error = Object.assign(new Error(message), { code: "transaction-closed" });
+    this.#fatal ??= { error };
+    throw error;
+  }
+
+  /** Like `requireOpen`, and also throws for SQL that would begin or end a transaction. */
+  requireAllowed(sql: unknown): void {
+    this.requireOpen();
+    const command = typeof sql === "string" ? TRANSACTION_CONTROL.exec(sql)?.[0] : undefined;
+    if (command === undefined) return;
+    const error = new UsageError(
+      `the function of transaction ${this.#name} sent ${command.trim().toUpperCase()}, so the transaction was rolled back. ` +
+        "Holdfast begins and ends the transaction: remove this statement, or use a savepoint.",
+    );
+    this.close("the function tried to begin or end a transaction");
+    this.#fatal = { error };
+    throw error;
+  }
+
+  /** Calls `send` when all earlier statements have settled, unless the gate has closed by then. An idle gate calls it synchronously. */
+  run<Result>(send: () => Result | PromiseLike<Result>, sql?: unknown): Promise<Result> {
+    const start = async (): Promise<Result> => {
+      this.requireAllowed(sql);
+      return await this.#checked(send);
+    };
+    const statement = this.#tail === undefined ? start() : this.#tail.then(start);
+    const leave = (): void => {
+      if (this.#tail === tail) this.#tail = undefined;
+    };
+    const tail = statement.then(leave, leave);
+    this.#tail = tail;
+    return this.#watched(statement);
+  }
+
+  /** Counts an operation as pending without queueing it. Use this if it has already started, or if it may send statements itself. */
+  track<Result>(operation: Promise<Result>): Promise<Result> {
+    return this.#watched(this.#checked(() => operation));
+  }
+
+  close(because: string): void {
+    this.#closedBecause ??= because;
+  }
+
+  /** Closes the gate because the last statement has ended the transaction. */
+  endedBy(outcome: StatementOutcome): void {
+    if (this.#closedBecause !== undefined) return;
+    if (!("error" in outcome)) return this.close("an earlier statement has ended the transaction");
+    this.close(`the database has rolled the transaction back: ${messageOf(outcome.error)}`);
+    this.#fatal = outcome;
+  }
+
+  /**
+   * Call when the function has returned. Lets unawaited statements finish, with those that their continuations send, and closes the
+   * gate. `whenQuiet` calls back when the microtask queue is empty.
+   */
+  async drain(whenQuiet: (callback: () => void) => void): Promise<void> {
+    this.#hasReturned = true;
+    do {
+      await this.settled();
+      await new Promise<void>((resolve) => whenQuiet(resolve));
+    } while (this.#pending.size > 0);
+    this.close("the function had already returned. Await every statement");
+  }
+
+  /** Resolves when the statements that are pending now have settled. */
+  async settled(): Promise<void> {
+    await Promise.all(this.#pending);
+  }
+
+  async #checked<Result>(send: () => Result | PromiseLike<Result>): Promise<Result> {
+    let outcome: { readonly value: Result } | { readonly error: unknown };
+    try {
+      outcome = { value: await send() };
+    } catch (error) {
+      outcome = { error };
+    }
+    try {
+      if (this.#closedBecause === undefined && !(await this.#isOpenAfter(outcome))) this.endedBy(outcome);
+    } catch (error) {
+      this.endedBy("error" in outcome ? outcome : { error });
+    }
+    if ("error" in outcome) throw outcome.error;
+    return outcome.value;
+  }
+
+  /** A failure prevents the commit unless the function could have handled it: it awaited the statement, and had not returned yet. */
+  #watched<Result>(statement: Promise<Result>): Promise<Result> {
+    const promise = new DurablePromise<Result>((resolve) => resolve(statement));
+    const pending: Promise<void> = Promise.prototype.then.call(
+      promise,
+      () => void this.#pending.delete(pending),
+      (error: unknown) => {
+        this.#pending.delete(pending);
+        this.#failed.push({ error, promise });
+        if (this.#hasReturned) this.#fatal ??= { error };
+      },
+    ) as Promise<void>;
+    this.#pending.add(pending);
+    return promise;
+  }
+}

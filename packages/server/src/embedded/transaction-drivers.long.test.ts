@@ -1,0 +1,145 @@
+/** What is specific to `pg` and `mysql2`. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { after, before, describe, it } from "node:test";
+import { promisify } from "node:util";
+
+import { TICKET_PREFIX } from "@holdfast/protocol";
+import { service, transaction } from "@holdfast/sdk";
+
+import { createTestEngine } from "./test-engine.ts";
+import { intercepted, openShop } from "./testing/shop-database.ts";
+import { MARIADB, POSTGRES } from "./testing/user-databases.ts";
+import { openPool } from "./testing/user-pool.ts";
+import { isClosed } from "./transaction-handle.contract.ts";
+
+const ONCE = { retry: { attempts: 1 } };
+const INSERT = "INSERT INTO ledger VALUES (9)";
+
+for (const kind of [POSTGRES, MARIADB])
+  describe(kind.name, { skip: kind.skip }, () => {
+    let server;
+    before(async () => (server = await kind.start()));
+    after(() => server.stop());
+    const open = (t) => openShop(t, server, (url) => openPool(url, 1));
+
+    it("fails if a statement failed and the function never awaited it", async (t) => {
+      const { db, book, ledger, outcome } = await open(t);
+      const work = async (tx) => {
+        void tx.query("INSERT INTO missing VALUES (1)");
+        await book(tx, 1).catch(() => {});
+      };
+      assert.match(await outcome((ctx) => transaction(ctx, db, "work", work, ONCE)), /^failed: .*missing/);
+      assert.deepEqual(await ledger(), []);
+    });
+
+    it("supports savepoints, and ignores a release of the connection", async (t) => {
+      const { db, run, book, ledger, outcome } = await open(t);
+      const work = async (tx) => {
+        await run("SAVEPOINT note", tx);
+        await book(tx, 1);
+        await run("INSERT INTO missing VALUES (1)", tx).catch(() => run("ROLLBACK TO SAVEPOINT note", tx));
+        tx.release();
+        await book(tx, 2);
+        return "saved";
+      };
+      assert.equal(await outcome((ctx) => transaction(ctx, db, "work", work, ONCE)), "saved");
+      assert.deepEqual(await ledger(), [2]);
+    });
+
+    it("guards statements with callbacks, prepared statements and cursors", async (t) => {
+      const { db, ledger, outcome, dialect } = await open(t);
+      let statements;
+      const work = async (tx) => {
+        if (dialect === "postgres") {
+          const { Query } = (await import("pg")).default;
+          statements = [
+            () => promisify(tx.query)(INSERT),
+            () => tx.query({ name: "insert", text: INSERT }),
+            () => once(tx.query(new Query(INSERT)), "end"),
+          ];
+        } else {
+          const prepared = await tx.prepare(INSERT);
+          const { connection } = tx;
+          statements = [
+            () => promisify(connection.query)(INSERT),
+            () => prepared.execute(),
+            () => tx.execute(INSERT),
+          ];
+        }
+        await Promise.all(statements.map((send) => send()));
+      };
+      assert.equal(await outcome((ctx) => transaction(ctx, db, "work", work, ONCE)), undefined);
+      for (const send of statements) await assert.rejects(send, isClosed);
+      assert.deepEqual(await ledger(), [9, 9, 9]);
+    });
+
+    it("finds its committed ticket although the session has switched to a schema with another table of tickets", async (t) => {
+      const { pool, run, outcome, dialect } = await open(t);
+      const [{ home }] = await run(
+        `SELECT ${dialect === "mysql" ? "DATABASE()" : "current_schema()"} AS home`,
+      );
+      if (dialect === "mysql") await server.administer(`GRANT ALL ON tenant.* TO ${home}@'127.0.0.1'`);
+      await run("CREATE SCHEMA tenant");
+      await run(
+        "CREATE TABLE tenant.holdfast_transactions (id char(36) PRIMARY KEY, created_ms bigint, result text)",
+      );
+      let calls = 0;
+      const db = intercepted(pool, async (text, send, connection) => {
+        const response = await send();
+        if (text !== "COMMIT" || calls > 1) return response;
+        await run(dialect === "mysql" ? "USE tenant" : "SET search_path = tenant", connection);
+        throw new Error("the response was lost");
+      });
+      const work = (tx) => run(`INSERT INTO ${home}.ledger VALUES (${++calls})`, tx).then(() => calls);
+      assert.equal(await outcome((ctx) => transaction(ctx, db, "work", work)), 1);
+      assert.deepEqual(await run(`SELECT cents FROM ${home}.ledger`), [{ cents: 1 }]);
+    });
+
+    it("resumes a transaction whose ticket was recorded without a schema", async (t) => {
+      const { db, run, book, ledger, cleaned, outcome } = await open(t);
+      await outcome((ctx) => transaction(ctx, db, "first", () => {}));
+      const id = crypto.randomUUID();
+      await run(`INSERT INTO holdfast_transactions VALUES ('${id}', 0, '=${btoa("42")}')`);
+      const old = service("shop", {
+        pay: async (ctx) => {
+          await ctx.run(`${TICKET_PREFIX}work`, () => id);
+          await ctx.run("work", () => Promise.reject(new Error("the process died after the commit")));
+        },
+      });
+      const first = await createTestEngine({ services: [old], log: () => {} });
+      const { invocationId } = await first.send(old.pay);
+      await first.settle();
+      const work = (tx) => book(tx, 1);
+      await using engine = await first.restart([
+        service("shop", { pay: (ctx) => transaction(ctx, db, "work", work) }),
+      ]);
+      await engine.advance("1s");
+      assert.deepEqual([await engine.handle(invocationId).attach(), await ledger()], [42, []]);
+      await cleaned();
+    });
+
+    if (kind === POSTGRES) return;
+
+    it("sends a queued statement with the parameters that it was called with", async (t) => {
+      const { db, ledger, outcome } = await open(t);
+      const work = async (tx) => {
+        const row = [0];
+        await Promise.all(
+          [1, 2, 3].map((n) => ((row[0] = n), tx.query("INSERT INTO ledger VALUES ?", [[row]]))),
+        );
+      };
+      await outcome((ctx) => transaction(ctx, db, "work", work, ONCE));
+      assert.deepEqual(await ledger(), [1, 2, 3]);
+    });
+
+    it("commits after SET ROLE, and leaves the session as it was", async (t) => {
+      const { db, run, ledger, outcome } = await open(t);
+      const [{ home }] = await run("SELECT DATABASE() AS home");
+      await server.administer("CREATE ROLE `a tenant`");
+      await server.administer(`GRANT \`a tenant\` TO ${home}@'127.0.0.1'`);
+      const work = (tx) => run("SET ROLE `a tenant`", tx).then(() => void run(INSERT, tx));
+      await outcome((ctx) => transaction(ctx, db, "work", work, ONCE));
+      assert.deepEqual([await ledger(), await run("SELECT CURRENT_ROLE() AS role")], [[9], [{ role: null }]]);
+    });
+  });

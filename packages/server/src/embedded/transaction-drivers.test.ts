@@ -1,0 +1,86 @@
+/** What is specific to `node:sqlite` and to adapters. */
+import assert from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
+import { after, before, it } from "node:test";
+
+import { transaction } from "@holdfast/sdk";
+
+import { openShop } from "./testing/shop-database.ts";
+import { SQLITE } from "./testing/user-databases.ts";
+import { isClosed } from "./transaction-handle.contract.ts";
+
+const ONCE = { retry: { attempts: 1 } };
+let server;
+before(async () => (server = await SQLITE.start()));
+after(() => server.stop());
+
+it("SQLite: prepared statements, iterators and tag stores die with the transaction", async (t) => {
+  const { db, ledger, outcome } = await openShop(t, server);
+  let late;
+  const work = (tx) => {
+    const insert = tx.prepare("INSERT INTO ledger VALUES (?) RETURNING cents");
+    const store = tx.createTagStore();
+    const rows = tx.prepare("INSERT INTO ledger VALUES (9) RETURNING cents").iterate();
+    late = [() => insert.run(9), () => insert.get(9), () => store.run`DELETE FROM ledger`, () => rows.next()];
+    late.push(() => tx.exec("DELETE FROM ledger"));
+    insert.run(1);
+    return [...insert.iterate(2), store.get`SELECT ${3} AS cents`].map(({ cents }) => cents);
+  };
+  assert.deepEqual(await outcome((ctx) => transaction(ctx, db, "work", work)), [2, 3]);
+  for (const statement of late) assert.throws(statement, isClosed);
+  assert.deepEqual(await ledger(), [1, 2]);
+});
+
+it("SQLite: a conflict that rolls back is retried whole, even if the function ignores it", async (t) => {
+  const { db, run, book, ledger, outcome } = await openShop(t, server);
+  await run("CREATE TABLE names (name text NOT NULL)");
+  let calls = 0;
+  const work = async (tx) => {
+    const name = ++calls === 1 ? "NULL" : "'ada'";
+    await Promise.allSettled([
+      book(tx, 1),
+      run(`INSERT OR ROLLBACK INTO names VALUES (${name})`, tx),
+      book(tx, 2),
+    ]);
+  };
+  await outcome((ctx) => transaction(ctx, db, "work", work));
+  assert.deepEqual([calls, await ledger()], [2, [1, 2]]);
+});
+
+it("SQLite: no other code of the process finds the database locked unless the function awaits I/O", async (t) => {
+  const { db, url, book, ledger, outcome } = await openShop(t, server);
+  using application = new DatabaseSync(url.slice("sqlite:".length), { timeout: 0 });
+  const work = async (tx) => {
+    await book(tx, 1);
+    await book(tx, 1);
+  };
+  const branch = async (ctx, n) => {
+    for (let round = 0; round < 4; round++) {
+      if ((n + round) % 2 === 0) await transaction(ctx, db, "work", work);
+      else await ctx.run("write", () => application.exec("INSERT INTO ledger VALUES (2)"), ONCE);
+    }
+  };
+  const all = (ctx) => Promise.all(Array.from({ length: 6 }, (_, n) => branch(ctx, n))).then(() => "done");
+  assert.equal(await outcome(all), "done");
+  assert.equal((await ledger()).length, 36);
+});
+
+it("an adapter that reports success without a commit does not make the step succeed", async (t) => {
+  const { db, run, book, ledger, outcome } = await openShop(t, server);
+  const careless = {
+    dialect: "sqlite",
+    query: (text) => run(text),
+    async transaction(work) {
+      db.exec("BEGIN");
+      const result = await work(db).catch(() => "ignored");
+      db.exec("ROLLBACK");
+      return result;
+    },
+  };
+  for (const work of [(tx) => book(tx, 1), () => Promise.reject(new Error("no"))])
+    assert.match(
+      await outcome((ctx) => transaction(ctx, careless, "work", work, ONCE)),
+      /^failed: .*not committed/,
+    );
+  assert.deepEqual(await ledger(), []);
+});
