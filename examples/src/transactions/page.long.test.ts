@@ -6,15 +6,13 @@ import { readFileSync } from "node:fs";
 import { it } from "node:test";
 import { fileURLToPath } from "node:url";
 
-import { serve, service, TerminalError, transaction } from "@holdfast/sdk";
+import { serve, TerminalError } from "@holdfast/sdk";
 import { createTestEngine } from "@holdfast/server/testing";
 import { Child, HoldfastProcess, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
-import { Kysely, MysqlDialect, PostgresDialect } from "kysely";
 
 import { MARIADB, POSTGRES } from "../../../packages/server/src/embedded/testing/user-databases.ts";
 import { openPool } from "../../../packages/server/src/embedded/testing/user-pool.ts";
 import { shopOn } from "./accounts.ts";
-import { adapt } from "./kysely.ts";
 import { fulfil, open, placeOrder } from "./orders.ts";
 
 const fileAt = (path: string) => fileURLToPath(new URL(path, import.meta.url));
@@ -39,7 +37,16 @@ async function migrated(kind) {
 it("the page shows parts of the programs", () => {
   const words = (text: string) => text.replaceAll(/\s+/g, " ");
   const programs = words(
-    ["accounts.ts", "kysely.ts", "orders.ts", "../../go-outbox/main.go"].map(read).join(),
+    [
+      "accounts.ts",
+      "kysely.ts",
+      "testing/query-builders/drizzle.ts",
+      "testing/query-builders/prisma.ts",
+      "orders.ts",
+      "../../go-outbox/main.go",
+    ]
+      .map(read)
+      .join(),
   );
   for (const text of [...blocks("ts"), ...blocks("go")]) assert.ok(programs.includes(words(text)), text);
 });
@@ -67,28 +74,6 @@ it("a debit, and an order from TypeScript", { skip: POSTGRES.skip }, async () =>
   assert.equal(await engine.workflow(fulfil, "o-17").attach(), "lamp packed for o-17");
   assert.match(await engine.metrics(), /^holdfast_outbox_started_total 1$/m);
 });
-
-for (const kind of [POSTGRES, MARIADB])
-  it(`Kysely on ${kind.name}`, { skip: kind.skip }, async () => {
-    await using database = await migrated(kind);
-    const { db: pool, run, dialect } = database;
-    const driver = kind === POSTGRES ? new PostgresDialect({ pool }) : new MysqlDialect({ pool: pool.pool });
-    const db = adapt(new Kysely({ dialect: driver }), dialect);
-    const insert = (id) => async (tx) => void (await tx.insertInto("orders").values({ id }).execute());
-    const shop = service("shop", {
-      order: async (ctx) => {
-        await transaction(ctx, db, "kept", insert("a"), { isolationLevel: "serializable" });
-        await transaction(ctx, db, "undone", insert("b"), {
-          undo: (tx) => tx.deleteFrom("orders").where("id", "=", "b").execute(),
-        });
-        await transaction(ctx, db, "refused", insert("c"), { readOnly: true, retry: { attempts: 1 } });
-      },
-    });
-    await using engine = await createTestEngine({ services: [shop] });
-    await assert.rejects(engine.call(shop.order), /read.only/i);
-    assert.deepEqual(await run("SELECT id FROM orders"), [{ id: "a" }]);
-    await until(async () => (await run("SELECT id FROM holdfast_transactions")).length === 0);
-  });
 
 const skip = MARIADB.skip || (spawnSync("go", ["version"]).status !== 0 && "needs Go 1.25 or newer");
 

@@ -1,0 +1,86 @@
+// Runs the adapters of docs/transactions.md with the real libraries, on real databases.
+
+import assert from "node:assert/strict";
+import { before, it } from "node:test";
+import { fileURLToPath } from "node:url";
+
+import { TerminalError, transaction } from "@holdfast/sdk";
+import { runProgram } from "@holdfast/testkit";
+
+import { randomTransactions } from "../../../packages/server/src/embedded/random-transactions.contract.ts";
+import { openShop } from "../../../packages/server/src/embedded/testing/shop-database.ts";
+import { MARIADB, POSTGRES } from "../../../packages/server/src/embedded/testing/user-databases.ts";
+import {
+  handleContract,
+  isClosed,
+} from "../../../packages/server/src/embedded/transaction-handle.contract.ts";
+import { openDrizzle, openKysely, openPrisma } from "./testing/query-builders/open.ts";
+
+const directory = fileURLToPath(new URL("./testing/query-builders/", import.meta.url));
+const module = import.meta.resolve("./testing/query-builders/open.ts");
+const TSC = fileURLToPath(new URL("../../../node_modules/.bin/tsc", import.meta.url));
+
+before(async () => {
+  await runProgram("npm", ["ci", "--ignore-scripts", "--silent"], { directory });
+  // Generating a client does not use the schema engine. Naming any program as that engine prevents its download.
+  const environment = { PRISMA_SCHEMA_ENGINE_BINARY: process.execPath, CHECKPOINT_DISABLE: "1" };
+  for (const schema of ["postgresql.prisma", "mysql.prisma"]) {
+    const args = ["node_modules/prisma/build/index.js", "generate", "--schema", schema];
+    await runProgram(process.execPath, args, { directory, environment });
+  }
+});
+
+it("the adapters for Drizzle and Prisma compile", () =>
+  runProgram(TSC, ["--noEmit", "--project", "adapters.json"], { directory }));
+
+for (const [library, connect] of Object.entries({
+  Kysely: openKysely,
+  Drizzle: openDrizzle,
+  Prisma: openPrisma,
+}))
+  for (const kind of [POSTGRES, MARIADB]) {
+    handleContract(kind, connect, library);
+    randomTransactions(kind, { orders: 60, kills: 2 }, { module, connect: connect.name });
+
+    it(
+      `${library} on ${kind.name}: builders, savepoints, options and undo`,
+      { skip: kind.skip },
+      async (t) => {
+        const server = await kind.start();
+        const { db, run, orders, outcome, cleaned } = await openShop(t, server, connect).finally(() =>
+          t.after(server.stop),
+        );
+        await run("CREATE TABLE orders (id varchar(20) PRIMARY KEY, item text)");
+        const late = [];
+        const kept = async (tx) => {
+          late.push(orders.insert(tx, "late"));
+          await orders.insert(tx, "kept")();
+          const nested = async (inner) => {
+            late.push(orders.insert(inner, "late and nested"));
+            await orders.insert(inner, "nested")();
+            await orders.insert(inner, "kept")();
+          };
+          if (orders.nest) await assert.rejects(orders.nest(tx, nested));
+          return await orders.list(tx);
+        };
+        const failure = await outcome(async (ctx) => {
+          const list = await transaction(ctx, db, "kept", kept, { isolationLevel: "serializable" });
+          const undo = (tx) => orders.remove(tx, "undone");
+          await transaction(ctx, db, "undone", async (tx) => void (await orders.insert(tx, "undone")()), {
+            undo,
+          });
+          throw new TerminalError(JSON.stringify(list));
+        });
+        assert.equal(failure, 'failed: [{"id":"kept"}]');
+        for (const send of late) await assert.rejects(async () => await send(), isClosed);
+        const options = { readOnly: true, retry: { attempts: 1 } };
+        const write = async (tx) => void (await orders.insert(tx, "read only")());
+        assert.match(
+          await outcome((ctx) => transaction(ctx, db, "write", write, options)),
+          /^(failed|paused): [^]*(read.?only|Failed query: insert)/i,
+        );
+        assert.deepEqual(await run("SELECT id FROM orders"), [{ id: "kept" }]);
+        await cleaned();
+      },
+    );
+  }

@@ -1,0 +1,27 @@
+/** Opens Kysely as `query-builders/open.ts` opens the other libraries. */
+import { Kysely, MysqlDialect, PostgresDialect } from "kysely";
+
+import { openPool } from "../../../../packages/server/src/embedded/testing/user-pool.ts";
+import { adapt } from "../kysely.ts";
+
+export async function openKysely(url: string, connections?: number) {
+  const { dialect, db: pool, end } = await openPool(url, connections);
+  const driver =
+    dialect === "postgres" ? new PostgresDialect({ pool }) : new MysqlDialect({ pool: pool.pool });
+  const db = adapt(new Kysely({ dialect: driver }), dialect);
+  const orders = {
+    insert: (tx, id) => {
+      const query = tx.insertInto("orders").values({ id });
+      return () => query.execute();
+    },
+    remove: (tx, id) => tx.deleteFrom("orders").where("id", "=", id).execute(),
+    list: (tx) =>
+      tx
+        .selectFrom("orders")
+        .select("id")
+        .where("id", "in", tx.selectFrom("orders").select("id"))
+        .orderBy("id")
+        .execute(),
+  };
+  return { dialect, db, run: db.query, end, orders };
+}
