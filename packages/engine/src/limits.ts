@@ -74,6 +74,7 @@ const FIFTH_EDITION = 5;
  * - a call that leaves the queue of its scope without starting does not use up the scope's turn.
  *
  * Cancellation:
+ * - an attempt that fails before it has seen a cancellation is followed by the next attempt immediately.
  *
  * Schedule expressions:
  *

@@ -361,6 +361,7 @@ function writeError(writer: ProtobufWriter, error: ErrorMessage): void {
   if (error.relatedCommandType !== undefined) writer.presentUint32(6, error.relatedCommandType);
   if (error.nextRetryDelayMs !== undefined) writer.presentUint64(8, error.nextRetryDelayMs);
   writer.uint32(9, error.behavior);
+  if (error.sawCancel === true) writer.bool(101, true);
   if (error.awaiting === undefined) return;
   const mark = writer.begin(100);
   writeAwaiting(writer, error.awaiting);
@@ -385,7 +386,8 @@ function readError(reader: ProtobufReader): ErrorMessage {
     else if (field === 8) error.nextRetryDelayMs = reader.uint64();
     else if (field === 9) error.behavior = behaviorOf(reader.uint32());
     else if (field === 100) error.awaiting = readInnerAwaiting(reader, "Error");
-    else reader.skip();
+    else if (field !== 101) reader.skip();
+    else if (reader.bool()) error.sawCancel = true;
   }
   return error;
 }

@@ -115,6 +115,8 @@ export type CommandMeta = {
   readonly isAlongside?: true;
   /** Completion id of the last notification that the handler had got, if that was a result. Never part of the replay comparison. */
   readonly afterResult?: number;
+  /** The command is a step without an undo function. Older SDKs do not set this. Never part of the replay comparison. */
+  readonly hasNoUndo?: true;
 };
 
 /** Scope and limit key of an invocation. Both take part in the replay comparison. */
@@ -272,6 +274,8 @@ export type ErrorMessage = {
    * Ours: what else the handler waits for. When one of these arrives, the next attempt begins, even if its retry is due later.
    */
   readonly awaiting?: AwaitingSet;
+  /** Ours: the SDK had received a cancellation when the attempt failed. Older SDKs do not set this. */
+  readonly sawCancel?: true;
 };
 
 /** Ends an attempt and the invocation, with the last Output as the outcome (empty success when there was none). */

@@ -16,6 +16,7 @@ const CALL_SITE_FIELD = 101;
 const INPUT_HASH_FIELD = 102;
 const ALONGSIDE_FIELD = 103;
 const AFTER_RESULT_FIELD = 104;
+const NO_UNDO_FIELD = 105;
 
 /** Field numbers of a result's variants in one message; 0 where the message has no such field. */
 export type ResultFields = { readonly void: number; readonly value: number; readonly failure: number };
@@ -96,6 +97,7 @@ export function writeMeta(writer: ProtobufWriter, meta: CommandMeta): void {
   if (meta.inputHash !== undefined) writer.fixed32(INPUT_HASH_FIELD, meta.inputHash);
   if (meta.isAlongside === true) writer.bool(ALONGSIDE_FIELD, true);
   if (meta.afterResult !== undefined) writer.uint32(AFTER_RESULT_FIELD, meta.afterResult);
+  if (meta.hasNoUndo === true) writer.bool(NO_UNDO_FIELD, true);
 }
 
 /** Takes the field that `reader.next()` announced into `meta`, or skips it. An empty name counts as none. */
@@ -119,6 +121,9 @@ export function readMeta(reader: ProtobufReader, field: number, meta: Mutable<Co
       return;
     case ALONGSIDE_FIELD:
       if (reader.bool()) meta.isAlongside = true;
+      return;
+    case NO_UNDO_FIELD:
+      if (reader.bool()) meta.hasNoUndo = true;
       return;
     default:
       reader.skip();

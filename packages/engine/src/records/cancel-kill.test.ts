@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { CANCEL_SIGNAL, MessageType } from "@holdfast/protocol";
+import { CANCEL_SIGNAL, ErrorBehavior, MessageType, type ErrorMessage } from "@holdfast/protocol";
 
 import { describeEffect, describeResult } from "../testing/describe.ts";
 import { object, service, RESTATE } from "../testing/handlers.ts";
@@ -327,4 +327,19 @@ test("a handler behind Restate's SDK gets a second cancel when it waits for noth
   w.signal(id, 17, "yes");
   suspend([before]);
   assert.deepEqual([row(w, id).status, cancelsOf(w, id)], ["running", 2]);
+});
+
+test("an attempt that fails before it has seen a cancellation is followed by one more attempt immediately", () => {
+  const statusAfter = (edition: number, error: Partial<ErrorMessage>, failures: number): string => {
+    const w = new World({ services: [service("mail", ["send"])], settings: { edition } });
+    const id = w.invoke("mail/send");
+    cancel(w, id);
+    for (let failure = 0; failure < failures; failure++) w.attempt(id).error("no", error);
+    return row(w, id).status;
+  };
+  const pause = { behavior: ErrorBehavior.Pause };
+  assert.deepEqual([statusAfter(6, {}, 1), statusAfter(6, pause, 1)], ["running", "running"]);
+  assert.deepEqual([statusAfter(6, {}, 2), statusAfter(6, pause, 2)], ["backing-off", "paused"]);
+  assert.equal(statusAfter(6, { ...pause, sawCancel: true }, 1), "paused");
+  assert.deepEqual([statusAfter(5, {}, 1), statusAfter(5, pause, 1)], ["backing-off", "paused"]);
 });

@@ -3,6 +3,7 @@ import { ErrorBehavior } from "@holdfast/protocol";
 
 import { assert } from "../assert.ts";
 import { hashText } from "../hash.ts";
+import { isSixthEdition } from "../limits.ts";
 import type { AwaitingSet, Invocation, InvocationEvent } from "../rows.ts";
 import { releaseCancel } from "./cancel-signal.ts";
 import { completeInvocation } from "./completion.ts";
@@ -45,6 +46,8 @@ export type AttemptFailure = {
   readonly counted: boolean;
   /** What else the handler waits for. */
   readonly awaiting?: AwaitingSet | undefined;
+  /** The SDK had received a cancellation when the attempt failed. */
+  readonly sawCancel?: boolean;
 };
 
 /** Ends the running attempt without an outcome. The policy decides whether the invocation is retried, pauses or fails. */
@@ -65,6 +68,11 @@ export function failAttempt(fold: Fold, row: Invocation, failure: AttemptFailure
       kind: "failure",
       failure: { code: failure.status, message: failure.message },
     });
+    return;
+  }
+  if (missedCancel(fold, row, failure)) {
+    row.failuresSinceCommand += 1;
+    startAttempt(fold, row);
     return;
   }
   if (failure.behavior === ErrorBehavior.Pause) {
@@ -88,6 +96,17 @@ export function failAttempt(fold: Fold, row: Invocation, failure: AttemptFailure
   }
   if (isWoken) startAttempt(fold, row);
   else scheduleRetry(fold, row, retryDelay(row, failure, retryPolicy), awaiting);
+}
+
+/**
+ * True if a cancellation arrived during the attempt, and the handler may not have received it. The invocation must not back off or
+ * pause then: had the cancellation arrived after the failure, it would have started the next attempt. This holds for at most one
+ * attempt per cancellation.
+ */
+function missedCancel({ tables }: Fold, row: Invocation, { counted, sawCancel }: AttemptFailure): boolean {
+  return (
+    row.cancelledInAttempt === row.attempt && counted && sawCancel !== true && isSixthEdition(tables.settings)
+  );
 }
 
 /** Number of failures in a row with the same code. Progress clears `lastFailure`. */

@@ -70,6 +70,7 @@ const meta: fc.Arbitrary<CommandMeta> = fc.record(
     inputHash: uint32,
     isAlongside: fc.constant(true as const),
     afterResult: id,
+    hasNoUndo: fc.constant(true as const),
   },
   { requiredKeys: [], noNullPrototype: true },
 );
@@ -232,6 +233,7 @@ const error = fc.record(
     relatedCommandName: text,
     relatedCommandType: uint32,
     nextRetryDelayMs: time,
+    sawCancel: fc.constant(true as const),
     behavior: fc.constantFrom(...Object.values(ErrorBehavior)),
   },
   { noNullPrototype: true, requiredKeys: ["type", "code", "message", "stacktrace", "behavior"] },

@@ -57,7 +57,13 @@ export function attemptMessages(state: ModelState, record: AttemptMessages): voi
       abort(state, invocation);
       const failure = { code: 500, message: ANY_WORDS };
       const as = error.pause ? "pause" : "counted";
-      failAttempt(state, invocation, { code: error.code, failure, as, delayMs: undefined });
+      failAttempt(state, invocation, {
+        code: error.code,
+        failure,
+        as,
+        delayMs: undefined,
+        mayMissCancel: true,
+      });
     }
     if (!goesOn()) return;
   }
@@ -188,7 +194,8 @@ function failed(state: ModelState, invocation: ModelInvocation, message: ErrorMe
     awaiting !== undefined &&
     hasArrived(invocation, awaiting) &&
     invocation.journal.length > invocation.knownEntries;
-  failAttempt(state, invocation, { code, failure, as, delayMs, awaiting, isWoken });
+  const mayMissCancel = message.sawCancel !== true;
+  failAttempt(state, invocation, { code, failure, as, delayMs, awaiting, isWoken, mayMissCancel });
 }
 
 export function attemptLost(state: ModelState, record: AttemptLost): void {
@@ -196,5 +203,11 @@ export function attemptLost(state: ModelState, record: AttemptLost): void {
   const { code, message, retryDelayMs } = record;
   const as = record.pause ? "pause" : record.counted ? "counted" : "lost";
   const delayMs = retryDelayMs < 0 ? undefined : retryDelayMs;
-  failAttempt(state, invocation, { code, failure: { code: 500, message }, as, delayMs });
+  failAttempt(state, invocation, {
+    code,
+    failure: { code: 500, message },
+    as,
+    delayMs,
+    mayMissCancel: record.counted,
+  });
 }

@@ -5,8 +5,9 @@
  * engine's test: `rules/retry.test.ts`.
  */
 
-import type { AwaitingSet, Failure, RetryPolicy } from "@holdfast/protocol";
+import { CANCEL_SIGNAL, type AwaitingSet, type Failure, type RetryPolicy } from "@holdfast/protocol";
 
+import { hasSignal } from "./journal.ts";
 import { complete, startAttempt, stopRunning, stopWaiting } from "./lifecycle.ts";
 import { latest, type ModelInvocation, type ModelState, type Window } from "./model-state.ts";
 import { policyFor } from "./services.ts";
@@ -28,11 +29,17 @@ export type AttemptFailure = {
   readonly awaiting?: AwaitingSet | undefined;
   /** Some of that has come already. */
   readonly isWoken?: boolean;
+  /** The attempt failed, as opposed to being lost, and its SDK did not report that it had received a cancellation. */
+  readonly mayMissCancel?: boolean;
 };
 
 export function failAttempt(state: ModelState, invocation: ModelInvocation, failed: AttemptFailure): void {
   const { code, failure, as, delayMs } = failed;
   if (!staysInCrashCount(invocation, failed)) invocation.lastFailure = code;
+  if (failed.mayMissCancel === true && hasSignal(invocation, CANCEL_SIGNAL, invocation.knownEntries)) {
+    invocation.failuresSinceCommand += 1;
+    return startAttempt(state, invocation);
+  }
   if (as === "pause") return pause(state, invocation);
   const policy = policyFor(state, invocation);
   if (as === "lost") invocation.lostAttempts += 1;

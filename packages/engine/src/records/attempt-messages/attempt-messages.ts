@@ -114,6 +114,7 @@ function applyMessage(context: RecordContext, sent: SessionMessage): Refusal | u
         retryDelayMs: message.nextRetryDelayMs ?? -1,
         counted: true,
         awaiting: message.awaiting,
+        sawCancel: message.sawCancel === true,
       });
       return undefined;
     case MessageType.End:
