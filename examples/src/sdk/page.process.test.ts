@@ -13,6 +13,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { audits } from "./about.ts";
 import { shop } from "./calls.ts";
+import { newsletters } from "./cancelling.ts";
 import { subscription } from "./changing.ts";
 import { cart, mail, signup } from "./definitions.ts";
 import { copyOnce } from "./embedded.ts";
@@ -366,6 +367,25 @@ test("a change inside a handler", async () => {
   const totals = Promise.all(["ada", "bo"].map((key) => engine.workflow(subscription, key).attach()));
   await engine.advance("30d");
   assert.deepEqual(await totals, [100, 119]);
+});
+
+test("a loop that ignores errors stops at a cancellation", async (t) => {
+  await using engine = await open([newsletters]);
+  const sent: string[] = [];
+  const stuck = Promise.withResolvers<void>();
+  replace(t, smtp, {
+    send: async (to) => {
+      sent.push(to);
+      if (to !== "bo") return;
+      stuck.resolve();
+      await new Promise(() => {});
+    },
+  });
+  const sending = await engine.send(newsletters.send, ["ada", "bo", "kim"]);
+  await stuck.promise;
+  await sending.cancel();
+  await assert.rejects(sending.attach(), { status: 409 });
+  assert.deepEqual(sent, ["ada", "bo"]);
 });
 
 test("all code on the page is in one of the programs, and has run", async () => {

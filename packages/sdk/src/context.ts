@@ -38,9 +38,16 @@ export interface Context {
   readonly limitKey: string | undefined;
   /**
    * Aborts when the attempt ends before the handler returns: it was suspended, killed, paused or timed out, or the connection was
-   * lost. Cancelling the invocation does not abort it.
+   * lost. Cancelling the invocation does not abort it: see `cancelSignal`.
    */
   readonly abortSignal: AbortSignal;
+  /**
+   * Aborts when the handler receives a cancellation, at the same point in every replay. Its `reason` is the CancelledError. Pass it
+   * to libraries that catch the errors of `ctx` calls. The signal stays aborted, so do not pass it to cleanup code.
+   *
+   * @example await pRetry(() => ctx.run("charge", charge), { signal: ctx.cancelSignal });
+   */
+  readonly cancelSignal: AbortSignal;
   /** Writes to the log, once: nothing is logged while the handler repeats what an earlier attempt did. */
   readonly log: Log;
   /** The time, recorded, so that a replay sees the same one. */

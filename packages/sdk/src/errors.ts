@@ -44,7 +44,10 @@ function isStatus(value: unknown): value is number {
   return typeof value === "number" && value >>> 0 === value;
 }
 
-/** The invocation was cancelled. Everything that it was waiting for throws this once; afterwards it can use `ctx` to clean up. */
+/**
+ * The invocation was cancelled. Every `ctx` call that the handler is awaiting throws this once, and the handler can then use `ctx` to
+ * clean up. After a cancellation, any error outside a step ends the invocation and is not retried.
+ */
 export class CancelledError extends TerminalError {
   override readonly name: string = "CancelledError";
 
@@ -160,6 +163,21 @@ export function terminalErrorOf(error: unknown): TerminalError | undefined {
     data: reasons.map(({ message, code, data }) => ({ message, code, data })),
     cause: error,
   });
+}
+
+/** Causes can form a cycle. */
+const CAUSES_MAX = 16;
+
+/** Returns `wanted` if it is `error` or one of its causes. Node's AbortError has the reason of its signal as its cause. */
+export function amongCauses<Wanted>(error: unknown, wanted: Wanted | undefined): Wanted | undefined {
+  if (wanted === undefined) return undefined;
+  try {
+    for (let cause = error, depth = 0; depth < CAUSES_MAX && isError(cause); { cause } = cause, depth++)
+      if (cause === wanted) return wanted;
+  } catch {
+    // A getter or a Proxy of user code threw.
+  }
+  return undefined;
 }
 
 /** Properties that are read of what user code throws, besides its own. */

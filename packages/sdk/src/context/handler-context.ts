@@ -148,6 +148,10 @@ export class HandlerContext implements Context {
     return this.#session.abortSignal;
   }
 
+  get cancelSignal(): AbortSignal {
+    return this.#session.cancelSignal;
+  }
+
   get log(): Log {
     this.#log ??= new HandlerLog(this.#session);
     return this.#log;

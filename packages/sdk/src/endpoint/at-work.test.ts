@@ -42,7 +42,8 @@ test("an engine hears before an attempt's failure that functions of its steps ar
     onProblem: (message) => assert.fail(message),
   });
   const execution = { group: SLOW, invocationId: SLOW, completionId: 1, attempt: 1, fencingToken: 1 };
-  left.add(new Execution({ ...execution, startedAt: 0, stopTimeoutMs: 0 }), 0);
+  const startedBy = { environment: {}, listenerFailed: assert.ifError };
+  left.add(new Execution({ ...execution, startedBy, startedAt: 0, stopTimeoutMs: 0 }), 0);
   for (const [index, invocationId] of [QUICK, SLOW].entries()) {
     const writer = new FrameWriter();
     writer.appendMessage(index + 1, startOf({ invocationId, service: "failing", handler: "go" }));

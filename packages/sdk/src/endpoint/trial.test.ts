@@ -4,6 +4,7 @@ import { it } from "node:test";
 import { encodeValue, judge, MessageType } from "@holdfast/protocol";
 
 import { service } from "../services/service.ts";
+import { CANCEL } from "../testing/messages.ts";
 import { inProcessEndpoint } from "./in-process.ts";
 
 const never = () => assert.fail("a step was executed");
@@ -175,4 +176,12 @@ it("ends for a handler that hangs, and for one that loops", async () => {
 it("cannot tell with an encrypted value and no codec", async () => {
   const found = await verdict((ctx) => ctx.run("a", never), step(1, "a", ["$encrypted", "v1", "k", ""]));
   assert.deepEqual([found.kind, found.cause], ["cannot-tell", "unreadable"]);
+});
+
+it("a cancelled invocation is compatible if its code throws after the journal, and not if it throws before", async () => {
+  const cancelled = [{ type: MessageType.Run, completionId: 1, name: "a", hasNoUndo: true }, CANCEL];
+  const wraps = (ctx) => run(ctx, "a").catch(() => Promise.reject(new TypeError("wrapped")));
+  assert.equal((await verdict(wraps, cancelled)).kind, "goes-on");
+  assert.equal((await verdict(() => Promise.reject(new TypeError("new bug")), cancelled)).kind, "stops");
+  assert.equal((await verdict((ctx) => run(ctx, "renamed"), cancelled)).kind, "stops");
 });

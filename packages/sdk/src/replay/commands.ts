@@ -45,6 +45,33 @@ export class Commands {
     return this.#recorded.length - this.#next;
   }
 
+  /** Number of recorded commands. */
+  get recorded(): number {
+    return this.#recorded.length;
+  }
+
+  /** Number of recorded commands that the code has issued again, or that were skipped. */
+  get replayed(): number {
+    return this.#next;
+  }
+
+  /** The recorded commands that the code has not issued again, up to the first one for which `isEnd` is true. */
+  unreached(isEnd: (command: Command) => boolean): Command[] {
+    const commands: Command[] = [];
+    for (let at = this.#next; ; at++) {
+      const command = this.#recorded[at];
+      if (command === undefined || isEnd(command)) return commands;
+      commands.push(command);
+    }
+  }
+
+  /** Passes over recorded commands that the code will not issue again. */
+  skip(count: number): void {
+    this.#recorded.fill(undefined, this.#next, this.#next + count);
+    this.#next += count;
+    this.#index += count;
+  }
+
   /** Position of the next command. */
   get nextIndex(): number {
     return this.#index + 1;
@@ -72,10 +99,8 @@ export class Commands {
     if (hash !== undefined) (command as { inputHash?: number }).inputHash = hash;
   }
 
-  /** Takes `recorded`, the next recorded command. Returns the error that ends the attempt if the code issued another one. */
+  /** Takes `recorded`, the next recorded command. If the code issued another one, leaves it and returns the mismatch. */
   match(recorded: Command, command: IssuedCommand, entry: Entry | undefined): ErrorMessage | undefined {
-    this.#recorded[this.#next] = undefined;
-    this.#next += 1;
     this.#delivered = undefined;
     const difference = replayDifference(recorded, command, this.#environment.codec.isRandomized === true);
     if (difference !== undefined)
@@ -84,12 +109,15 @@ export class Commands {
         { command, difference },
         entry === undefined ? undefined : callSite(entry),
       );
+    this.#recorded[this.#next] = undefined;
+    this.#next += 1;
     this.#index += 1;
     return undefined;
   }
 
   mismatch(recorded: Command, now: Mismatch["now"], place?: string): ErrorMessage {
-    const later = this.#recorded.slice(this.#next).filter((command) => command !== undefined);
+    const from = "command" in now ? this.#next + 1 : this.#next;
+    const later = this.#recorded.slice(from).filter((command) => command !== undefined);
     const mismatch = {
       start: this.#start,
       commandIndex: this.nextIndex,

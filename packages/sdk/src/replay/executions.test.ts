@@ -254,7 +254,8 @@ test("executions that no attempt asks for are aborted and dropped, also after on
   const left = new LeftExecutions();
   const execution = (invocationId: string): Execution => {
     const of = { completionId: 1, attempt: 1, fencingToken: 1, startedAt: 0, stopTimeoutMs: 10 };
-    return new Execution({ group: invocationId, invocationId, ...of });
+    const startedBy = { environment: {}, listenerFailed: assert.ifError };
+    return new Execution({ startedBy, group: invocationId, invocationId, ...of });
   };
   const [stopped, wanted, last] = [execution("a"), execution("b"), execution("c")];
   stopped.abort(new Error("cancelled"), 0);

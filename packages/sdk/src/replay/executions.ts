@@ -2,12 +2,18 @@
 import { BusyMap, stepKey, type StartMessage } from "@holdfast/protocol";
 
 import type { StepContext } from "../context.ts";
-import { readable } from "../errors.ts";
+import { CancelledError, isInstance, readable } from "../errors.ts";
+import { guardedController, type ListenerHost } from "./abort-listeners.ts";
 
 /** How the function ended. */
 export type ExecutionEnd =
   | { readonly kind: "returned"; readonly value: unknown }
   | { readonly kind: "threw"; readonly error: unknown };
+
+/** The attempt that started an execution. */
+interface StartingAttempt extends ListenerHost {
+  readonly cancelledLater?: ((reason: CancelledError) => void) | undefined;
+}
 
 /** One execution, and the argument that its function gets. */
 export class Execution implements StepContext {
@@ -35,8 +41,10 @@ export class Execution implements StepContext {
   #controller: AbortController | undefined = undefined;
   #abortReason: unknown = undefined;
   #restListeners: Array<() => void> | undefined = undefined;
+  readonly #attempt: StartingAttempt;
 
   constructor(of: {
+    readonly startedBy: StartingAttempt;
     readonly group: string;
     readonly invocationId: string;
     readonly completionId: number;
@@ -46,6 +54,7 @@ export class Execution implements StepContext {
     readonly startedAt: number;
     readonly stopTimeoutMs: number;
   }) {
+    this.#attempt = of.startedBy;
     this.group = of.group;
     this.invocationId = of.invocationId;
     this.completionId = of.completionId;
@@ -58,7 +67,7 @@ export class Execution implements StepContext {
 
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
-      this.#controller = new AbortController();
+      this.#controller = guardedController(this.#attempt);
       if (this.isAborted) this.#controller.abort(this.#abortReason);
     }
     return this.#controller.signal;
@@ -97,6 +106,8 @@ export class Execution implements StepContext {
 
   /** `blockMs`: how long the next execution waits for the end of this one. */
   abort(reason: unknown, now: number, blockMs = this.stopTimeoutMs): void {
+    // The function may watch `ctx.cancelSignal` of an attempt that has ended, and that no cancellation reaches.
+    if (isInstance(reason, CancelledError)) this.#attempt.cancelledLater?.(reason);
     if (this.isAborted) return;
     this.blocksUntil = now + blockMs;
     this.stopBy = now + this.stopTimeoutMs;

@@ -225,6 +225,10 @@ export function handlerError(error: unknown, nextRetryDelayMs: number | undefine
   };
 }
 
+export function withNote(error: ErrorMessage, note: string | undefined): ErrorMessage {
+  return note === undefined ? error : { ...error, message: `${error.message}\n${note}` };
+}
+
 export function protocolViolation(what: string): ErrorMessage {
   return {
     type: MessageType.Error,
@@ -251,7 +255,7 @@ export function messageTooLarge(cause: unknown): ErrorMessage {
 /** Characters of an error message that are logged. Some messages contain whole documents. */
 const SHOWN_MAX = 1_000;
 
-type Logged = { readonly start: StartMessage; readonly environment: Environment };
+export type Logged = { readonly start: StartMessage; readonly environment: Environment };
 
 export function logFailedAttempt(logged: Logged, { message, stacktrace }: ErrorMessage): void {
   log(logged, `attempt ${logged.start.attempt} failed: ${shown(message, stacktrace)}`);
@@ -268,6 +272,15 @@ export function logFailedStep(logged: Logged, name: string, failures: number, er
 /** Logs a rejection that nothing has handled so far. If the handler never does, this is its only trace. */
 export function logUnhandled(logged: Logged, reason: unknown): void {
   log(logged, `a promise was rejected that nothing awaits: ${shown(messageOf(reason), stackOf(reason))}`);
+}
+
+export function logFailedListener(logged: Logged, error: unknown): void {
+  log(logged, `an abort listener failed: ${shown(messageOf(error), stackOf(error))}`);
+}
+
+/** Logs a failure that ends a cancelled invocation instead of being retried. */
+export function logCancelledFailure(logged: Logged, { message, stacktrace }: ErrorMessage): void {
+  log(logged, `cancelled, so this failure is not retried: ${shown(message, stacktrace)}`, "warn");
 }
 
 /** Logs a call of `ctx` after the handler's end. It is ignored, and what awaits it waits forever. */
@@ -313,4 +326,12 @@ function log({ start, environment }: Logged, message: string, level: LogEntry["l
   } catch {
     // The user's log sink threw. That must not affect the invocation.
   }
+}
+
+/** Warning for a step that starts while an earlier execution is still running. */
+export function besideEarlier(name: string): string {
+  return (
+    `step ${JSON.stringify(name)} starts again although the function of an earlier execution ignored its signal and is still running. ` +
+    "Pass the step's `signal` on to what it calls, or set its option `stopTimeout`"
+  );
 }

@@ -246,7 +246,8 @@ export class OperationTable {
     if (this.#earlyCompletions.size === 0) return;
     const early = this.#earlyCompletions.get(id);
     if (early === undefined) return;
-    this.#earlyCompletions.delete(id);
+    // A call registers its id before its command is compared. After a mismatch, an undo step may need this result.
+    if (operation.kind !== "call id") this.#earlyCompletions.delete(id);
     this.complete(id, early);
   }
 

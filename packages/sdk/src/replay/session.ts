@@ -12,7 +12,7 @@
  * 1. Messages of the engine: the journal is loaded, and the handler is called.
  * 2. Notifications are delivered.
  * 3. The handler issues commands, which are compared with the journal or sent.
- * 4. A cancel rejects what the handler waits for.
+ * 4. A cancellation rejects what the handler waits for, and makes a failure outside a step final.
  * 5. The handler ends: its result is recorded, or its steps are undone.
  * 6. The attempt ends before the handler, which only waits.
  * 7. The attempt fails, and the session is closed.
@@ -24,7 +24,6 @@ import {
   KILLED,
   MessageType,
   SCHEMA_SIGNAL,
-  UNDO_PREFIX,
   type AwaitingSet,
   type Command,
   type EngineEnd,
@@ -44,18 +43,18 @@ import { retryAfterMs } from "../definition/retry.ts";
 import {
   CancelledError,
   NestedOperationError,
-  PauseError,
   readable,
   terminalErrorOf,
   TimeoutError,
   type TerminalError,
 } from "../errors.ts";
-import { describeIssues, type validate, type StandardSchema } from "../standard-schema.ts";
+import type { StandardSchema } from "../standard-schema.ts";
+import { guardedController } from "./abort-listeners.ts";
+import { Cancellations, storableFailureOf } from "./cancellations.ts";
 import { Commands, type CallSites, type Entry, type IssuedCommand } from "./commands.ts";
 import type { Environment } from "./environment.ts";
 import { groupOf } from "./executions.ts";
 import {
-  didNothing,
   failureOf,
   handlerError,
   logFailedAttempt,
@@ -66,6 +65,7 @@ import {
   messageOf,
   protocolViolation,
   USER_ERROR,
+  withNote,
   withNotUndone,
 } from "./failure.ts";
 import { forgottenOf, refuseForgotten } from "./forgotten.ts";
@@ -79,12 +79,13 @@ import {
   type OperationKind,
   type Reader,
 } from "./operations.ts";
+import { checkResult } from "./result-check.ts";
 import { isNote, SchemaNotes } from "./schema-notes.ts";
 import { RunStep, Steps, type StepOptions } from "./steps.ts";
 import { StoredValues } from "./stored-values.ts";
 import { decideEnd, type EndDecision } from "./suspension.ts";
 import { queueMicrotask } from "./turns.ts";
-import { runUndo, type StepUndo } from "./undo.ts";
+import { undoAll, type Undoable } from "./undo.ts";
 
 /** The handler that a session runs. */
 export interface Program {
@@ -102,12 +103,6 @@ type Outcome =
   | { readonly kind: "failed"; readonly error: TerminalError }
   /** The attempt fails. The invocation is retried or paused. */
   | { readonly kind: "threw"; readonly error: unknown };
-
-/** A step that is undone when the invocation fails. */
-interface Undoable {
-  readonly step: RunStep;
-  readonly undo: StepUndo;
-}
 
 export class Session implements SdkEnd {
   readonly start: StartMessage;
@@ -207,6 +202,7 @@ export class Session implements SdkEnd {
     else if (isIncoming(message)) this.#loadNotification(message);
     else if (message.type === MessageType.Input) this.#input = message;
     else this.#commands.load(message as Command);
+    this.#cancellations?.loaded(message);
     if (this.#entriesMissing === 0) queueMicrotask(() => this.#begin());
   }
 
@@ -291,7 +287,7 @@ export class Session implements SdkEnd {
 
   #enqueue(message: Incoming): void {
     this.#queue.push(message);
-    if (isCancel(message)) this.#cancelsAhead += 1;
+    if (isCancel(message)) this.#cancels.enqueue();
   }
 
   /** Call when a hold has ended, or when a new wait may want a signal that was delivered early. */
@@ -306,7 +302,8 @@ export class Session implements SdkEnd {
       this.#isDeliveryScheduled = false;
       if (this.#isOver || !this.#hasUndelivered || this.#holds > 0) return;
       this.#deliverNext();
-      if (this.#hasUndelivered) this.#deliverWhenQuiet();
+      const isHeld = this.#cancellations?.isHeld === true && !this.#operations.named.hasWanted;
+      if (this.#hasUndelivered && !isHeld) this.#deliverWhenQuiet();
     });
   }
 
@@ -318,7 +315,7 @@ export class Session implements SdkEnd {
       return;
     }
     const message = this.#queue[this.#next];
-    if (message === undefined) return;
+    if (message === undefined || (isCancel(message) && this.#holdCancel())) return;
     this.#queue[this.#next] = undefined;
     this.#next += 1;
     this.#delivered += 1;
@@ -350,7 +347,8 @@ export class Session implements SdkEnd {
     const operation = this.#operations.complete(notification.completionId, notification.result);
     if (operation === undefined) return;
     if (operation.step !== undefined) this.#steps.settled(operation.step as RunStep);
-    if (operation.call !== undefined) this.#learnCallee(operation.call, notification);
+    const callee = this.#cancellations?.lateCallee(operation, notification.result);
+    if (callee !== undefined) this.cancelInvocation(callee);
   }
 
   #acknowledge(completionId: number): void {
@@ -452,6 +450,7 @@ export class Session implements SdkEnd {
     }
     const mismatch = this.#commands.match(recorded, command, entry);
     if (mismatch !== undefined) this.#fail(mismatch);
+    if (this.#cancellations?.isHeld === true) this.#continueDeliveries();
     if (this.#commands.remaining === 0) this.#checkReplayWhenQuiet();
     return mismatch === undefined ? recorded : undefined;
   }
@@ -469,7 +468,7 @@ export class Session implements SdkEnd {
   ): Operation<Value> {
     const completionId = this.nextCompletionId(entry);
     const operation = new Operation(kind, name, { kind: "completion", id: completionId }, read);
-    if (this.#rejectIfCancelled(operation as Operation)) return operation;
+    if (this.#cancellations?.rejects(operation as Operation) === true) return operation;
     const issued = this.issue(build(completionId), entry);
     if (issued === undefined) return operation;
     if (issued.type === MessageType.Sleep) {
@@ -485,7 +484,7 @@ export class Session implements SdkEnd {
   /** Starts an operation without a command: another party settles it. */
   expect<Value>(kind: OperationKind, name: string, awaits: Awaited, read: Reader<Value>): Operation<Value> {
     const operation = new Operation(kind, name, awaits, read);
-    if (!this.#isOver && !this.#rejectIfCancelled(operation as Operation)) {
+    if (!this.#isOver && this.#cancellations?.rejects(operation as Operation) !== true) {
       this.#operations.add(operation as Operation);
       if (awaits.kind === "named signal") this.#continueDeliveries();
       this.#reconsiderEnd();
@@ -505,7 +504,7 @@ export class Session implements SdkEnd {
     const place = this.values.step(completionId);
     const read = this.values.reader(place);
     const operation = new Operation("run", name, { kind: "completion", id: completionId }, read);
-    if (this.#rejectIfCancelled(operation)) return operation.promise;
+    if (this.#cancellations?.rejects(operation) === true) return operation.promise;
     const mayStartLater = options !== undefined || !this.#steps.mayStart || this.notes.holdsSteps;
     const step = new RunStep(this.#steps, operation, {
       run,
@@ -520,11 +519,12 @@ export class Session implements SdkEnd {
       context: undoes?.context ?? (mayStartLater ? this.environment.contexts?.capture() : undefined),
       undoes,
     });
-    if (this.issue({ type: MessageType.Run, completionId, name }, entry) === undefined)
-      return operation.promise;
+    if (this.issue(runCommand(completionId, name, options), entry) === undefined) return operation.promise;
+    if (undoes !== undefined) this.#steps.hasBegunUndo = true;
     operation.step = step;
     this.#operations.add(operation);
     if (options?.undo !== undefined) this.#undoables.push({ step, undo: options.undo });
+    if (operation.isCancelled) step.drop(new CancelledError());
     if (operation.isSettled) return operation.promise;
     this.#steps.add(step);
     if (this.notes.holdsSteps) this.#reconsiderEnd();
@@ -592,49 +592,57 @@ export class Session implements SdkEnd {
 
   // -- 4. cancel --------------------------------------------------------------------------------------------------------
 
-  /** Number of cancels in the queue. */
-  #cancelsAhead = 0;
-  #hadCancel = false;
-  /** A cancel came while the handler waited for nothing. Its next wait gets it. */
-  #isCancelPending = false;
+  #cancellations: Cancellations | undefined = undefined;
+
+  get #cancels(): Cancellations {
+    this.#cancellations ??= new Cancellations(this.#commands, this.#operations, this.#steps, this.#undoables);
+    return this.#cancellations;
+  }
 
   /** True if the handler will get a cancel. */
   get isCancelAhead(): boolean {
-    return this.#cancelsAhead > 0;
+    return this.#cancellations?.isQueued === true;
   }
 
   /** True if the handler has got a cancel. */
   get isCancelBehind(): boolean {
-    return this.#hadCancel;
+    return this.#cancellations?.isDelivered === true;
+  }
+
+  get #isCancelled(): boolean {
+    return this.isCancelAhead || this.isCancelBehind;
+  }
+
+  get cancelSignal(): AbortSignal {
+    return this.#cancels.signal;
+  }
+
+  /** True if the next cancellation has to wait. Code that never repeats the commands before it fails as a mismatch. */
+  #holdCancel(): boolean {
+    this.#endGrace();
+    if (this.#cancels.hold()) this.#beginGrace();
+    else this.#checkReplayWhenQuiet();
+    return this.#cancels.isHeld;
   }
 
   #cancel(): void {
-    this.#cancelsAhead -= 1;
-    this.#hadCancel = true;
-    if (this.#isFinishing) return; // Undo functions and the like are not interrupted.
-    this.#isCancelPending = this.#operations.awaited().length === 0;
-    const error = new CancelledError();
-    for (const operation of this.#operations.unsettled()) {
-      operation.isCancelled = true;
-      operation.reject(error);
-    }
-    this.#steps.drop(error);
+    const { waitingOutcome } = this.#cancels;
+    this.#cancels.dequeue();
+    if (this.#failure !== undefined) this.#fail(this.#failure);
+    if (this.#isFinishing && waitingOutcome === undefined) return; // Undo functions and the like are not interrupted.
+    this.#cancels.interrupt();
+    if (waitingOutcome !== undefined)
+      this.#failTerminally(waitingOutcome).catch((error) => this.failWith(error));
   }
 
-  #rejectIfCancelled(operation: Operation): boolean {
-    if (!this.#isCancelPending) return false;
-    this.#isCancelPending = false;
-    operation.isCancelled = true;
-    operation.reject(new CancelledError());
-    return true;
-  }
-
-  /**
-   * Cancels a called invocation whose id arrives after the cancel. The engine cancels the calls that it knows, but this one was
-   * still on its way to it.
-   */
-  #learnCallee(call: Operation, { result }: Notification): void {
-    if (result.kind === "invocation-id" && call.isCancelled) this.cancelInvocation(result.id);
+  /** Ends a cancelled invocation whose handler has failed, possibly before it was called. */
+  #endAsCancelled(error: ErrorMessage): void {
+    this.#isFinishing = this.#hasHandlerStarted = true;
+    this.#failure = undefined;
+    const outcome = this.#cancels.beginEnding(error);
+    if (outcome !== undefined) this.#failTerminally(outcome).catch((thrown) => this.failWith(thrown));
+    this.#continueDeliveries();
+    this.#checkReplayWhenQuiet();
   }
 
   cancelInvocation(target: string, entry?: Entry): void {
@@ -649,16 +657,15 @@ export class Session implements SdkEnd {
   /** Waits for cleaning up that has to come before the output, because no replay follows that could make up for it. */
   beforeOutput: (() => Promise<void>) | undefined = undefined;
   /** Steps with an undo function, in the order in which they started. */
-  readonly #undoables: Undoable[] = [];
+  readonly #undoables: Array<Undoable<RunStep>> = [];
   /** The handler has returned, and its result is being recorded. Abandoned branches of the handler can issue nothing any more. */
   #isFinishing = false;
   /** The handler has ended for good, and no later call of `ctx` has been reported yet. */
   #reportsLateCall = false;
 
   #finish(result: Outcome): void {
-    if (this.#isOver) return;
+    if (this.#isOver || this.#cancellations?.isEnding === true) return;
     this.#isFinishing = true;
-    if (result.kind === "returned") this.#isCancelPending = false;
     const outcome = result.kind === "threw" ? { ...result, error: readable(result.error) } : result;
     const terminal = outcome.kind === "threw" ? terminalErrorOf(outcome.error) : undefined;
     this.#reportsLateCall = outcome.kind === "returned" || terminal !== undefined;
@@ -685,14 +692,11 @@ export class Session implements SdkEnd {
 
   /** The handler has no wait left at which a cancel could reach it. So if its result cannot be recorded, the cancel takes effect here. */
   async #succeedOrCancel(value: unknown): Promise<void> {
-    const isCancelled = (): boolean => this.isCancelAhead || this.isCancelBehind;
-    const next = this.peekRecorded();
-    // An undo that has begun goes on, also if the result would fit now.
-    const isUndoing = next?.type === MessageType.Run && next.name?.startsWith(UNDO_PREFIX) === true;
     try {
-      if (!isUndoing || !isCancelled()) return await this.#succeed(value);
+      // An undo that has begun goes on, also if the result would fit now.
+      if (!this.#isCancelled || !this.#cancels.isUndoNext) return await this.#succeed(value);
     } catch (error) {
-      if (!isCancelled()) throw error;
+      if (!this.#isCancelled) throw error;
       this.warn(`cancelled, because the result cannot be recorded: ${messageOf(error)}`);
     }
     this.#finish({ kind: "threw", error: new CancelledError() });
@@ -704,46 +708,23 @@ export class Session implements SdkEnd {
     refuseForgotten(forgottenOf(this.#operations.unsettled()));
     this.#forgetWaits();
     const { output } = this.#program;
-    const checked = output === undefined ? { value } : await this.#checkResult(output, value);
-    if (checked.issues !== undefined) {
-      throw new PauseError(
-        `the result does not fit the handler's output schema: ${describeIssues(checked.issues)}`,
-      );
-    }
-    const bytes = this.values.encode(checked.value, "result of the handler", this.values.output());
-    this.#output({ kind: "value", value: bytes });
-  }
-
-  #checkResult(output: StandardSchema, value: unknown): ReturnType<typeof validate> {
-    const answer = this.notes.validate(output, value);
-    return answer instanceof Promise ? this.notes.inTime(answer, "the result") : answer;
+    const checked = output === undefined ? value : (await checkResult(this.notes, output, value)).value;
+    const bytes = this.values.encode(checked, "result of the handler", this.values.output());
+    if (this.#cancellations?.isEnding !== true) this.#output({ kind: "value", value: bytes });
   }
 
   async #failTerminally(error: TerminalError): Promise<void> {
     this.#forgetWaits();
-    const notUndone: string[] = [];
-    for (const undoable of this.#undoables.toReversed()) {
-      if (didNothing(undoable.step.outcome)) continue;
-      const failed = await this.#undo(undoable);
-      if (failed !== undefined) notUndone.push(`${undoable.step.name}: ${failed.message}`);
-    }
-    const failure = failureOf(error);
+    const recorded = this.#cancellations?.recordedOutput();
+    if (recorded !== undefined) return this.#output(recorded.result);
+    const notUndone = await undoAll(this.#undoables, this.values, (step, name, run, options) => {
+      if (this.#isCancelled) this.#lastCompletionId = this.#cancels.idBeforeUndo(this.#lastCompletionId);
+      if (this.#isCancelled) this.#checkReplayWhenQuiet(); // The last recorded commands may have been skipped.
+      return this.run(name, run, options, undefined, step);
+    });
+    const failure = this.#isCancelled ? storableFailureOf(error) : failureOf(error);
     if (notUndone.length > 0) this.warn(`not undone, and left as it is: ${notUndone.join("; ")}`);
     this.#output({ kind: "failure", failure: withNotUndone(failure, notUndone) });
-  }
-
-  /** Undoes a step. Resolves with the error if the undo function threw a TerminalError, else with undefined. */
-  async #undo({ step, undo }: Undoable): Promise<TerminalError | undefined> {
-    try {
-      await runUndo(step, undo, this.values, (name, run, options) =>
-        this.run(name, run, options, undefined, step),
-      );
-      return undefined;
-    } catch (error) {
-      const outcome = terminalErrorOf(error);
-      if (outcome === undefined) throw error;
-      return outcome;
-    }
   }
 
   /** Drops all waits: the handler has returned, so nothing continues when they end. */
@@ -753,11 +734,12 @@ export class Session implements SdkEnd {
 
   #output(result: Result): void {
     const { beforeOutput } = this;
-    this.beforeOutput = undefined;
-    if (beforeOutput === undefined) {
-      this.issue({ type: MessageType.Output, result });
-      this.#complete();
+    const recorded = this.#cancellations?.recordedOutput();
+    // A recorded step is a mismatch. A cancellation then runs the undo steps, which need what `beforeOutput` removes.
+    if (beforeOutput === undefined || (this.#isCancelled && this.peekRecorded()?.type === MessageType.Run)) {
+      if (this.issue(recorded ?? { type: MessageType.Output, result }) !== undefined) this.#complete();
     } else {
+      this.beforeOutput = undefined;
       this.#steps.close(RETURNED, false);
       beforeOutput()
         .then(() => this.#output(result))
@@ -881,7 +863,7 @@ export class Session implements SdkEnd {
   /** Aborts when the attempt ends before the handler returns. */
   get abortSignal(): AbortSignal {
     if (this.#abortController === undefined) {
-      this.#abortController = new AbortController();
+      this.#abortController = guardedController(this.#steps);
       if (this.#abortReason !== undefined) this.#abortController.abort(this.#abortReason);
     }
     return this.#abortController.signal;
@@ -898,13 +880,16 @@ export class Session implements SdkEnd {
     );
   }
 
+  /** A failure outside of the steps. */
   #fail(error: ErrorMessage): void {
-    if (this.#isOver) return;
+    if (this.#isOver || this.#cancellations?.waitingOutcome !== undefined) return;
+    const verdict = this.#cancellations?.judge(error);
+    if (verdict === "final") return this.#endAsCancelled(error);
     if (error.code === USER_ERROR && this.#mustWaitForSteps()) {
       this.#failure = error;
       return;
     }
-    const explained = this.notes.explain(error);
+    const explained = withNote(this.notes.explain(error), verdict?.note);
     this.#end(explained);
     logFailedAttempt(this, explained);
   }
@@ -920,7 +905,7 @@ export class Session implements SdkEnd {
     // learns of the end, because it then asks which invocations still have functions here.
     if (error.code === USER_ERROR) this.#steps.leave();
     this.notes.flush();
-    this.#engine.receive(error);
+    this.#engine.receive(this.#isCancelled ? { ...error, sawCancel: true } : error);
     this.#close(new Error(error.message));
   }
 
@@ -952,6 +937,12 @@ export class Session implements SdkEnd {
 // Created once, because recording a stack would cost more than the rest of an attempt.
 const SUSPENDED = new Error("the attempt was suspended");
 const RETURNED = new Error("the handler has returned");
+
+function runCommand(completionId: number, name: string, options: StepOptions | undefined): IssuedCommand {
+  return options?.undo === undefined
+    ? { type: MessageType.Run, completionId, name, hasNoUndo: true }
+    : { type: MessageType.Run, completionId, name };
+}
 
 /** The number that a list of the Start has for a step; 0 if it has none. */
 function valueFor(values: ReadonlyArray<readonly [number, number]>, completionId: number): number {

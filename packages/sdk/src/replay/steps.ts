@@ -15,6 +15,7 @@ import type { RunOptions, StepContext } from "../context.ts";
 import { intervalMs, waitMs } from "../definition/durations.ts";
 import { retryAfterMs, retryDelayMs, stepRetryPolicy, type StepRetryPolicy } from "../definition/retry.ts";
 import {
+  amongCauses,
   isError,
   isPauseError,
   PauseError,
@@ -27,8 +28,10 @@ import type { CapturedContext } from "./async-contexts.ts";
 import type { Environment, ValuePlace } from "./environment.ts";
 import { Execution, FencingTokens, whenAllAtRest, type ExecutionEnd } from "./executions.ts";
 import {
+  besideEarlier,
   describeError,
   failureOf,
+  logFailedListener,
   logWarning,
   markRetried,
   markUnsure,
@@ -56,6 +59,11 @@ export class Steps {
   readonly drain: () => void;
   /** No function begins any more in this attempt. */
   isDraining = false;
+  hasBegunUndo = false;
+  /** The reason of `ctx.cancelSignal`, once the handler has read that signal and it has aborted. */
+  cancelReason: TerminalError | undefined = undefined;
+  /** Called when a later attempt cancels a function that this one started. */
+  cancelledLater: ((reason: TerminalError) => void) | undefined = undefined;
   /** While the notes hold steps, these wait after the replay too. `release` starts them. */
   readonly #notes: SchemaNotes;
   /** Steps that have started and are neither settled nor dropped. */
@@ -83,6 +91,15 @@ export class Steps {
 
   get invocationId(): string {
     return this.start.invocationId;
+  }
+
+  listenerFailed(error: unknown): void {
+    logFailedListener(this, error);
+  }
+
+  /** True once the attempt has ended or only waits for its output. */
+  get isClosed(): boolean {
+    return this.#isClosed;
   }
 
   get active(): readonly RunStep[] {
@@ -379,6 +396,7 @@ export class RunStep {
     this.state = "running";
     const { group, invocationId, environment } = this.#steps;
     const execution = new Execution({
+      startedBy: this.#steps,
       group,
       invocationId,
       completionId: this.completionId,
@@ -444,7 +462,8 @@ export class RunStep {
 
   #fail(error: unknown): void {
     this.#endExecution(error);
-    const outcome = terminalErrorOf(error);
+    // `ctx.cancelSignal` stays aborted, so a retry would fail in the same way.
+    const outcome = terminalErrorOf(error) ?? amongCauses(error, this.#steps.cancelReason);
     if (outcome !== undefined) this.#proposeFailure(outcome);
     else if (isPauseError(error)) this.#endAttempt(error, ErrorBehavior.Pause);
     else if (this.#retryPolicy === undefined || (isError(error) && ENDS_ATTEMPT in error))
@@ -570,13 +589,6 @@ const FAILED_EARLIER = new Error("it failed in an earlier attempt, and its back-
 
 function isExecuting({ end }: Execution): boolean {
   return end === undefined;
-}
-
-function besideEarlier(name: string): string {
-  return (
-    `step ${JSON.stringify(name)} starts again although the function of an earlier execution ignored its signal and is still running. ` +
-    "Pass the step's `signal` on to what it calls, or set its option `stopTimeout`"
-  );
 }
 
 function notUndone(name: string, { stopTimeoutMs }: Execution): PauseError {

@@ -2,6 +2,7 @@
 import { UNDO_PREFIX, type NotificationResult } from "@holdfast/protocol";
 
 import type { RunOptions, StepContext, Undo } from "../context.ts";
+import { terminalErrorOf } from "../errors.ts";
 import type { ValuePlace } from "./environment.ts";
 import { didNothing } from "./failure.ts";
 import type { StoredValues } from "./stored-values.ts";
@@ -20,12 +21,40 @@ export type StepUndo =
   | NonNullable<RunOptions<unknown>["undo"]>
   | { readonly [OWN_STEPS]: (runStep: RunUndoStep) => Promise<unknown> };
 
-export function runUndo(
-  step: {
-    readonly name: string;
-    readonly place: ValuePlace;
-    readonly outcome: NotificationResult | undefined;
-  },
+interface DoneStep {
+  readonly name: string;
+  readonly place: ValuePlace;
+  readonly outcome: NotificationResult | undefined;
+}
+
+/** A step that is undone when the invocation fails. */
+export interface Undoable<Step = DoneStep> {
+  readonly step: Step;
+  readonly undo: StepUndo;
+}
+
+/** Undoes steps, the last one first. Resolves with a line for each step whose undo function threw a TerminalError. */
+export async function undoAll<Step extends DoneStep>(
+  undoables: ReadonlyArray<Undoable<Step>>,
+  values: StoredValues,
+  runStep: (step: Step, ...args: Parameters<RunUndoStep>) => Promise<unknown>,
+): Promise<string[]> {
+  const notUndone: string[] = [];
+  for (const { step, undo } of undoables.toReversed()) {
+    if (didNothing(step.outcome)) continue;
+    try {
+      await runUndo(step, undo, values, (...args) => runStep(step, ...args));
+    } catch (error) {
+      const outcome = terminalErrorOf(error);
+      if (outcome === undefined) throw error;
+      notUndone.push(`${step.name}: ${outcome.message}`);
+    }
+  }
+  return notUndone;
+}
+
+function runUndo(
+  step: DoneStep,
   undo: StepUndo,
   values: StoredValues,
   runStep: RunUndoStep,

@@ -16,8 +16,9 @@ export const sdkMutants: readonly Mutant[] = [
     name: "notifications-all-at-once",
     breaks: "Notifications are delivered together, so combinators see another order on the replay.",
     file: `${REPLAY}session.ts`,
-    find: "this.#deliverNext();\n      if (this.#hasUndelivered) this.#deliverWhenQuiet();",
-    replace: "while (this.#hasUndelivered) this.#deliverNext();",
+    find: "this.#deliverNext();\n      const isHeld",
+    replace:
+      "do this.#deliverNext();\n      while (this.#hasUndelivered && !this.#cancellations?.isHeld);\n      const isHeld",
   },
   {
     name: "schema-runs-in-every-attempt",
@@ -51,9 +52,9 @@ export const sdkMutants: readonly Mutant[] = [
   {
     name: "undo-in-order-of-steps",
     breaks: "Steps are undone in the order in which they started.",
-    file: `${REPLAY}session.ts`,
-    find: "of this.#undoables.toReversed()) {",
-    replace: "of this.#undoables) {",
+    file: `${REPLAY}undo.ts`,
+    find: "of undoables.toReversed()) {",
+    replace: "of undoables) {",
   },
   {
     name: "step-key-of-the-attempt",
@@ -165,7 +166,7 @@ export const sdkMutants: readonly Mutant[] = [
   {
     name: "cancel-not-thrown",
     breaks: "A cancel does not interrupt the handler's wait.",
-    file: `${REPLAY}session.ts`,
+    file: `${REPLAY}cancellations.ts`,
     find: "operation.isCancelled = true;\n      operation.reject(error);",
     replace: "operation.isCancelled = true;",
   },
@@ -173,7 +174,7 @@ export const sdkMutants: readonly Mutant[] = [
     name: "cleaning-up-interrupted",
     breaks: "A cancel interrupts the undo of steps after a failure.",
     file: `${REPLAY}session.ts`,
-    find: "if (this.#isFinishing) return; // Undo functions and the like are not interrupted.",
+    find: "if (this.#isFinishing && waitingOutcome === undefined) return; // Undo functions and the like are not interrupted.",
     replace: "",
   },
   {

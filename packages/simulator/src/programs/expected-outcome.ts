@@ -31,7 +31,7 @@ const EITHER: Ending = { value: ANY, failure: ANY };
 
 /** The possible endings of a program that no outside client cancels or kills. `undefined` if any ending is possible. */
 export function expectedOutcome(program: Program): Ending | undefined {
-  const ending = endingOf(program.body, "");
+  const ending = endingOfProgram(program);
   return ending.value === ANY && ending.failure === ANY ? undefined : ending;
 }
 
@@ -45,6 +45,27 @@ function matches(pattern: unknown, value: unknown): boolean {
   if (pattern === ANY || pattern === value) return true;
   if (!Array.isArray(pattern) || !Array.isArray(value) || pattern.length !== value.length) return false;
   return pattern.every((part, index) => matches(part, value[index]));
+}
+
+/** Once a handler has cancelled itself, a failure outside a step ends it as cancelled. No `catch` of the program prevents that. */
+function endingOfProgram({ body }: Program): Ending {
+  const ending = endingOf(body, "");
+  const nodes = ownNodes(body);
+  const mayFail = (node: Node): boolean =>
+    node.kind === "unstable" || (node.kind === "throw" && node.error !== "terminal");
+  if (!nodes.some(({ kind }) => kind === "cancel-self") || !nodes.some(mayFail)) return ending;
+  return { ...ending, failure: eitherFailure(ending.failure, "Cancelled") ?? ANY };
+}
+
+/** The nodes that one invocation runs, without those of its callees. */
+function ownNodes(body: readonly Node[]): Node[] {
+  return body.flatMap((node) => {
+    if (node.kind === "branches") return ownNodes(node.branches.flat());
+    if (node.kind === "overlap") return ownNodes([node.first, ...node.meanwhile]);
+    if (node.kind === "loop") return ownNodes(node.body);
+    if (node.kind === "try") return ownNodes([...node.body, ...(node.rescue ?? []), ...(node.always ?? [])]);
+    return [node];
+  });
 }
 
 function endingOf(body: readonly Node[], place: string): Ending {
@@ -77,7 +98,7 @@ function endingOfNode(node: Node, place: string): Ending {
     case "call":
       // Others may share its callee, or have started its workflow.
       if (node.cancel || node.idempotencyKey !== undefined || isPool(node.program)) return EITHER;
-      return endingOf(node.program.body, "");
+      return endingOfProgram(node.program);
     case "send":
       return endingOfSend(node);
     case "foreign":
@@ -141,7 +162,7 @@ function isPool({ target }: Program): boolean {
 }
 
 function endingOfSend(node: Extract<Node, { kind: "send" }>): Ending {
-  const own = node.id !== undefined || isPool(node.program) ? EITHER : endingOf(node.program.body, "");
+  const own = node.id !== undefined || isPool(node.program) ? EITHER : endingOfProgram(node.program);
   const isCancelled = node.after.some((after) => after === "cancel" || after === "cancel-by-id");
   const uses = node.after.map((after): Ending => {
     if (after === "attach" || after === "attach-address") return isCancelled ? EITHER : own;

@@ -1,0 +1,285 @@
+/**
+ * The cancellations of one attempt: when the handler receives each one, and how the invocation ends if the handler fails.
+ *
+ * A replay delivers notifications without waiting for promises that are not from `ctx`, such as the timer of a library. An early
+ * result is kept until its command is issued. An early cancellation would interrupt another wait than it did the first time. So a
+ * cancellation is held until the handler has repeated every command that it issued before it received that cancellation.
+ *
+ * A failure outside a step is not recorded, so a replay after a crash may fail elsewhere, or not at all. The recorded undo steps and
+ * the recorded output therefore take precedence over what the code does at their position.
+ */
+import {
+  completionIdsOf,
+  isCommandType,
+  isUndoName,
+  JOURNAL_MISMATCH,
+  MessageType,
+  type Command,
+  type EngineMessage,
+  type ErrorMessage,
+  type Failure,
+  type NotificationResult,
+  type OutputCommand,
+} from "@holdfast/protocol";
+
+import { CancelledError, type TerminalError } from "../errors.ts";
+import { guardedController } from "./abort-listeners.ts";
+import type { Commands } from "./commands.ts";
+import { failureOf, handlerError, logCancelledFailure, USER_ERROR } from "./failure.ts";
+import type { Operation, OperationTable } from "./operations.ts";
+import type { Steps } from "./steps.ts";
+import type { Undoable } from "./undo.ts";
+
+interface Queued {
+  /** Number of recorded commands that the handler issued before it received this cancellation. */
+  commandsBefore: number;
+  /** Completion ids of the results that follow this cancellation in the journal. */
+  readonly laterResults: Set<number>;
+}
+
+/** More completion ids than an attempt can have used without recording them. */
+const UNDO_ID_GAP = 1_000_000;
+
+/** Created with the first cancellation or the first use of `ctx.cancelSignal`, because most attempts have neither. */
+export class Cancellations {
+  /** True once a cancellation has been delivered. */
+  isDelivered = false;
+  /** The next notification is a cancellation that waits for the replay of the commands before it. */
+  isHeld = false;
+  /** The handler has failed. The session ends the invocation, and ignores the handler from now on. */
+  isEnding = false;
+  /** The outcome of such an invocation, while its cancellation is still queued. */
+  waitingOutcome: CancelledError | undefined = undefined;
+  readonly #commands: Commands;
+  readonly #operations: OperationTable;
+  readonly #steps: Steps;
+  readonly #undoables: readonly Undoable[];
+  readonly #queued: Queued[] = [];
+  /** A cancellation was delivered while the handler awaited no operation. The next operation is rejected. */
+  #isPending = false;
+  #highestSkippedId = 0;
+  #controller: AbortController | undefined = undefined;
+  #reason: CancelledError | undefined = undefined;
+
+  constructor(commands: Commands, operations: OperationTable, steps: Steps, undoables: readonly Undoable[]) {
+    this.#commands = commands;
+    this.#operations = operations;
+    this.#steps = steps;
+    this.#undoables = undoables;
+    steps.cancelledLater = (reason) => {
+      if (!steps.isClosed) return;
+      this.#reason ??= reason;
+      this.#abortSignal();
+    };
+  }
+
+  // -- delivery ---------------------------------------------------------------------------------------------------------
+
+  /** True if a cancellation is waiting for its delivery. */
+  get isQueued(): boolean {
+    return this.#queued.length > 0;
+  }
+
+  enqueue(): void {
+    this.#queued.push({ commandsBefore: this.#commands.recorded, laterResults: new Set() });
+  }
+
+  /**
+   * Call after each entry of the stored journal. A command that was in flight when the engine recorded a cancellation follows it in
+   * the journal, although the handler issued the command first.
+   */
+  loaded(message: EngineMessage): void {
+    const last = this.#queued.at(-1);
+    if (last === undefined) return;
+    if (!isCommandType(message.type)) {
+      if ("completionId" in message) last.laterResults.add(message.completionId);
+    } else if (last.commandsBefore === this.#commands.recorded - 1) {
+      const { isAlongside, afterResult } = message as Command;
+      if (isAlongside === true || (afterResult !== undefined && !last.laterResults.has(afterResult)))
+        last.commandsBefore += 1;
+    }
+  }
+
+  /** Call when a cancellation is the next notification. Returns true if it has to wait. */
+  hold(): boolean {
+    this.isHeld = !this.isEnding && this.#commands.replayed < (this.#queued[0]?.commandsBefore ?? 0);
+    return this.isHeld;
+  }
+
+  dequeue(): void {
+    this.#queued.shift();
+    this.isDelivered = true;
+    this.waitingOutcome = undefined;
+  }
+
+  /** Rejects the operations in flight, and aborts their steps and the signal. */
+  interrupt(): void {
+    const isIdle = this.#operations.awaited().length === 0;
+    const error = new CancelledError();
+    for (const operation of this.#operations.unsettled()) {
+      operation.isCancelled = true;
+      operation.reject(error);
+    }
+    this.#steps.drop(error);
+    this.#reason ??= error;
+    // Operations that abort listeners start are cleanup: they are not rejected, and do not use up a pending cancellation.
+    this.#abortSignal();
+    this.#isPending = isIdle && !this.isEnding;
+  }
+
+  /** `ctx.cancelSignal`. */
+  get signal(): AbortSignal {
+    if (this.#controller === undefined) {
+      this.#controller = guardedController(this.#steps);
+      this.#abortSignal();
+    }
+    return this.#controller.signal;
+  }
+
+  #abortSignal(): void {
+    if (this.#controller === undefined || this.#reason === undefined) return;
+    this.#steps.cancelReason = this.#reason;
+    this.#controller.abort(this.#reason);
+  }
+
+  /** Rejects a new operation if a cancellation is pending. Returns true if its command must not be issued. */
+  rejects(operation: Operation): boolean {
+    if (!this.#isPending) return false;
+    const { kind, awaits } = operation;
+    const recorded = this.#commands.peek();
+    // The command was in flight when the cancellation arrived, so it is in the journal.
+    const isRecorded =
+      awaits.kind === "completion" && recorded !== undefined && completionIdsOf(recorded).includes(awaits.id);
+    // The id of a call leaves the cancellation to the call itself. Older SDKs did not, and recorded the call.
+    this.#isPending = kind === "call id" && !isRecorded;
+    operation.isCancelled = true;
+    operation.reject(new CancelledError());
+    return !isRecorded || kind === "call id";
+  }
+
+  /**
+   * The id of a called invocation that the session has to cancel, because the id arrived after the cancellation. The engine cancels
+   * the calls that it knows, but this one was still in flight.
+   */
+  lateCallee({ call }: Operation, result: NotificationResult): string | undefined {
+    // An attempt that failed before it reached the call has recorded its undo steps without that command.
+    return result.kind === "invocation-id" && call?.isCancelled === true && !this.isUndoNext
+      ? result.id
+      : undefined;
+  }
+
+  // -- the end after a failure ------------------------------------------------------------------------------------------
+
+  /** "final" if this failure outside a step ends the invocation. Otherwise the attempt fails, with the note if there is one. */
+  judge({ code }: ErrorMessage): "final" | { readonly note: string } | undefined {
+    const { start, environment, hasBegunUndo, isClosed } = this.#steps;
+    if ((!this.isQueued && !this.isDelivered) || this.isEnding || hasBegunUndo || isClosed) return undefined;
+    if (code !== USER_ERROR && code !== JOURNAL_MISMATCH) return undefined;
+    const unreached = this.#unreached();
+    // Replay checks and the test engine's `replay: "always"` exist to report code that does not get through its journal.
+    if (start.isTrial === true && unreached.length > 0) return undefined;
+    if (code === JOURNAL_MISMATCH && (start.isTrial === true || environment.isWatched === true))
+      return undefined;
+    // The undo function of a step is known only once the code has reached the step. No undo is left out, or run out of order.
+    const step = unreached.find(({ type, hasNoUndo }) => type === MessageType.Run && hasNoUndo !== true);
+    if (step === undefined) return "final";
+    const note =
+      `The invocation is cancelled, but the replay failed before step ${JSON.stringify(step.name ?? "")}, which may have to be undone. ` +
+      `Fix the handler, or end the invocation without its undo steps: holdfast invocations kill ${start.invocationId}`;
+    return { note };
+  }
+
+  /**
+   * Call after a final failure. Returns the outcome if the undo steps can begin. They wait for the delivery of the cancellation, so
+   * that they see the same step results whether or not a later replay fails at this point again.
+   */
+  beginEnding(error: ErrorMessage): CancelledError | undefined {
+    const outcome = cancelledAfter(error);
+    logCancelledFailure(this.#steps, error);
+    this.isEnding = true;
+    this.#skipUnreached();
+    this.#steps.drop(outcome);
+    if (this.isDelivered) return outcome;
+    this.waitingOutcome = outcome;
+    return undefined;
+  }
+
+  /** True if the next recorded command is an undo step. */
+  get isUndoNext(): boolean {
+    const recorded = this.#commands.peek();
+    return recorded !== undefined && this.#isUndo(recorded);
+  }
+
+  /** The output of an attempt that was lost before its end, if it takes precedence over the outcome of this attempt. */
+  recordedOutput(): OutputCommand | undefined {
+    this.#skipUnreached();
+    const recorded = this.#commands.peek();
+    return recorded?.type === MessageType.Output && (this.isEnding || this.#steps.hasBegunUndo)
+      ? recorded
+      : undefined;
+  }
+
+  /** Call before each undo step, with the last completion id that was used. Returns the id that precedes the id of the step. */
+  idBeforeUndo(lastId: number): number {
+    this.#skipUnreached();
+    const recorded = this.#commands.peek();
+    if (recorded === undefined) {
+      this.#isPending = false;
+      // A step may have run although a crash lost its command. If this attempt stopped short of that step, an undo must not get
+      // its completion id, and with it its idempotency key.
+      const needsGap = !this.#steps.hasBegunUndo && (this.isEnding || this.#controller !== undefined);
+      return Math.max(lastId, this.#highestSkippedId) + (needsGap ? UNDO_ID_GAP : 0);
+    }
+    const isRun = recorded.type === MessageType.Run;
+    // Older SDKs let a pending cancellation reject the first undo step, which then used a completion id and left no command.
+    if (isRun && (recorded.hasNoUndo === true || recorded.completionId === lastId + 1))
+      this.#isPending = false;
+    return isRun && this.#isUndo(recorded) && !this.#isPending ? recorded.completionId - 1 : lastId;
+  }
+
+  /** Recorded commands of the handler that the code has not repeated. Recorded undo steps and the output follow them. */
+  #unreached(): readonly Command[] {
+    return this.#commands.unreached(
+      (command) => command.type === MessageType.Output || this.#isUndo(command),
+    );
+  }
+
+  /** A handler may give one of its own steps a name with the prefix of undo steps, so the rest of the name is checked too. */
+  #isUndo({ type, name = "" }: Command): boolean {
+    return (
+      type === MessageType.Run &&
+      isUndoName(name) &&
+      this.#undoables.some(({ step }) => name.endsWith(step.name.toWellFormed()))
+    );
+  }
+
+  #skipUnreached(): void {
+    if (!this.isEnding) return;
+    const commands = this.#unreached();
+    for (const id of commands.flatMap(completionIdsOf))
+      this.#highestSkippedId = Math.max(this.#highestSkippedId, id);
+    this.#commands.skip(commands.length);
+  }
+}
+
+/** Longest message and stack of the error that is stored as the cause of a cancellation, in characters. */
+const CAUSE_LENGTH_MAX = 1_000;
+
+/**
+ * The outcome of a cancelled invocation whose handler failed. Its message is constant, so that a replay with another error has the
+ * same output. The cause is a copy without fields, because some libraries attach whole requests to their errors.
+ */
+function cancelledAfter({ message, stacktrace }: ErrorMessage): CancelledError {
+  const cause = new Error(message.slice(0, CAUSE_LENGTH_MAX).toWellFormed());
+  cause.stack = stacktrace.slice(0, CAUSE_LENGTH_MAX).toWellFormed();
+  return Object.defineProperty(new CancelledError(), "cause", { value: cause });
+}
+
+/** The failure of a cancelled invocation. An error whose data cannot be stored would otherwise pause the invocation. */
+export function storableFailureOf(error: TerminalError): Failure {
+  try {
+    return failureOf(error);
+  } catch (unstorable) {
+    return failureOf(cancelledAfter(handlerError(unstorable, undefined)));
+  }
+}

@@ -1,0 +1,18 @@
+/** Checks the result of a handler against its output schema. */
+import { PauseError } from "../errors.ts";
+import { describeIssues, type StandardSchema } from "../standard-schema.ts";
+import type { SchemaNotes } from "./schema-notes.ts";
+
+/** Resolves with the output of the schema. Rejects with a PauseError if the schema rejects the result. */
+export async function checkResult(
+  notes: SchemaNotes,
+  schema: StandardSchema,
+  value: unknown,
+): Promise<{ readonly value: unknown }> {
+  const answer = notes.validate(schema, value);
+  const checked = await (answer instanceof Promise ? notes.inTime(answer, "the result") : answer);
+  if (checked.issues === undefined) return checked;
+  throw new PauseError(
+    `the result does not fit the handler's output schema: ${describeIssues(checked.issues)}`,
+  );
+}
