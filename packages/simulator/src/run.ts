@@ -7,6 +7,7 @@ import type { Tables } from "@holdfast/engine";
 
 import type { RestFacts } from "./invariants/monitor.ts";
 import type { WorldEvent } from "./invariants/world-event.ts";
+import { ALWAYS_THROWN } from "./programs/interpret-library.ts";
 import { programServices } from "./programs/services.ts";
 import { createRandom } from "./random.ts";
 import { addressOf, Chaos } from "./world/chaos.ts";
@@ -141,7 +142,7 @@ async function settle(world: World, observers: readonly Observer[], plan: Plan):
     if (tables === undefined) continue;
     const unfinished = unfinishedIn(tables);
     // A full journal takes no signal either, so the invocation may wait for ever.
-    for (const id of unfinished.full) world.clients.act(id, "cancel");
+    for (const id of [...unfinished.full, ...unfinished.broken]) world.clients.act(id, "cancel");
     for (const id of unfinished.paused) {
       const count = (resumes.get(id) ?? 0) + 1;
       resumes.set(id, count);
@@ -208,19 +209,27 @@ type Unfinished = {
   readonly count: number;
   readonly paused: readonly string[];
   readonly full: readonly string[];
+  /** Not cancelled yet, and failing in every attempt. */
+  readonly broken: readonly string[];
 };
 
 function unfinishedIn(tables: Tables): Unfinished {
   let count = 0;
   const paused: string[] = [];
   const full: string[] = [];
+  const broken: string[] = [];
   for (const [id, row] of tables.invocations.all()) {
     if (row.status === "completed") continue;
     count += 1;
     if (row.journalLength >= tables.settings.journalEntriesMax && row.cancelledInAttempt === 0) full.push(id);
+    else if (
+      row.cancelledInAttempt === 0 &&
+      row.events.some(({ message }) => message.includes(ALWAYS_THROWN))
+    )
+      broken.push(id);
     else if (row.status === "paused") paused.push(id);
   }
-  return { count, paused, full };
+  return { count, paused, full, broken };
 }
 
 function describeUnfinished(tables: Tables): string {

@@ -7,6 +7,7 @@ import type { HistoryTheme } from "../../engine/src/testing/history-theme.ts";
 import { ratesHistory } from "../../engine/src/testing/rates-history.ts";
 import { scheduleHistories } from "./model/history-schedules.ts";
 import type { Random } from "./random.ts";
+import { withCancels } from "./world/plan-cancels.ts";
 import { withRates } from "./world/plan-rates.ts";
 import { withSchedules } from "./world/plan-schedules.ts";
 import { withSince } from "./world/plan-since.ts";
@@ -20,6 +21,7 @@ export type Theme = {
 };
 
 export const THEMES: Readonly<Record<string, Theme>> = {
+  cancels: { plan: withCancels },
   since: { plan: withSince },
   rates: { plan: withRates, history: ratesHistory },
   schedules: { plan: withSchedules, history: scheduleHistories },

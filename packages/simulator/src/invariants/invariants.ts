@@ -9,6 +9,7 @@ import { ModelMonitor } from "../model/model-monitor.ts";
 import { ActMonitor } from "./acts.ts";
 import { AgreementMonitor } from "./agreement.ts";
 import { AttemptMonitor } from "./attempts.ts";
+import { CancellationMonitor } from "./cancellations.ts";
 import { type Account, DurableFold } from "./durable-fold.ts";
 import { ExecutionMonitor } from "./executions.ts";
 import { LogMonitor } from "./log.ts";
@@ -58,6 +59,11 @@ export class Invariants {
       new ActMonitor(judge, this.#fold, this.#log.shadow),
       new RecoveryMonitor(judge, this.#fold),
       new AgreementMonitor(judge, this.#fold, impossible, accidents),
+      new CancellationMonitor(
+        judge,
+        this.#fold,
+        impossible.includes("journal-mismatch") ? accidents : undefined,
+      ),
       new OperatorMonitor(judge, this.#fold),
       new StepKeyMonitor(judge, this.#fold),
       new ModelMonitor(judge, this.#fold.tables),

@@ -2,6 +2,7 @@
 
 import type { Mutant } from "./mutant.ts";
 import { bucketMutants } from "./mutants-buckets.ts";
+import { cancelMutants } from "./mutants-cancels.ts";
 import { clusterMutants } from "./mutants-cluster.ts";
 import { foldMutants } from "./mutants-fold.ts";
 import { logMutants } from "./mutants-log.ts";
@@ -19,4 +20,5 @@ export const mutants: readonly Mutant[] = [
   ...rateMutants,
   ...scheduleMutants,
   ...sdkMutants,
+  ...cancelMutants,
 ];

@@ -132,6 +132,10 @@ function endingOfNode(node: Node, place: string): Ending {
       return endingOfTry(node, place);
     case "throw":
       return node.error === "terminal" ? { failure: thrown(place) } : { value: "passed" };
+    case "broken":
+      return { failure: ANY };
+    case "flicker":
+    case "library":
     case "unstable":
       return { value: place };
     case "settle-awakeable":

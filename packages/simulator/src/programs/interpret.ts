@@ -6,6 +6,7 @@
 import { CancelledError, PauseError, RetryableError, TerminalError } from "@holdfast/sdk";
 
 import { interpretCall, interpretDeadlock, interpretForeign, interpretSend } from "./interpret-calls.ts";
+import { interpretBroken, interpretFlicker, interpretLibrary } from "./interpret-library.ts";
 import { increment, touchState } from "./interpret-state.ts";
 import { interpretRun } from "./interpret-steps.ts";
 import {
@@ -99,6 +100,12 @@ async function interpret(scope: Scope, node: Node, place: string): Promise<unkno
       return attempt(scope, node, place);
     case "throw":
       return fail(scope, node, place);
+    case "broken":
+      return interpretBroken(scope, node, place);
+    case "flicker":
+      return interpretFlicker(scope, place);
+    case "library":
+      return interpretLibrary(scope, node, place);
     case "unstable":
       return unstable(scope, place);
   }

@@ -67,6 +67,9 @@ type NodeOfKind =
   | LoopNode
   | TryNode
   | ThrowNode
+  | BrokenNode
+  | LibraryNode
+  | FlickerNode
   | UnstableNode;
 
 /**
@@ -269,6 +272,28 @@ export type ThrowNode = {
   readonly times: number;
   readonly first?: true;
 };
+
+/** Throws in every attempt, so only a cancellation or a kill ends the invocation. */
+export type BrokenNode = {
+  readonly kind: "broken";
+  readonly error: "ordinary" | "pause";
+  /** It first cancels its own invocation, so the failure is in flight when the cancellation is recorded. */
+  readonly cancelsItself: boolean;
+};
+
+/**
+ * Steps with undo functions, run by a library that waits for its own timers between them. The library wraps their errors, or swallows
+ * them and watches `ctx.cancelSignal`. Its timers make races differ on a replay, so it is the last node of a program.
+ */
+export type LibraryNode = {
+  readonly kind: "library";
+  readonly errors: "wraps" | "swallows";
+  readonly steps: number;
+  readonly pauseMs: number;
+};
+
+/** Throws in every second attempt, also on a replay before the recorded steps. */
+export type FlickerNode = { readonly kind: "flicker" };
 
 /** A step whose name depends on the attempt: the replay finds another journal than it would write. */
 export type UnstableNode = { readonly kind: "unstable" };

@@ -91,7 +91,10 @@ export const VERBS = [
   "undo",
 ] as const;
 
-export type Verb = (typeof VERBS)[number];
+/** Verbs that only the theme "cancels" draws. Coverage does not require them. */
+type CancelVerb = "throw-always" | "throw-on-replay" | "error-wrapped" | "cancel-signal";
+
+export type Verb = (typeof VERBS)[number] | CancelVerb;
 
 /** A sleep, or delay, of at least this long ends the attempt. Ms. */
 export const LONG_MS = 3_600_000;
@@ -137,6 +140,12 @@ export function verbsOf(node: Node): readonly Verb[] {
       ];
     case "throw":
       return [`throw-${node.error}`];
+    case "broken":
+      return ["throw-always"];
+    case "flicker":
+      return ["throw-on-replay"];
+    case "library":
+      return [node.errors === "wraps" ? "error-wrapped" : "cancel-signal"];
     case "cancel-self":
     case "send-signal":
     case "increment":

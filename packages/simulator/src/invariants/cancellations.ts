@@ -1,0 +1,76 @@
+/**
+ * CAN-4: a cancellation takes effect. An attempt that has received one is retried only for the failure of a step, or because its replay
+ * did not reach a step that may have to be undone. An invocation that ends as cancelled has begun the undo of each such step.
+ */
+
+import { isCancel } from "@holdfast/engine";
+import { isCommandType, isUndoName, MessageType, UNDO_PREFIX, type Failure } from "@holdfast/protocol";
+
+import type { Account, DurableFold, Step } from "./durable-fold.ts";
+import { endOf, messageOf } from "./entries.ts";
+import type { Judge, Monitor } from "./monitor.ts";
+
+/** Of an attempt that ended because the handler, or one of its steps, threw. */
+const USER_ERROR = 500;
+
+export class CancellationMonitor implements Monitor {
+  readonly ids = ["CAN-4"];
+  readonly #judge: Judge;
+  readonly #fold: DurableFold;
+  readonly #accidents: RegExp | undefined;
+
+  /** `accidents`: the errors that programs throw; undefined if they may also differ from their journals. */
+  constructor(judge: Judge, fold: DurableFold, accidents: RegExp | undefined) {
+    this.#judge = judge;
+    this.#fold = fold;
+    this.#accidents = accidents;
+  }
+
+  follow({ record: { body }, outcome }: Step): void {
+    if (body.kind !== "attempt-messages" || !outcome.ok) return;
+    const account = this.#fold.account(body.id);
+    const end = endOf(body);
+    if (account === undefined || end === undefined) return;
+    const cancel = account.entries.find(isCancel);
+    if (cancel === undefined) return;
+    const result = account.outcome?.result;
+    if (end.type === MessageType.End && result?.kind === "failure") this.#checkEnd(account, result.failure);
+    if (end.type !== MessageType.Error || end.code !== USER_ERROR) return;
+    if (cancel.attempt === body.attempt && end.sawCancel !== true) return;
+    this.#judge.holds(
+      "CAN-4",
+      end.relatedCommandType === MessageType.Run || end.message.includes("may have to be undone"),
+      () => `${body.id} was cancelled, and attempt ${body.attempt} is retried after: ${end.message}`,
+    );
+  }
+
+  #checkEnd({ id, entries }: Account, { metadata }: Failure): void {
+    const fields = new Map(metadata);
+    if (fields.get("holdfast.name") !== "CancelledError") return;
+    // A cancellation also ends a replay that differs from its journal, which would otherwise go unnoticed.
+    const cause = fields.get("holdfast.cause");
+    this.#judge.holds(
+      "CAN-4",
+      cause === undefined || this.#accidents?.test(cause) !== false,
+      () => `${id} ended as cancelled after an error that its program never throws: ${cause}`,
+    );
+    const left = new Map<number, string>();
+    const undone = new Set<string>();
+    for (const entry of entries) {
+      if (!isCommandType(entry.type) && entry.type !== MessageType.RunCompletion) continue;
+      const message = messageOf(entry);
+      if (message.type === MessageType.RunCompletion && message.result.kind === "failure")
+        left.delete(message.completionId);
+      if (message.type !== MessageType.Run) continue;
+      const { name = "", completionId, hasNoUndo } = message;
+      if (isUndoName(name)) undone.add(name.slice(UNDO_PREFIX.length));
+      else if (hasNoUndo !== true) left.set(completionId, name);
+    }
+    for (const name of left.values())
+      this.#judge.holds(
+        "CAN-4",
+        undone.has(name),
+        () => `${id} ended as cancelled without the undo of "${name}"`,
+      );
+  }
+}

@@ -1,0 +1,57 @@
+/** Seeded bugs of cancellation: handlers that fail, and `ctx.cancelSignal`. */
+
+import type { Mutant } from "./mutant.ts";
+
+const CANCELLATIONS = "packages/sdk/src/replay/cancellations.ts";
+
+export const cancelMutants: readonly Mutant[] = [
+  {
+    name: "wrapped-cancellation-retried",
+    theme: "cancels",
+    breaks: "An error that a library throws in place of the cancellation is retried.",
+    file: CANCELLATIONS,
+    find: 'if (step === undefined) return "final";',
+    replace: 'if (step === undefined) return this.isDelivered ? undefined : "final";',
+  },
+  {
+    name: "failure-before-cancellation-retried",
+    theme: "cancels",
+    breaks: "A handler that fails before its replay reaches the cancellation is retried.",
+    file: CANCELLATIONS,
+    find: 'if (step === undefined) return "final";',
+    replace: 'if (step === undefined) return this.isDelivered ? "final" : undefined;',
+  },
+  {
+    name: "unreached-undo-dropped",
+    theme: "cancels",
+    breaks: "A cancelled invocation ends without the undo of a step that its replay did not reach.",
+    file: CANCELLATIONS,
+    find: "type === MessageType.Run && hasNoUndo !== true",
+    replace: "false",
+  },
+  {
+    name: "cancellation-overtakes-replay",
+    theme: "cancels",
+    breaks:
+      "A replay delivers the cancellation while the handler waits for a timer before its recorded steps.",
+    file: CANCELLATIONS,
+    find: "!this.isEnding && this.#commands.replayed <",
+    replace: "false && this.#commands.replayed <",
+  },
+  {
+    name: "pending-cancellation-rejects-undo",
+    theme: "cancels",
+    breaks: "A cancellation that found no wait rejects the first undo step.",
+    file: CANCELLATIONS,
+    find: "this.#isPending = false;\n      // A step may",
+    replace: "// A step may",
+  },
+  {
+    name: "failure-crosses-cancellation",
+    theme: "cancels",
+    breaks: "An invocation backs off or pauses although its cancellation arrived during the failed attempt.",
+    file: "packages/engine/src/rules/attempt-end.ts",
+    find: "if (missedCancel(fold, row, failure)) {",
+    replace: "if (false) {",
+  },
+];

@@ -1,0 +1,39 @@
+/** Interprets code that stands between a handler and its steps, as libraries do, and code that always fails. */
+
+import { PauseError } from "@holdfast/sdk";
+
+import type { BrokenNode, LibraryNode } from "./program.ts";
+import { ledgerStep, note, type Scope } from "./scope.ts";
+
+/** Part of the message of every error that a `broken` node throws. */
+export const ALWAYS_THROWN = "always thrown at ";
+
+/** Runs steps with a timer of its own before each. It never lets a CancelledError through. */
+export async function interpretLibrary(scope: Scope, node: LibraryNode, place: string): Promise<string> {
+  const { ctx, host } = scope;
+  const signal = node.errors === "swallows" ? ctx.cancelSignal : undefined;
+  for (let index = 0; index < node.steps; index++) {
+    if (index > 0) await host.sleepInStep(node.pauseMs);
+    if (signal?.aborted === true) break;
+    const name = `library ${place}.${index}`;
+    const undo = ledgerStep(scope, `undo ${name}`, () => note(scope, "undo"));
+    const run = ledgerStep(scope, name, (stopped) => host.sleepInStep(node.pauseMs, stopped));
+    try {
+      await ctx.run(name, run, { undo: (_result, step) => undo(step) });
+    } catch (cause) {
+      if (signal === undefined) throw new Error(`thrown at ${place}: the library failed`, { cause });
+    }
+  }
+  if (signal?.aborted === true) throw new Error(`thrown at ${place}: the library was aborted`);
+  return place;
+}
+
+export function interpretFlicker({ ctx }: Scope, place: string): string {
+  if (ctx.attempt % 2 === 0) throw new Error(`thrown at ${place} in attempt ${ctx.attempt}`);
+  return place;
+}
+
+export function interpretBroken({ ctx }: Scope, { error, cancelsItself }: BrokenNode, place: string): never {
+  if (cancelsItself) ctx.cancel(ctx.invocationId);
+  throw error === "pause" ? new PauseError(ALWAYS_THROWN + place) : new Error(ALWAYS_THROWN + place);
+}
