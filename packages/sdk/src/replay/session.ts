@@ -693,7 +693,7 @@ export class Session implements SdkEnd {
   /** The handler has no wait left at which a cancel could reach it. So if its result cannot be recorded, the cancel takes effect here. */
   async #succeedOrCancel(value: unknown): Promise<void> {
     try {
-      // An undo that has begun goes on, also if the result would fit now.
+      // An undo that has begun continues, even if the result is valid now.
       if (!this.#isCancelled || !this.#cancels.isUndoNext) return await this.#succeed(value);
     } catch (error) {
       if (!this.#isCancelled) throw error;
