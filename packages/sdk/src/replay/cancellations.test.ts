@@ -108,7 +108,7 @@ describe("a failure after a cancellation", () => {
       [INPUT, step(1, "a"), ran(1), plainStep(2, "undo the last edit"), ran(2), CANCEL],
     );
     assert.equal(failureIn(await engine.attempt()).code, 409);
-    assert.deepEqual([undone, stepsOf(engine).at(-1)], [["a 1"], "1000003 undo a"]);
+    assert.deepEqual([undone, stepsOf(engine).at(-1)], [["a 1"], "1000000011 undo a"]);
   });
 
   test("is retried while a recorded step with an undo function has not been reached", async () => {

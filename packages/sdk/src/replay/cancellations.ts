@@ -37,8 +37,9 @@ interface Queued {
   readonly laterResults: Set<number>;
 }
 
-/** More completion ids than an attempt can have used without recording them. */
-const UNDO_ID_GAP = 1_000_000;
+/** Derived completion ids of undo steps begin here, above those of any journal. The undo of a transaction has several steps. */
+const UNDO_IDS_FROM = 1_000_000_000;
+const IDS_PER_UNDO = 10;
 
 /** Created with the first cancellation or the first use of `ctx.cancelSignal`, because most attempts have neither. */
 export class Cancellations {
@@ -106,10 +107,13 @@ export class Cancellations {
     return this.isHeld;
   }
 
-  dequeue(): void {
+  /** Returns the outcome that waited for this delivery, if there is one. */
+  dequeue(): CancelledError | undefined {
+    const { waitingOutcome } = this;
     this.#queued.shift();
     this.isDelivered = true;
     this.waitingOutcome = undefined;
+    return waitingOutcome;
   }
 
   /** Rejects the operations in flight, and aborts their steps and the signal. */
@@ -219,16 +223,19 @@ export class Cancellations {
       : undefined;
   }
 
-  /** Call before each undo step, with the last completion id that was used. Returns the id that precedes the id of the step. */
-  idBeforeUndo(lastId: number): number {
+  /** Call before each undo step, with the last completion id used and that of the step to undo. Returns the id before its own. */
+  idBeforeUndo(lastId: number, undoneId: number): number {
     this.#skipUnreached();
     const recorded = this.#commands.peek();
     if (recorded === undefined) {
       this.#isPending = false;
-      // A step may have run although a crash lost its command. If this attempt stopped short of that step, an undo must not get
-      // its completion id, and with it its idempotency key.
-      const needsGap = !this.#steps.hasBegunUndo && (this.isEnding || this.#controller !== undefined);
-      return Math.max(lastId, this.#highestSkippedId) + (needsGap ? UNDO_ID_GAP : 0);
+      // A step may have run although a crash lost its command, and this attempt may have stopped short of that step. The next
+      // free id, and with it the idempotency key, would then be that of another step. So the id follows from the step to undo.
+      const mayHaveStoppedShort = this.isEnding || this.#steps.cancelReason !== undefined;
+      const isDerived = this.#steps.hasBegunUndo ? lastId > UNDO_IDS_FROM : mayHaveStoppedShort;
+      if (!isDerived) return Math.max(lastId, this.#highestSkippedId);
+      const first = UNDO_IDS_FROM + undoneId * IDS_PER_UNDO;
+      return lastId > first && lastId < first + IDS_PER_UNDO ? lastId : first;
     }
     const isRun = recorded.type === MessageType.Run;
     // Older SDKs let a pending cancellation reject the first undo step, which then used a completion id and left no command.

@@ -626,8 +626,7 @@ export class Session implements SdkEnd {
   }
 
   #cancel(): void {
-    const { waitingOutcome } = this.#cancels;
-    this.#cancels.dequeue();
+    const waitingOutcome = this.#cancels.dequeue();
     if (this.#failure !== undefined) this.#fail(this.#failure);
     if (this.#isFinishing && waitingOutcome === undefined) return; // Undo functions and the like are not interrupted.
     this.#cancels.interrupt();
@@ -718,8 +717,9 @@ export class Session implements SdkEnd {
     const recorded = this.#cancellations?.recordedOutput();
     if (recorded !== undefined) return this.#output(recorded.result);
     const notUndone = await undoAll(this.#undoables, this.values, (step, name, run, options) => {
-      if (this.#isCancelled) this.#lastCompletionId = this.#cancels.idBeforeUndo(this.#lastCompletionId);
-      if (this.#isCancelled) this.#checkReplayWhenQuiet(); // The last recorded commands may have been skipped.
+      if (!this.#isCancelled) return this.run(name, run, options, undefined, step);
+      this.#lastCompletionId = this.#cancels.idBeforeUndo(this.#lastCompletionId, step.completionId);
+      this.#checkReplayWhenQuiet(); // The last recorded commands may have been skipped.
       return this.run(name, run, options, undefined, step);
     });
     const failure = this.#isCancelled ? storableFailureOf(error) : failureOf(error);
