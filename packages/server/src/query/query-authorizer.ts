@@ -21,7 +21,8 @@ export class QueryAuthorizer {
   readonly #prefix: string;
   /** Names that are accessible without a schema: the store's tables, and those of SQLite. They are refused. */
   readonly #closedNames: ReadonlySet<string>;
-  #isSealed = false;
+  /** True while the server's own SQL runs. Every other statement is the user's. */
+  #isTrusted = false;
   #denied: string | undefined;
   /** Tables of the store that the views in the present statement read. */
   readonly #readInside = new Set<string>();
@@ -30,16 +31,23 @@ export class QueryAuthorizer {
     this.#database = database;
     this.#prefix = prefix;
     this.#closedNames = closedNames(database);
-    // Set before any statement is prepared: SQLite prepares earlier ones again when they next run, and would call the authorizer
-    // then.
     database.setAuthorizer((action, first, second, schema, accessor) =>
       this.#isAllowed(action, first, second, { schema, accessor }) ? SQLITE_OK : SQLITE_DENY,
     );
   }
 
-  /** Call when all own statements are prepared. Later ones are the user's. */
-  seal(): void {
-    this.#isSealed = true;
+  /**
+   * Runs the server's own SQL without checks. SQLite can prepare a statement again whenever it runs, so running one needs this as much
+   * as preparing it. `work` must be synchronous, and must neither prepare nor step a statement of the user.
+   */
+  trusted<Result>(work: () => Result): Result {
+    const before = this.#isTrusted;
+    this.#isTrusted = true;
+    try {
+      return work();
+    } finally {
+      this.#isTrusted = before;
+    }
   }
 
   /** Throws a QueryRefusal with the reason if the statement is not allowed. */
@@ -61,7 +69,7 @@ export class QueryAuthorizer {
     second: string | null,
     place: { readonly schema: string | null; readonly accessor: string | null },
   ): boolean {
-    if (!this.#isSealed || action === SQLITE_SELECT || action === SQLITE_RECURSIVE) return true;
+    if (this.#isTrusted || action === SQLITE_SELECT || action === SQLITE_RECURSIVE) return true;
     // Access from inside a view, to the tables that it reads. Users cannot create such a name, because the prefix is secret.
     const isInside = place.accessor?.startsWith(this.#prefix) === true;
     if (action === SQLITE_READ) {

@@ -56,7 +56,7 @@ export type SnapshotOptions = {
 export class Snapshot implements SnapshotRows {
   readonly tables: Tables;
   readonly #database: DatabaseSync;
-  readonly #rows: StoreRows;
+  readonly #rows: Pick<StoreRows, "get" | "scan" | "invocationByNumber">;
   readonly #invocations = new Map<number, Invocation>();
   readonly #journals: JournalReader;
   readonly #authorizer: QueryAuthorizer;
@@ -78,17 +78,24 @@ export class Snapshot implements SnapshotRows {
     // Temporary data must not go to disk: the process has a memory limit, but the disk belongs to the engine.
     database.exec("PRAGMA temp_store = MEMORY; PRAGMA cache_size = -16000");
     const prefix = privatePrefix();
-    this.#authorizer = new QueryAuthorizer(database, prefix);
+    const authorizer = new QueryAuthorizer(database, prefix);
+    this.#authorizer = authorizer;
     defineHelpers(database);
     defineTimeFunctions(database);
     this.#defineViewFunctions();
-    // From its first read on, a transaction sees one commit.
-    database.exec("BEGIN");
-    createViews(database, prefix, options);
-    this.#rows = new StoreRows(database, path);
+    const rows = authorizer.trusted(() => {
+      // From its first read on, a transaction sees one commit.
+      database.exec("BEGIN");
+      createViews(database, prefix, options);
+      return new StoreRows(database, path);
+    });
+    this.#rows = {
+      get: (...args) => authorizer.trusted(() => rows.get(...args)),
+      scan: (...args) => authorizer.trusted(() => rows.scan(...args)),
+      invocationByNumber: (number) => authorizer.trusted(() => rows.invocationByNumber(number)),
+    };
     this.tables = new Tables(this.#rows);
     this.#journals = new JournalReader(this.tables);
-    this.#authorizer.seal();
   }
 
   prepare(sql: string): StatementSync {

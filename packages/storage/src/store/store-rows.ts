@@ -14,10 +14,6 @@ import { KEY_VALUE_TABLES } from "./store-tables.ts";
 type Row = Readonly<Record<string, unknown>>;
 type KeyValueTable = (typeof KEY_VALUE_TABLES)[number];
 
-/**
- * All statements but those of scans are prepared in the constructor: a connection for queries has an authorizer, which treats later
- * ones as the user's.
- */
 export class StoreRows implements RowSource {
   readonly #path: string;
   readonly #statement: (sql: string) => StatementSync;
