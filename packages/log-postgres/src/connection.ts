@@ -4,6 +4,9 @@
  *
  * A statement that writes is answered when the synchronous standby has it, and everything before it. If somebody cancels that wait,
  * PostgreSQL reports success with a warning. Such a statement rejects here, like one without an answer.
+ *
+ * Through a pooler, other programs get the same session between two transactions. Nothing may outlive a transaction there, so each
+ * statement carries its own settings, and none is prepared.
  */
 
 import { hash } from "node:crypto";
@@ -17,24 +20,44 @@ const CONNECT_MS = 2_000;
 const REQUEST_MS = 5_000;
 /** PostgreSQL takes names of up to 63 characters. */
 const NAME_LENGTH = 32;
-/** What a session needs, whatever the defaults of the database, the user and the address are. */
+/** Set after the login, because PgBouncer leaves a name from the login in its sessions. */
+const APPLICATION = "holdfast";
+/** The primary key decides between writers. Higher levels add failures, and locks that make transactions of others fail. */
+const ISOLATION = "read committed";
+/** What a statement needs, whatever the defaults of the database, the user and the address are. */
 const SETTINGS = [
   // An answer means that the entry is durable, unless it comes with a warning.
   "synchronous_commit = on",
   "client_min_messages = warning",
-  // The primary key decides between writers. Higher levels add failures, and locks that make transactions of others fail.
-  "default_transaction_isolation = 'read committed'",
   // A statement keeps the plan that it got while its table was small.
   "enable_seqscan = off",
-  // The database ends waits for locks before we give them up, and the sessions of a machine that has died.
+  // The database ends a wait for a lock before the request times out.
   "lock_timeout = '4s'",
+];
+/** The database ends the sessions of a machine that has died. A pooler does that for its own clients. */
+const KEEPALIVE = [
   "tcp_keepalives_idle = 10",
   "tcp_keepalives_interval = 5",
   "tcp_keepalives_count = 3",
   "tcp_user_timeout = 25000",
-]
+];
+const SESSION_SETTINGS = [...SETTINGS, ...KEEPALIVE, `default_transaction_isolation = '${ISOLATION}'`]
   .map((setting) => `SET ${setting}`)
+  // The address may have given another name.
+  .concat(
+    `SELECT set_config('application_name', '${APPLICATION}', false) WHERE current_setting('application_name') = ''`,
+  )
   .join("; ");
+/** The statements of one simple query form one transaction, which commits or rolls back without another round trip. */
+const TRANSACTION_SETTINGS = [
+  `transaction_isolation = '${ISOLATION}'`,
+  `application_name = '${APPLICATION}'`,
+  ...SETTINGS,
+]
+  .map((setting) => `SET LOCAL ${setting}; `)
+  .join("");
+/** Clients that have a session to themselves. All others are treated as pooled. */
+const directClients = new WeakSet<Client>();
 /** An empty transaction. It ends only on a database that can make entries durable: one whose standby was promoted cannot. */
 const CONFIRM = "SELECT pg_logical_emit_message(true, 'holdfast', '')";
 /**
@@ -135,13 +158,15 @@ export class Connection {
       connectionString,
       ...(this.#address.tls === undefined ? {} : { ssl: this.#address.tls }),
       connectionTimeoutMillis: CONNECT_MS,
-      application_name: "holdfast",
       keepAlive: true,
     });
     client.on("error", () => undefined);
     try {
       await client.connect();
-      await within(CONNECT_MS, client.query(SETTINGS));
+      if (await within(CONNECT_MS, isDirect(client))) {
+        await within(CONNECT_MS, client.query(SESSION_SETTINGS));
+        directClients.add(client);
+      }
       await requireWrites(client);
     } catch (error) {
       endAtOnce(client);
@@ -173,21 +198,46 @@ export function codeOf(error: unknown): string | undefined {
 }
 
 async function ask(client: Client, text: string, values: readonly Value[]): Promise<readonly Row[]> {
-  const sent = values.map((value) => (value instanceof Uint8Array ? bufferOf(value) : value));
-  // With a name, the database reads and plans it once for each connection. That takes longer than storing an entry.
-  const name = values.length === 0 ? "" : hash("sha256", text).slice(0, NAME_LENGTH);
   let warning: string | undefined;
   const onNotice = ({ message = "", routine = "" }: Notice): void => {
     if (!VACUUM_WARNERS.has(routine)) warning = message;
   };
   client.on("notice", onNotice);
   try {
-    const { rows } = await client.query<unknown[]>({ name, text, values: sent, rowMode: "array" });
+    const rows = await (directClients.has(client) ? queryDirect : queryPooled)(client, text, values);
     if (warning !== undefined) throw new Error(`PostgreSQL's standby may lack what was written: ${warning}`);
     return rows;
   } finally {
     client.off("notice", onNotice);
   }
+}
+
+async function queryDirect(client: Client, text: string, values: readonly Value[]): Promise<readonly Row[]> {
+  const sent = values.map((value) => (value instanceof Uint8Array ? bufferOf(value) : value));
+  // With a name, the database reads and plans it once for each connection. That takes longer than storing an entry.
+  const name = values.length === 0 ? "" : hash("sha256", text).slice(0, NAME_LENGTH);
+  return (await client.query<unknown[]>({ name, text, values: sent, rowMode: "array" })).rows;
+}
+
+/**
+ * A simple query takes no parameters, so the values become literals. With BEGIN and COMMIT around a parameterized statement, a client
+ * that freezes in between would hold its locks.
+ */
+async function queryPooled(client: Client, text: string, values: readonly Value[]): Promise<readonly Row[]> {
+  const literals = values.map((value) =>
+    value instanceof Uint8Array
+      ? `decode('${bufferOf(value).toString("base64")}', 'base64')`
+      : client.escapeLiteral(String(value)),
+  );
+  const statement = text.replaceAll(/\$(\d+)/g, (name, place: string) => literals[Number(place) - 1] ?? name);
+  const results: unknown = await client.query({ text: TRANSACTION_SETTINGS + statement, rowMode: "array" });
+  return (results as ReadonlyArray<{ readonly rows: readonly Row[] }>).at(-1)?.rows ?? [];
+}
+
+/** A pooler cannot know which server process a client will get, so it announces a process id of its own at login. */
+async function isDirect(client: Client): Promise<boolean> {
+  const [row] = await queryPooled(client, "SELECT pg_backend_pid()", []);
+  return row?.[0] === (client as unknown as { readonly processID: number }).processID;
 }
 
 /** Rejects if this database cannot make anything durable now. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it, test } from "node:test";
 
-import { postgresPrograms, PostgresServer, until } from "@holdfast/testkit";
+import { PgBouncer, pgBouncerProgram, postgresPrograms, PostgresServer, until } from "@holdfast/testkit";
 
 import { leading, testSharedLogIn } from "../../storage/src/shared/entry-store.contract.ts";
 import { readAddress } from "./database-address.ts";
@@ -147,3 +147,20 @@ if (postgresPrograms() === undefined) {
     });
   });
 }
+
+const lacksPooler = postgresPrograms() === undefined || pgBouncerProgram() === undefined;
+
+describe(
+  "behind PgBouncer in transaction mode",
+  { skip: lacksPooler && "apt-get install postgresql pgbouncer" },
+  () => {
+    let server, pooler;
+    before(async () => {
+      server = await PostgresServer.start();
+      pooler = await PgBouncer.start(server.port, 3);
+    });
+    after(() => pooler.stop().then(() => server.stop()));
+
+    testSharedLogIn("pooled PostgreSQL", (name) => openPostgresEntries(pooler.url(server.url(name))));
+  },
+);

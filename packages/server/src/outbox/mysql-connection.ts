@@ -7,8 +7,13 @@ import type { Connection, ConnectionOptions } from "mysql2/promise";
 
 import { isLoopbackAddress } from "../http/access.ts";
 
-/** The level takes no locks on gaps, for which the application's inserts would wait. */
-const SESSION = ["SET autocommit = 1", "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED"];
+/**
+ * Wraps a statement in a transaction of its own, sent in one packet. No session variable changes, because a proxy may give the session
+ * to another program next. READ COMMITTED takes no gap locks, which would block the application's inserts.
+ */
+function inTransaction(sql: string): string {
+  return `SET TRANSACTION ISOLATION LEVEL READ COMMITTED; START TRANSACTION; ${sql}; COMMIT AND NO CHAIN`;
+}
 
 /** Rejects with an error that says what is wrong with the address, without the password. */
 export async function mysqlConnection(url: string, timeout: number) {
@@ -33,18 +38,20 @@ export async function mysqlConnection(url: string, timeout: number) {
       stream: socket,
       connectTimeout: timeout,
       rowsAsArray: true,
+      multipleStatements: true,
     });
     connection.on("error", () => undefined);
-    for (const sql of SESSION) await connection.query({ sql, timeout });
     return connection;
   };
   return {
     async query(sql: string): Promise<unknown[][]> {
       if (isClosed) throw new Error("The connection is closed");
       try {
-        const [rows] = await (await (opened ??= open())).query({ sql, timeout });
+        const [results] = await (await (opened ??= open())).query({ sql: inTransaction(sql), timeout });
+        const rows = (results as unknown[]).at(-2);
         return Array.isArray(rows) ? (rows as unknown[][]) : [];
       } catch (error) {
+        // Closing the connection also rolls back the transaction.
         drop();
         throw error;
       }

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 
-import { makeCertificate, temporaryDirectory, until } from "@holdfast/testkit";
+import { makeCertificate, PgBouncer, pgBouncerProgram, temporaryDirectory, until } from "@holdfast/testkit";
 
 import { MARIADB, POSTGRES, SQLITE } from "../embedded/testing/user-databases.ts";
 import { readOutboxAddress } from "../outbox/outbox-address.ts";
@@ -33,6 +33,47 @@ it("only the leader takes rows, and the next one goes on", { skip: POSTGRES.skip
     assert.deepEqual([leader.calls, follower.calls], [[[1]], [[2]]]);
   });
   await database.stop();
+});
+
+const lacksPooler = POSTGRES.skip || (pgBouncerProgram() === undefined && "apt-get install pgbouncer");
+
+it("the outbox and the shared log leave no state in a pooled session", { skip: lacksPooler }, async (t) => {
+  const database = await POSTGRES.start();
+  const direct = await database.create();
+  const pooler = await PgBouncer.start(Number(new URL(direct).port));
+  await t.test("with one session for all clients", async (inner) => {
+    const url = pooler.url(direct);
+    const admin = await openOutbox(inner, direct);
+    await admin.run("ALTER ROLE postgres SET default_transaction_isolation = 'serializable'");
+    const { run, insert, created, emptied } = await openOutbox(inner, url);
+    const state = () =>
+      run(`SELECT name, setting FROM pg_settings WHERE name NOT LIKE 'plpgsql.%'
+        UNION ALL SELECT name, statement FROM pg_prepared_statements
+        UNION ALL SELECT 'lock', objid::text FROM pg_locks WHERE locktype = 'advisory'
+        UNION ALL SELECT 'listen', pg_listening_channels()
+        UNION ALL SELECT 'session', pg_backend_pid()::text`);
+    const before = await state();
+    const { calls } = await serveOutbox(inner, { "log.url": url, "outbox.url": url });
+    await created();
+    await insert({ handler: "mail/send", input: "1" });
+    await emptied();
+    await until(() => calls.length === 1);
+    assert.deepEqual(await state(), before);
+  });
+  await pooler.stop();
+  await database.stop();
+});
+
+it("the outbox changes no session variable of MariaDB", { skip: MARIADB.skip }, async (t) => {
+  const database = await MARIADB.start(["--autocommit=0", "--transaction-isolation=SERIALIZABLE"]);
+  t.after(database.stop);
+  const url = await database.create();
+  const [writer, reader] = await Promise.all([1, 2].map(() => outboxConnection(readOutboxAddress(url, "t"))));
+  t.after(() => Promise.all([writer.close(), reader.close()]));
+  await writer.query("CREATE TABLE t (id int PRIMARY KEY)");
+  await writer.query("INSERT INTO t VALUES (1)");
+  assert.deepEqual(await reader.query("SELECT id FROM t"), [[1]]);
+  assert.deepEqual(await writer.query("SELECT @@autocommit, @@tx_isolation"), [[0, "SERIALIZABLE"]]);
 });
 
 it("checks the certificate of MariaDB", { skip: MARIADB.skip }, async (t) => {

@@ -16,7 +16,7 @@ const [url, dir, what, point] = process.argv.slice(2);
 const { dialect, db, run, end } = await openPool(url);
 
 /** Polls of an empty outbox are no points, and the engine's own SQLite is another connection. */
-const OF_OUTBOX = /^(UPDATE|DELETE|SELECT id FROM|SELECT CAST.*, claim,).*holdfast_outbox/;
+const OF_OUTBOX = /(UPDATE|DELETE|SELECT id FROM|SELECT CAST.*, delay,).*holdfast_outbox/;
 let passed: number | undefined;
 function pass(text: string, isUsers: boolean): void {
   if (passed === undefined || !(what === "outbox" ? OF_OUTBOX.test(text) : isUsers)) return;

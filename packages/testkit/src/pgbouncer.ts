@@ -1,0 +1,68 @@
+/** A PgBouncer in transaction mode, in front of a test's PostgreSQL server. */
+
+import { chmodSync, existsSync, writeFileSync } from "node:fs";
+import { delimiter, join } from "node:path";
+
+import { Child } from "./child.ts";
+import { freePort } from "./free-port.ts";
+import { unprivilegedUser } from "./postgres-server.ts";
+import { TemporaryDirectory } from "./temporary-directory.ts";
+
+/** Undefined if it is not installed. Debian puts it on the PATH of root only. */
+export function pgBouncerProgram(): string | undefined {
+  const folders = [...(process.env["PATH"] ?? "").split(delimiter), "/usr/sbin"];
+  return folders.map((folder) => join(folder, "pgbouncer")).find((path) => existsSync(path));
+}
+
+export class PgBouncer {
+  readonly #port: number;
+  readonly #child: Child;
+  readonly #folder: TemporaryDirectory;
+
+  private constructor(port: number, child: Child, folder: TemporaryDirectory) {
+    this.#port = port;
+    this.#child = child;
+    this.#folder = folder;
+  }
+
+  /** `sessions`: how many sessions of each database the clients share. */
+  static async start(serverPort: number, sessions = 1): Promise<PgBouncer> {
+    // PgBouncer does not run as root, and another user cannot enter a private TMPDIR.
+    const user = unprivilegedUser();
+    const folder = new TemporaryDirectory(user === undefined ? undefined : "/tmp");
+    const port = await freePort();
+    const settings = [
+      "[databases]",
+      `* = host=127.0.0.1 port=${serverPort} user=postgres`,
+      "[pgbouncer]",
+      "listen_addr = 127.0.0.1",
+      `listen_port = ${port}`,
+      "unix_socket_dir =",
+      "auth_type = any",
+      "pool_mode = transaction",
+      `default_pool_size = ${sessions}`,
+    ];
+    writeFileSync(folder.file("pgbouncer.ini"), `${settings.join("\n")}\n`);
+    chmodSync(folder.path, 0o755);
+    const [command, ...args] = [
+      ...(user === undefined
+        ? []
+        : ["setpriv", `--reuid=${user.uid}`, `--regid=${user.gid}`, "--clear-groups"]),
+      pgBouncerProgram() ?? "pgbouncer",
+      folder.file("pgbouncer.ini"),
+    ];
+    const child = new Child({ command, args });
+    await child.says(/process up/);
+    return new PgBouncer(port, child, folder);
+  }
+
+  /** The address that reaches the same database through the pooler. */
+  url(direct: string): string {
+    return Object.assign(new URL(direct), { port: String(this.#port) }).href;
+  }
+
+  async stop(): Promise<void> {
+    await this.#child.kill();
+    this.#folder[Symbol.dispose]();
+  }
+}
