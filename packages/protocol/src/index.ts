@@ -383,6 +383,7 @@ export {
 } from "./invocation-filter.ts";
 export { REASON_HEADER, REASON_LENGTH_MAX, type AuditEntry, type AuditFilter } from "./audit.ts";
 export { isRole, roleCovers, ROLES, type Identity, type Role } from "./roles.ts";
+export { roundedInteger, roundedIntegerMessage } from "./rounded-integer.ts";
 export { invocationNote } from "./invocation-note.ts";
 export {
   compareRuns,

@@ -2,7 +2,7 @@
 import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
 
-import { decodeText, decodeValue } from "@holdfast/protocol";
+import { decodeText, decodeValue, roundedInteger, roundedIntegerMessage } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 import type { Environment } from "../environment.ts";
@@ -50,6 +50,14 @@ export function parseJson(text: string, what: string): unknown {
 }
 
 function parse(text: string, what: string): unknown {
+  const value = parseSyntax(text, what);
+  // The command would send another number than the one that was typed.
+  const rounded = roundedInteger(Buffer.from(text));
+  if (rounded !== undefined) throw usageError(roundedIntegerMessage(`The ${what}`, rounded));
+  return value;
+}
+
+function parseSyntax(text: string, what: string): unknown {
   try {
     return JSON.parse(text) as unknown;
   } catch (error) {

@@ -120,3 +120,10 @@ test("what a schema does not say is asked for as JSON, and no schema makes it fa
   }
   assert.equal(valueOf(fieldOf(undefined), EMPTY, false).value, undefined);
 });
+
+test("an integer that the form would round is a problem", () => {
+  for (const schema of [z.number(), z.array(z.number())]) {
+    const { problems } = valueOf(fieldOf(z.toJSONSchema(schema)), { ...EMPTY, text: "9007199254740993" });
+    assert.match(problems.get("") ?? "", /JavaScript rounds to 9007199254740992/);
+  }
+});

@@ -1,4 +1,6 @@
 /** What somebody has entered so far, and the value that it stands for. */
+import { roundedInteger, roundedIntegerMessage } from "@holdfast/protocol";
+
 import type { Field, NamedField } from "./field.ts";
 
 export type Draft = {
@@ -108,12 +110,15 @@ function read(
       const chosen = field.variants[Number(text)];
       return chosen && read(chosen.field, draft.parts[text] ?? EMPTY, true, at, problems);
     }
-    case "json":
+    case "json": {
+      const rounded = roundedInteger(new TextEncoder().encode(text));
+      if (rounded !== undefined) return problem(roundedIntegerMessage("This value", rounded));
       try {
         return JSON.parse(text) as unknown;
       } catch {
         return problem('This is no JSON. A text needs quotation marks: "yes".');
       }
+    }
     case "number":
       return readNumber(field, text, problem);
     case "text": {
@@ -159,6 +164,8 @@ function readNumber(
   const { minimum, maximum, exclusiveMinimum: above, exclusiveMaximum: below } = limits;
   if (!Number.isFinite(number)) return problem(`${shown(text)} is no number.`);
   if (isWhole && !Number.isSafeInteger(number)) return problem(`${text.trim()} is no whole number.`);
+  const rounded = roundedInteger(new TextEncoder().encode(text));
+  if (rounded !== undefined) return problem(roundedIntegerMessage("This value", rounded));
   if (minimum !== undefined && number < minimum) return problem(`${number} is less than ${minimum}.`);
   if (maximum !== undefined && number > maximum) return problem(`${number} is more than ${maximum}.`);
   if (above !== undefined && number <= above) return problem(`${number} is not more than ${above}.`);

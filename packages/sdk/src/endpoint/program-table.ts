@@ -20,6 +20,7 @@ import { Session, type Program } from "../replay/session.ts";
 import { scopeOf } from "../replay/stored-values.ts";
 import { describeIssues, type StandardIssue, type StandardSchema } from "../standard-schema.ts";
 import { reportTags } from "./report-tags.ts";
+import { warnOfRoundedInput } from "./rounded-input.ts";
 import { decodeScheduledInput } from "./scheduled-input.ts";
 import { openTrial, verdictOf, type Trial } from "./trial.ts";
 
@@ -103,6 +104,7 @@ function programOf(handler: DefinedHandler): Trial["program"] {
 function call(session: Session, handler: DefinedHandler, input: InputCommand, value: unknown): unknown {
   if (handler.tags !== undefined) reportTags(session, handler.tags, value);
   const context = new HandlerContext(session, handler, input);
+  warnOfRoundedInput(session, handler, input.value, context);
   try {
     return handler.run(context as never, value as never);
   } finally {

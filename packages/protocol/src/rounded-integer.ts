@@ -1,0 +1,55 @@
+/** Finds integers in JSON that lose digits as JavaScript numbers, such as the 64-bit ids of other languages. */
+
+const [QUOTE, BACKSLASH, PLUS, MINUS, POINT, ZERO, NINE, LETTER_E] = [
+  0x22, 0x5c, 0x2b, 0x2d, 0x2e, 0x30, 0x39, 0x65,
+];
+const LOWER_CASE = 0x20;
+/** Every integer with fewer digits is below 2^53. */
+const DIGITS_MIN = 16;
+/** No longer integer is finite as a number, and a message needs no more of it. */
+const LENGTH_MAX = 320;
+
+/**
+ * The first integer in `json` whose digits change when JavaScript reads and writes it. A number that JavaScript has written is never
+ * reported, and neither is one with a fraction or an exponent, which is approximate by its notation.
+ */
+export function roundedInteger(json: Uint8Array): string | undefined {
+  for (let at = 0; at < json.length; at++) {
+    const code = json[at] ?? 0;
+    if (code === QUOTE) {
+      for (at++; at < json.length && json[at] !== QUOTE; at++) if (json[at] === BACKSLASH) at++;
+    } else if (code === MINUS || (code >= ZERO && code <= NINE)) {
+      const start = at;
+      while (isInNumber(json[at + 1] ?? 0)) at++;
+      if (at + 1 - start < DIGITS_MIN) continue;
+      const text = String.fromCharCode(...json.subarray(start, Math.min(at + 1, start + LENGTH_MAX)));
+      if (/^-?\d+$/.test(text) && significant(text) !== significant(Number(text).toExponential()))
+        return text;
+    }
+  }
+  return undefined;
+}
+
+/** `subject` names the JSON, such as "The input". */
+export function roundedIntegerMessage(subject: string, integer: string): string {
+  const shown = integer.length > 40 ? `${integer.slice(0, 40)}...` : integer;
+  return `${subject} has the integer ${shown}, which JavaScript rounds to ${Number(integer)}. Write it as a string, or as {"$bigint":"${shown}"}.`;
+}
+
+function isInNumber(code: number): boolean {
+  return (
+    (code >= ZERO && code <= NINE) ||
+    code === POINT ||
+    code === PLUS ||
+    code === MINUS ||
+    (code | LOWER_CASE) === LETTER_E
+  );
+}
+
+/** The digits without the exponent and without trailing zeros. */
+function significant(number: string): string {
+  const digits = (number.split("e")[0] ?? "").replaceAll(/\D/g, "");
+  let end = digits.length;
+  while (digits[end - 1] === "0") end--;
+  return digits.slice(0, end);
+}
