@@ -41,6 +41,7 @@ export {
   type FailureSeen,
 } from "./rules/failures.ts";
 export { runOf } from "./rules/promises.ts";
+export { hasBegun } from "./rules/unclaimed-promises.ts";
 export type { FoldWatcher } from "./rules/fold.ts";
 export { occupiesAwaitedSlot, type SearchBudget } from "./rules/deadlock.ts";
 export { groupKeyOf } from "./rules/call-groups.ts";

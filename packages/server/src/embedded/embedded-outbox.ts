@@ -8,7 +8,7 @@ import { defaultCallLimits } from "../ingress/ingress-settings.ts";
 import { OUTBOX_DEFAULTS } from "../outbox/outbox-address.ts";
 import { Outbox } from "../outbox/outbox.ts";
 
-/** Like the server's settings `outbox.url`, `outbox.table` and `outbox.interval`. */
+/** Like the server's settings `outbox.*`. */
 export type OutboxOptions = {
   /** "postgres://…", "mysql://…" or "sqlite:PATH". */
   readonly url: string;
@@ -16,6 +16,8 @@ export type OutboxOptions = {
   readonly table?: string;
   /** Time between two looks at an empty table. Default "200ms". */
   readonly interval?: string;
+  /** What happens to a row whose input has an integer that JavaScript would round. Default "reject". */
+  readonly largeIntegers?: "reject" | "accept";
 };
 
 /** `onWarning` learns once of each problem, and of its end. */
@@ -25,12 +27,14 @@ export async function openOutbox(
   onWarning: (message: string) => void,
 ): Promise<Outbox | undefined> {
   if (options === undefined) return undefined;
-  const { url, table = OUTBOX_DEFAULTS.table, interval } = options;
+  const { url, table = OUTBOX_DEFAULTS.table, interval, largeIntegers = "reject" } = options;
   const intervalMs = interval === undefined ? OUTBOX_DEFAULTS.intervalMs : parseDuration(String(interval));
   if (typeof url !== "string" || typeof table !== "string" || intervalMs === undefined || intervalMs < 1)
     throw new TypeError(
       'outbox takes { url, table?, interval? }, e.g. { url: "postgres://localhost/shop", interval: "200ms" }.',
     );
+  if (largeIntegers !== "reject" && largeIntegers !== "accept")
+    throw new TypeError('outbox.largeIntegers takes "reject" or "accept".');
   let told: ReturnType<Outbox["problems"]> = [];
   const onProblems = (problems: typeof told): void => {
     const lacks = (list: typeof told, code: string): boolean => list.every((one) => one.code !== code);
@@ -42,7 +46,7 @@ export async function openOutbox(
     url,
     table,
     intervalMs,
-    limits: defaultCallLimits,
+    limits: { ...defaultCallLimits, acceptsLargeIntegers: largeIntegers === "accept" },
     onProblems,
   });
 }

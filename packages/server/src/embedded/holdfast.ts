@@ -144,6 +144,7 @@ export class Holdfast extends LocalClient {
       hadOtherCode: (url, createdAt) => url.startsWith(IN_PROCESS_SCHEME) && createdAt < openedAt,
       wasCrash: directory.wasCrash,
       drainMs: drainMsOf(options),
+      hasOutbox: options.outbox !== undefined,
       // A server that used this directory before may have registered endpoints that only accept requests signed with its key.
       // Only a key in the directory is found. If the server's key was in another file (`identity.keyFile`), those endpoints
       // refuse this engine.

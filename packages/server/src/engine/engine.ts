@@ -1,6 +1,5 @@
 /** An engine: a partition with its invoker and the wires to its deployments. All parts are connected here. */
 
-import type { KeyObject } from "node:crypto";
 import { dirname } from "node:path";
 
 import {
@@ -9,7 +8,6 @@ import {
   type AwaitingSet,
   type DeploymentRow,
   type DocumentChange,
-  type FoldSettings,
   type Outcome,
   type RecordBody,
   type Tables,
@@ -22,41 +20,38 @@ import {
   type HandlerEndpoint,
   type Result,
 } from "@holdfast/protocol";
-import type { CheckpointStore, LogBatch, PartitionLog } from "@holdfast/storage";
+import type { CheckpointStore, LogBatch } from "@holdfast/storage";
 
 import type { Clock } from "../base/clock.ts";
-import type { FailureListener } from "../invoker/attempt-failure.ts";
 import { incompatible } from "../invoker/discovery-errors.ts";
 import { checkManifest, discover, discoveryPath, type DiscoveryOptions } from "../invoker/discovery.ts";
 import { EndpointAddresses } from "../invoker/endpoint-address.ts";
-import { FailureLog, type FailureLogOptions } from "../invoker/failure-log.ts";
+import { FailureLog } from "../invoker/failure-log.ts";
 import { InProcessWire } from "../invoker/in-process-wire.ts";
 import { Invoker } from "../invoker/invoker.ts";
 import { dialOverHttp } from "../invoker/native-dial.ts";
 import { NativeWire } from "../invoker/native-wire.ts";
-import { networkRules, type NetworkSettings } from "../invoker/network-rules.ts";
+import { networkRules } from "../invoker/network-rules.ts";
 import { authorityOf, RequestSigner } from "../invoker/request-signer.ts";
 import { RequestWire } from "../invoker/request-wire.ts";
 import { IdentitySigner } from "../invoker/restate/identity-signer.ts";
 import { askOnWire, RestateWire } from "../invoker/restate/restate-wire.ts";
 import type { WholeAnswer } from "../invoker/restate/whole-answer.ts";
 import { Trials } from "../invoker/trials.ts";
-import type { HadOtherCode } from "../invoker/unfit-code.ts";
 import type { NoWire, WhenLeading, Wire } from "../invoker/wire.ts";
 import type { HandlerMeters } from "../metrics/handler-meters.ts";
 import { sample, type Sample } from "../metrics/sample.ts";
 import type { Urgency } from "../partition/batcher.ts";
-import { defaultCheckpointThresholds, type CheckpointThresholds } from "../partition/checkpointer.ts";
-import type { Completions } from "../partition/completions.ts";
-import type { IdSecret } from "../partition/id-secret.ts";
+import { defaultCheckpointThresholds } from "../partition/checkpointer.ts";
 import { type InvocationAddress, InvocationIds } from "../partition/invocation-ids.ts";
 import { PartitionProcessor, type Recovery } from "../partition/processor.ts";
 import { Retention } from "../partition/retention.ts";
 import { declaredObjection } from "../schedules/schedule-review.ts";
 import { recordsOfTimers } from "../schedules/ticks.ts";
-import { InvocationTracer, type SpanSink } from "../tracing/invocation-tracer.ts";
+import { InvocationTracer } from "../tracing/invocation-tracer.ts";
 import type { Code, EngineAccess, EngineHealth } from "./engine-access.ts";
 import { defaultEngineLimits, type EngineLimits } from "./engine-limits.ts";
+import type { EngineOptions, EngineOutside } from "./engine-options.ts";
 import {
   measureDeployments,
   measureDisk,
@@ -70,63 +65,7 @@ export const RETENTION_INTERVAL_MS = 5_000;
 /** How long the leader of a shared log waits for steps that it can hand over, ms. Callers at all servers wait meanwhile. */
 const SHARED_HAND_OVER_MS = 500;
 
-export { defaultEngineLimits, type EngineLimits };
-
-export type EngineOptions = {
-  readonly clock: Clock;
-  readonly log: PartitionLog;
-  readonly store: CheckpointStore;
-  readonly settings?: FoldSettings;
-  readonly limits?: Partial<EngineLimits>;
-  readonly checkpoints?: Partial<CheckpointThresholds>;
-  /** Handlers in this process, by a name that stays the same over restarts. */
-  readonly endpoints?: ReadonlyMap<string, HandlerEndpoint>;
-  /** Makes ids derived from keys unguessable, see `InvocationIds`. Default: none, and the data is not asked for its own. */
-  readonly idSecret?: IdSecret;
-  /** Networks in which deployments may be. Default: all except those that `networkRules` excludes. */
-  readonly networks?: NetworkSettings;
-  /** Ed25519 key that requests to handler endpoints are signed with. Default: they are not signed. */
-  readonly identity?: KeyObject;
-  /** Identifies a log that several servers share, for handlers. */
-  readonly sharedLogId?: string;
-  /** Callers of this process that already wait for the ends of invocations. Default: none. */
-  readonly completions?: Completions;
-  /** The previous process on this data crashed. Default: it closed its engine. */
-  readonly wasCrash?: boolean;
-  /** How long `close` waits for running steps, ms. Default: it aborts them at once. */
-  readonly drainMs?: number;
-  /** Time between two sweeps of retention, ms. */
-  readonly retentionIntervalMs?: number;
-  /** Called with the recovered tables before anything acts. For checks in tests. */
-  readonly onRecovered?: (tables: Tables) => void;
-  /** Replacements for the network and for randomness. For simulations. */
-  readonly outside?: Partial<EngineOutside>;
-  /** Receives a span for every invocation and attempt. Default: no tracing. */
-  readonly spans?: SpanSink;
-  /**
-   * Receives failures of attempts: those that the handlers' processes do not log, as entries; or all of them. Default: they are not
-   * logged.
-   */
-  readonly failures?: FailureLogOptions | FailureListener;
-  /** Invocations for which it is true wait if the code does not fit them. Default: their retry policy decides. */
-  readonly hadOtherCode?: HadOtherCode | undefined;
-  /** The engine has failed. The process must end, or the embedding program must drop the engine. */
-  readonly onFailed: (reason: Error) => void;
-  readonly onWarning: (message: string) => void;
-};
-
-/** The external dependencies of an engine besides clock, log and store. */
-export type EngineOutside = {
-  /** Creates the wire to a deployment at a URL. */
-  readonly connect: (deployment: Code, whenLeading: WhenLeading | undefined) => Wire;
-  readonly discover: (
-    url: string,
-    headers: Readonly<Record<string, string>>,
-    options?: DiscoveryOptions,
-  ) => Promise<EndpointManifest>;
-  /** Fills `bytes` with secure random bytes, for ids. */
-  readonly fillRandom: (bytes: Uint8Array) => void;
-};
+export { defaultEngineLimits, type EngineLimits, type EngineOptions, type EngineOutside };
 
 export class Engine implements EngineAccess {
   readonly store: CheckpointStore;
@@ -192,6 +131,8 @@ export class Engine implements EngineAccess {
       store: options.store,
       budgetBytes: limits.diskBudgetBytes,
       intervalMs: options.retentionIntervalMs ?? RETENTION_INTERVAL_MS,
+      holdsKeys: options.hasOutbox === true,
+      invocation: (id) => processor.tables.invocations.get(id),
       expire: (ids, budget) => processor.propose({ kind: "expire", ids, budget }),
       checkpoint: () => processor.checkpoint(),
     });
@@ -306,6 +247,11 @@ export class Engine implements EngineAccess {
 
   invocationIdFor(address: InvocationAddress): string {
     return this.#ids.forInvocation(address, this.tables);
+  }
+
+  /** Lets retention remove the idempotency keys and workflow runs whose retention ended by `until`. See `hasOutbox`. */
+  releaseKeys(until: number): void {
+    this.#retention.releaseKeys(until);
   }
 
   deploymentId(): string {

@@ -1,35 +1,51 @@
 /**
  * The statements on the table of an outbox, for each kind of database. Each is a transaction of its own, so none holds a lock for long.
- * Their only values are checked ids and claims, and texts in hex, so they need no parameters.
+ * Their only values are checked ids, claims and handler names, and strings in hex, so they need no parameters.
  */
 
 import type { Dialect, OutboxAddress } from "./outbox-address.ts";
 import type { OutboxConnection } from "./outbox-connection.ts";
+import { FINAL_CODES, type RowTarget } from "./rejection.ts";
 
 /** A row for good: ids may come again after a TRUNCATE, but not with the same claim. */
 export type RowName = { readonly id: string; readonly claim: string };
 
-export type OutboxRow = RowName & {
-  readonly handler: string;
-  readonly key: string | undefined;
-  /** Undefined also if it is too large to be read. */
-  readonly input: string | undefined;
+/** A row before it is claimed: enough to decide which engine takes it. */
+export type ListedRow = RowTarget & {
+  readonly id: string;
+  readonly claim: string | undefined;
   readonly inputBytes: number;
-  readonly delay: string | undefined;
-  readonly scope: string | undefined;
-  readonly limitKey: string | undefined;
-  readonly idempotencyKey: string | undefined;
-  /** As in the header `x-holdfast-queue`. */
-  readonly queue: string | undefined;
   readonly error: string | undefined;
-  /** By the clock of the database. */
-  readonly ageMs: number;
+  /** The index of waiting rows has it: its column `error` is NULL. */
+  readonly isIndexed: boolean;
 };
 
-export type OutboxCounts = { readonly waiting: number; readonly refused: number; readonly oldestMs: number };
+export type OutboxRow = ListedRow &
+  RowName & {
+    /** Undefined also if it is too large to be read. */
+    readonly input: string | undefined;
+    readonly delay: string | undefined;
+    readonly limitKey: string | undefined;
+    /** As in the header `x-holdfast-queue`. */
+    readonly queue: string | undefined;
+    /** By the clock of the database. */
+    readonly ageMs: number;
+  };
+
+export type OutboxCounts = {
+  readonly waiting: number;
+  /** Rejected rows, including the final ones. */
+  readonly refused: number;
+  readonly final: number;
+  readonly oldestMs: number;
+};
 
 export const ROWS_PER_ROUND = 500;
 const ERROR_LENGTH = 500;
+
+const NO_ERROR = isBlank("error");
+const NO_CLAIM = isBlank("claim");
+const IS_FINAL = `(error IS NOT NULL AND (${FINAL_CODES.map((code) => `error LIKE '${code}:%'`).join(" OR ")}))`;
 
 const TEXTS =
   "handler text NOT NULL, object_key text, delay text, scope text, limit_key text, idempotency_key text, queue text";
@@ -37,6 +53,8 @@ const TEXTS =
 type Sql = {
   readonly quote: string;
   readonly text: string;
+  /** The column `handler`, for a case-sensitive comparison. */
+  readonly handler: string;
   readonly inputBytes: string;
   readonly ageMs: string;
   readonly create: (table: string, address: Pick<OutboxAddress, "table" | "schema">) => readonly string[];
@@ -46,6 +64,7 @@ const SQL: Readonly<Record<Dialect, Sql>> = {
   postgres: {
     quote: '"',
     text: "text",
+    handler: "handler",
     inputBytes: "octet_length(CAST(input AS text))",
     ageMs: "1000 * extract(epoch FROM now() - created_at)",
     create: (table, address) => [
@@ -57,6 +76,7 @@ const SQL: Readonly<Record<Dialect, Sql>> = {
   mysql: {
     quote: "`",
     text: "char",
+    handler: "CAST(handler AS binary)",
     inputBytes: "octet_length(input)",
     ageMs: "timestampdiff(MICROSECOND, created_at, utc_timestamp(3)) / 1000",
     create: (table) => [
@@ -68,6 +88,7 @@ const SQL: Readonly<Record<Dialect, Sql>> = {
   sqlite: {
     quote: '"',
     text: "text",
+    handler: "handler",
     inputBytes: "octet_length(input)",
     ageMs: "1000 * (unixepoch('subsec') - unixepoch(created_at, 'subsec'))",
     create: (table, { table: name, schema }) => [
@@ -83,7 +104,8 @@ export class OutboxTable {
   readonly #address: OutboxAddress;
   readonly #sql: Sql;
   readonly #table: string;
-  readonly #id: string;
+  /** The columns of a `ListedRow`. */
+  readonly #listed: string;
 
   constructor(connection: OutboxConnection, address: OutboxAddress) {
     this.#connection = connection;
@@ -92,8 +114,8 @@ export class OutboxTable {
     const { quote, text } = this.#sql;
     const names = address.schema === undefined ? [address.table] : [address.schema, address.table];
     this.#table = names.map((name) => quote + name + quote).join(".");
-    // As text, because a number of JavaScript cannot hold every id.
-    this.#id = `CAST(id AS ${text}) AS id_text`;
+    // The id as text, because a number of JavaScript cannot hold every id.
+    this.#listed = `CAST(id AS ${text}) AS id_text, ${this.#sql.inputBytes}, claim, error, handler, object_key, scope, idempotency_key`;
   }
 
   /** Creates the table only if it is missing, because the user may lack the right to. */
@@ -108,47 +130,60 @@ export class OutboxTable {
     }
   }
 
-  /** The oldest rows that no other engine has claimed: those without an error, or else those with one behind an id. */
-  async next(engine: string, refusedAfter?: string): Promise<ReadonlyArray<{ id: string; bytes: number }>> {
-    const which =
-      refusedAfter === undefined ? "error IS NULL" : `error IS NOT NULL AND id > ${whole(refusedAfter)}`;
-    const rows = await this.#connection.query(
-      `SELECT ${this.#id}, ${this.#sql.inputBytes} FROM ${this.#table} WHERE ${which} AND (claim IS NULL OR ${claimedBy(engine)}) ` +
-        `ORDER BY id LIMIT ${ROWS_PER_ROUND}`,
-    );
-    return rows.map(([id, bytes]) => ({ id: String(id), bytes: Number(bytes) }));
+  /** The oldest rows whose `error` is NULL. An index finds them, however many rejected rows the table has. */
+  listIndexed(engine: string): Promise<ListedRow[]> {
+    return this.#list(engine, "error IS NULL");
   }
 
-  /** Claims those that have no claim, and returns all of them that this engine has claimed, now or earlier. */
+  /**
+   * The oldest waiting rows. These include rows with a blank `error`, and unclaimed rows for one of `handlers` that were rejected
+   * because an engine lacked the handler. The database reads past all rejected rows to find them.
+   */
+  listWaiting(engine: string, handlers: readonly string[]): Promise<ListedRow[]> {
+    const names = handlers.filter((name) => /^[\w./-]+$/.test(name)).map((name) => `'${name}'`);
+    const isKnown = `${this.#sql.handler} IN (${names.join(", ") || "NULL"})`;
+    return this.#list(engine, `(${NO_ERROR} OR (${NO_CLAIM} AND ${isKnown} AND NOT ${IS_FINAL}))`);
+  }
+
+  /** The rows after an id that were rejected for a temporary cause. */
+  listRetryable(engine: string, after: string): Promise<ListedRow[]> {
+    return this.#list(engine, `id > ${whole(after)} AND NOT ${NO_ERROR} AND NOT ${IS_FINAL}`);
+  }
+
+  /** Leaves out rows that another engine has claimed. */
+  async #list(engine: string, condition: string): Promise<ListedRow[]> {
+    const rows = await this.#connection.query(
+      `SELECT ${this.#listed} FROM ${this.#table} WHERE ${condition} AND (${NO_CLAIM} OR ${claimedBy(engine)}) ` +
+        `ORDER BY id LIMIT ${ROWS_PER_ROUND}`,
+    );
+    return rows.map(listedRow);
+  }
+
+  /** Claims those that have no claim, and returns all of them that this engine has claimed, now or earlier. Leaves out final rows. */
   async claim(ids: readonly string[], engine: string, claim: string, bytesMax: number): Promise<OutboxRow[]> {
+    if (ids.length === 0) return [];
     const { inputBytes, ageMs, text } = this.#sql;
     await this.#connection.query(
-      `UPDATE ${this.#table} SET claim = ${literal(claim)} WHERE ${among(ids)} AND claim IS NULL`,
+      `UPDATE ${this.#table} SET claim = ${literal(claim)} WHERE ${among(ids)} AND ${NO_CLAIM}`,
     );
     const rows = await this.#connection.query(
-      `SELECT ${this.#id}, claim, ${inputBytes}, ${ageMs}, handler, object_key, delay, scope, limit_key, idempotency_key, queue, error, ` +
-        `CASE WHEN ${inputBytes} <= ${bytesMax} THEN CAST(input AS ${text}) END ` +
-        `FROM ${this.#table} WHERE ${among(ids)} AND ${claimedBy(engine)} ORDER BY id`,
+      `SELECT ${this.#listed}, delay, limit_key, queue, CASE WHEN ${inputBytes} <= ${bytesMax} THEN CAST(input AS ${text}) END, ${ageMs} ` +
+        `FROM ${this.#table} WHERE ${among(ids)} AND ${claimedBy(engine)} AND NOT ${IS_FINAL} ORDER BY id`,
     );
-    return rows.map(([id, claimed, bytes, age, ...texts]) => {
-      const [handler = "", key, delay, scope, limitKey, idempotencyKey, queue, error, input] =
-        texts.map(textOf);
-      const numbers = { inputBytes: Number(bytes), ageMs: Math.max(0, Math.floor(Number(age))) };
-      return {
-        id: String(id),
-        claim: String(claimed),
-        handler,
-        key,
-        delay,
-        scope,
-        limitKey,
-        idempotencyKey,
-        queue,
-        error,
-        input,
-        ...numbers,
-      };
+    return rows.map((values) => {
+      const row = listedRow(values);
+      const [delay, limitKey, queue, input] = values.slice(-5, -1).map(unlessBlank);
+      const age = Math.max(0, Math.floor(Number(values.at(-1))));
+      return { ...row, claim: row.claim ?? claim, delay, limitKey, queue, input, ageMs: age };
     });
+  }
+
+  /** Removes these claims, so that any engine can take the rows. */
+  async release(rows: readonly RowName[]): Promise<void> {
+    for (const [claim, same] of Map.groupBy(rows, (row) => row.claim))
+      await this.#connection.query(
+        `UPDATE ${this.#table} SET claim = NULL WHERE ${among(same.map(({ id }) => id))} AND claim = ${literal(claim)}`,
+      );
   }
 
   async delete(rows: readonly RowName[]): Promise<void> {
@@ -165,10 +200,11 @@ export class OutboxTable {
     }
   }
 
-  /** Writes why these rows cannot be started. */
-  async refuse(rows: readonly RowName[], reason: string): Promise<void> {
+  /** Writes why these rows cannot be started, unless their claims have changed. A write that arrives late replaces no final error. */
+  async reject(rows: ReadonlyArray<Pick<ListedRow, "id" | "claim">>, reason: string): Promise<void> {
     for (const [claim, same] of Map.groupBy(rows, (row) => row.claim)) {
-      const which = `${among(same.map(({ id }) => id))} AND claim = ${literal(claim)}`;
+      const hasClaim = claim === undefined ? NO_CLAIM : `claim = ${literal(claim)}`;
+      const which = `${among(same.map(({ id }) => id))} AND ${hasClaim} AND NOT ${IS_FINAL}`;
       const hex = Buffer.from(storedError(reason)).toString("hex");
       const error =
         this.#address.dialect === "postgres"
@@ -179,12 +215,14 @@ export class OutboxTable {
   }
 
   async count(): Promise<OutboxCounts> {
-    const [[all, refused, oldestMs] = []] = await this.#connection.query(
-      `SELECT count(*), count(error), max(CASE WHEN error IS NULL THEN ${this.#sql.ageMs} END) FROM ${this.#table}`,
+    const [[all, waiting, final, oldestMs] = []] = await this.#connection.query(
+      `SELECT count(*), count(CASE WHEN ${NO_ERROR} THEN 1 END), count(CASE WHEN ${IS_FINAL} THEN 1 END), ` +
+        `max(CASE WHEN ${NO_ERROR} THEN ${this.#sql.ageMs} END) FROM ${this.#table}`,
     );
     return {
-      waiting: Number(all) - Number(refused),
-      refused: Number(refused),
+      waiting: Number(waiting),
+      refused: Number(all) - Number(waiting),
+      final: Number(final),
       oldestMs: Math.max(0, Number(oldestMs)),
     };
   }
@@ -198,10 +236,45 @@ export function storedError(reason: string): string {
     .replaceAll(/[^ -~]/g, "?");
 }
 
-/** Languages without a null for texts write an empty one. */
+function listedRow([
+  id,
+  bytes,
+  claim,
+  error,
+  handler,
+  key,
+  scope,
+  idempotencyKey,
+]: readonly unknown[]): ListedRow {
+  return {
+    id: String(id),
+    inputBytes: Number(bytes),
+    claim: unlessBlank(claim),
+    error: unlessBlank(error),
+    isIndexed: error === null,
+    handler: textOf(handler) ?? "",
+    // Spaces are a valid key of an object.
+    key: textOf(key),
+    scope: unlessBlank(scope),
+    idempotencyKey: unlessBlank(idempotencyKey),
+  };
+}
+
+/** Languages without a null string write an empty one. */
 function textOf(value: unknown): string | undefined {
-  if (value === null || value === undefined || value === "") return undefined;
-  return value instanceof Uint8Array ? Buffer.from(value).toString() : `${value as string}`;
+  if (value === null || value === undefined) return undefined;
+  return (value instanceof Uint8Array ? Buffer.from(value).toString() : `${value as string}`) || undefined;
+}
+
+/** Must agree with `isBlank`. */
+function unlessBlank(value: unknown): string | undefined {
+  const text = textOf(value);
+  return text !== undefined && /[^ \t\r\n]/.test(text) ? text : undefined;
+}
+
+function isBlank(column: string): string {
+  const stripped = ["\t", "\r", "\n"].reduce((text, space) => `replace(${text}, '${space}', '')`, column);
+  return `(${column} IS NULL OR trim(${stripped}) = '')`;
 }
 
 function among(ids: readonly string[]): string {

@@ -3,7 +3,7 @@
 import { formatDuration, reasonOf, withShownAddresses, type HealthInfo } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
-import type { EngineAccess } from "../engine/engine-access.ts";
+import type { Engine } from "../engine/engine.ts";
 import { sample, type Sample } from "../metrics/sample.ts";
 import { readOutboxAddress } from "./outbox-address.ts";
 import { outboxConnection, type OutboxConnection } from "./outbox-connection.ts";
@@ -23,6 +23,8 @@ export type OutboxSettings = {
 
 /** Time between two counts of the rows, and between two tries of refused ones, ms. */
 const REVIEW_MS = 5_000;
+/** With more rejected rows than this, most polls use the index of waiting rows instead of reading past them. */
+const REJECTED_SCANNED_MAX = 1_000;
 /** Wait after a failure, which doubles from the first to the second, ms. */
 const [RETRY_MS_MIN, RETRY_MS_MAX] = [50, 5_000];
 /** Failures for a shorter time are no problem: a connection was closed, or SQLite's file was locked. */
@@ -36,7 +38,7 @@ export async function checkOutbox({ url, table }: Pick<OutboxSettings, "url" | "
 }
 
 export class Outbox {
-  readonly #engine: EngineAccess;
+  readonly #engine: Engine;
   readonly #clock: Clock;
   readonly #settings: OutboxSettings;
   readonly #connection: OutboxConnection;
@@ -51,12 +53,7 @@ export class Outbox {
   #wake: (() => void) | undefined;
   #isClosed = false;
 
-  private constructor(
-    engine: EngineAccess,
-    clock: Clock,
-    settings: OutboxSettings,
-    connection: OutboxConnection,
-  ) {
+  private constructor(engine: Engine, clock: Clock, settings: OutboxSettings, connection: OutboxConnection) {
     this.#engine = engine;
     this.#clock = clock;
     this.#settings = settings;
@@ -67,7 +64,7 @@ export class Outbox {
   }
 
   /** Rejects with `config-invalid` if the address cannot be used. A database that does not answer is a problem, not an error. */
-  static async open(engine: EngineAccess, clock: Clock, settings: OutboxSettings): Promise<Outbox> {
+  static async open(engine: Engine, clock: Clock, settings: OutboxSettings): Promise<Outbox> {
     const connection = await outboxConnection(readOutboxAddress(settings.url, settings.table));
     return new Outbox(engine, clock, settings, connection);
   }
@@ -99,11 +96,14 @@ export class Outbox {
     const now = this.#clock.elapsed();
     // An engine that takes no work says so itself, and the rows wait.
     const takes = this.#engine.health().refusal === undefined;
-    let hasMore = takes && (await this.#taker.takeNew());
-    if (takes && now >= this.#retryRefusedAt && this.#counts?.refused !== 0) {
-      if (await this.#taker.takeRefused()) hasMore = true;
+    const isRetryDue = now >= this.#retryRefusedAt;
+    const isCrowded = (this.#counts?.refused ?? 0) > REJECTED_SCANNED_MAX;
+    let hasMore = takes && (await this.#taker.takeNew({ prefersIndex: isCrowded && !isRetryDue }));
+    if (takes && isRetryDue) {
+      if (await this.#taker.retryRejected()) hasMore = true;
       else this.#retryRefusedAt = now + REVIEW_MS;
     }
+    this.#engine.releaseKeys(this.#taker.checkedUntil);
     if (now >= this.#countAt) {
       // Also after a failure, so that rows are still taken if there are too many to count in time.
       this.#counts = await this.#table
@@ -131,13 +131,15 @@ export class Outbox {
     const failing = this.#failing;
     if (failing !== undefined && failing.lastAt - failing.since >= FAILING_MS_MIN) {
       const lasted = formatDuration(Math.round(failing.lastAt - failing.since), 1);
-      const message = `No rows could be taken from the outbox ${table} for ${lasted}: ${failing.reason}. They wait there, and are started when that is over`;
+      const message = `No rows could be taken from the outbox ${table} for ${lasted}: ${failing.reason}. The rows stay in the table and start once this is resolved`;
       problems.push({ code: "outbox-unreachable", message });
     }
-    const refused = this.#counts?.refused ?? 0;
+    const { refused = 0, final = 0 } = this.#counts ?? {};
     if (refused > 0) {
       const rows = refused === 1 ? "1 row" : `${refused} rows`;
-      const message = `${rows} of the outbox cannot be started. Mend the cause, or delete them. This says why: SELECT id, handler, error FROM ${table} WHERE error IS NOT NULL`;
+      const finals =
+        final === 0 ? "" : `, and ${final} of them will not be retried until you set error to NULL`;
+      const message = `${rows} of the outbox cannot be started${finals}. Fix or delete these rows. To list their errors, run: SELECT id, handler, error FROM ${table} WHERE error <> ''`;
       problems.push({ code: "outbox-rows-refused", message });
     }
     return problems;

@@ -1,17 +1,27 @@
 /** Starts the invocation that a row of an outbox asks for. The row gets the checks of a send over HTTP. */
 
 import type { DocumentChange } from "@holdfast/engine";
-import { HoldfastError, flowOf, parseDuration } from "@holdfast/protocol";
+import {
+  HoldfastError,
+  flowOf,
+  parseDuration,
+  roundedInteger,
+  roundedIntegerMessage,
+} from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
 import type { IngressSettings } from "../ingress/ingress-settings.ts";
 import { operatorSend } from "../ingress/operator-send.ts";
 import type { OutboxRow } from "./outbox-table.ts";
+import { handlerOf, missingHandler, type Rejection } from "./rejection.ts";
 
 export type RowLimits = Pick<
   IngressSettings,
   "bodyBytesMax" | "keyBytesMax" | "idempotencyKeyBytesMax" | "jsonDepthMax"
->;
+> & {
+  /** Start a row even if a handler of Holdfast's SDK would round an integer in its input. */
+  readonly acceptsLargeIntegers?: boolean;
+};
 
 /**
  * Resolves when the invocation and `receipt` are durable, or with the reason if the row cannot be started. Proposes before it
@@ -22,16 +32,26 @@ export async function startRow(
   limits: RowLimits,
   row: OutboxRow,
   receipt: DocumentChange,
-): Promise<string | undefined> {
-  const [service = "", handler = "", ...more] = row.handler.split("/");
-  if (service === "" || handler === "" || more.length > 0)
-    return 'handler has to be "SERVICE/HANDLER". The key of an object or workflow goes into object_key';
+): Promise<Rejection | undefined> {
+  const missing = missingHandler(engine.tables, row);
+  if (missing !== undefined) return missing;
+  const { service, handler } = handlerOf(row);
+  const known = engine.tables.service(service);
   if (row.inputBytes > limits.bodyBytesMax)
-    return `input has ${row.inputBytes} bytes, and the limit ingress.bodyBytesMax is ${limits.bodyBytesMax}`;
-  if (row.key !== undefined && engine.tables.service(service)?.manifest.kind === "service")
-    return `"${service}" is a plain service, so object_key has to be NULL`;
+    return {
+      message: `input has ${row.inputBytes} bytes, and the limit ingress.bodyBytesMax is ${limits.bodyBytesMax}`,
+    };
+  if (known?.manifest.kind === "service" && (row.key ?? "").trim() !== "")
+    return { message: `"${service}" is a plain service, so object_key has to be NULL` };
   const { key, idempotencyKey, queue } = row;
   const body = Buffer.from(row.input ?? "");
+  // The SDKs of other languages read 64-bit integers exactly.
+  const rounded =
+    limits.acceptsLargeIntegers === true || known?.usesRestateSdk === true ? undefined : roundedInteger(body);
+  if (rounded !== undefined)
+    return {
+      message: `${roundedIntegerMessage("input", rounded)} To start the row as it is, set outbox.largeIntegers to accept.`,
+    };
   const contentType = body.length === 0 ? undefined : "application/json";
   const send = {
     service,
@@ -52,7 +72,7 @@ export async function startRow(
     return undefined;
   } catch (error) {
     if (!(error instanceof HoldfastError) || isEnginesFault(engine, error)) throw error;
-    return `${error.code}: ${error.message}`;
+    return { code: error.code, message: error.message };
   }
 }
 

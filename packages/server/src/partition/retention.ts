@@ -1,9 +1,12 @@
 /**
  * Removes completed invocations when their retention is over, and the oldest ones when they exceed the disk budget. Works in
  * small steps through the log, like every change of state, so that other records do not wait for it.
+ *
+ * An outbox can hold a duplicate of an invocation for longer than the invocation's retention. With an outbox, an invocation that has an
+ * idempotency key or is a workflow run therefore stays until every row that was inserted during its retention has been checked.
  */
 
-import type { Outcome } from "@holdfast/engine";
+import type { Invocation, Outcome } from "@holdfast/engine";
 import { placeOf, type CheckpointStore, type InvocationHit, type InvocationPlace } from "@holdfast/storage";
 
 import type { Clock } from "../base/clock.ts";
@@ -12,6 +15,8 @@ import type { Clock } from "../base/clock.ts";
 const STEP = 200;
 /** A step also ends after this many bytes, because the fold has all its rows in memory at once. */
 const STEP_BYTES = 32 * 1024 * 1024;
+/** A record's time can be later than the time at which its invocations were selected, by less than this, ms. */
+const PROPOSAL_MS = 1_000;
 
 export type RetentionDeps = {
   readonly clock: Clock;
@@ -20,6 +25,9 @@ export type RetentionDeps = {
   readonly budgetBytes: number;
   /** Pause between two sweeps, ms. Between two steps of a sweep there is only one turn. */
   readonly intervalMs: number;
+  /** Keys expire only as far as `releaseKeys` allows. */
+  readonly holdsKeys: boolean;
+  readonly invocation: (id: string) => Readonly<Invocation> | undefined;
   readonly expire: (ids: readonly string[], budget: boolean) => Promise<Outcome>;
   readonly checkpoint: () => Promise<void>;
 };
@@ -28,9 +36,18 @@ export class Retention {
   readonly #deps: RetentionDeps;
   #stopWaiting: (() => void) | undefined;
   #closed = false;
+  /** Keys whose retention ended by this time may be removed. */
+  #releasedUntil: number;
+  /** Where the sweep beyond `#releasedUntil` continues, so that it reads each held invocation only once. */
+  #heldAfter: InvocationPlace | undefined;
 
   constructor(deps: RetentionDeps) {
     this.#deps = deps;
+    this.#releasedUntil = deps.holdsKeys ? 0 : Infinity;
+  }
+
+  releaseKeys(until: number): void {
+    this.#releasedUntil = Math.max(this.#releasedUntil, until);
   }
 
   start(): void {
@@ -60,13 +77,20 @@ export class Retention {
   }
 
   async #byTime(): Promise<void> {
-    const { store, clock, checkpoint } = this.#deps;
+    const { clock, holdsKeys } = this.#deps;
+    await this.#expireUntil(Math.min(clock.now(), this.#releasedUntil), undefined);
+    if (holdsKeys) this.#heldAfter = await this.#expireUntil(clock.now(), this.#heldAfter);
+  }
+
+  /** Returns the place of the last invocation that it found. */
+  async #expireUntil(time: number, from: InvocationPlace | undefined): Promise<InvocationPlace | undefined> {
+    const { store, checkpoint } = this.#deps;
     let removed = 0;
-    let after: InvocationPlace | undefined;
+    let after = from;
     while (!this.#closed) {
       const found = store.findInvocations({
         status: ["completed"],
-        expiredAt: clock.now(),
+        expiredAt: time,
         order: "expiry",
         limit: STEP,
         ...(after === undefined ? {} : { after }),
@@ -80,6 +104,7 @@ export class Retention {
       removed += await this.#expire(due, false);
     }
     if (removed > 0) await checkpoint();
+    return after;
   }
 
   async #byBudget(): Promise<void> {
@@ -109,11 +134,21 @@ export class Retention {
 
   /** Returns how many invocations lost their row or journal. */
   async #expire(hits: readonly InvocationHit[], budget: boolean): Promise<number> {
-    const outcome = await this.#deps.expire(
-      hits.map(({ id }) => id),
-      budget,
-    );
+    const ids = hits.map(({ id }) => id).filter((id) => !this.#isHeld(id));
+    if (ids.length === 0) {
+      await new Promise<void>((resolve) => this.#deps.clock.soon(resolve));
+      return 0;
+    }
+    const outcome = await this.#deps.expire(ids, budget);
     return outcome.ok ? (outcome.detail?.removed ?? 0) : 0;
+  }
+
+  /** True if an `expire` record could remove a key that is not released yet. */
+  #isHeld(id: string): boolean {
+    const { holdsKeys, invocation, clock } = this.#deps;
+    const row = holdsKeys ? invocation(id) : undefined;
+    if (row === undefined || (row.idempotencyKey === undefined && row.target.kind !== "run")) return false;
+    return row.keptUntil > this.#releasedUntil && row.keptUntil <= clock.now() + PROPOSAL_MS;
   }
 }
 

@@ -54,6 +54,7 @@ export function engineOptions(
       denied: values["deployments.deniedNetworks"],
     },
     retentionIntervalMs: values["retention.interval"],
+    hasOutbox: values["outbox.url"] !== "",
     endpoints: endpointsOf(options.services ?? []),
     ...(values["identity.sign"] === "on"
       ? { identity: identityKey(values["identity.keyFile"] || identityKeyPath(directory)) }

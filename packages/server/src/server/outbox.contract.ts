@@ -119,16 +119,74 @@ export function outboxContract(kind) {
         [{ handler: "mail/send", delay: "soon" }, /^delay-invalid/],
         [{ handler: "mail/send", scope: "a b" }, /^scope-invalid/],
         [{ handler: "mail/send", queue: "priority=high" }, /^queue-options-invalid/],
+        [{ handler: "mail/send", input: '{"id":9007199254740993}' }, /rounds to 9007199254740992/],
+        [{ handler: "Mail/send" }, /^service-not-found/],
+        [{ handler: "" }, /SERVICE\/HANDLER/],
       ];
       for (const [row] of bad) await insert(row);
       await insert({ handler: "mail/send", input: '"good"' });
       await called(1);
-      await until(async () => (await problem("outbox-rows-refused"))?.startsWith("10 rows"));
+      await until(async () => (await problem("outbox-rows-refused"))?.startsWith("13 rows"));
       for (const [at, { error }] of (await rows()).entries()) assert.match(error, bad[at][1]);
-      assert.match(await get("/metrics"), /^holdfast_outbox_rows\{state="refused"\} 10$/m);
+      assert.match(await get("/metrics"), /^holdfast_outbox_rows\{state="refused"\} 13$/m);
       await run("UPDATE holdfast_outbox SET handler = 'mail/send', input = '1' WHERE handler = 'mail/sned'");
       await called(2);
       assert.deepEqual(calls, [["good"], [1]]);
+    });
+
+    it("treats an empty or blank string in any column as NULL", async (t) => {
+      const { run, emptied, called, calls } = await open(t);
+      const columns = "object_key, input, delay, scope, limit_key, idempotency_key, queue, claim, error";
+      const rows = ["", " ", " ", "\t\r\n"].map((blank) => `('mail/send'${`, '${blank}'`.repeat(9)})`);
+      await run(`INSERT INTO holdfast_outbox (handler, ${columns}) VALUES ${rows}`);
+      await emptied();
+      await called(4);
+      assert.deepEqual(calls, [[], [], [], []]);
+    });
+
+    it("keeps a conflicting row after its key has expired, until a person releases it", async (t) => {
+      const { run, rows, called, calls, get, problem, emptied } = await open(t, {
+        "retention.idempotency": "1ms",
+        "retention.interval": "100ms",
+        "checkpoint.interval": "100ms",
+      });
+      await run(
+        "INSERT INTO holdfast_outbox (handler, idempotency_key, input) VALUES ('mail/send', 'k', '1'), ('mail/send', 'k', '2')",
+      );
+      await called(1);
+      await until(async () => JSON.parse(await get("/invocations")).items.length === 0, "the key expires");
+      // The rows are counted after a pass over the rejected ones.
+      await run(
+        "INSERT INTO holdfast_outbox (handler, input, error) VALUES ('mail/send', '3', 'overloaded: full')",
+      );
+      await until(async () =>
+        /^1 row .* 1 of them will not be retried/.test(await problem("outbox-rows-refused")),
+      );
+      await called(2);
+      assert.deepEqual(calls, [[1], [3]]);
+      assert.match((await rows())[0].error, /^idempotency-conflict: .*set error to NULL/);
+      await run("UPDATE holdfast_outbox SET error = NULL");
+      await emptied();
+      await called(3);
+    });
+
+    it("leaves a row to the engine that has its handler, which starts it in order", async (t) => {
+      const { url, run, insert, rows, emptied } = await open(t);
+      const seen = [];
+      const ledger = object("ledger", { post: (ctx, n) => ctx.run("post", () => void seen.push(n)) });
+      await insert({ handler: "ledger/post", object_key: "k", input: "1" });
+      await until(async () => (await rows())[0].error !== null);
+      assert.deepEqual(await run("SELECT claim FROM holdfast_outbox"), [{ claim: null }]);
+      await insert({ handler: "ledger/post", object_key: "k", input: "2" });
+      await serveOutbox(t, { "outbox.url": url }, [], [ledger]);
+      const values = Array.from({ length: 600 }, (_, n) => `('ledger/post', 'k', '${n + 3}')`);
+      await run(`INSERT INTO holdfast_outbox (handler, object_key, input) VALUES ${values}`);
+      await emptied();
+      await until(() => seen.length >= 602);
+      assert.deepEqual(
+        seen,
+        Array.from({ length: 602 }, (_, n) => n + 1),
+      );
     });
 
     it("two engines with logs of their own start each row once", async (t) => {

@@ -140,7 +140,9 @@ function webhookOf(engine: Engine, { "incidents.webhook": url }: Config): Webhoo
 async function outboxOf(engine: Engine, values: Config): Promise<Outbox | undefined> {
   const { "outbox.url": url, "outbox.table": table, "outbox.interval": intervalMs } = values;
   if (url === "") return undefined;
-  return await Outbox.open(engine, systemClock, { url, table, intervalMs, limits: ingressSettings(values) });
+  const acceptsLargeIntegers = values["outbox.largeIntegers"] === "accept";
+  const limits = { ...ingressSettings(values), acceptsLargeIntegers };
+  return await Outbox.open(engine, systemClock, { url, table, intervalMs, limits });
 }
 
 /** What fails is tried again an hour later: the disk may be full. */

@@ -360,10 +360,11 @@ export const settings = {
     OUTBOX_DEFAULTS.table,
     "Name of that table, or SCHEMA.NAME. It is created if it is missing",
   ),
-  "outbox.interval": duration(
-    OUTBOX_DEFAULTS.intervalMs,
-    "Time between two looks at that table while it is empty",
-    1,
+  "outbox.interval": duration(OUTBOX_DEFAULTS.intervalMs, "Polling interval while that table is empty", 1),
+  "outbox.largeIntegers": choice(
+    "reject",
+    ["reject", "accept"],
+    "What happens to a row whose input has an integer that a JavaScript handler would round",
   ),
 
   "backup.to": text(

@@ -1,0 +1,89 @@
+/**
+ * Classifies the rejection of an outbox row as temporary or final.
+ *
+ * A rejection is final if the row's idempotency key or workflow key belongs to an invocation. Retention frees that key eventually, and
+ * a retry would then repeat the work. Every other rejection is temporary: the row has started nothing and duplicates nothing, so it is
+ * safe to start it once the deployment, the settings, the queue or the row itself has changed.
+ */
+
+import { hasBegun, runOf, type Invocation, type Tables } from "@holdfast/engine";
+import { HoldfastError, type ErrorCode } from "@holdfast/protocol";
+
+import type { EngineAccess } from "../engine/engine-access.ts";
+import { findHandler, findService } from "../ingress/addressing.ts";
+
+/** The columns that decide which invocation a row stands for. */
+export type RowTarget = {
+  readonly handler: string;
+  readonly key: string | undefined;
+  readonly scope: string | undefined;
+  readonly idempotencyKey: string | undefined;
+};
+
+export type Rejection = { readonly code?: ErrorCode; readonly message: string };
+
+/** A row is final if its column `error` begins with one of these and a colon. This is a stored format: users' tables have such rows. */
+export const FINAL_CODES = [
+  "idempotency-conflict",
+  "workflow-already-started",
+] as const satisfies ErrorCode[];
+
+/** Both names are empty unless the column has the form SERVICE/HANDLER. */
+export function handlerOf(row: RowTarget): { readonly service: string; readonly handler: string } {
+  const [, service = "", handler = ""] = /^([^/]+)\/([^/]+)$/.exec(row.handler) ?? [];
+  return { service, handler };
+}
+
+/** Undefined if the row's handler is registered with this engine. */
+export function missingHandler(tables: Tables, row: RowTarget): Rejection | undefined {
+  const { service, handler } = handlerOf(row);
+  if (service === "")
+    return {
+      message: 'handler has to be "SERVICE/HANDLER". The key of an object or workflow goes into object_key',
+    };
+  try {
+    findHandler(findService(tables, service), handler);
+    return undefined;
+  } catch (error) {
+    if (error instanceof HoldfastError) return { code: error.code, message: error.message };
+    throw error;
+  }
+}
+
+/** The invocation that has the row's workflow key or idempotency key. The handler need not be registered any more. */
+export function keyOwner(engine: EngineAccess, row: RowTarget): Readonly<Invocation> | undefined {
+  const { tables } = engine;
+  const { service, handler } = handlerOf(row);
+  const { key = "", idempotencyKey } = row;
+  const scope = row.scope === undefined ? {} : { scope: row.scope };
+  const run = key === "" ? undefined : runOf(tables, { service, key, ...scope });
+  const byIdempotencyKey = (objectKey: string): Readonly<Invocation> | undefined =>
+    idempotencyKey === undefined
+      ? undefined
+      : tables.invocations.get(
+          engine.invocationIdFor({
+            service,
+            handler,
+            key: objectKey,
+            idempotencyKey,
+            isRun: false,
+            ...scope,
+          }),
+        );
+  // A plain service takes no key, so a row that has one by mistake still duplicates the invocation without it.
+  const owner = run?.target.handler === handler ? run : (byIdempotencyKey(key) ?? byIdempotencyKey(""));
+  // An invocation that ended before its handler began has freed its key.
+  return owner?.status === "completed" && !hasBegun(tables, owner) ? undefined : owner;
+}
+
+/** The value for the column `error`. The instructions come first, because the column holds 500 characters. */
+export function errorOf(engine: EngineAccess, row: RowTarget, { code, message }: Rejection): string {
+  const cause = code === undefined ? message : `${code}: ${message}`;
+  const owner = keyOwner(engine, row);
+  const advice = "This row is not retried. Delete it, or change its key and set error to NULL.";
+  if (code === "idempotency-conflict") return `${code}: ${advice} ${message}`;
+  if (owner === undefined) return cause;
+  const final: (typeof FINAL_CODES)[number] =
+    owner.target.kind === "run" ? "workflow-already-started" : "idempotency-conflict";
+  return `${final}: ${advice} Its key belongs to ${owner.id}, and it was rejected with: ${cause}`;
+}
