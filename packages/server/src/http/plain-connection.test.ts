@@ -222,7 +222,11 @@ describe("a plain connection", () => {
     const second = connect({ port: crowded.port, host: "127.0.0.1", allowHalfOpen: true });
     second.write(plain("/b"));
     let text = "";
-    for await (const chunk of second) text += String(chunk);
+    // An async iterator would destroy the socket at its end.
+    await once(
+      second.on("data", (chunk) => (text += String(chunk))),
+      "end",
+    );
     assert.match(text, /^HTTP\/1\.1 \d+ .*\r\n[^]*Connection: close/);
     // The server's side is gone altogether: what is still written to it is answered with a reset.
     const reset = once(second, "error");
