@@ -128,7 +128,7 @@ export class Snapshot implements SnapshotRows {
   #defineViewFunctions(): void {
     for (const { name, read } of viewFunctions()) {
       this.#database.function(name, { varargs: true, deterministic: true }, (index, ...row) =>
-        cellOf(read(this, Number(index), row as Array<string | number>)),
+        cellOf(read(this, Number(index), row.map(argumentOf))),
       );
     }
     // Lists of which `json_each` makes rows.
@@ -136,13 +136,18 @@ export class Snapshot implements SnapshotRows {
     this.#database.function("holdfast_entries", (given) => numbersBelow(number(given).journalLength));
     this.#database.function("holdfast_events", (given) => numbersBelow(number(given).events.length));
     this.#database.function("holdfast_address", { deterministic: true }, (part, rowKey) =>
-      cellOf(addressOf(String(part), String(rowKey))),
+      cellOf(addressOf(String(part), String(argumentOf(rowKey)))),
     );
     this.#database.function("holdfast_caller", (value) => callerIn(value));
     this.#database.function("holdfast_is_exclusive", (given) => cellOf(isExclusive(number(given))));
     this.#database.function("holdfast_has_begun", (given) => cellOf(number(given).attempt > 0));
     this.#database.function("holdfast_names", { varargs: true }, (what, key) =>
-      namesOf(this, String(what), String(key)),
+      namesOf(this, String(what), String(argumentOf(key))),
     );
   }
+}
+
+/** Views pass keys as blobs, because node:sqlite in Node 24.15 ends a string at its first NUL character. */
+function argumentOf(value: unknown): string | number {
+  return value instanceof Uint8Array ? Buffer.from(value).toString() : (value as string | number);
 }

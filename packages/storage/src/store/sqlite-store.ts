@@ -33,6 +33,7 @@ import {
   type TagCounts,
   type TagQuery,
 } from "./store.ts";
+import { keyOf, selectKey } from "./stored-key.ts";
 
 const FILE_NAME = "checkpoint.db";
 const DIRECTORY_MODE = 0o700;
@@ -346,11 +347,11 @@ export class SqliteStore implements CheckpointStore {
 
   #keysBehind(table: FilteredTable, after: string, limit: number): string[] {
     const column = columnOfKey(table);
-    const sql = `SELECT ${column} AS key FROM ${table} WHERE ${column} > ? ORDER BY ${column} LIMIT ?`;
+    const sql = `SELECT ${selectKey(column)} FROM ${table} WHERE ${column} > ? ORDER BY ${column} LIMIT ?`;
     return this.#reading({ table }, () =>
       this.#statement(sql)
         .all(after, limit)
-        .map((row) => String(row["key"])),
+        .map((row) => keyOf(row)),
     );
   }
 

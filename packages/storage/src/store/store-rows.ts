@@ -10,6 +10,7 @@ import { chunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.t
 import { storeDamage } from "./store-damage.ts";
 import { statementsOf } from "./store-file.ts";
 import { KEY_VALUE_TABLES } from "./store-tables.ts";
+import { keyOf, selectKey } from "./stored-key.ts";
 
 type Row = Readonly<Record<string, unknown>>;
 type KeyValueTable = (typeof KEY_VALUE_TABLES)[number];
@@ -64,9 +65,9 @@ export class StoreRows implements RowSource {
     }
     const known = KEY_VALUE_TABLES.find((name) => name === table);
     if (known === undefined) throw new Error(`Cannot scan the table ${table} of a store`);
-    const sql = `SELECT key, value, checksum FROM main.${known} WHERE key >= ? AND key < ? ORDER BY key LIMIT ?`;
+    const sql = `SELECT ${selectKey()}, value, checksum FROM main.${known} WHERE key >= ? AND key < ? ORDER BY key LIMIT ?`;
     return this.#scanned(sql, from, to, limit).map((row) => {
-      const key = String(row["key"]);
+      const key = keyOf(row);
       return [key, this.#checked(known, key, row)];
     });
   }

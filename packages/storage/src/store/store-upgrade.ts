@@ -33,6 +33,7 @@ import {
   type FoundDamage,
 } from "./store-verification.ts";
 import { StoreCorruptError, StoreUpgradeError } from "./store.ts";
+import { keyOf, selectKey } from "./stored-key.ts";
 
 const FILE_MODE = 0o600;
 const PROGRESS_MS = 5_000;
@@ -226,9 +227,9 @@ class Copy {
 
   async #copyTable(table: (typeof KEY_VALUE_TABLES)[number]): Promise<void> {
     const insert = this.#made.prepare(`INSERT INTO ${table} VALUES (?, ?, ?)`);
-    await this.#each(`SELECT key, value, checksum FROM ${table} ORDER BY key`, table, (row) => {
-      if (!isRowIntact(table, row)) throw this.#damage({ table, key: String(row["key"]), what: CHANGED });
-      insertRow(insert, row, "key", "value", "checksum");
+    await this.#each(`SELECT ${selectKey()}, value, checksum FROM ${table} ORDER BY key`, table, (row) => {
+      if (!isRowIntact(table, row)) throw this.#damage({ table, key: keyOf(row), what: CHANGED });
+      insertRow(insert, { ...row, key: keyOf(row) }, "key", "value", "checksum");
     });
   }
 

@@ -11,6 +11,7 @@ import { chunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.t
 import { messageOf } from "./store-damage.ts";
 import type { StoreFormat } from "./store-format.ts";
 import { KEY_VALUE_TABLES } from "./store-tables.ts";
+import { keyOf, selectKey } from "./stored-key.ts";
 
 export type FoundDamage = { readonly table: string; readonly key?: string; readonly what: string };
 
@@ -82,8 +83,8 @@ function* changedRows(
     if (what !== undefined) yield { table: "journal", key: chunkOf(row), what };
   }
   for (const table of KEY_VALUE_TABLES) {
-    for (const row of database.prepare(`SELECT key, value, checksum FROM ${table}`).iterate()) {
-      if (!isRowIntact(table, row)) yield { table, key: String(row["key"]), what: CHANGED };
+    for (const row of database.prepare(`SELECT ${selectKey()}, value, checksum FROM ${table}`).iterate()) {
+      if (!isRowIntact(table, row)) yield { table, key: keyOf(row), what: CHANGED };
     }
   }
 }
@@ -105,5 +106,5 @@ export function chunkOf(row: Row): string {
 }
 
 export function isRowIntact(table: (typeof KEY_VALUE_TABLES)[number], row: Row): boolean {
-  return row["checksum"] === rowChecksum(table, String(row["key"]), blobOf(row["value"]));
+  return row["checksum"] === rowChecksum(table, keyOf(row), blobOf(row["value"]));
 }

@@ -52,6 +52,6 @@ export const auditView = defineView<AuditEntry>({
   branches: {
     whole: { from: "main.meta AS m", where: `m.key > '${AUDIT_ROWS}' AND m.key < '${AUDIT_ROWS}~'` },
   },
-  row: ["m.key"],
+  row: ["CAST(m.key AS BLOB)"],
   find: ({ tables }, key) => auditEntryIn(String(key), present(tables.documents.get(String(key))).text),
 });

@@ -112,7 +112,7 @@ export const bucketView = defineView<Bucket>({
   branches: {
     whole: { from: "main.meta AS m", where: `m.key > '${ROOT_BUCKET}/' AND m.key < '${ROOT_BUCKET}0'` },
   },
-  row: ["m.key"],
+  row: ["CAST(m.key AS BLOB)"],
   find: ({ tables }, key) => {
     const bucket = String(key);
     const row = present(tables.buckets.get(bucket));

@@ -26,13 +26,13 @@ function address<Row extends Addressed>(): ReadonlyArray<ColumnOf<Row>> {
       name: "service_name",
       type: "text",
       meaning: "object or workflow",
-      sql: "holdfast_address('service', o.key)",
+      sql: "holdfast_address('service', CAST(o.key AS BLOB))",
     },
     {
       name: "service_key",
       type: "text",
       meaning: "its key",
-      sql: "holdfast_address('key', o.key)",
+      sql: "holdfast_address('key', CAST(o.key AS BLOB))",
     },
   ];
 }
@@ -43,7 +43,7 @@ function scope<Row>(): ColumnOf<Row> {
     name: "scope",
     type: "text",
     meaning: "scope that the key lies in, if any",
-    sql: "holdfast_address('scope', o.key)",
+    sql: "holdfast_address('scope', CAST(o.key AS BLOB))",
   };
 }
 
@@ -76,8 +76,10 @@ export const stateView = defineView<StateEntry>({
       read: ({ value }) => value.length,
     },
   ],
-  branches: { whole: { from: "main.objects AS o, json_each(holdfast_names('state', o.key)) AS e" } },
-  row: ["o.key", "e.value"],
+  branches: {
+    whole: { from: "main.objects AS o, json_each(holdfast_names('state', CAST(o.key AS BLOB))) AS e" },
+  },
+  row: ["CAST(o.key AS BLOB)", "CAST(e.value AS BLOB)"],
   find: (snapshot, object, name) => {
     const keyed = keyedRow(snapshot, object);
     return { ...keyed, name: String(name), value: present(keyed.row.state.get(String(name))) };
@@ -122,8 +124,10 @@ export const promiseView = defineView<NamedPromise>({
         result?.kind === "failure" ? failureText(result.failure) : undefined,
     },
   ],
-  branches: { whole: { from: "main.objects AS o, json_each(holdfast_names('promises', o.key)) AS e" } },
-  row: ["o.key", "e.value"],
+  branches: {
+    whole: { from: "main.objects AS o, json_each(holdfast_names('promises', CAST(o.key AS BLOB))) AS e" },
+  },
+  row: ["CAST(o.key AS BLOB)", "CAST(e.value AS BLOB)"],
   find: (snapshot, object, name) => {
     const keyed = keyedRow(snapshot, object);
     return { ...keyed, name: String(name), promise: present(keyed.row.promises.get(String(name))) };
