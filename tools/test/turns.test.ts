@@ -21,6 +21,12 @@ test("a slow file runs in the turn that names it, and in all if none does", () =
   assert.deepEqual(turnsOf("packages/new/src/new.long.test.ts"), [1, 2, 3, 4, 5]);
 });
 
+test("the packed product is tested in every turn", () => {
+  const path = "packages/cli/src/init/supported-nodes.build.test.ts";
+  assert.ok(slow.includes(path));
+  assert.deepEqual(turnsOf(path), [1, 2, 3, 4, 5]);
+});
+
 test("commits have all five turns", () => {
   const commits = ["00000000ff", "00000001ff", "00000002ff", "00000003ff", "00000004ff", "ffffffffff"];
   assert.deepEqual(commits.map(turnOf), [1, 2, 3, 4, 5, 1]);
