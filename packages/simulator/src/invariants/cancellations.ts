@@ -37,9 +37,11 @@ export class CancellationMonitor implements Monitor {
     if (end.type === MessageType.End && result?.kind === "failure") this.#checkEnd(account, result.failure);
     if (end.type !== MessageType.Error || end.code !== USER_ERROR) return;
     if (cancel.attempt === body.attempt && end.sawCancel !== true) return;
+    // A simulated library fails only after the cancellation, which no replay delivers before the recorded steps.
+    const isBlocked = end.message.includes("may have to be undone") && !end.message.includes("the library");
     this.#judge.holds(
       "CAN-4",
-      end.relatedCommandType === MessageType.Run || end.message.includes("may have to be undone"),
+      end.relatedCommandType === MessageType.Run || isBlocked,
       () => `${body.id} was cancelled, and attempt ${body.attempt} is retried after: ${end.message}`,
     );
   }

@@ -28,6 +28,17 @@ export function withCancels(random: Random, plan: Plan): Plan {
     if (random.chance(0.3))
       for (const kind of ["pause", "resume"] as const) add(later + random.below(50), { kind, of });
   }
+  // The cancellation meets a replay in which the library waits for its timers between several recorded steps.
+  const body = [{ kind: "library", errors: "wraps", steps: 20, pauseMs: 100 }] as const;
+  const at = 10 + random.below(plan.healAt * 0.2);
+  const of = add(at, {
+    kind: "submit",
+    mode: "send",
+    delayMs: 0,
+    program: { target: { service: "plain" }, body },
+  });
+  add(at + 1_200, { kind: "pause", of });
+  add(at + 1_400, { kind: "cancel", of });
   return { ...plan, operations: operations.sort((a, b) => a.at - b.at || a.id - b.id) };
 }
 
