@@ -73,6 +73,7 @@ test("an expression without an equivalent is rejected with the reason", () => {
     ["@fortnightly", /the macros are/],
     ["H/15 H(2-5) * * 1-5", /such as "\*\/15 2 \* \* MON-FRI".*"jitter"/],
     ["0 0 31 2,4 *", /never fires/],
+    ["0 30 6 */32 * 0L", /never fires/],
     ["0 0 L-30 2 *", /never fires/],
     ["0 0 L-31 * *", /at most 30/],
     ["cron(0 12 * * *)", /six fields/],

@@ -199,14 +199,16 @@ function unsupportedFinding(parts: readonly string[], fields: CronFields, defect
   if (all.some((field) => /(?:^|,)H(?:$|[,/(])|~/.test(field))) return hashedFinding(fields);
   const isQuartzOnly =
     fields.weekday === "L" || (hasQuartzFormat(parts, fields) && fromQuartz(fields) !== undefined);
-  const reading = readingOf(isQuartzOnly ? fromQuartz(fields) : fromUnix(fields));
-  if (reading === undefined)
+  const translated = isQuartzOnly ? fromQuartz(fields) : fromUnix(fields);
+  const reading = readingOf(translated);
+  if (reading === undefined) {
+    // Report the defect that remains after ranges and steps are written out.
+    const reason = (translated && cronDefect(cronText(translated))) ?? defect;
+    const names = FIELD_NAMES.slice(0, parts.length).join(", ");
     return parts.length === 5
-      ? { reason: defect }
-      : {
-          reason: defect,
-          advice: `Its ${parts.length} fields are read as ${FIELD_NAMES.slice(0, parts.length).join(", ")}`,
-        };
+      ? { reason }
+      : { reason, advice: `Its ${parts.length} fields are read as ${names}` };
+  }
   const hasStep = all.some((field) => field.includes("/"));
   const reason =
     fields.weekday === "L"
