@@ -15,6 +15,10 @@ export interface AsyncContexts {
   runStep<Step, Result>(steps: object, callback: (step: Step) => Result, step: Step): Result;
   /** The `steps` of the step that the calling code belongs to, also after an `await`. */
   step(): object | undefined;
+  /** Runs `callback`. `listener` also receives each unhandled rejection of the code that it starts. */
+  watchRejections<Result>(listener: (reason: unknown) => void, callback: () => Result): Result;
+  /** The listener of the innermost `watchRejections` that the calling code belongs to. */
+  rejectionListener(): ((reason: unknown) => void) | undefined;
   /** Captures the present context, to run something in it later. */
   capture(): CapturedContext;
 }
@@ -50,6 +54,7 @@ function createAsyncContexts(): AsyncContexts | undefined {
   if (AsyncLocalStorage === undefined || AsyncResource === undefined) return undefined;
   const handlers = new AsyncLocalStorage();
   const steps = new AsyncLocalStorage();
+  const listeners = new AsyncLocalStorage();
   // Created while modules are loaded, when no context is active.
   const outside = new AsyncResource("HoldfastHandler");
   return {
@@ -57,6 +62,8 @@ function createAsyncContexts(): AsyncContexts | undefined {
     handler: () => handlers.getStore() as HandlerOwner | undefined,
     runStep: (owner, callback, step) => steps.run(owner, callback, step),
     step: () => steps.getStore(),
+    watchRejections: (listener, callback) => listeners.run(listener, callback),
+    rejectionListener: () => listeners.getStore() as ((reason: unknown) => void) | undefined,
     capture: () => new AsyncResource("HoldfastStep"),
   };
 }
@@ -87,6 +94,7 @@ export function guardRejections(): void {
   process.on("unhandledRejection", (reason) => {
     if (typeof reason === "object" && reason !== null && ours.has(reason)) return;
     // Node calls this listener in the asynchronous context of the promise.
+    systemContexts?.rejectionListener()?.(reason);
     const handler = systemContexts?.handler();
     if (handler !== undefined) handler.unhandledRejection(reason);
     else if (process.listenerCount?.("unhandledRejection") === 1)

@@ -2,8 +2,11 @@
 import { TerminalError } from "../errors.ts";
 import { messageOf } from "../replay/failure.ts";
 
-/** SQLSTATE classes: data exception, integrity constraint violation, and an exception that a PL/pgSQL trigger raised. */
-const REJECTING_SQLSTATE = /^(?:22|23|P0)[0-9A-Z]{3}$/;
+/**
+ * SQLSTATE classes whose cause can pass or be fixed outside of the data: connection, transaction state, authorization, serialization,
+ * privileges and missing objects, resources, locks, operator intervention, system and internal errors. Triggers can raise any other.
+ */
+const TEMPORARY_SQLSTATE = /^(?:08|25|28|40|42|5[3578]|XX)/;
 const SQLITE_CONSTRAINT = 19;
 
 /**
@@ -20,10 +23,12 @@ export function commitFailure(name: string, error: unknown): unknown {
 /** Libraries wrap the driver's error: in `cause`, or in `meta.driverAdapterError` (Prisma). */
 function findRejection(error: unknown, depth: number): unknown {
   if (typeof error !== "object" || error === null || depth > 4) return undefined;
-  const { code, originalCode, errcode, cause, meta } = error as Readonly<Record<string, unknown>>;
-  const text = originalCode ?? code;
-  if (typeof text === "string" && (REJECTING_SQLSTATE.test(text) || text.startsWith("SQLITE_CONSTRAINT")))
+  const { code, originalCode, severity, errcode, cause, meta } = error as Readonly<Record<string, unknown>>;
+  // Only errors that PostgreSQL has sent have a severity.
+  const state = originalCode ?? (severity === undefined ? undefined : code);
+  if (typeof state === "string" && state.length === 5 && !TEMPORARY_SQLSTATE.test(state))
     return error instanceof Error ? error : Reflect.get(error, "originalMessage");
+  if (String(originalCode ?? code).startsWith("SQLITE_CONSTRAINT")) return error;
   if (typeof errcode === "number" && errcode % 256 === SQLITE_CONSTRAINT) return error;
   return findRejection(cause ?? Reflect.get(Object(meta) as object, "driverAdapterError"), depth + 1);
 }

@@ -1,11 +1,11 @@
 /** Calls the function of a transaction with a guarded handle, and decides whether the transaction may commit. */
 import type { StepContext } from "../context.ts";
-import { isPauseError } from "../errors.ts";
+import { isPauseError, isRetryableError, terminalErrorOf } from "../errors.ts";
 import { messageOf } from "../replay/failure.ts";
 import type { Session } from "../replay/session.ts";
 import type { IsolationLevel } from "./database.ts";
 import type { Driver } from "./drivers/driver.ts";
-import { restoreDefaults, type Defaults } from "./session-settings.ts";
+import { readSettings, restoreSettings, type Defaults } from "./session-settings.ts";
 import { StatementGate } from "./statement-gate.ts";
 
 export type TransactionPlan = {
@@ -38,13 +38,19 @@ export async function callFunction(plan: TransactionPlan, open: OpenTransaction)
     step.signal.throwIfAborted();
     if (gate.failure !== undefined) throw gate.failure.error;
   };
+  const settings = { before: await readSettings(db, tx, ticket === undefined), defaults };
   step.signal.throwIfAborted();
   step.signal.addEventListener("abort", abort);
   try {
-    const value = await plan.work(db.guard(tx, gate), step);
-    await gate.drain((callback) => session.environment.turns.whenQuiet(callback));
+    const call = (): unknown => plan.work(db.guard(tx, gate), step);
+    // A branch that nothing awaits, as in `forEach(async …)`, reports its failure only as an unhandled rejection.
+    const { contexts } = session.environment;
+    const value = await (contexts === undefined
+      ? call()
+      : contexts.watchRejections((error) => gate.fail(error), call));
+    await gate.drain();
     requireSuccess();
-    const beforeCommit = await restoreDefaults(db, defaults, tx).catch((error: unknown) => {
+    const beforeCommit = await restoreSettings(db, tx, settings).catch((error: unknown) => {
       if (db.dialect !== "postgres" || gate.lastError === undefined) throw error;
       // A read-only transaction has nothing to lose, and its rollback restores the settings.
       if (ticket !== undefined) throw abortedBy(name, gate.lastError);
@@ -55,11 +61,15 @@ export async function callFunction(plan: TransactionPlan, open: OpenTransaction)
     requireSuccess();
     return value;
   } catch (error) {
+    const cause = gate.failure?.error;
     gate.close("the transaction had failed");
     await gate.settled();
     // In MySQL a rollback does not restore the settings. If this fails too, the connection is broken.
-    if (db.dialect === "mysql") await restoreDefaults(db, defaults, tx).catch(() => undefined);
-    throw isPauseError(gate.failure?.error) ? gate.failure.error : error;
+    if (db.dialect === "mysql") await restoreSettings(db, tx, settings).catch(() => undefined);
+    // Any other error is likely to be a consequence, such as "current transaction is aborted".
+    const isDeliberate =
+      terminalErrorOf(error) !== undefined || isPauseError(error) || isRetryableError(error);
+    throw isDeliberate && !isPauseError(cause) ? error : (cause ?? error);
   } finally {
     step.signal.removeEventListener("abort", abort);
   }

@@ -9,13 +9,15 @@ export const TABLE = "holdfast_transactions";
 type Adapter = DatabaseAdapter<unknown>;
 
 /** `path` is the search path in PostgreSQL, and the current database in MySQL. */
-type Settings = { readonly login?: string; readonly role: string | null; readonly path: string | null };
+export type Settings = {
+  readonly login?: string;
+  readonly role: string | null;
+  readonly path: string | null;
+};
 
 export type Defaults = Settings & {
   /** The schema or database that has the table of tickets, or in which it is to be created. */
   readonly home: string | null;
-  /** PostgreSQL: the search path that RESET gives. */
-  readonly reset?: string;
 };
 
 const POSTGRES_NAMES = { login: "session_authorization", role: "role", path: "search_path" } as const;
@@ -29,57 +31,68 @@ const CURRENT = {
 
 const DEFAULTS = {
   postgres:
-    `SELECT ${CURRENT.postgres}, (SELECT reset_val FROM pg_settings WHERE name = 'search_path') AS reset, ` +
-    "coalesce((SELECT nspname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace " +
+    `SELECT ${CURRENT.postgres}, coalesce((SELECT nspname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace ` +
     `WHERE c.oid = to_regclass('${TABLE}')), current_schema())::text AS home`,
   mysql: `SELECT ${CURRENT.mysql}, DATABASE() AS home`,
 };
 
+const NONE: Settings = { role: null, path: null };
+
 const known = new WeakMap<Adapter, Defaults>();
 
-/** The settings of the pool's sessions, read once. Call this outside of a transaction: it may need a connection of its own. */
+/** The settings of one of the pool's sessions, read once. Call this outside of a transaction: it may need a connection of its own. */
 export async function defaultsOf(db: Adapter): Promise<Defaults> {
   return known.get(db) ?? (await readDefaults(db));
 }
 
 /** Replaces what `defaultsOf` remembers. */
 export async function readDefaults(db: Adapter): Promise<Defaults> {
-  if (db.dialect === "sqlite") return { role: null, path: null, home: null };
+  if (db.dialect === "sqlite") return { ...NONE, home: null };
   const defaults = firstRow(await db.query(DEFAULTS[db.dialect])) as Defaults;
   known.set(db, defaults);
   return defaults;
 }
 
+/** With `isFirst`, PostgreSQL takes no snapshot for this, so that the function can still send SET TRANSACTION. */
+export async function readSettings(db: Adapter, tx: unknown, isFirst = false): Promise<Settings> {
+  if (db.dialect === "sqlite") return NONE;
+  if (db.dialect === "mysql" || !isFirst)
+    return firstRow(await db.query(`SELECT ${CURRENT[db.dialect]}`, tx)) as Settings;
+  const show = async (name: string): Promise<string> =>
+    String(Object.values(firstRow(await db.query(`SHOW ${name}`, tx)) as object)[0]);
+  const { login, role, path } = POSTGRES_NAMES;
+  return { login: await show(login), role: await show(role), path: await show(path) };
+}
+
 /**
- * Gives the session its default settings again. Returns a statement to send before COMMIT, if one is needed: the deferred triggers of
- * PostgreSQL must run with the settings that the function left.
+ * Reverts what has changed since the settings were `before`. Returns a statement to send before COMMIT, if one is needed: the deferred
+ * triggers of PostgreSQL must run with the settings that the function left.
  */
-export async function restoreDefaults(
+export async function restoreSettings(
   db: Adapter,
-  defaults: Defaults,
   tx: unknown,
+  { before, defaults }: { readonly before: Settings; readonly defaults: Settings },
 ): Promise<string | undefined> {
-  if (db.dialect === "sqlite") return undefined;
-  const current = firstRow(await db.query(`SELECT ${CURRENT[db.dialect]}`, tx)) as Settings;
+  const current = await readSettings(db, tx);
   if (db.dialect === "mysql") {
-    if (current.role !== defaults.role) await db.query(`SET ROLE ${mysqlRoles(defaults.role)}`, tx);
-    if (current.path !== defaults.path && defaults.path !== null)
-      await db.query(`USE ${quoteName(db, defaults.path)}`, tx);
+    if (current.role !== before.role) await db.query(`SET ROLE ${mysqlRoles(before.role)}`, tx);
+    if (current.path !== before.path && before.path !== null)
+      await db.query(`USE ${quoteName(db, before.path)}`, tx);
     return undefined;
   }
   // Setting the session's user also resets its role.
   const changed = (["login", "role", "path"] as const).filter(
-    (key) => current[key] !== defaults[key] || (key === "role" && current.login !== defaults.login),
+    (key) => current[key] !== before[key] || (key === "role" && current.login !== before.login),
   );
   if (changed.length === 0) return undefined;
-  const select = (settings: Settings, isLocal: boolean): string =>
-    `SELECT ${changed.map((key) => `set_config('${POSTGRES_NAMES[key]}', ${literal(settings[key])}, ${isLocal}) AS ${key}`).join(", ")}`;
-  // NULL resets the path, so that a default that has been altered since it was read stays in effect.
+  const set = (key: keyof Settings, settings: Settings, isLocal: boolean): string =>
+    `set_config('${POSTGRES_NAMES[key]}', ${literal(settings[key] ?? "")}, ${isLocal}) AS ${key}`;
+  // A value that is not the pool's default may come from an adapter's SET LOCAL, and then must not outlive the transaction.
   await db.query(
-    select({ ...defaults, path: defaults.path === defaults.reset ? null : defaults.path }, false),
+    `SELECT ${changed.map((key) => set(key, before, before[key] !== defaults[key])).join(", ")}`,
     tx,
   );
-  return select(current, true);
+  return `SELECT ${changed.map((key) => set(key, current, true)).join(", ")}`;
 }
 
 export function quoteName({ dialect }: Pick<Adapter, "dialect">, name: string): string {
@@ -87,8 +100,8 @@ export function quoteName({ dialect }: Pick<Adapter, "dialect">, name: string): 
   return quote + name.replaceAll(quote, quote + quote) + quote;
 }
 
-function literal(text: string | null | undefined): string {
-  return typeof text === "string" ? `E'${text.replaceAll(/['\\]/g, "$&$&")}'` : "NULL";
+function literal(text: string): string {
+  return `E'${text.replaceAll(/['\\]/g, "$&$&")}'`;
 }
 
 /** CURRENT_ROLE() is a quoted list or "NONE" in MySQL, and a name or NULL in MariaDB. */

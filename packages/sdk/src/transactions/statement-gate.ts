@@ -7,14 +7,16 @@
 import { UsageError } from "../errors.ts";
 import { messageOf } from "../replay/failure.ts";
 import { DurablePromise } from "../replay/operations.ts";
+import { nextTask } from "./event-loop.ts";
 
 export type StatementOutcome = { readonly value: unknown } | { readonly error: unknown };
 
 /** Returns false if the statement with this outcome has ended the transaction. A rejection counts as false. */
 export type OpenCheck = (outcome: StatementOutcome) => boolean | Promise<boolean>;
 
+/** A command that begins or ends a transaction, after any comments. */
 const TRANSACTION_CONTROL =
-  /^\s*(?:begin(?!\s+not\s+atomic)|start\s+transaction|commit|end|abort|rollback(?!\s+(?:work\s+|transaction\s+)?to\b))\b/i;
+  /^(?:\s|--[^\n]*\n|\/\*(?:[^*]|\*(?!\/))*\*\/)*(begin(?!\s+not\s+atomic)|start\s+transaction|commit|end|abort|rollback(?!\s+(?:work\s+|transaction\s+)?to\b))\b/i;
 
 export class StatementGate {
   /** The transaction's name, quoted. */
@@ -54,17 +56,17 @@ export class StatementGate {
     if (this.#closedBecause === undefined) return;
     const message = `a statement of transaction ${this.#name} was not sent, because ${this.#closedBecause}`;
     const error = Object.assign(new Error(message), { code: "transaction-closed" });
-    this.#fatal ??= { error };
+    this.fail(error);
     throw error;
   }
 
   /** Like `requireOpen`, and also throws for SQL that would begin or end a transaction. */
   requireAllowed(sql: unknown): void {
     this.requireOpen();
-    const command = typeof sql === "string" ? TRANSACTION_CONTROL.exec(sql)?.[0] : undefined;
+    const command = typeof sql === "string" ? TRANSACTION_CONTROL.exec(sql)?.[1] : undefined;
     if (command === undefined) return;
     const error = new UsageError(
-      `the function of transaction ${this.#name} sent ${command.trim().toUpperCase()}, so the transaction was rolled back. ` +
+      `the function of transaction ${this.#name} sent ${command.toUpperCase()}, so the transaction was rolled back. ` +
         "Holdfast begins and ends the transaction: remove this statement, or use a savepoint.",
     );
     this.close("the function tried to begin or end a transaction");
@@ -92,6 +94,11 @@ export class StatementGate {
     return this.#watched(this.#checked(() => operation));
   }
 
+  /** Prevents the commit. */
+  fail(error: unknown): void {
+    this.#fatal ??= { error };
+  }
+
   close(because: string): void {
     this.#closedBecause ??= because;
   }
@@ -106,13 +113,13 @@ export class StatementGate {
 
   /**
    * Call when the function has returned. Lets unawaited statements finish, with those that their continuations send, and closes the
-   * gate. `whenQuiet` calls back when the microtask queue is empty.
+   * gate.
    */
-  async drain(whenQuiet: (callback: () => void) => void): Promise<void> {
+  async drain(): Promise<void> {
     this.#hasReturned = true;
     do {
       await this.settled();
-      await new Promise<void>((resolve) => whenQuiet(resolve));
+      await nextTask();
     } while (this.#pending.size > 0);
     this.close("the function had already returned. Await every statement");
   }
@@ -147,7 +154,7 @@ export class StatementGate {
       (error: unknown) => {
         this.#pending.delete(pending);
         this.#failed.push({ error, promise });
-        if (this.#hasReturned) this.#fatal ??= { error };
+        if (this.#hasReturned) this.fail(error);
       },
     ) as Promise<void>;
     this.#pending.add(pending);

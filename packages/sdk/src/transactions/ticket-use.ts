@@ -119,7 +119,9 @@ export function isTicketUsed(error: unknown): boolean {
 
 function timedOut({ name, attempts }: TicketUse): StepExhaustedError {
   const times = attempts === 1 ? "once" : `${attempts} times`;
-  return new StepExhaustedError(`step ${JSON.stringify(name)} failed ${times}, at last by its timeout`);
+  return new StepExhaustedError(
+    `step ${JSON.stringify(name)} failed ${times}; its last attempt exceeded the timeout`,
+  );
 }
 
 function committedInPart(name: string): UsageError {

@@ -164,8 +164,10 @@ export class Tickets {
   async #deleteRecorded(): Promise<void> {
     this.#hasRoundBegun = true;
     // A schema that has been dropped must not prevent the deletions in the others.
-    const groups = Map.groupBy(this.#recorded, schemaOf).values();
-    await Promise.allSettled(Array.from(groups, (tickets) => this.#deleteAll(tickets)));
+    const all = [...this.#recorded];
+    const deleteIn = (schema: string | undefined): Promise<void> =>
+      this.#deleteAll(all.filter((ticket) => schemaOf(ticket) === schema));
+    await Promise.allSettled(Array.from(new Set(all.map(schemaOf)), deleteIn));
   }
 
   async #deleteAll(all: string[]): Promise<void> {

@@ -154,13 +154,13 @@ async function withTicket(plan: Plan, { retry }: Limits, steps: StepRunner): Pro
     }
   }
   throw new UsageError(
-    `transaction ${JSON.stringify(plan.name)} has not found ${TICKETS_MAX} of its tickets. All its statements have to reach the same database.`,
+    `transaction ${JSON.stringify(plan.name)} inserted ${TICKETS_MAX} rows into holdfast_transactions and could not read any of them back. All its statements must reach the same database.`,
   );
 }
 
 /**
- * Deletes a row while the handler goes on. The invocation ends only behind that: if the process dies before, the replay comes here
- * again. A trial does not touch the database.
+ * Deletes a row while the handler continues. The invocation completes only after the deletion, so if the process dies first, the
+ * replay repeats it. `holdfast check` does not touch the database.
  */
 function cleanUp(session: Session, remove: () => Promise<void>): void {
   if (session.start.isTrial === true) return;

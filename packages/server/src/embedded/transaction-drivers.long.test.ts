@@ -27,9 +27,24 @@ for (const kind of [POSTGRES, MARIADB])
       const { db, book, ledger, outcome } = await open(t);
       const work = async (tx) => {
         void tx.query("INSERT INTO missing VALUES (1)");
-        await book(tx, 1).catch(() => {});
+        await book(tx, 1);
       };
       assert.match(await outcome((ctx) => transaction(ctx, db, "work", work, ONCE)), /^failed: .*missing/);
+      assert.deepEqual(await ledger(), []);
+    });
+
+    it("fails if a statement is rejected between the function's return and the commit", async (t) => {
+      const { pool, book, ledger, outcome } = await open(t);
+      let handle;
+      const db = intercepted(pool, async (text, send) => {
+        if (text.includes("SET result = '=")) await book(handle, 2).catch(() => {});
+        return send();
+      });
+      const work = (tx) => book((handle = tx), 1);
+      assert.match(
+        await outcome((ctx) => transaction(ctx, db, "work", work, ONCE)),
+        /^failed: .*was not sent/,
+      );
       assert.deepEqual(await ledger(), []);
     });
 
@@ -119,7 +134,39 @@ for (const kind of [POSTGRES, MARIADB])
       await cleaned();
     });
 
-    if (kind === POSTGRES) return;
+    if (kind === POSTGRES) {
+      it("fails if PostgreSQL responds to COMMIT with ROLLBACK", async (t) => {
+        const { pool, run, book, outcome } = await open(t);
+        const db = intercepted(pool, async (text, send, connection) => {
+          if (text === "COMMIT") await run("SELECT 1 / 0", connection).catch(() => {});
+          return send();
+        });
+        const failure = await outcome((ctx) => transaction(ctx, db, "work", (tx) => book(tx, 1), ONCE));
+        assert.match(failure, /^failed: .*COMMIT with ROLLBACK/);
+      });
+
+      it("lets a read-only function begin with SET TRANSACTION", async (t) => {
+        const { db, run, outcome } = await open(t);
+        const work = (tx) => run("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE, DEFERRABLE", tx);
+        assert.deepEqual(
+          await outcome((ctx) => transaction(ctx, db, "work", work, { ...ONCE, readOnly: true })),
+          [],
+        );
+      });
+      return;
+    }
+
+    it("rejects the driver's methods that begin or end a transaction", async (t) => {
+      const { db, book, ledger, outcome } = await open(t);
+      for (const method of ["beginTransaction", "commit", "rollback"]) {
+        const work = (tx) => book(tx, 1).then(() => tx[method]());
+        assert.match(
+          await outcome((ctx) => transaction(ctx, db, "work", work)),
+          /^paused: .*use a savepoint/,
+        );
+      }
+      assert.deepEqual(await ledger(), []);
+    });
 
     it("sends a queued statement with the parameters that it was called with", async (t) => {
       const { db, ledger, outcome } = await open(t);

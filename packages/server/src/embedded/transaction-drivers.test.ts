@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { after, before, it } from "node:test";
+import { setImmediate } from "node:timers/promises";
 
 import { transaction } from "@holdfast/sdk";
 
@@ -83,4 +84,36 @@ it("an adapter that reports success without a commit does not make the step succ
       /^failed: .*not committed/,
     );
   assert.deepEqual(await ledger(), []);
+});
+
+it("an adapter's handle also guards builders that are plain objects, and statements that it prepares asynchronously", async (t) => {
+  const { db, run, ledger, outcome } = await openShop(t, server);
+  const insert = () => run("INSERT INTO ledger VALUES (1)");
+  const handle = { with: () => ({ insert }), prepare: async () => ({ execute: insert }) };
+  const adapter = {
+    dialect: "sqlite",
+    query: (text) => run(text),
+    transaction: (work) => (db.exec("BEGIN"), work(handle).finally(() => db.exec("COMMIT"))),
+  };
+  let late;
+  const work = async (tx) => void (late = [tx.with().insert, (await tx.prepare()).execute]);
+  await outcome((ctx) => transaction(ctx, adapter, "work", work, ONCE));
+  for (const statement of late) assert.throws(statement, isClosed);
+  assert.deepEqual(await ledger(), []);
+});
+
+it("an adapter's statements are sent one at a time, also with Kysely's error factory", async (t) => {
+  const { db, run, outcome } = await openShop(t, server);
+  const events = [];
+  const send = async () => (events.push("start"), await setImmediate(), events.push("end"));
+  const handle = { execute: send, query: send, executeTakeFirstOrThrow: send };
+  const adapter = {
+    dialect: "sqlite",
+    query: (text) => run(text),
+    transaction: (work) => (db.exec("BEGIN"), work(handle).finally(() => db.exec("COMMIT"))),
+  };
+  const work = (tx) =>
+    Promise.all([tx.executeTakeFirstOrThrow(() => new Error("none")), tx.query(), tx.execute()]);
+  await outcome((ctx) => transaction(ctx, adapter, "work", work, ONCE));
+  assert.deepEqual(events, ["start", "end", "start", "end", "start", "end"]);
 });

@@ -161,6 +161,30 @@ export function isClosed(error) {
 
 function postgresTenants(open) {
   const SESSION = "SELECT current_user::text AS role, current_setting('search_path') AS path";
+  it("does not give a session the settings that an earlier session had", async (t) => {
+    const { run, result } = await open(t);
+    await run("SET search_path = public, tenant");
+    await result(() => {});
+    await run("RESET search_path");
+    const session = await run(SESSION);
+    await result(async (tx) => void (await run("SET LOCAL search_path = other", tx)));
+    assert.deepEqual(await run(SESSION), session);
+  });
+
+  it("fails permanently if a deferred trigger raises an error code of its own", async (t) => {
+    const { run, book, result } = await open(t);
+    await run(
+      "CREATE FUNCTION veto() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''unbalanced'' USING ERRCODE = ''45000''; END'",
+    );
+    await run(
+      "CREATE CONSTRAINT TRIGGER veto AFTER INSERT ON ledger INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION veto()",
+    );
+    assert.match(
+      await result((tx) => book(tx, 1), {}),
+      /^failed: the database rejected the commit.*unbalanced/,
+    );
+  });
+
   for (const set of ["SET LOCAL ROLE", "SET ROLE", "SET LOCAL SESSION AUTHORIZATION"])
     it(`commits and undoes after ${set}, and leaves the session as it was`, async (t) => {
       const { db, run, outcome, cleaned } = await open(t);

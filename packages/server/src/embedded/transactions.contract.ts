@@ -252,8 +252,8 @@ export function transactionContract(kind) {
     });
 
     it("pauses if its function ends the transaction, or if it is used wrongly", async (t) => {
-      const { db, run, book, ledger, outcome } = await open(t);
-      for (const text of ["ROLLBACK", " commit", "BEGIN"]) {
+      const { db, dialect, run, book, ledger, outcome } = await open(t);
+      for (const text of ["ROLLBACK", "/* app */ -- now\n commit", "BEGIN"]) {
         const swallows = (tx) => book(tx, 1).then(() => run(text, tx).then(ignore, ignore));
         assert.match(
           await outcome((ctx) => transaction(ctx, db, "t", swallows)),
@@ -261,8 +261,9 @@ export function transactionContract(kind) {
         );
       }
       assert.deepEqual(await ledger(), []);
-      // The comment hides the statement until it has been executed.
-      const hides = (text) => (tx) => book(tx, 1).then(() => run(`/* hidden */ ${text}`, tx));
+      // These spellings are recognized only after the statement has been executed.
+      const hides = (text) => (tx) =>
+        book(tx, 1).then(() => run(dialect === "mysql" ? `/*! ${text} */` : `; ${text}`, tx));
       assert.match(
         await outcome((ctx) => transaction(ctx, db, "t", (tx) => hides("ROLLBACK")(tx).then(ignore))),
         /^paused: .*was rolled back/,
@@ -326,7 +327,7 @@ export function transactionContract(kind) {
         await hangs.promise;
         await engine.advance("1h");
         over.reject(new Error("connection closed"));
-        const failure = 'failed: step "book" failed once, at last by its timeout';
+        const failure = 'failed: step "book" failed once; its last attempt exceeded the timeout';
         assert.deepEqual(
           [await ended(), await ledger(), calls],
           isCommitted ? [1, [5], 1] : [failure, [], 1],

@@ -1,16 +1,19 @@
 /**
  * The driver for an application's own adapter. Its `tx` belongs to a library that the SDK does not know, and some libraries keep
- * sending statements after their transaction has ended. So the function gets a proxy, and so is everything that it derives from the
- * proxy: builders, repositories, prepared statements, nested transactions. The library itself runs on its own objects.
+ * sending statements after their transaction has ended. So the function receives a proxy. Everything that it derives from
+ * that proxy is a proxy too: builders, repositories, prepared statements, nested transactions. The library itself runs on its own objects.
  */
 import type { DatabaseAdapter } from "../database.ts";
+import { exclusiveTask } from "../event-loop.ts";
 import type { StatementGate } from "../statement-gate.ts";
-import { inNewTask, type Driver, type Method } from "./driver.ts";
+import type { Driver, Method } from "./driver.ts";
 
 /** Methods that send one statement and return a promise. Only these can be queued: other methods may return a builder. */
 const SENDS_STATEMENT = /^(?:execute\w*|query)$/;
 /** Methods that pass another handle to a callback. */
 const PASSES_HANDLE = /^(?:\$?transaction|savepoint|execute)$/;
+/** Methods that resolve with another handle, unless they take a callback. */
+const RESOLVES_HANDLE = /^(?:prepare|transaction)$/;
 /** Methods that start a lazy query. */
 const AWAITS = /^(?:then|catch|finally)$/;
 
@@ -21,7 +24,7 @@ export function custom(adapter: DatabaseAdapter<unknown>): Driver {
     confirmsCommit: false,
     query: (text, tx) => adapter.query(text, tx),
     async transaction(work, mode) {
-      if (dialect === "sqlite") await inNewTask();
+      if (dialect === "sqlite") await exclusiveTask();
       return await adapter.transaction(work, mode);
     },
     guard: (tx, gate) => new Handles(gate).wrap(tx),
@@ -76,13 +79,17 @@ class Handles {
     }
     const args = given.map((arg) => this.#argument(arg, name));
     const call = (): unknown => Reflect.apply(method, self, args);
-    const isStatement = SENDS_STATEMENT.test(name) && !args.some((arg) => typeof arg === "function");
+    // The function that Kysely's executeTakeFirstOrThrow takes only creates an error.
+    const hasCallback = name !== "executeTakeFirstOrThrow" && args.some((arg) => typeof arg === "function");
+    const isStatement = SENDS_STATEMENT.test(name) && !hasCallback;
     if (isStatement && !gate.isIdle) return gate.run(call);
     gate.requireOpen();
     const result = call();
-    if (isEagerPromise(result)) return isStatement ? gate.run(() => result) : gate.track(result);
-    // A plain object is a row or a compiled query, unless it is a lazy query.
-    return isPlain(result) && !("then" in result) ? result : this.wrap(result);
+    if (!isEagerPromise(result)) return isPlainData(result) ? result : this.wrap(result);
+    if (isStatement) return gate.run(() => result);
+    return gate.track(
+      RESOLVES_HANDLE.test(name) && !hasCallback ? result.then((handle) => this.wrap(handle)) : result,
+    );
   }
 
   #argument(arg: unknown, name: string): unknown {
@@ -101,10 +108,12 @@ function isData(value: unknown): boolean {
   return isEagerPromise(value) || DATA_CLASSES.some((dataClass) => value instanceof dataClass);
 }
 
-function isPlain(value: unknown): value is object {
-  if (typeof value !== "object" || value === null) return false;
+/** True for a row or a compiled query. A plain object with methods is a builder or a lazy query. */
+function isPlainData(value: unknown): boolean {
+  if (typeof value !== "object" || value === null || "then" in value) return false;
   const prototype: unknown = Object.getPrototypeOf(value);
-  return prototype === null || prototype === Object.prototype;
+  if (prototype !== null && prototype !== Object.prototype) return false;
+  return !Object.values(value).some((member) => typeof member === "function");
 }
 
 /** A subclass of Promise may be lazy: awaiting it here would execute a query that is only a fragment of another one. */

@@ -56,17 +56,3 @@ export function runWithCallback(
     new Promise((resolve, reject) => send((error, ...results) => (error ? reject(error) : resolve(results))));
   void gate.run(statement, sql).then((results) => report(null, ...results), report);
 }
-
-/** The runtime's own functions, also in a test that replaces the globals later. */
-const { setImmediate, setTimeout } = globalThis as {
-  readonly setImmediate?: (callback: () => void) => unknown;
-  readonly setTimeout: (callback: () => void) => unknown;
-};
-
-/**
- * Resolves in a new event-loop task. A SQLite transaction starts there, so that no other code is waiting to run: unless its function
- * awaits I/O, it ends before any other connection of this process can block on its lock.
- */
-export function inNewTask(): Promise<void> {
-  return new Promise((resolve) => void (setImmediate ?? setTimeout)(resolve));
-}

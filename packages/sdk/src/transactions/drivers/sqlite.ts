@@ -1,7 +1,8 @@
 /** The driver for a `DatabaseSync` of `node:sqlite`. */
 import type { SqliteDatabase } from "../database.ts";
+import { exclusiveTask } from "../event-loop.ts";
 import type { StatementGate, StatementOutcome } from "../statement-gate.ts";
-import { guarded, inNewTask, invoke, type Driver, type Method } from "./driver.ts";
+import { guarded, invoke, type Driver, type Method } from "./driver.ts";
 
 /** The methods of a prepared statement, and of a tag store, that execute SQL. */
 const EXECUTING = ["run", "get", "all", "iterate"];
@@ -34,7 +35,7 @@ export function sqlite(db: SqliteDatabase): Driver<SqliteDatabase> {
           if (readOnly) db.exec("PRAGMA query_only = OFF");
           if (db.isTransaction) db.exec("ROLLBACK");
         }
-      }, last.then(inNewTask)),
+      }, last.then(exclusiveTask)),
     guard,
     isOpenAfter: () => db.isTransaction,
   };

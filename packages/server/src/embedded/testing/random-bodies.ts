@@ -11,31 +11,36 @@ export type Body =
   /** Faults that strike only in some executions. They change nothing. */
   | { kind: "fail"; isIgnored: boolean }
   | { kind: "throw" | "wait" | "reject" }
-  | { kind: "sequence" | "parallel" | "unawaited"; parts: Body[] };
+  /** Both kinds of unawaited chains continue in the background. "unawaited" ignores its failure, and "forgotten" does not handle it. */
+  | { kind: "sequence" | "parallel" | "unawaited" | "forgotten"; parts: Body[] };
 
 export function bodyOf(seed: number, order: number): Body {
   const random = seededRandom(seed * 100_003 + order);
   const below = (limit: number) => Math.floor(random() * limit);
   let items = 0;
-  // An unawaited chain has only statements: if it threw, JavaScript itself would drop the rest of it.
-  const draw = (depth: number, isUnawaited: boolean): Body => {
-    const groups = isUnawaited ? ["sequence", "parallel"] : ["sequence", "parallel", "parallel", "unawaited"];
+  // A background chain waits for nothing but statements. One that ignores its failure has no faults, because the program itself
+  // would then drop the rest of the chain.
+  const draw = (depth: number, chain?: string): Body => {
+    const groups = [
+      "sequence",
+      "parallel",
+      ...(chain === undefined ? ["parallel", "unawaited", "forgotten"] : []),
+    ];
     if (depth === 0 || (depth < 3 && below(3) === 0)) {
       const kind = groups[below(depth === 0 ? 2 : groups.length)];
-      const parts = Array.from({ length: 2 + below(3) }, () =>
-        draw(depth + 1, isUnawaited || kind === "unawaited"),
-      );
-      return { kind, parts } as Body;
+      const inner = chain ?? (kind === "unawaited" || kind === "forgotten" ? kind : undefined);
+      return { kind, parts: Array.from({ length: 2 + below(3) }, () => draw(depth + 1, inner)) } as Body;
     }
-    const choice = below(isUnawaited ? 11 : 20);
+    const choice = below(chain === "unawaited" ? 11 : chain === "forgotten" ? 15 : 20);
     if (choice < 7) return { kind: "insert", item: items++ };
     if (choice < 11) return { kind: "lock", account: below(ACCOUNTS), isIgnored: below(3) === 0 };
     if (choice < 14) return { kind: "fail", isIgnored: below(2) === 0 };
-    if (choice < 17) return { kind: "wait" };
-    if (choice < 18) return { kind: "late", item: items++ };
-    return { kind: choice === 19 && below(2) === 0 ? "reject" : "throw" };
+    if (choice < 15) return { kind: "throw" };
+    if (choice < 18) return { kind: "wait" };
+    if (choice < 19) return { kind: "late", item: items++ };
+    return { kind: below(2) === 0 ? "reject" : "throw" };
   };
-  return draw(0, false);
+  return draw(0);
 }
 
 export function leavesOf(body: Body): Body[] {

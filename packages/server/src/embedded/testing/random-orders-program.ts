@@ -63,6 +63,8 @@ function execute(root: Body, tx: unknown, order: number, execution: number): Pro
         return Promise.all(body.parts.map(step));
       case "unawaited":
         return void sequence(body.parts).catch(ignore);
+      case "forgotten":
+        return void sequence(body.parts);
     }
   };
   return step(root);
