@@ -31,6 +31,8 @@ const address = { "~standard": { version: 1, vendor: "none", validate: (value: u
 
 export const order = workflow("order", { promises: { address } }, async (ctx, item: string) => {
   await transaction(ctx, db, "save", (tx) => void tx.prepare("INSERT INTO orders VALUES (?)").run(item));
+  // Some versions of node:sqlite end a string at a NUL character. The backup and the restarts read this invocation's key.
+  await ctx.send(counter.set, "a\\0b", 1, { delay: "1d" });
   return item + " for " + (await ctx.promise("address"));
 });
 export const counter = object("counter", { set: async (ctx, value: number) => ctx.state.set("value", value) });

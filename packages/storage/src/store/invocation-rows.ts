@@ -2,6 +2,7 @@
 
 import { UnreadableValueError } from "./store-damage.ts";
 import type { InvocationColumns } from "./store.ts";
+import { keyOf, selectKey } from "./stored-key.ts";
 import { givenForm } from "./stored-value.ts";
 
 /**
@@ -9,7 +10,7 @@ import { givenForm } from "./stored-value.ts";
  * found as well: its checksum then tells that it is damaged.
  */
 export const SELECT_INVOCATIONS = `
-  SELECT i.number, i.id, service, handler, status, deployment, result, reason, key, created_at, modified_at, duration, expires_at, size,
+  SELECT i.number, i.id, service, handler, status, deployment, result, reason, ${selectKey()}, created_at, modified_at, duration, expires_at, size,
     value, checksum
   FROM main.invocations AS i LEFT JOIN main.invocation_groups AS g ON g.id = i.group_id`;
 
@@ -21,7 +22,7 @@ export function columnsOf(row: Row): InvocationColumns {
     status: String(row["status"]),
     service: String(row["service"]),
     handler: String(row["handler"]),
-    key: String(row["key"]),
+    key: keyOf(row),
     deployment: String(row["deployment"]),
     result: String(row["result"]),
     reason: String(row["reason"]),

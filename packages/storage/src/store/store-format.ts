@@ -6,6 +6,7 @@ import { SELECT_INVOCATIONS } from "./invocation-rows.ts";
 import { SELECT_STATE, stateOf } from "./store-state.ts";
 import { SCHEMA, STORE_VERSION } from "./store-tables.ts";
 import type { InvocationGroup } from "./store.ts";
+import { selectKey } from "./stored-key.ts";
 
 type StateRow = Readonly<Record<string, unknown>>;
 
@@ -92,7 +93,7 @@ export const FORMAT_3: OldFormat = {
     )
     .join("\n")}`,
   selectInvocations: `
-    SELECT number, id, service, handler, status, deployment, '' AS result, '' AS reason, key, created_at, modified_at,
+    SELECT number, id, service, handler, status, deployment, '' AS result, '' AS reason, ${selectKey()}, created_at, modified_at,
       completed_at - created_at AS duration, expires_at, size, value, checksum
     FROM main.invocations AS i`,
   selectState: `

@@ -178,7 +178,8 @@ class Copy {
       const columns = { ...columnsOf(row), result, reason };
       const group = this.#count(columns);
       if (columns.completedAt !== undefined) this.#completedBytes += columns.size;
-      const { number, key, created_at, modified_at, duration, expires_at, size, value } = row as Record<
+      const { key } = columns;
+      const { number, created_at, modified_at, duration, expires_at, size, value } = row as Record<
         string,
         number
       >;
