@@ -23,5 +23,6 @@ export async function openKysely(url: string, connections?: number) {
         .orderBy("id")
         .execute(),
   };
-  return { dialect, db, run: db.query, end, orders };
+  const stream = (tx, table) => tx.selectFrom(table).select("id").forUpdate().stream();
+  return { dialect, db, run: db.query, stream, end, orders };
 }

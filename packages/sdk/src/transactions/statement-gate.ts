@@ -18,6 +18,8 @@ export type OpenCheck = (outcome: StatementOutcome) => boolean | Promise<boolean
 const TRANSACTION_CONTROL =
   /^(?:\s|--[^\n]*\n|\/\*(?:[^*]|\*(?!\/))*\*\/)*(begin(?!\s+not\s+atomic)|start\s+transaction|commit|end|abort|rollback(?!\s+(?:work\s+|transaction\s+)?to\b))\b/i;
 
+const STREAM_FAILED = new Error("the query of a stream has failed");
+
 export class StatementGate {
   /** The transaction's name, quoted. */
   readonly #name: string;
@@ -31,6 +33,12 @@ export class StatementGate {
   #closedBecause: string | undefined = undefined;
   #fatal: { readonly error: unknown } | undefined = undefined;
   #hasReturned = false;
+  /** Number of statements in flight that have bypassed the queue. */
+  #unqueued = 0;
+  #hasStream = false;
+  /** True once a statement has been sent while the queue could not know that the transaction was still open. */
+  #hasOverlap = false;
+  readonly #cleanUps: (() => unknown)[] = [];
 
   constructor(name: string, isOpenAfter: OpenCheck) {
     this.#name = JSON.stringify(name);
@@ -38,7 +46,7 @@ export class StatementGate {
   }
 
   get isIdle(): boolean {
-    return this.#tail === undefined;
+    return this.#tail === undefined && !this.#hasStream;
   }
 
   /** The error of the most recent statement that failed, whether or not the function handled it. */
@@ -77,7 +85,9 @@ export class StatementGate {
   /** Calls `send` when all earlier statements have settled, unless the gate has closed by then. An idle gate calls it synchronously. */
   run<Result>(send: () => Result | PromiseLike<Result>, sql?: unknown): Promise<Result> {
     const start = async (): Promise<Result> => {
+      if (this.#hasStream) await this.#check({ error: STREAM_FAILED });
       this.requireAllowed(sql);
+      this.#hasOverlap ||= this.#unqueued > 0;
       return await this.#checked(send);
     };
     const statement = this.#tail === undefined ? start() : this.#tail.then(start);
@@ -94,6 +104,23 @@ export class StatementGate {
     return this.#watched(this.#checked(() => operation));
   }
 
+  /** Like `track`, for a statement that has been sent without passing the queue. */
+  trackUnqueued<Result>(statement: Promise<Result>): Promise<Result> {
+    this.#hasOverlap ||= this.#unqueued > 0 || !this.isIdle;
+    this.#unqueued += 1;
+    return this.track(statement.finally(() => (this.#unqueued -= 1)));
+  }
+
+  /** A stream can end the transaction long before its reader sees the error. From now on, each statement first checks for that. */
+  noteStream(): void {
+    this.#hasStream = true;
+  }
+
+  /** Registers the release of something that would block the commit or the rollback, such as an open cursor. */
+  whenFunctionEnds(cleanUp: () => unknown): void {
+    this.#cleanUps.push(cleanUp);
+  }
+
   /** Prevents the commit. */
   fail(error: unknown): void {
     this.#fatal ??= { error };
@@ -108,7 +135,7 @@ export class StatementGate {
     if (this.#closedBecause !== undefined) return;
     if (!("error" in outcome)) return this.close("an earlier statement has ended the transaction");
     this.close(`the database has rolled the transaction back: ${messageOf(outcome.error)}`);
-    this.#fatal = outcome;
+    this.#fatal = this.#hasOverlap ? { error: this.#mayHaveLeaked(outcome.error) } : outcome;
   }
 
   /**
@@ -121,11 +148,13 @@ export class StatementGate {
       await this.settled();
       await nextTask();
     } while (this.#pending.size > 0);
+    if (this.#hasStream) await this.#check({ error: STREAM_FAILED });
     this.close("the function had already returned. Await every statement");
   }
 
-  /** Resolves when the statements that are pending now have settled. */
+  /** Call when the function has ended. Resolves when the statements that are pending now have settled. */
   async settled(): Promise<void> {
+    for (const cleanUp of this.#cleanUps.splice(0)) cleanUp();
     await Promise.all(this.#pending);
   }
 
@@ -136,13 +165,26 @@ export class StatementGate {
     } catch (error) {
       outcome = { error };
     }
+    await this.#check(outcome);
+    if ("error" in outcome) throw outcome.error;
+    return outcome.value;
+  }
+
+  async #check(outcome: StatementOutcome): Promise<void> {
     try {
       if (this.#closedBecause === undefined && !(await this.#isOpenAfter(outcome))) this.endedBy(outcome);
     } catch (error) {
       this.endedBy("error" in outcome ? outcome : { error });
     }
-    if ("error" in outcome) throw outcome.error;
-    return outcome.value;
+  }
+
+  /** A retry could apply a statement twice, so an operator has to decide. */
+  #mayHaveLeaked(cause: unknown): UsageError {
+    return new UsageError(
+      `the database rolled transaction ${this.#name} back (${messageOf(cause)}) while its library had several statements in flight, so ` +
+        "some may have been committed individually. Check the data before you resume the invocation, and await each statement before the next.",
+      { cause },
+    );
   }
 
   /** A failure prevents the commit unless the function could have handled it: it awaited the statement, and had not returned yet. */

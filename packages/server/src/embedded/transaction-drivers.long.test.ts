@@ -145,6 +145,18 @@ for (const kind of [POSTGRES, MARIADB])
         assert.match(failure, /^failed: .*COMMIT with ROLLBACK/);
       });
 
+      it("closes a cursor that the function has left open", async (t) => {
+        const { db, book, ledger, outcome } = await open(t);
+        // A submittable that occupies the connection until it is closed, as pg-cursor does.
+        const cursor = {
+          submit: (connection) => void (cursor.close = () => connection.sync()),
+          handleReadyForQuery() {},
+        };
+        const work = (tx) => book(tx, 1).then(() => void tx.query(cursor));
+        assert.equal(await outcome((ctx) => transaction(ctx, db, "work", work, ONCE)), undefined);
+        assert.deepEqual(await ledger(), [1]);
+      });
+
       it("lets a read-only function begin with SET TRANSACTION", async (t) => {
         const { db, run, outcome } = await open(t);
         const work = (tx) => run("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE, DEFERRABLE", tx);

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { after, before, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
+import { callbackify, promisify } from "node:util";
 
 import { transaction } from "@holdfast/sdk";
 
@@ -14,6 +15,20 @@ const ONCE = { retry: { attempts: 1 } };
 let server;
 before(async () => (server = await SQLITE.start()));
 after(() => server.stop());
+
+/** An adapter whose library is `handle`. */
+function adapterWith(db, run, handle) {
+  const transaction = async (work) => {
+    db.exec("BEGIN");
+    try {
+      await work(handle);
+      db.exec("COMMIT");
+    } finally {
+      if (db.isTransaction) db.exec("ROLLBACK");
+    }
+  };
+  return { dialect: "sqlite", query: (text) => run(text), transaction };
+}
 
 it("SQLite: prepared statements, iterators and tag stores die with the transaction", async (t) => {
   const { db, ledger, outcome } = await openShop(t, server);
@@ -29,6 +44,14 @@ it("SQLite: prepared statements, iterators and tag stores die with the transacti
   };
   assert.deepEqual(await outcome((ctx) => transaction(ctx, db, "work", work)), [2, 3]);
   for (const statement of late) assert.throws(statement, isClosed);
+  assert.deepEqual(await ledger(), [1, 2]);
+});
+
+it("SQLite: an unfinished iterator blocks no commit", async (t) => {
+  const { db, ledger, outcome } = await openShop(t, server);
+  const work = (tx) =>
+    tx.prepare("INSERT INTO ledger VALUES (1), (2) RETURNING cents").iterate().next().value.cents;
+  assert.equal(await outcome((ctx) => transaction(ctx, db, "work", work, ONCE)), 1);
   assert.deepEqual(await ledger(), [1, 2]);
 });
 
@@ -90,11 +113,7 @@ it("an adapter's handle also guards builders that are plain objects, and stateme
   const { db, run, ledger, outcome } = await openShop(t, server);
   const insert = () => run("INSERT INTO ledger VALUES (1)");
   const handle = { with: () => ({ insert }), prepare: async () => ({ execute: insert }) };
-  const adapter = {
-    dialect: "sqlite",
-    query: (text) => run(text),
-    transaction: (work) => (db.exec("BEGIN"), work(handle).finally(() => db.exec("COMMIT"))),
-  };
+  const adapter = adapterWith(db, run, handle);
   let late;
   const work = async (tx) => void (late = [tx.with().insert, (await tx.prepare()).execute]);
   await outcome((ctx) => transaction(ctx, adapter, "work", work, ONCE));
@@ -107,13 +126,60 @@ it("an adapter's statements are sent one at a time, also with Kysely's error fac
   const events = [];
   const send = async () => (events.push("start"), await setImmediate(), events.push("end"));
   const handle = { execute: send, query: send, executeTakeFirstOrThrow: send };
-  const adapter = {
-    dialect: "sqlite",
-    query: (text) => run(text),
-    transaction: (work) => (db.exec("BEGIN"), work(handle).finally(() => db.exec("COMMIT"))),
-  };
+  const adapter = adapterWith(db, run, handle);
   const work = (tx) =>
     Promise.all([tx.executeTakeFirstOrThrow(() => new Error("none")), tx.query(), tx.execute()]);
   await outcome((ctx) => transaction(ctx, adapter, "work", work, ONCE));
   assert.deepEqual(events, ["start", "end", "start", "end", "start", "end"]);
 });
+
+it("an adapter's queued statement keeps its arguments, and a change of its builder pauses the invocation", async (t) => {
+  const { db, run, ledger, outcome } = await openShop(t, server);
+  const builder = { where: () => builder, execute: ({ n }) => run(`INSERT INTO ledger VALUES (${n})`) };
+  const adapter = adapterWith(db, run, builder);
+  const values = { n: 0 };
+  const all = (send) => (tx) =>
+    Promise.all([1, 2, 3].map((n) => ((values.n = n), send(tx)))).then(() => "saved");
+  const result = (work) => outcome((ctx) => transaction(ctx, adapter, "work", work, ONCE));
+  assert.equal(await result(all((tx) => tx.execute(values))), "saved");
+  assert.match(await result(all((tx) => tx.where().execute(values))), /^paused: .*builder was changed/);
+  assert.deepEqual(await ledger(), [1, 2, 3]);
+});
+
+it("an adapter's nested transaction may be a thenable that is not a promise", async (t) => {
+  const { db, run, ledger, outcome } = await openShop(t, server);
+  const lazy = (start) => ({
+    // oxlint-disable-next-line unicorn/no-thenable -- like that of Knex
+    then: (...settle) =>
+      setImmediate()
+        .then(start)
+        .then(...settle),
+  });
+  const handle = { query: (text) => run(text), transaction: (nested) => lazy(() => nested(handle)) };
+  const work = async (tx) =>
+    void (await tx.transaction((inner) => inner.query("INSERT INTO ledger VALUES (1)")));
+  await outcome((ctx) => transaction(ctx, adapterWith(db, run, handle), "work", work, ONCE));
+  assert.deepEqual(await ledger(), [1]);
+});
+
+for (const style of ["promises", "callbacks"])
+  it(`a rollback among ${style} that cannot be queued is retried only if they were sent one at a time`, async (t) => {
+    const { db, run, ledger, outcome } = await openShop(t, server);
+    const save = (text) => setImmediate().then(() => run(text));
+    const adapter = adapterWith(db, run, { save, query: callbackify(save) });
+    const send = (tx, text) => (style === "promises" ? tx.save(text) : promisify(tx.query)(text));
+    await run("CREATE TABLE names (name text NOT NULL)");
+    let calls = 0;
+    const conflict = (tx) => send(tx, `INSERT OR ROLLBACK INTO names VALUES (${++calls === 1 ? "NULL" : 1})`);
+    const book = (tx) => send(tx, "INSERT INTO ledger VALUES (1)");
+    const result = (work) =>
+      outcome((ctx) => transaction(ctx, adapter, "work", (tx) => work(tx).then(() => "saved")));
+    assert.equal(await result((tx) => conflict(tx).then(() => book(tx))), "saved");
+    assert.deepEqual([calls, await ledger()], [2, [1]]);
+    calls = 0;
+    assert.match(
+      await result((tx) => Promise.all([conflict(tx), book(tx)])),
+      /^paused: .*committed individually/,
+    );
+    assert.equal(calls, 1);
+  });

@@ -1,6 +1,7 @@
 /** The lifetime of a transaction's handle, its commit, and tenants' settings: for every driver and query builder. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
+import { setImmediate } from "node:timers/promises";
 
 import { TerminalError, transaction } from "@holdfast/sdk";
 
@@ -134,6 +135,36 @@ export function handleContract(kind, connect = openPool, library = "its driver")
           assert.deepEqual(await run("SELECT n FROM accounts"), [{ n: 2 }, { n: 2 }]);
           assert.deepEqual(await ledger(), [0, 1]);
         });
+
+    if (kind.name === "MariaDB" && library !== "Prisma")
+      it("retries whole if a stream loses a deadlock while another statement is waiting", async (t) => {
+        const { db, url, run, book, ledger, start, stream } = await open(t, 2);
+        await run("CREATE TABLE accounts (id int PRIMARY KEY, n int)");
+        await run("CREATE TABLE weight (n int)");
+        await run("INSERT INTO accounts VALUES (0, 0), (1, 0)");
+        const other = await openPool(url, 1);
+        t.after(other.end);
+        // The transaction that has changed more rows wins a deadlock.
+        for (const text of [
+          "BEGIN",
+          `INSERT INTO weight VALUES ${Array(200).fill("(1)")}`,
+          "UPDATE accounts SET n = 1 WHERE id = 1",
+        ])
+          await other.run(text);
+        const sent = Promise.withResolvers();
+        let calls = 0;
+        const work = async (tx) => {
+          calls += 1;
+          await run("UPDATE accounts SET n = 2 WHERE id = 0", tx);
+          const reading = Array.fromAsync(stream(tx, "accounts"));
+          await Promise.all([reading, setImmediate().then(() => (sent.resolve(), book(tx, 1)))]);
+        };
+        const { ended } = await start((ctx) => transaction(ctx, db, "work", work));
+        await sent.promise;
+        await other.run("UPDATE accounts SET n = 1 WHERE id = 0");
+        await other.run("COMMIT");
+        assert.deepEqual([await ended(), calls, await ledger()], [undefined, 2, [1]]);
+      });
 
     if (kind.name !== "MariaDB")
       it("fails permanently if a deferred constraint rejects the commit", async (t) => {

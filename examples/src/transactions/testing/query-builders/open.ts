@@ -32,7 +32,13 @@ export async function openDrizzle(url: string, connections?: number) {
     },
     nest: (tx, work) => tx.transaction(work),
   };
-  return { dialect, db, run: async (sql, tx?) => await db.query(sql, tx), end, orders };
+  const stream = (tx, name) =>
+    tx
+      .select()
+      .from(mysqlTable(name, { id: text() }))
+      .for("update")
+      .iterator();
+  return { dialect, db, run: async (sql, tx?) => await db.query(sql, tx), stream, end, orders };
 }
 
 export async function openPrisma(url: string, connections = 10) {

@@ -3,13 +3,16 @@
  * sending statements after their transaction has ended. So the function receives a proxy. Everything that it derives from
  * that proxy is a proxy too: builders, repositories, prepared statements, nested transactions. The library itself runs on its own objects.
  */
+import { UsageError } from "../../errors.ts";
 import type { DatabaseAdapter } from "../database.ts";
 import { exclusiveTask } from "../event-loop.ts";
 import type { StatementGate } from "../statement-gate.ts";
-import type { Driver, Method } from "./driver.ts";
+import { copyOf, invoke, type Driver, type Method } from "./driver.ts";
 
 /** Methods that send one statement and return a promise. Only these can be queued: other methods may return a builder. */
 const SENDS_STATEMENT = /^(?:execute\w*|query)$/;
+/** Methods that may take a Node-style callback after their SQL. */
+const TAKES_CALLBACK = /^(?:execute|query)$/;
 /** Methods that pass another handle to a callback. */
 const PASSES_HANDLE = /^(?:\$?transaction|savepoint|execute)$/;
 /** Methods that resolve with another handle, unless they take a callback. */
@@ -27,18 +30,23 @@ export function custom(adapter: DatabaseAdapter<unknown>): Driver {
       if (dialect === "sqlite") await exclusiveTask();
       return await adapter.transaction(work, mode);
     },
-    guard: (tx, gate) => new Handles(gate).wrap(tx),
+    guard: (tx, gate) => new Handles(gate, dialect !== "postgres").wrap(tx),
     isOpenAfter: (outcome) => ("value" in outcome || dialect === "postgres" ? true : undefined),
   };
 }
 
 class Handles {
   readonly #gate: StatementGate;
+  /** False for PostgreSQL, which itself rejects every statement after a failed one. */
+  readonly #needsQueue: boolean;
+  /** Number of queued statements for each builder. */
+  readonly #queued = new Map<unknown, number>();
   readonly #proxies = new WeakMap<object, object>();
   readonly #targets = new WeakMap<object, object>();
 
-  constructor(gate: StatementGate) {
+  constructor(gate: StatementGate, needsQueue: boolean) {
     this.#gate = gate;
+    this.#needsQueue = needsQueue;
   }
 
   /** `name`: the property from which a function was read. */
@@ -72,24 +80,72 @@ class Handles {
   }
 
   #call(method: Method, self: unknown, given: readonly unknown[], name: string): unknown {
-    const gate = this.#gate;
     if (AWAITS.test(name)) {
-      const statement = gate.run(() => self);
-      return Reflect.apply(statement[name as "then"], statement, given);
+      const start = (): unknown => new Promise((...settle) => invoke(self as object, "then", settle));
+      return invoke(this.#send(self, start), name, given);
     }
-    const args = given.map((arg) => this.#argument(arg, name));
-    const call = (): unknown => Reflect.apply(method, self, args);
+    const gate = this.#gate;
+    const takesCallback = TAKES_CALLBACK.test(name) && given.length > 1 && typeof given.at(-1) === "function";
+    const args = given.map((arg) => this.#argument(arg, takesCallback ? "" : name));
     // The function that Kysely's executeTakeFirstOrThrow takes only creates an error.
     const hasCallback = name !== "executeTakeFirstOrThrow" && args.some((arg) => typeof arg === "function");
     const isStatement = SENDS_STATEMENT.test(name) && !hasCallback;
-    if (isStatement && !gate.isIdle) return gate.run(call);
+    if (isStatement && this.#needsQueue && !gate.isIdle) {
+      const copies = args.map(copyOf);
+      return this.#send(self, () => Reflect.apply(method, self, copies));
+    }
     gate.requireOpen();
-    const result = call();
+    if (takesCallback) return this.#callWithCallback(method, self, args);
+    if (name === "next" && this.#needsQueue) gate.noteStream();
+    const result: unknown = Reflect.apply(method, self, args);
+    if (result === self && this.#queued.has(self)) throw this.#changedWhileQueued();
+    // A nested transaction sends statements of its own, so it must not hold the queue.
+    if (hasCallback && PASSES_HANDLE.test(name) && isThenable(result))
+      return gate.track(Promise.resolve(result));
     if (!isEagerPromise(result)) return isPlainData(result) ? result : this.wrap(result);
-    if (isStatement) return gate.run(() => result);
-    return gate.track(
-      RESOLVES_HANDLE.test(name) && !hasCallback ? result.then((handle) => this.wrap(handle)) : result,
+    if (isStatement) return this.#send(self, () => result);
+    if (name === "next" || name === "return") return gate.track(result);
+    return gate.trackUnqueued(
+      RESOLVES_HANDLE.test(name) ? result.then((handle) => this.wrap(handle)) : result,
     );
+  }
+
+  #send(builder: unknown, start: () => unknown): Promise<unknown> {
+    const gate = this.#gate;
+    if (!this.#needsQueue) {
+      const send = async (): Promise<unknown> => {
+        gate.requireOpen();
+        return await start();
+      };
+      return gate.track(send());
+    }
+    if (gate.isIdle) return gate.run(start);
+    this.#queued.set(builder, (this.#queued.get(builder) ?? 0) + 1);
+    return gate.run(() => {
+      const count = (this.#queued.get(builder) ?? 1) - 1;
+      if (count === 0) this.#queued.delete(builder);
+      else this.#queued.set(builder, count);
+      return start();
+    });
+  }
+
+  /** A method that returns its builder has changed it, so the queued statement would no longer be the one that was meant. */
+  #changedWhileQueued(): UsageError {
+    const error = new UsageError(
+      "a query builder was changed while its statement was still queued. Await the statement first, or create a builder for each statement.",
+    );
+    this.#gate.fail(error);
+    return error;
+  }
+
+  /** The caller may need the method's result, so the call cannot be queued. The callback runs when the gate has seen the outcome. */
+  #callWithCallback(method: Method, self: unknown, args: readonly unknown[]): unknown {
+    const report = args.at(-1) as Method;
+    const { promise, resolve, reject } = Promise.withResolvers<unknown[]>();
+    const done: Method = (error, ...results) => (error ? reject(error) : resolve(results));
+    const result: unknown = Reflect.apply(method, self, [...args.slice(0, -1), done]);
+    void this.#gate.trackUnqueued(promise).then((results) => report(null, ...results), report);
+    return result;
   }
 
   #argument(arg: unknown, name: string): unknown {
@@ -114,6 +170,10 @@ function isPlainData(value: unknown): boolean {
   const prototype: unknown = Object.getPrototypeOf(value);
   if (prototype !== null && prototype !== Object.prototype) return false;
   return !Object.values(value).some((member) => typeof member === "function");
+}
+
+function isThenable(value: unknown): boolean {
+  return typeof (value as Partial<PromiseLike<unknown>> | undefined)?.then === "function";
 }
 
 /** A subclass of Promise may be lazy: awaiting it here would execute a query that is only a fragment of another one. */

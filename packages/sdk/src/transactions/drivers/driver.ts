@@ -56,3 +56,11 @@ export function runWithCallback(
     new Promise((resolve, reject) => send((error, ...results) => (error ? reject(error) : resolve(results))));
   void gate.run(statement, sql).then((results) => report(null, ...results), report);
 }
+
+/** Copies arrays and plain objects. Drivers read their arguments during the call, so a caller may reuse them while its statement is queued. */
+export function copyOf(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(copyOf);
+  if (typeof value !== "object" || value === null || Object.getPrototypeOf(value) !== Object.prototype)
+    return value;
+  return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, copyOf(each)]));
+}

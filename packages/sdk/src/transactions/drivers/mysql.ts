@@ -1,7 +1,7 @@
 /** The driver for a pool of `mysql2/promise`. */
 import type { MysqlPool } from "../database.ts";
 import type { StatementGate, StatementOutcome } from "../statement-gate.ts";
-import { guarded, invoke, runWithCallback, sqlOf, type Driver, type Method } from "./driver.ts";
+import { copyOf, guarded, invoke, runWithCallback, sqlOf, type Driver, type Method } from "./driver.ts";
 import { keepConnection, pooled } from "./pooled.ts";
 
 export type MysqlConnection = {
@@ -34,14 +34,13 @@ export function mysql(pool: MysqlPool<MysqlConnection>): Driver<MysqlConnection>
 }
 
 async function rowsOf(sql: string, connection: MysqlConnection): Promise<readonly unknown[]> {
-  return (await connection.query({ sql, rowsAsArray: false, nestTables: false }))[0];
+  return (await connection.query({ sql, rowsAsArray: false, nestTables: false, typeCast: true }))[0];
 }
 
 function guard(connection: MysqlConnection, gate: StatementGate): MysqlConnection {
   const queued =
     (target: object, name: string): Method =>
     (...given) => {
-      // mysql2 reads the parameters during the call, so callers may reuse them while the statement is queued here.
       const args = gate.isIdle ? given : given.map(copyOf);
       return gate.run(() => invoke(target, name, args), target === connection ? sqlOf(args[0]) : undefined);
     };
@@ -75,6 +74,7 @@ function guardCallbacks(connection: object, gate: StatementGate): object {
       }
       // A stream has to be returned synchronously, so it cannot be queued.
       gate.requireAllowed(sql);
+      gate.noteStream();
       return invoke(connection, name, args);
     };
   return guarded(connection, gate, {
@@ -95,14 +95,6 @@ function controlMethods(gate: StatementGate): object {
     release: keepConnection,
     [Reflect.get(Symbol, "asyncDispose") as symbol]: keepConnection,
   };
-}
-
-/** Copies arrays and plain objects. */
-function copyOf(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(copyOf);
-  if (typeof value !== "object" || value === null || Object.getPrototypeOf(value) !== Object.prototype)
-    return value;
-  return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, copyOf(each)]));
 }
 
 /** An error packet has no status, and which errors roll back depends on the server and its settings. So the server is asked. */

@@ -1,7 +1,7 @@
 /** The driver for a `Pool` of `pg`. */
 import type { PgPool } from "../database.ts";
 import type { StatementGate, StatementOutcome } from "../statement-gate.ts";
-import { guarded, invoke, runWithCallback, sqlOf, type Driver, type Method } from "./driver.ts";
+import { copyOf, guarded, invoke, runWithCallback, sqlOf, type Driver, type Method } from "./driver.ts";
 import { keepConnection, pooled } from "./pooled.ts";
 
 type PgResult = { readonly command?: string; readonly rows: readonly unknown[] };
@@ -15,14 +15,19 @@ export type PgClient = {
 };
 
 /** A cursor, a stream or a COPY. */
-type Submittable = { readonly submit: Method; handleError(error: unknown, connection: unknown): void };
+type Submittable = {
+  readonly submit: Method;
+  readonly cursor?: Submittable;
+  close?(done: () => void): void;
+  handleError(error: unknown, connection: unknown): void;
+};
 
 /** Command tags of statements that can end a transaction. ROLLBACK TO SAVEPOINT and PREPARE have them too. */
 const ENDING_TAGS: readonly unknown[] = ["COMMIT", "ROLLBACK", "PREPARE"];
 /** The two timestamps are equal in the first statement of a transaction, and so outside of a transaction block. */
 const SELECT_IF_OPEN = "SELECT 1 WHERE transaction_timestamp() <> statement_timestamp()";
 
-/** Without a listener, the loss of a connection would end the process. */
+/** Ignores an error of the connection. Without any listener, such an error would end the process. */
 function leaveToNextStatement(): void {
   // The next statement rejects.
 }
@@ -52,13 +57,19 @@ export function postgres(pool: PgPool<PgClient>): Driver<PgClient> {
 
 function guard(client: PgClient, gate: StatementGate): PgClient {
   const send = (...args: unknown[]): unknown => invoke(client, "query", args);
-  const query = (...args: unknown[]): unknown => {
-    const [first] = args;
+  const query = (...given: unknown[]): unknown => {
+    const [first] = given;
+    const args = gate.isIdle || isSubmittable(first) ? given : given.map(copyOf);
     const last = args.at(-1);
     const sql = sqlOf(first);
     if (isSubmittable(first)) {
       // The statements after it wait in the queue of `pg`, which is safe: after a failure PostgreSQL rejects all of them.
-      gate.run(() => void send(...args), sql).catch((error) => first.handleError(error, client.connection));
+      const submit = (): void => {
+        send(...args);
+        // An open cursor blocks the connection. pg-query-stream wraps one.
+        gate.whenFunctionEnds(() => (first.cursor ?? first).close?.(leaveToNextStatement));
+      };
+      gate.run(submit, sql).catch((error) => first.handleError(error, client.connection));
       return first;
     }
     if (typeof last !== "function") return gate.run(() => send(...args), sql);

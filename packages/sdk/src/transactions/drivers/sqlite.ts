@@ -67,11 +67,14 @@ function guard(db: SqliteDatabase, gate: StatementGate): SqliteDatabase {
     return guarded(statement, gate, Object.fromEntries(EXECUTING.map((name) => [name, executing(name)])));
   };
   // The statement executes when the first row is read.
-  const guardIterator = (iterator: object): object =>
-    Object.assign(Object.create(Object.getPrototypeOf([].values()) as object) as object, {
+  const guardIterator = (iterator: object): object => {
+    // An unfinished statement would block this commit and all later ones.
+    gate.whenFunctionEnds(() => invoke(iterator, "return", []));
+    return Object.assign(Object.create(Object.getPrototypeOf([].values()) as object) as object, {
       next: () => checked(() => invoke(iterator, "next", [])),
       return: () => invoke(iterator, "return", []),
     });
+  };
   return guarded(db, gate, {
     exec: (sql: string) => checked(() => db.exec(sql), sql),
     prepare: (...args: unknown[]) =>

@@ -21,6 +21,8 @@ export async function openPool(url: string, connections = 10) {
       dialect: "mysql",
       db,
       run: async (text: string, tx = db) => (await tx.query(text))[0],
+      /** Locks all rows of a table, and streams them. */
+      stream: (tx, table: string) => tx.connection.query(`SELECT id FROM ${table} FOR UPDATE`).stream(),
       end: () => db.end(),
     };
   }
