@@ -163,6 +163,20 @@ describe("the timer service", () => {
     );
   });
 
+  it("fires a new timer on time after the clock has jumped past the one that it waits for", () => {
+    const world = new World(10);
+    world.add(START + HOUR / 2);
+    world.service.start();
+    const { now } = world.clock;
+    world.clock.now = () => now.call(world.clock) + HOUR;
+    world.service.set(world.add(START + HOUR + 1_000));
+    world.run(START + 1_000);
+    assert.deepEqual(
+      world.fired.map(({ at }) => at),
+      [START + HOUR, START + HOUR + 1_000],
+    );
+  });
+
   it("reads on behind the window: what has fired is not looked at again", () => {
     const world = new World(10);
     const keys = Array.from({ length: 35 }, (_, i) => world.add(START + i));

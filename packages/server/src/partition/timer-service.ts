@@ -19,6 +19,8 @@ const WINDOW_DEFAULT = 2_000;
 const FIRE_MAX = 100;
 /** Pause before due timers are tried again after `mustWait`, ms. */
 const PAUSE_MS = 20;
+/** A wake-up that is overdue by more than this shows that the wall clock has jumped forward, ms. */
+const OVERDUE_MS = 1_000;
 /** Greater than every timer's key. */
 const LAST_KEY = ":";
 
@@ -48,6 +50,8 @@ export class TimerService {
   #horizon: string = LAST_KEY;
   #stopWaiting: (() => void) | undefined;
   #waitingFor = Number.POSITIVE_INFINITY;
+  /** When the present wait should end, by the clock. */
+  #wakeAt = Number.POSITIVE_INFINITY;
   #closed = false;
 
   constructor(options: TimerServiceOptions) {
@@ -86,7 +90,7 @@ export class TimerService {
     this.#live.add(key);
     this.#push(key);
     if (this.#live.size > this.#window * 2) this.#shrink();
-    if (timerDue(key) < this.#waitingFor) this.#wait();
+    if (timerDue(key) < this.#waitingFor || this.#clock.now() - this.#wakeAt > OVERDUE_MS) this.#wait();
   }
 
   clear(key: string): void {
@@ -117,6 +121,7 @@ export class TimerService {
     this.#stopWaiting = undefined;
     const due = this.nextDue();
     this.#waitingFor = due;
+    this.#wakeAt = Math.max(due, this.#clock.now());
     if (due === Number.POSITIVE_INFINITY || this.#closed) return;
     this.#stopWaiting = this.#clock.after(Math.max(0, due - this.#clock.now()), () => this.#fireDue());
   }
