@@ -46,7 +46,7 @@ test("a directory whose log cannot be opened is let go of as a whole: lock and s
   writeFileSync(path, "this is no log");
   await assert.rejects(openDataDirectory(dir));
   assert.deepEqual(openFiles(dir), []);
-  rmSync(join(dir, "log"), { recursive: true });
+  for (const name of ["log", "log-position"]) rmSync(join(dir, name), { recursive: true });
   const again = await openDataDirectory(dir);
   await again.close();
 });

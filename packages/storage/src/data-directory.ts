@@ -8,6 +8,7 @@ import { join } from "node:path";
 
 import { lockDirectory, type DirectoryLock } from "./directory-lock.ts";
 import { requireNoObstacle } from "./directory-obstacles.ts";
+import { LOG_POSITION_FILE, LogPositionWriter, readLogPosition } from "./log-position.ts";
 import { EmbeddedLog } from "./log/embedded-log.ts";
 import { NodeDisk } from "./log/node-disk.ts";
 import { requireNotMoved } from "./moved-directory.ts";
@@ -53,11 +54,18 @@ export async function openDataDirectory(
   opened.defer(() => lock.release());
   requireNotMoved(dir);
   const onWarning = options.onWarning ?? console.warn;
+  // A directory whose log and checkpoint were both removed has been reset on purpose.
+  if (!["log", "checkpoint.db"].some((name) => existsSync(join(dir, name))))
+    rmSync(join(dir, LOG_POSITION_FILE), { force: true });
   const store = await SqliteStore.open({ dir, onNotice: onWarning });
   opened.defer(() => store.close());
+  const position = new LogPositionWriter(dir);
+  opened.defer(() => position.close());
   const log = await EmbeddedLog.open({
     dir: join(dir, "log"),
     minimumTail: store.appliedPosition(),
+    tailWitness: readLogPosition(dir),
+    onDurable: (tail) => position.note(tail),
     ...(options.segmentBytes === undefined ? {} : { segmentBytes: options.segmentBytes }),
   });
   opened.defer(() => log.close());

@@ -33,6 +33,7 @@ import {
 
 import { DirectoryLockedError, lockDirectory } from "./directory-lock.ts";
 import { requireNoObstacle } from "./directory-obstacles.ts";
+import { readLogPosition } from "./log-position.ts";
 import { inspectLog, type LogInspection } from "./log/inspect.ts";
 import { readBatches } from "./log/log-reader.ts";
 import { NodeDisk } from "./log/node-disk.ts";
@@ -96,7 +97,11 @@ export async function inspectDataDirectory(directory: string): Promise<DataDirec
     const { format, appliedPosition, rows, damage } = store;
     const problems = damage.map((line) => `The checkpoint is damaged: ${line}`);
     const log = attempt(problems, "The log cannot be read", () =>
-      inspectLog({ dir: logDirectory, minimumTail: appliedPosition }),
+      inspectLog({
+        dir: logDirectory,
+        minimumTail: appliedPosition,
+        tailWitness: readLogPosition(directory),
+      }),
     );
     if (log?.corruption !== undefined) problems.push(log.corruption.message);
     const tables =

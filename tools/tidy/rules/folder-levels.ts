@@ -68,6 +68,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["backup", "a data directory as one stream, and a directory from such a stream"],
     ["store", "the checkpoint store: the tables at one position of the log, in SQLite"],
     ["shared", "the log that several servers share: one leads, the others can take over"],
+    ["log-position.ts", "records how far the log has been durable, in a file outside of it"],
     ["log", "the log: one write and one sync for each batch, in a thread of its own"],
     ["moved-directory.ts", "marks a data directory whose work goes on elsewhere"],
     ["directory-lock.ts", "allows one process in a data directory"],

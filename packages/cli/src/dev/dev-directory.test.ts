@@ -21,7 +21,7 @@ test("the port is remembered, and a damaged note is as good as none", () => {
 test("only what an engine keeps is wiped", async () => {
   const data = join(directory, "b");
   mkdirSync(join(data, "log"), { recursive: true });
-  const files = ["checkpoint.db", "checkpoint.db-wal", "lock.db", "lock.json", "dev.json"];
+  const files = ["checkpoint.db", "checkpoint.db-wal", "lock.db", "lock.json", "log-position", "dev.json"];
   // The second is left where the process ended while it made the key.
   files.push("identity.pem", "identity.pem.new");
   for (const name of files) writeFileSync(join(data, name), "");

@@ -10,7 +10,7 @@ import { ExitCode } from "../exit-code.ts";
 export const DEV_DIRECTORY = ".holdfast/dev";
 
 const NOTES_FILE = "dev.json";
-const OWN_ENTRY = /^(log|checkpoint\.db.*|lock\..*|running|identity\.pem(\.new)?|dev\.json)$/;
+const OWN_ENTRY = /^(log|log-position|checkpoint\.db.*|lock\..*|running|identity\.pem(\.new)?|dev\.json)$/;
 
 /** Deletes the data in the directory. Refused while a server uses it, and if it contains other files. */
 export async function wipe(directory: string): Promise<void> {

@@ -14,6 +14,7 @@ import {
 import { queueMicrotask } from "./microtask.ts";
 import { NodeDisk } from "./node-disk.ts";
 import type { LogOpenReport } from "./open-log-directory.ts";
+import type { TailWitness } from "./recover.ts";
 import { SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MIN } from "./segment.ts";
 import { failureToError, type WriterReply } from "./writer-host.ts";
 import { LocalLink, ThreadLink, type Defer, type WriterLink } from "./writer-link.ts";
@@ -27,6 +28,9 @@ export type EmbeddedLogOptions = {
   readonly segmentBytes?: number;
   /** Position that the newest checkpoint reflects. If the log does not reach from there on, it is damaged. */
   readonly minimumTail?: number;
+  readonly tailWitness?: TailWitness | undefined;
+  /** Receives each new tail once it is durable. */
+  readonly onDurable?: (tail: number) => void;
   /** Another disk, for tests. The writer then runs in this thread, because a disk object cannot be sent to another one. */
   readonly disk?: Disk;
   /** 8 bytes at each call; for reproducible files. Only together with `disk`. */
@@ -51,6 +55,7 @@ export class EmbeddedLog implements PartitionLog {
   readonly #disk: Disk;
   readonly #directory: string;
   readonly #link: WriterLink;
+  readonly #onDurable: EmbeddedLogOptions["onDurable"];
   #segments: readonly SegmentEntry[];
   #tail: number;
 
@@ -109,6 +114,7 @@ export class EmbeddedLog implements PartitionLog {
     this.#disk = options.disk ?? new NodeDisk();
     this.#directory = options.dir;
     this.#link = link;
+    this.#onDurable = options.onDurable;
     this.#segments = opened.segments;
     this.#tail = opened.tail;
     this.#next = opened.tail + 1;
@@ -290,6 +296,7 @@ export class EmbeddedLog implements PartitionLog {
     }
     const answered = this.#posted.splice(0, reply.groups);
     this.#tail = answered.at(-1)?.at(-1)?.batch.position ?? this.#tail;
+    this.#onDurable?.(this.#tail);
     this.#flush();
     for (const appends of answered) {
       for (const append of appends) append.resolve("ok");
@@ -338,14 +345,19 @@ export class EmbeddedLog implements PartitionLog {
 }
 
 function createLink(options: EmbeddedLogOptions, onReply: (reply: WriterReply) => void): WriterLink {
-  const { dir: directory, minimumTail, disk } = options;
+  const { dir: directory, minimumTail, tailWitness, disk } = options;
   const segmentBytes = alignUp(options.segmentBytes ?? SEGMENT_BYTES_DEFAULT);
   if (segmentBytes < SEGMENT_BYTES_MIN) {
     throw new Error(
       `Cannot make log segments of ${segmentBytes} bytes: at least ${SEGMENT_BYTES_MIN} are needed`,
     );
   }
-  if (disk === undefined) return new ThreadLink({ directory, segmentBytes, minimumTail }, onReply);
+  if (disk === undefined)
+    return new ThreadLink({ directory, segmentBytes, minimumTail, tailWitness }, onReply);
   const nonce = options.nonce ?? ((): Uint8Array => randomBytes(NONCE_BYTES));
-  return new LocalLink({ disk, directory, segmentBytes, minimumTail, crc32, nonce }, onReply, options.defer);
+  return new LocalLink(
+    { disk, directory, segmentBytes, minimumTail, tailWitness, crc32, nonce },
+    onReply,
+    options.defer,
+  );
 }

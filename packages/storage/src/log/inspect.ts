@@ -3,7 +3,14 @@ import { crc32 } from "node:zlib";
 import type { Disk } from "./disk.ts";
 import { LogCorruptError, type LogCorruptionReport } from "./log.ts";
 import { NodeDisk } from "./node-disk.ts";
-import { recoverLog, surveyLog, type Recovery, type SurveyedSegment, type TornTail } from "./recover.ts";
+import {
+  recoverLog,
+  surveyLog,
+  type Recovery,
+  type SurveyedSegment,
+  type TornTail,
+  type TailWitness,
+} from "./recover.ts";
 import { parseSegmentFileName } from "./segment.ts";
 
 export type LogInspection = {
@@ -38,6 +45,7 @@ export type InspectOptions = {
   readonly dir: string;
   /** The position that the checkpoint reflects, if it is known. */
   readonly minimumTail?: number;
+  readonly tailWitness?: TailWitness | undefined;
   readonly disk?: Disk;
 };
 
@@ -53,7 +61,7 @@ export function inspectLog(options: InspectOptions): LogInspection {
   const firstPosition = Math.min(...segments.map((segment) => segment.firstPosition));
   const { ignoredFiles, spares } = survey;
   try {
-    const recovery = recoverLog(survey, dir, minimumTail);
+    const recovery = recoverLog(survey, dir, minimumTail, options.tailWitness);
     return {
       segments,
       firstPosition: headOf(recovery),

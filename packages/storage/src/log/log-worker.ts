@@ -120,7 +120,7 @@ function openHost(
   options: WorkerOptions,
   reply: (message: WriterReply) => void,
 ): WriterHost | undefined {
-  const { directory, segmentBytes, minimumTail } = options;
+  const { directory, segmentBytes, minimumTail, tailWitness } = options;
   const nonce = (): Uint8Array => randomBytes(NONCE_BYTES);
   try {
     const writer = LogWriter.open({
@@ -128,6 +128,7 @@ function openHost(
       directory,
       segmentBytes,
       minimumTail,
+      tailWitness,
       crc32,
       nonce,
     });

@@ -5,7 +5,7 @@ import { packGroup } from "./frame-group.ts";
 import { alignUp, encodeFrame, frameBytes, SEAL_BYTES, type Crc32 } from "./frame.ts";
 import { readBatches, type SegmentEntry } from "./log-reader.ts";
 import type { LogBatch } from "./log.ts";
-import { recoverLog, surveyLog, type Recovery, type TornTail } from "./recover.ts";
+import { recoverLog, surveyLog, type Recovery, type TornTail, type TailWitness } from "./recover.ts";
 import { OPENING_BYTES, SEGMENT_HEADER_BYTES, type SegmentHeader } from "./segment.ts";
 import { SpareSegment } from "./spare-segment.ts";
 
@@ -15,6 +15,7 @@ export type LogWriterOptions = {
   readonly segmentBytes: number;
   /** A position known to have been durable, usually the one that the checkpoint reflects. */
   readonly minimumTail: number | undefined;
+  readonly tailWitness?: TailWitness | undefined;
   readonly crc32: Crc32;
   /** 8 random bytes, new ones at each call. */
   readonly nonce: () => Uint8Array;
@@ -66,7 +67,7 @@ export function openLogDirectory(options: LogWriterOptions): OpenedDirectory {
 
   // 1. Read the directory. If this throws, nothing was written.
   const survey = surveyLog(disk, directory, crc32);
-  const recovery = recoverLog(survey, directory, minimumTail);
+  const recovery = recoverLog(survey, directory, minimumTail, options.tailWitness);
 
   // 2. Remove the spare files of an earlier process.
   for (const fileName of survey.spares) disk.unlink(join(directory, fileName));

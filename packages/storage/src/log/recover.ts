@@ -9,7 +9,8 @@
  * - a later intact frame, batch or seal, that states a durable position at or behind the place;
  * - a later segment file: a segment gets its name only when everything before it is durable;
  * - the header of the segment itself, for batches that were rewritten into it when the log was opened;
- * - the checkpoint: `minimumTail` is a position that it contains, and only durable batches are applied.
+ * - the checkpoint: `minimumTail` is a position that it contains, and only durable batches are applied;
+ * - a `TailWitness`: a file outside of the log, which survives damage that also takes the last frames and their seal.
  *
  * With a witness the place is damaged: recovery stops, changes nothing and reports it. Without one it is a torn tail. The frames of
  * a group are written together and reach the disk in any order, so an intact frame behind a torn one proves nothing by itself: its
@@ -52,6 +53,9 @@ export type RecoveredSegment = {
   /** Last position that is read from this segment; later ones may have been rewritten into the next. */
   readonly lastPosition: number;
 };
+
+/** A file that states that the log has been durable up to `position`. */
+export type TailWitness = { readonly file: string; readonly position: number };
 
 export type TornTail = { readonly file: string; readonly offset: number; readonly position: number };
 
@@ -136,13 +140,20 @@ function surveySegment(
  * Decides what the log holds, or throws `LogCorruptError` or `LogVersionError`.
  * `minimumTail`: a position that the caller knows to have been durable, usually the one its checkpoint reflects.
  */
-export function recoverLog(survey: LogSurvey, directory: string, minimumTail: number | undefined): Recovery {
+export function recoverLog(
+  survey: LogSurvey,
+  directory: string,
+  minimumTail: number | undefined,
+  tailWitness?: TailWitness,
+): Recovery {
   const scanned = survey.segments.map((segment) => requireScanned(segment, directory));
   const { kept, redundantFiles } = dropSuperseded(scanned);
   requireChain(kept, directory);
   requireHead(kept, directory, minimumTail);
 
   const last = kept.at(-1);
+  if (last !== undefined) requireTail(last, directory, minimumTail);
+  if (tailWitness !== undefined) requireWitnessed(last, directory, tailWitness);
   if (last === undefined) {
     return {
       epoch: 0,
@@ -154,7 +165,6 @@ export function recoverLog(survey: LogSurvey, directory: string, minimumTail: nu
       tornTail: undefined,
     };
   }
-  requireTail(last, directory, minimumTail);
 
   const tail = last.scan.lastPosition;
   const durable = Math.max(last.header.durable, last.scan.durable, minimumTail ?? 0);
@@ -265,6 +275,17 @@ function requireTail(last: Scanned, directory: string, minimumTail: number | und
     const witness = `the checkpoint reflects the log up to position ${minimumTail}`;
     throw corrupt("a batch cannot be read", { ...report, witness });
   }
+}
+
+function requireWitnessed(last: Scanned | undefined, directory: string, witness: TailWitness): void {
+  const tail = last?.scan.lastPosition ?? 0;
+  if (witness.position <= tail) return;
+  throw corrupt(last === undefined ? "there are no segment files" : "its end is unreadable or missing", {
+    file: last === undefined ? directory : join(directory, last.fileName),
+    offset: last?.scan.endOffset ?? 0,
+    position: tail + 1,
+    witness: `${witness.file} states that the log had reached position ${witness.position}`,
+  });
 }
 
 function unsupported(file: string, version: number): LogVersionError {

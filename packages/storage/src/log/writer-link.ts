@@ -8,6 +8,7 @@ import { LogFailedError, type LogBatch } from "./log.ts";
 import { MAILBOX_SLOTS, MailboxSender } from "./mailbox.ts";
 import { queueMicrotask } from "./microtask.ts";
 import type { LogWriterOptions } from "./open-log-directory.ts";
+import type { TailWitness } from "./recover.ts";
 import { describeFailure, WriterHost, type WriterReply, type WriterRequest } from "./writer-host.ts";
 
 /** Connection to the writer. It answers requests in their order. */
@@ -36,6 +37,7 @@ export type WorkerOptions = {
   readonly directory: string;
   readonly segmentBytes: number;
   readonly minimumTail: number | undefined;
+  readonly tailWitness: TailWitness | undefined;
   readonly mailbox: SharedArrayBuffer;
 };
 

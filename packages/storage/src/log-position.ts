@@ -1,0 +1,70 @@
+/**
+ * The file `log-position` states a position up to which the log has been durable. It exposes damage that takes the end of the log
+ * together with its seal, such as one bad page or a missing segment, which would otherwise look like an interrupted write.
+ *
+ * The file is written after the log's sync and is never synced itself. A crash can leave it old, torn or missing, and it then only
+ * proves less. It can never be ahead of an intact log.
+ */
+import { constants, readFileSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { setTimeout, clearTimeout } from "node:timers";
+import { crc32 } from "node:zlib";
+
+import type { TailWitness } from "./log/recover.ts";
+
+export const LOG_POSITION_FILE = "log-position";
+const FILE_MODE = 0o600;
+/** Time between an append and the write that covers it, ms. */
+const DELAY_MS = 100;
+
+/** Every line has the same length, so a write replaces the previous one in place. */
+function lineOf(position: number): string {
+  const digits = String(position).padStart(16, "0");
+  return `${digits} ${crc32(digits).toString(16).padStart(8, "0")}\n`;
+}
+
+/** Undefined if the file is missing or damaged. */
+export function readLogPosition(directory: string): TailWitness | undefined {
+  const file = join(directory, LOG_POSITION_FILE);
+  let text: string;
+  try {
+    text = readFileSync(file, "latin1");
+  } catch {
+    return undefined;
+  }
+  const position = Number.parseInt(text, 10);
+  return text.startsWith(lineOf(position)) ? { file, position } : undefined;
+}
+
+export class LogPositionWriter {
+  readonly #file: string;
+  #position = 0;
+  #timer: NodeJS.Timeout | undefined = undefined;
+  #writing: Promise<void> = Promise.resolve();
+
+  constructor(directory: string) {
+    this.#file = join(directory, LOG_POSITION_FILE);
+  }
+
+  /** Call when the log is durable up to `position`. */
+  note(position: number): void {
+    this.#position = position;
+    this.#timer ??= setTimeout(() => this.#write(), DELAY_MS).unref();
+  }
+
+  async close(): Promise<void> {
+    if (this.#timer !== undefined) this.#write();
+    await this.#writing;
+  }
+
+  #write(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    const options = { flag: constants.O_WRONLY | constants.O_CREAT, mode: FILE_MODE };
+    // A failure, such as a full disk, leaves the previous position.
+    this.#writing = this.#writing
+      .then(() => writeFile(this.#file, lineOf(this.#position), options))
+      .catch(() => undefined);
+  }
+}
