@@ -111,7 +111,10 @@ test("a path that an operator has set outlives a deploy, and keeps the digits of
   const input = await op.client.admin.invocations.payload(restarted[0].newInvocationId, 0);
   assert.equal(new TextDecoder().decode(input), body.replace(":1}", ":2}"));
   const rounded = await op.run("invocations", "restart", restarted[0].id, "--input", body);
-  assert.match(rounded.stderr, /"id" is a number that may have been rounded/);
+  assert.match(rounded.stderr, /9007199254740993, which JavaScript rounds/);
+  const parsed = JSON.stringify(JSON.parse(body));
+  const alreadyRounded = await op.run("invocations", "restart", restarted[0].id, "--input", parsed);
+  assert.match(alreadyRounded.stderr, /"id" is a number that may have been rounded/);
   assert.match((await op.run("tags", "set", "billing", "a=$..b")).stderr, /is not a JSON path/);
   assert.match(
     (await op.run("tags", "set", "billing", ...Array.from({ length: 16 }, (_, n) => `t${n}=a`))).stderr,
