@@ -15,7 +15,7 @@ export interface AsyncContexts {
   runStep<Step, Result>(steps: object, callback: (step: Step) => Result, step: Step): Result;
   /** The `steps` of the step that the calling code belongs to, also after an `await`. */
   step(): object | undefined;
-  /** Runs `callback`. `listener` also receives each unhandled rejection of the code that it starts. */
+  /** Runs `callback`. `listener` also receives each unhandled rejection of the code that it starts, except excused errors. */
   watchRejections<Result>(listener: (reason: unknown) => void, callback: () => Result): Result;
   /** The listener of the innermost `watchRejections` that the calling code belongs to. */
   rejectionListener(): ((reason: unknown) => void) | undefined;

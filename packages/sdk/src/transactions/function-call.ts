@@ -20,25 +20,21 @@ export type OpenTransaction = {
   readonly tx: unknown;
   readonly step: StepContext;
   readonly defaults: Defaults;
-  /** Absent in a read-only transaction. */
-  readonly ticket?: {
-    /** False if the transaction that took the ticket has been rolled back. */
-    isHeld(): Promise<boolean>;
-    store(value: unknown): Promise<void>;
-  };
+  /** Writes the function's result into the transaction. Absent if that is read-only. */
+  readonly store?: (value: unknown) => Promise<void>;
 };
 
 /** When this settles, the handle is dead and none of its statements is pending. The caller commits only if this resolves. */
 export async function callFunction(plan: TransactionPlan, open: OpenTransaction): Promise<unknown> {
   const { session, db, name } = plan;
-  const { tx, step, defaults, ticket } = open;
-  const gate = new StatementGate(name, (outcome) => db.isOpenAfter(outcome, tx) ?? ticket?.isHeld() ?? true);
+  const { tx, step, defaults, store } = open;
+  const gate = new StatementGate(name, (outcome) => db.isOpenAfter(outcome, tx));
   const abort = (): void => gate.close(`the step was stopped: ${messageOf(step.signal.reason)}`);
   const requireSuccess = (): void => {
     step.signal.throwIfAborted();
     if (gate.failure !== undefined) throw gate.failure.error;
   };
-  const settings = { before: await readSettings(db, tx, ticket === undefined), defaults };
+  const settings = { before: await readSettings(db, tx, store === undefined), defaults };
   step.signal.throwIfAborted();
   step.signal.addEventListener("abort", abort);
   try {
@@ -53,17 +49,15 @@ export async function callFunction(plan: TransactionPlan, open: OpenTransaction)
     const beforeCommit = await restoreSettings(db, tx, settings).catch((error: unknown) => {
       if (db.dialect !== "postgres" || gate.lastError === undefined) throw error;
       // A read-only transaction has nothing to lose, and its rollback restores the settings.
-      if (ticket !== undefined) throw abortedBy(name, gate.lastError);
+      if (store !== undefined) throw abortedBy(name, gate.lastError);
       return undefined;
     });
-    await ticket?.store(value);
+    await store?.(value);
     if (beforeCommit !== undefined) await db.query(beforeCommit, tx);
     requireSuccess();
     return value;
   } catch (error) {
-    const cause = gate.failure?.error;
-    gate.close("the transaction had failed");
-    await gate.settled();
+    const cause = await gate.abandon();
     // In MySQL a rollback does not restore the settings. If this fails too, the connection is broken.
     if (db.dialect === "mysql") await restoreSettings(db, tx, settings).catch(() => undefined);
     // Any other error is likely to be a consequence, such as "current transaction is aborted".

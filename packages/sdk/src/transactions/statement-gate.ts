@@ -33,12 +33,17 @@ export class StatementGate {
   #closedBecause: string | undefined = undefined;
   #fatal: { readonly error: unknown } | undefined = undefined;
   #hasReturned = false;
+  #isFinished = false;
+  /** Set if a statement that succeeded has ended the transaction, so that a part of the work may be committed. */
+  #endedEarly: UsageError | undefined = undefined;
+  /** Number of statements in the queue that have not been sent yet. */
+  #waiting = 0;
   /** Number of statements in flight that have bypassed the queue. */
   #unqueued = 0;
   #hasStream = false;
   /** True once a statement has been sent while the queue could not know that the transaction was still open. */
   #hasOverlap = false;
-  readonly #cleanUps: (() => unknown)[] = [];
+  readonly #cleanUps: ((hasFailed: boolean) => unknown)[] = [];
 
   constructor(name: string, isOpenAfter: OpenCheck) {
     this.#name = JSON.stringify(name);
@@ -47,6 +52,11 @@ export class StatementGate {
 
   get isIdle(): boolean {
     return this.#tail === undefined && !this.#hasStream;
+  }
+
+  /** True once the function and its statements have ended. The connection may then belong to other code. */
+  get isFinished(): boolean {
+    return this.#isFinished;
   }
 
   /** The error of the most recent statement that failed, whether or not the function handled it. */
@@ -64,7 +74,7 @@ export class StatementGate {
     if (this.#closedBecause === undefined) return;
     const message = `a statement of transaction ${this.#name} was not sent, because ${this.#closedBecause}`;
     const error = Object.assign(new Error(message), { code: "transaction-closed" });
-    this.fail(error);
+    this.fail(this.#endedEarly ?? error);
     throw error;
   }
 
@@ -84,8 +94,10 @@ export class StatementGate {
 
   /** Calls `send` when all earlier statements have settled, unless the gate has closed by then. An idle gate calls it synchronously. */
   run<Result>(send: () => Result | PromiseLike<Result>, sql?: unknown): Promise<Result> {
+    this.#waiting += 1;
     const start = async (): Promise<Result> => {
       if (this.#hasStream) await this.#check({ error: STREAM_FAILED });
+      this.#waiting -= 1;
       this.requireAllowed(sql);
       this.#hasOverlap ||= this.#unqueued > 0;
       return await this.#checked(send);
@@ -106,18 +118,39 @@ export class StatementGate {
 
   /** Like `track`, for a statement that has been sent without passing the queue. */
   trackUnqueued<Result>(statement: Promise<Result>): Promise<Result> {
+    this.noteBypass();
     this.#hasOverlap ||= this.#unqueued > 0 || !this.isIdle;
     this.#unqueued += 1;
     return this.track(statement.finally(() => (this.#unqueued -= 1)));
   }
 
+  /** Call for a statement that cannot be queued. If it overtakes queued statements, the transaction must not commit. */
+  noteBypass(): void {
+    if (this.#waiting === 0) return;
+    const message =
+      `the function of transaction ${this.#name} started a stream, a nested transaction or another statement that cannot be queued ` +
+      "while earlier statements were waiting, so the transaction was rolled back. Await the earlier statements first.";
+    this.fail(new UsageError(message));
+  }
+
+  /** Call when a synchronous statement has failed. The check starts before this returns. */
+  noteFailure(error: unknown): void {
+    void this.track(this.#check({ error }));
+  }
+
+  /** Resolves when the statements that are queued now have settled. */
+  async whenSent(): Promise<void> {
+    await this.#tail;
+  }
+
   /** A stream can end the transaction long before its reader sees the error. From now on, each statement first checks for that. */
   noteStream(): void {
+    this.noteBypass();
     this.#hasStream = true;
   }
 
   /** Registers the release of something that would block the commit or the rollback, such as an open cursor. */
-  whenFunctionEnds(cleanUp: () => unknown): void {
+  whenFunctionEnds(cleanUp: (hasFailed: boolean) => unknown): void {
     this.#cleanUps.push(cleanUp);
   }
 
@@ -133,7 +166,13 @@ export class StatementGate {
   /** Closes the gate because the last statement has ended the transaction. */
   endedBy(outcome: StatementOutcome): void {
     if (this.#closedBecause !== undefined) return;
-    if (!("error" in outcome)) return this.close("an earlier statement has ended the transaction");
+    if (!("error" in outcome)) {
+      this.#endedEarly = new UsageError(
+        `a statement ended transaction ${this.#name} early, so a part of it may be committed without its result. The function must not ` +
+          "COMMIT or ROLLBACK, and in MySQL it must not change a table's definition. Check the data before you resume the invocation.",
+      );
+      return this.close("an earlier statement has ended the transaction");
+    }
     this.close(`the database has rolled the transaction back: ${messageOf(outcome.error)}`);
     this.#fatal = this.#hasOverlap ? { error: this.#mayHaveLeaked(outcome.error) } : outcome;
   }
@@ -145,17 +184,30 @@ export class StatementGate {
   async drain(): Promise<void> {
     this.#hasReturned = true;
     do {
-      await this.settled();
+      await Promise.all(this.#pending);
       await nextTask();
     } while (this.#pending.size > 0);
+    await this.#cleanUp(false);
     if (this.#hasStream) await this.#check({ error: STREAM_FAILED });
     this.close("the function had already returned. Await every statement");
+    await Promise.all(this.#pending);
+    this.#isFinished = true;
   }
 
-  /** Call when the function has ended. Resolves when the statements that are pending now have settled. */
-  async settled(): Promise<void> {
-    for (const cleanUp of this.#cleanUps.splice(0)) cleanUp();
+  /** Call when the transaction has failed. Closes the gate, waits for the statements in flight, and returns what the gate knows as the cause. */
+  async abandon(): Promise<unknown> {
+    const cause = this.#endedEarly ?? this.failure?.error;
+    this.close("the transaction had failed");
+    await this.#cleanUp(true);
     await Promise.all(this.#pending);
+    this.#isFinished = true;
+    return cause;
+  }
+
+  /** A clean-up that fails leaves its error to the commit or the rollback. */
+  async #cleanUp(hasFailed: boolean): Promise<void> {
+    for (const cleanUp of this.#cleanUps.splice(0))
+      await Promise.allSettled([(async () => await cleanUp(hasFailed))()]);
   }
 
   async #checked<Result>(send: () => Result | PromiseLike<Result>): Promise<Result> {

@@ -63,10 +63,6 @@ async function workOnce(use: TicketUse, open: OpenTransaction): Promise<unknown>
   // From an old attempt this never reaches the journal. The newest attempt records it, and takes a new ticket.
   if (state.kind === "gone") throw new TerminalError(TICKET_USED, { status: 410 });
   if (state.kind === "taken") throw committedInPart(name);
-  const isHeld = async (): Promise<boolean> => {
-    const now = await tickets.read(ticket, tx);
-    return now.kind === "taken" && now.mark === mark;
-  };
   // Before the commit, so that a result that cannot be stored rolls the work back.
   const store = async (value: unknown): Promise<void> => {
     const root = `result of transaction ${JSON.stringify(name)}`;
@@ -74,7 +70,7 @@ async function workOnce(use: TicketUse, open: OpenTransaction): Promise<unknown>
     if (!(await tickets.store(ticket, mark, bytes, tx))) throw rolledBack(name);
   };
   const work = (await use.prepare?.(tx)) ?? use.work;
-  return await callFunction({ ...use, work }, { ...open, ticket: { isHeld, store } });
+  return await callFunction({ ...use, work }, { ...open, store });
 }
 
 /**

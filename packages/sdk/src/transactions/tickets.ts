@@ -23,7 +23,7 @@ const COLUMNS = {
 
 const TICKET = /^[0-9a-f-]{36}(?:@.+)?$/s;
 const ID_LENGTH = 36;
-/** Begins the column `result` while a transaction has the ticket, and once it has its result. */
+/** Prefixes of the column `result`: while a transaction holds the ticket, and after it has stored its result. */
 const [TAKEN, RESULT] = ["!", "="];
 /** In a row that only `byKey` has inserted. */
 const GONE = "-";

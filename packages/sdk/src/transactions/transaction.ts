@@ -23,7 +23,7 @@ import { leaveRows, requireTicket, Tickets } from "./tickets.ts";
 
 type Limits = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout">;
 
-/** Takes a committed transaction back, in a transaction of its own. */
+/** Reverses a committed transaction, in a transaction of its own. */
 export type TransactionUndo<Tx, Output> = (tx: Tx, result: NoInfer<Output>, step: StepContext) => unknown;
 
 /** Options of `transaction`. `retry`, `timeout` and `stopTimeout` are those of a step. */
@@ -36,7 +36,7 @@ export interface TransactionOptions<Tx, Output> extends Limits {
   readonly undo?: TransactionUndo<Tx, Output> | (Limits & { readonly run: TransactionUndo<Tx, Output> });
 }
 
-/** A step needs another ticket after a restart by an operator, or a crash at its failure. So many mean that the rows get lost. */
+/** A step needs another ticket after an operator's restart, or after a crash during its failure. This many mean that rows are being lost. */
 const TICKETS_MAX = 100;
 /** How long the end of an invocation waits for the deletion of its rows, ms. */
 const CLEAN_UP_MS_MAX = 1_000;
@@ -99,7 +99,7 @@ type Plan = Omit<TicketUse, "ticket" | "attempts">;
 /** One transaction with one ticket, as its undo knows it. */
 type Try = { readonly ticket: string; recorded?: { readonly value: unknown } };
 
-/** The result counts as awaited, or as forgotten, together with the step that is under way. */
+/** Awaiting the returned promise counts as awaiting the step that is in flight. */
 function start(plan: Plan, limits: Limits, undo: Options["undo"]): Promise<unknown> {
   const { session, name } = plan;
   const { promise, resolve, reject } = Promise.withResolvers<unknown>();
@@ -134,7 +134,7 @@ type StepRunner = {
   use(run: (step: StepContext) => Promise<unknown>, one: Try): Promise<unknown>;
 };
 
-/** This is code of the handler: it awaits only steps, so that a replay takes the same way. */
+/** This runs as handler code: it awaits only steps, so a replay takes the same path. */
 async function withTicket(plan: Plan, { retry }: Limits, steps: StepRunner): Promise<unknown> {
   const { session, tickets } = plan;
   const attempts = retry === undefined ? Infinity : stepRetryPolicy(retry).attempts;

@@ -5,7 +5,7 @@ import { after, before, describe, it } from "node:test";
 import { promisify } from "node:util";
 
 import { TICKET_PREFIX } from "@holdfast/protocol";
-import { service, transaction } from "@holdfast/sdk";
+import { service, TerminalError, transaction } from "@holdfast/sdk";
 
 import { createTestEngine } from "./test-engine.ts";
 import { intercepted, openShop } from "./testing/shop-database.ts";
@@ -157,6 +157,24 @@ for (const kind of [POSTGRES, MARIADB])
         assert.deepEqual(await ledger(), [1]);
       });
 
+      it("fails with the function's error although a COPY still blocks the connection", async (t) => {
+        const { db, book, ledger, outcome } = await open(t);
+        const started = Promise.withResolvers();
+        const copy = {
+          submit: (connection) => void connection.query("COPY ledger FROM STDIN"),
+          handleCopyInResponse: started.resolve,
+          handleError() {},
+        };
+        const work = async (tx) => {
+          await book(tx, 1);
+          tx.query(copy);
+          await started.promise;
+          throw new TerminalError("a bad line");
+        };
+        assert.equal(await outcome((ctx) => transaction(ctx, db, "work", work)), "failed: a bad line");
+        assert.deepEqual(await ledger(), []);
+      });
+
       it("lets a read-only function begin with SET TRANSACTION", async (t) => {
         const { db, run, outcome } = await open(t);
         const work = (tx) => run("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE, DEFERRABLE", tx);
@@ -184,12 +202,15 @@ for (const kind of [POSTGRES, MARIADB])
       const { db, ledger, outcome } = await open(t);
       const work = async (tx) => {
         const row = [0];
+        const day = new Date(2030, 0, 1);
+        const dayOfMonth = (n) => (day.setDate(n), tx.query("INSERT INTO ledger VALUES (DAY(?))", [day]));
+        await Promise.all([11, 12, 13].map(dayOfMonth));
         await Promise.all(
           [1, 2, 3].map((n) => ((row[0] = n), tx.query("INSERT INTO ledger VALUES ?", [[row]]))),
         );
       };
       await outcome((ctx) => transaction(ctx, db, "work", work, ONCE));
-      assert.deepEqual(await ledger(), [1, 2, 3]);
+      assert.deepEqual(await ledger(), [1, 2, 3, 11, 12, 13]);
     });
 
     it("commits after SET ROLE, and leaves the session as it was", async (t) => {

@@ -5,7 +5,7 @@ import { after, before, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { callbackify, promisify } from "node:util";
 
-import { transaction } from "@holdfast/sdk";
+import { TerminalError, transaction } from "@holdfast/sdk";
 
 import { openShop } from "./testing/shop-database.ts";
 import { SQLITE } from "./testing/user-databases.ts";
@@ -183,3 +183,60 @@ for (const style of ["promises", "callbacks"])
     );
     assert.equal(calls, 1);
   });
+
+it("a synchronous library's statement after a rollback is not committed", async (t) => {
+  const { db, run, ledger, outcome } = await openShop(t, server);
+  await run("CREATE TABLE names (name text NOT NULL)");
+  let calls = 0;
+  const work = (tx) => {
+    try {
+      tx.exec(`INSERT OR ROLLBACK INTO names VALUES (${++calls === 1 ? "NULL" : 1})`);
+    } finally {
+      tx.exec("INSERT INTO ledger VALUES (1)");
+    }
+  };
+  await outcome((ctx) => transaction(ctx, adapterWith(db, run, db), "work", work));
+  assert.deepEqual([calls, await ledger()], [2, [1]]);
+});
+
+it("an adapter's savepoint covers exactly the statements that were started inside it", async (t) => {
+  const { db, run, ledger, outcome } = await openShop(t, server);
+  const handle = {
+    query: (text) => setImmediate().then(() => run(text)),
+    async transaction(nested) {
+      db.exec("SAVEPOINT nested");
+      await nested(handle).catch(() => db.exec("ROLLBACK TO nested"));
+    },
+  };
+  const insert = (tx) => Promise.all([1, 2, 3].map((n) => tx.query(`INSERT INTO ledger VALUES (${n})`)));
+  const failing = (tx) => Promise.all([insert(tx), Promise.reject(new Error("no"))]);
+  const result = (work) =>
+    outcome((ctx) => transaction(ctx, adapterWith(db, run, handle), "work", work, ONCE));
+  assert.equal(await result((tx) => tx.transaction(failing)), undefined);
+  assert.match(
+    await result((tx) => Promise.all([insert(tx), tx.transaction(failing)])),
+    /^paused: .*Await the earlier/,
+  );
+  assert.deepEqual(await ledger(), []);
+});
+
+it("an adapter's stream is closed when the transaction fails", async (t) => {
+  const { db, run, outcome } = await openShop(t, server);
+  let isStreamOpen = true;
+  async function* stream() {
+    try {
+      yield* [1, 2];
+    } finally {
+      isStreamOpen = false;
+    }
+  }
+  const work = async (tx) => {
+    await tx.stream().next();
+    throw new TerminalError("no");
+  };
+  assert.equal(
+    await outcome((ctx) => transaction(ctx, adapterWith(db, run, { stream }), "work", work)),
+    "failed: no",
+  );
+  assert.equal(isStreamOpen, false);
+});

@@ -266,13 +266,19 @@ export function transactionContract(kind) {
         book(tx, 1).then(() => run(dialect === "mysql" ? `/*! ${text} */` : `; ${text}`, tx));
       assert.match(
         await outcome((ctx) => transaction(ctx, db, "t", (tx) => hides("ROLLBACK")(tx).then(ignore))),
-        /^paused: .*was rolled back/,
+        /^paused: .*ended transaction "t" early/,
       );
       assert.match(
         await outcome((ctx) =>
           transaction(ctx, db, "t", (tx) => hides("COMMIT")(tx).then(() => book(tx, 2))),
         ),
         /^paused: .*committed without its result/,
+      );
+      assert.match(
+        await outcome((ctx) =>
+          transaction(ctx, db, "t", (tx) => hides("ROLLBACK")(tx).then(() => book(tx, 2))),
+        ),
+        /^paused: .*ended transaction "t" early/,
       );
       assert.deepEqual(await ledger(), [1]);
       const nothing = () => {};

@@ -19,6 +19,14 @@ const PASSES_HANDLE = /^(?:\$?transaction|savepoint|execute)$/;
 const RESOLVES_HANDLE = /^(?:prepare|transaction)$/;
 /** Methods that start a lazy query. */
 const AWAITS = /^(?:then|catch|finally)$/;
+/** Methods that only release something. A library also calls them while the transaction fails. */
+const RELEASES = /^(?:return|close|destroy|rollback)$/;
+
+/**
+ * Statements that the database rejects inside a transaction, and that need no privilege. Outside of one, MySQL's has no effect, and
+ * SQLite's begins a transaction that keeps later statements from being committed until the adapter rolls back.
+ */
+const FAILS_IN_TRANSACTION = { mysql: "SET TRANSACTION READ WRITE", sqlite: "BEGIN" };
 
 export function custom(adapter: DatabaseAdapter<unknown>): Driver {
   const { dialect } = adapter;
@@ -31,7 +39,16 @@ export function custom(adapter: DatabaseAdapter<unknown>): Driver {
       return await adapter.transaction(work, mode);
     },
     guard: (tx, gate) => new Handles(gate, dialect !== "postgres").wrap(tx),
-    isOpenAfter: (outcome) => ("value" in outcome || dialect === "postgres" ? true : undefined),
+    async isOpenAfter(outcome, tx) {
+      if ("value" in outcome || dialect === "postgres") return true;
+      try {
+        await adapter.query(FAILS_IN_TRANSACTION[dialect], tx);
+        return false;
+      } catch {
+        // Either the transaction is open, or the library has seen its end and rejects all statements.
+        return true;
+      }
+    },
   };
 }
 
@@ -41,6 +58,7 @@ class Handles {
   readonly #needsQueue: boolean;
   /** Number of queued statements for each builder. */
   readonly #queued = new Map<unknown, number>();
+  readonly #startedIterators = new WeakSet<object>();
   readonly #proxies = new WeakMap<object, object>();
   readonly #targets = new WeakMap<object, object>();
 
@@ -94,20 +112,38 @@ class Handles {
       const copies = args.map(copyOf);
       return this.#send(self, () => Reflect.apply(method, self, copies));
     }
-    gate.requireOpen();
+    if (!RELEASES.test(name) || gate.isFinished) gate.requireOpen();
     if (takesCallback) return this.#callWithCallback(method, self, args);
-    if (name === "next" && this.#needsQueue) gate.noteStream();
-    const result: unknown = Reflect.apply(method, self, args);
+    if (name === "next") this.#startIterator(self as object);
+    const isNested = hasCallback && PASSES_HANDLE.test(name);
+    if (isNested) gate.noteBypass();
+    const result = this.#apply(method, self, args);
     if (result === self && this.#queued.has(self)) throw this.#changedWhileQueued();
     // A nested transaction sends statements of its own, so it must not hold the queue.
-    if (hasCallback && PASSES_HANDLE.test(name) && isThenable(result))
-      return gate.track(Promise.resolve(result));
+    if (isNested && isThenable(result)) return gate.track(Promise.resolve(result));
     if (!isEagerPromise(result)) return isPlainData(result) ? result : this.wrap(result);
     if (isStatement) return this.#send(self, () => result);
     if (name === "next" || name === "return") return gate.track(result);
     return gate.trackUnqueued(
       RESOLVES_HANDLE.test(name) ? result.then((handle) => this.wrap(handle)) : result,
     );
+  }
+
+  /** A library for SQLite may execute a statement synchronously, and its failure may end the transaction. */
+  #apply(method: Method, self: unknown, args: readonly unknown[]): unknown {
+    try {
+      return Reflect.apply(method, self, args);
+    } catch (error) {
+      this.#gate.noteFailure(error);
+      throw error;
+    }
+  }
+
+  #startIterator(iterator: object): void {
+    if (this.#startedIterators.has(iterator) || !("return" in iterator)) return;
+    this.#startedIterators.add(iterator);
+    if (this.#needsQueue && Symbol.asyncIterator in iterator) this.#gate.noteStream();
+    this.#gate.whenFunctionEnds(() => invoke(iterator, "return", []));
   }
 
   #send(builder: unknown, start: () => unknown): Promise<unknown> {
@@ -151,7 +187,19 @@ class Handles {
   #argument(arg: unknown, name: string): unknown {
     if (typeof arg !== "function" || this.#targets.has(arg) || !PASSES_HANDLE.test(name))
       return this.#unwrap(arg);
-    return (handle: unknown, ...rest: unknown[]) => (arg as Method)(this.wrap(handle), ...rest);
+    return (handle: unknown, ...rest: unknown[]) => {
+      const result = (arg as Method)(this.wrap(handle), ...rest);
+      // The library ends its savepoint next, which must not overtake the statements that belong to it.
+      return isThenable(result) ? this.#afterQueue(result) : result;
+    };
+  }
+
+  async #afterQueue(result: unknown): Promise<unknown> {
+    try {
+      return await result;
+    } finally {
+      await this.#gate.whenSent();
+    }
   }
 }
 

@@ -7,8 +7,8 @@ export interface Driver<Tx = unknown> extends DatabaseAdapter<Tx> {
   readonly confirmsCommit: boolean;
   /** Returns the handle for the transaction's function. It behaves like `tx`, but its statements pass the gate. */
   guard(tx: Tx, gate: StatementGate): Tx;
-  /** Returns false if the statement with this outcome has ended the transaction, and undefined if the driver cannot tell. */
-  isOpenAfter(outcome: StatementOutcome, tx: Tx): boolean | undefined | Promise<boolean>;
+  /** Returns false if the statement with this outcome has ended the transaction. */
+  isOpenAfter(outcome: StatementOutcome, tx: Tx): boolean | Promise<boolean>;
 }
 
 export type Method = (...args: unknown[]) => unknown;
@@ -57,9 +57,12 @@ export function runWithCallback(
   void gate.run(statement, sql).then((results) => report(null, ...results), report);
 }
 
-/** Copies arrays and plain objects. Drivers read their arguments during the call, so a caller may reuse them while its statement is queued. */
+/** Copies arrays, plain objects, dates and bytes. Drivers read their arguments during the call, so a caller may reuse them while its statement is queued. */
 export function copyOf(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(copyOf);
+  if (value instanceof Date) return new Date(value);
+  // A Buffer's own `slice` does not copy.
+  if (value instanceof Uint8Array) return Uint8Array.prototype.slice.call(value);
   if (typeof value !== "object" || value === null || Object.getPrototypeOf(value) !== Object.prototype)
     return value;
   return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, copyOf(each)]));

@@ -9,6 +9,7 @@ type PgResult = { readonly command?: string; readonly rows: readonly unknown[] }
 export type PgClient = {
   readonly connection: unknown;
   query(text: string): Promise<PgResult>;
+  end(): unknown;
   release(isBroken: boolean): void;
   on(event: "error", listener: () => void): unknown;
   off(event: "error", listener: () => void): unknown;
@@ -17,8 +18,11 @@ export type PgClient = {
 /** A cursor, a stream or a COPY. */
 type Submittable = {
   readonly submit: Method;
+  /** pg-query-stream wraps a cursor. */
   readonly cursor?: Submittable;
-  close?(done: () => void): void;
+  read?: Method;
+  close?(): unknown;
+  on?(event: "error", listener: () => void): unknown;
   handleError(error: unknown, connection: unknown): void;
 };
 
@@ -64,18 +68,43 @@ function guard(client: PgClient, gate: StatementGate): PgClient {
     const sql = sqlOf(first);
     if (isSubmittable(first)) {
       // The statements after it wait in the queue of `pg`, which is safe: after a failure PostgreSQL rejects all of them.
-      const submit = (): void => {
-        send(...args);
-        // An open cursor blocks the connection. pg-query-stream wraps one.
-        gate.whenFunctionEnds(() => (first.cursor ?? first).close?.(leaveToNextStatement));
-      };
-      gate.run(submit, sql).catch((error) => first.handleError(error, client.connection));
+      watch(first, client, gate);
+      gate.run(() => void send(...args), sql).catch((error) => first.handleError(error, client.connection));
       return first;
     }
     if (typeof last !== "function") return gate.run(() => send(...args), sql);
     return runWithCallback(gate, sql, last as Method, (done) => send(...args.slice(0, -1), done));
   };
   return guarded(client, gate, { query, release: keepConnection });
+}
+
+/** An open cursor or COPY blocks the connection, and a pending read of a cursor is a part of the function's work. */
+function watch(query: Submittable, client: PgClient, gate: StatementGate): void {
+  const cursor = query.cursor ?? query;
+  /** Ends the tracking of each pending read. A cursor that was never submitted does not call back. */
+  const reads = new Set<() => void>();
+  gate.whenFunctionEnds((hasFailed) => {
+    if (!hasFailed) return cursor.close?.();
+    for (const end of reads) end();
+    // Only closing the connection ends a COPY.
+    query.on?.("error", leaveToNextStatement);
+    return void client.end();
+  });
+  const { read } = cursor;
+  // A COPY has the unrelated `read` of a stream.
+  if (read === undefined || cursor.close === undefined) return;
+  cursor.read = (rows, callback) => {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    reads.add(resolve);
+    void gate.track(promise.then(() => reads.delete(resolve)));
+    if (typeof callback === "function")
+      return read.call(
+        cursor,
+        rows,
+        (...results: unknown[]) => (resolve(), (callback as Method)(...results)),
+      );
+    return (read.call(cursor, rows) as Promise<unknown>).finally(resolve);
+  };
 }
 
 function isSubmittable(query: unknown): query is Submittable {
