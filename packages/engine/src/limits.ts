@@ -76,12 +76,10 @@ const FIFTH_EDITION = 5;
  * Cancellation:
  * - an attempt that fails before it has seen a cancellation is followed by the next attempt immediately.
  *
- * Schedule expressions:
- *
  * Schedule occurrences:
  * - occurrences that are due when a schedule's timing changes, or when code stops declaring it, keep their claim to an outcome;
  * - a schedule records the periods in which it started runs, and a successor inherits them;
- * - a backfill does not displace regular occurrences, and occurrences that catch up do not displace each other;
+ * - a backfill does not displace regular occurrences, and an outage does not make occurrences overlap;
  * - an occurrence that was due during a pause is skipped even if the schedule is resumed before it fires;
  * - `create` with `paused` pauses an existing schedule; a schedule that returns from `every` to `cron` gets its zone back.
  */

@@ -66,10 +66,13 @@ export type ScheduleRow = {
 export type ScheduleRun = DueTime & {
   /** Its number in the history. */
   readonly entry: number;
-  /** `backfill`: a backfill requested it. `delayed`: a regular occurrence that an outage or a backfill kept from starting on time. */
-  readonly kind?: "backfill" | "delayed";
-  /** Only for a delayed run that has started. */
-  readonly startedAt?: number;
+  /**
+   * Absent for a run that the overlap policy treats as on time.
+   * - `backfill`: a backfill requested it.
+   * - `delayed`: an outage or a backfill held it up.
+   * - `catch-up`: it was due during an outage and `catchUp` asks for it, so the overlap policy never skips it.
+   */
+  kind?: "backfill" | "delayed" | "catch-up";
 };
 
 export type NotRun =
@@ -143,6 +146,8 @@ export type ScheduleTick = {
     readonly isMore: boolean;
   };
   readonly times: readonly DueTime[];
+  /** The server is reporting these occurrences late. */
+  readonly afterOutage?: true;
   /** Absent: there is none. */
   readonly next?: PlannedTime;
   /** Why the times cannot be worked out, such as a zone that this machine does not know. */

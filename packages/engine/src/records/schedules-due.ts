@@ -78,17 +78,18 @@ function forgetEarlier(row: ScheduleRow): void {
   else delete row.earlier;
 }
 
-function runTimes(fold: Fold, row: ScheduleRow, { late, times }: ScheduleTick): void {
+function runTimes(fold: Fold, row: ScheduleRow, { late, times, afterOutage }: ScheduleTick): void {
   if (late !== undefined) {
     const { first, ...several } = late;
     const why = whyNotActive(row, late.last) ?? "late";
     noteNotRun(fold, row, { due: first, why, ...(several.count > 1 ? { several } : {}) });
   }
-  const { overlap = "skip" } = settingsOfSchedule(row);
-  const isCatchingUp = isSixthEdition(fold.tables.settings) && times.length > 1;
+  const isLate = isSixthEdition(fold.tables.settings) && afterOutage === true;
+  // The outage has held up the runs in flight too.
+  if (isLate) for (const run of row.running) run.kind ??= "delayed";
   for (const time of times) {
     const why = whyNotActive(row, time.due);
-    if (why === undefined) admitRegular(fold, row, time, overlap, isCatchingUp);
+    if (why === undefined) admitRegular(fold, row, time, isLate);
     else noteNotRun(fold, row, { due: time.due, why });
   }
 }
@@ -107,27 +108,35 @@ type Admission = {
 };
 
 const isBackfill = ({ kind }: ScheduleRun): boolean => kind === "backfill";
+const isOnTime = ({ kind }: ScheduleRun): boolean => kind === undefined;
 
-/** A regular occurrence is never skipped because of a backfill or of a delayed run. It waits for them, and is then delayed itself. */
-function admitRegular(
-  fold: Fold,
-  row: ScheduleRow,
-  time: DueTime,
-  overlap: Overlap,
-  isCatchingUp: boolean,
-): void {
+/** A regular occurrence is not skipped because of an outage or a backfill. It waits, and is then delayed itself. */
+function admitRegular(fold: Fold, row: ScheduleRow, time: DueTime, isLate: boolean): void {
+  const { overlap = "skip", catchUp } = settingsOfSchedule(row);
   if (overlap !== "skip" && overlap !== "queue-one")
     return admit(fold, row, time, { overlap, isRival: (run) => !isBackfill(run), kind: undefined });
-  // Only `skip` can pass a delay on, because only `skip` drops delayed occurrences later and so bounds the backlog.
-  const isHeldUp =
-    overlap === "skip"
-      ? [...row.running, ...row.waiting].some(({ kind }) => kind !== undefined)
-      : row.running.some(isBackfill);
-  admit(fold, row, time, {
-    overlap,
-    isRival: ({ kind }) => !isCatchingUp && kind === undefined,
-    kind: isCatchingUp || isHeldUp ? "delayed" : undefined,
-  });
+  if (isLate) {
+    const kind = catchUp === undefined ? "delayed" : "catch-up";
+    return admit(fold, row, time, { overlap, isRival: () => false, kind });
+  }
+  if (overlap === "skip") return admitOrSkip(fold, row, time);
+  const kind = row.running.some(isBackfill) ? "delayed" : undefined;
+  admit(fold, row, time, { overlap, isRival: isOnTime, kind });
+}
+
+/**
+ * Applies `skip` to an occurrence that is on time. A delay excuses a run for one such occurrence. If the run is still in flight at
+ * the next one, it is longer than the interval, and the delayed occurrences are skipped too. A backlog therefore always drains.
+ *
+ * The rule does not measure durations, because the fold cannot tell run time from downtime.
+ */
+function admitOrSkip(fold: Fold, row: ScheduleRow, time: DueTime): void {
+  const overlapping = row.running.find(isOnTime);
+  if (overlapping !== undefined)
+    dropWaiting(fold, row, "overlap", ({ kind }) => kind === "delayed", overlapping.id);
+  const isHeldUp = ![...row.running, ...row.waiting].every(isOnTime);
+  admit(fold, row, time, { overlap: "skip", isRival: isOnTime, kind: isHeldUp ? "delayed" : undefined });
+  for (const run of row.running) if (!isBackfill(run)) delete run.kind;
 }
 
 /** Admits a manual run or an occurrence of a backfill. The caller sets the timer afterwards. */
@@ -170,7 +179,7 @@ function startWaiting(fold: Fold, row: ScheduleRow): void {
   while (row.running.length === 0) {
     const run = row.waiting.shift();
     if (run === undefined) return;
-    start(fold, row, run.kind === "delayed" ? { ...run, startedAt: fold.at } : run);
+    start(fold, row, run);
   }
 }
 

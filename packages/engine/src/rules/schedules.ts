@@ -182,18 +182,7 @@ export function endScheduledRun(fold: Fold, run: Readonly<Invocation>): void {
   const result = failure === undefined ? "succeeded" : endedByRequest(run) ? "cancelled" : "failed";
   const entry = schedules.editEntry(row, known.entry);
   if (entry !== undefined) entry.result = result;
-  skipOverlapped(fold, row, known);
   if (result === "failed" && settingsOfSchedule(row).pauseOnFailure === true && row.paused === undefined)
     pauseSchedule(fold, row, `${run.id} failed: ${shortText(failure?.message ?? "", MESSAGE_LENGTH_MAX)}`);
   armSchedule(fold, row);
-}
-
-/**
- * Applies the policy `skip` after a delayed run: it skips the occurrences that the run would have overlapped had it started on time.
- * The delay itself therefore costs no occurrence, and the backlog still drains if runs take longer than the interval.
- */
-function skipOverlapped(fold: Fold, row: ScheduleRow, { id, due, startedAt }: ScheduleRun): void {
-  if (startedAt === undefined || (settingsOfSchedule(row).overlap ?? "skip") !== "skip") return;
-  const endIfOnTime = due + fold.at - startedAt;
-  dropWaiting(fold, row, "overlap", (run) => run.kind === "delayed" && run.due < endIfOnTime, id);
 }

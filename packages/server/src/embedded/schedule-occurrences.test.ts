@@ -65,15 +65,74 @@ for (const overlap of [undefined, "queue-one"]) {
   });
 }
 
-test("runs that catch up and take longer than the interval skip what they would have skipped on time", async () => {
+test("runs that are longer than the interval all catch up, and the backlog drains", async () => {
   const before = await started({ every: "1h", catchUp: "1d", input: "90m" });
   await using engine = await outage(before, 4.25 * HOUR);
   await engine.advance("44h");
-  assert.ok(
-    before.runs.length >= 24 && before.runs.every((run) => Number(run.slice(3, 5)) % 2 === 1),
-    before.runs.join(),
-  );
-  assert.equal((await engine.schedules.get("job")).waiting, 0);
+  assert.deepEqual(before.runs.slice(0, 4), ["01T01:00", "01T02:00", "01T03:00", "01T04:00"]);
+  const { waiting, counts } = await engine.schedules.get("job");
+  assert.deepEqual([waiting, counts.missed, counts.ran + counts.skipped], [0, 0, 48]);
+});
+
+for (const [what, upMinutes, downMinutes, catchUp, days] of [
+  ["interrupts a run", 125, 72 * 60, undefined, ["01", "04"]],
+  ["interrupts a run, with catchUp", 125, 30 * 60, "7d", ["01", "02"]],
+  ["ends just before the next occurrence", 0, 25 * 60 + 50, undefined, ["01", "02"]],
+] as const) {
+  test(`a single late occurrence runs and displaces no other after an outage that ${what}`, async () => {
+    const before = await started({ cron: "0 2 * * *", catchUp, input: "20m" });
+    await before.advance(upMinutes * 60_000);
+    await using engine = await outage(before, downMinutes * 60_000);
+    await engine.advance("2h");
+    assert.deepEqual(
+      before.runs.map((run) => run.slice(0, 2)),
+      days,
+    );
+  });
+}
+
+test("a run that an outage interrupted does not displace the next occurrence", async () => {
+  const before = await started({ every: "1h", input: "4h" });
+  await before.advance("65m");
+  await using engine = await outage(before, 3.5 * HOUR);
+  await engine.schedules.update("job", { input: null });
+  await engine.advance("30m");
+  assert.deepEqual(before.runs, ["01T01:00", "01T04:00", "01T05:00"]);
+});
+
+test("a second outage keeps the occurrences that are waiting to catch up", async () => {
+  const before = await started({ every: "1h", catchUp: "7d", input: "1m" });
+  await using engine = await outage(await outage(before, 5.5 * HOUR), 5 * HOUR);
+  await engine.advance("25m");
+  assert.deepEqual((await engine.schedules.get("job")).counts, { ran: 10, skipped: 0, missed: 0 });
+});
+
+test("a run that is stuck for hours keeps the occurrences that are waiting to catch up", async () => {
+  const before = await started({ every: "1h", catchUp: "7d", input: "5h" });
+  await using engine = await outage(before, 3.5 * HOUR);
+  await engine.schedules.update("job", { input: null });
+  await engine.advance("6h");
+  assert.deepEqual(before.runs, ["01T01:00", "01T02:00", "01T03:00", "01T09:00"]);
+});
+
+for (const [when, upMs] of [
+  ["before", 0],
+  ["during", 15_000],
+] as const) {
+  test(`a short restart ${when} a long run does not turn skip into a queue`, async () => {
+    const before = await started({ every: "10s", input: "4h" });
+    await before.advance(upMs);
+    await using engine = await outage(before, 45_000 - upMs);
+    await engine.advance("20s");
+    const { waiting, counts } = await engine.schedules.get("job");
+    assert.deepEqual([waiting, counts], [0, { ran: 1, skipped: 5, missed: 0 }]);
+  });
+}
+
+test("the occurrences of a short restart all run if the runs are short", async () => {
+  await using engine = await outage(await started({ every: "10s", input: "1s" }), 45_000);
+  await engine.advance("10s");
+  assert.deepEqual((await engine.schedules.get("job")).counts, { ran: 5, skipped: 0, missed: 0 });
 });
 
 for (const overlap of ["skip", "queue-one", "queue", "cancel", "kill"]) {

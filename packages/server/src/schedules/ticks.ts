@@ -4,11 +4,13 @@ import {
   keyOfRun,
   settingsOfSchedule,
   type DueTime,
+  type PlannedTime,
   type RecordBody,
   type ScheduleRow,
   type ScheduleTick,
   type Tables,
 } from "@holdfast/engine";
+import { MINUTE } from "@holdfast/protocol";
 
 import type { InvocationAddress } from "../partition/invocation-ids.ts";
 import { SchedulePlan } from "./schedule-plan.ts";
@@ -49,7 +51,8 @@ function tickOf(source: TickSource, row: Readonly<ScheduleRow>): ScheduleTick {
     return { timer, times: [], problem: error instanceof Error ? error.message : String(error) };
   }
   const now = source.now();
-  let next = plan.first();
+  const first = plan.first();
+  let next = first;
   if (row.ended !== undefined)
     return { timer, times: [], ...(next === undefined ? {} : { late: plan.remaining(next) }) };
   const late = next === undefined ? undefined : plan.late(next, now);
@@ -59,7 +62,24 @@ function tickOf(source: TickSource, row: Readonly<ScheduleRow>): ScheduleTick {
     times.push({ ...dueTime(source, row, next.due), covers: plan.covers(next.due) });
     next = plan.after(next.due);
   }
-  return { timer, times, ...(late === undefined ? {} : { late }), ...(next === undefined ? {} : { next }) };
+  const afterOutage = late !== undefined || (first !== undefined && isLate(first, times[1] ?? next, now));
+  return {
+    timer,
+    times,
+    ...(late === undefined ? {} : { late }),
+    ...(afterOutage ? { afterOutage } : {}),
+    ...(next === undefined ? {} : { next }),
+  };
+}
+
+/** An occurrence is late after a minute, or after half the interval to the following occurrence if that is shorter. */
+function isLate(
+  { due, at }: PlannedTime,
+  following: { readonly due: number } | undefined,
+  now: number,
+): boolean {
+  const intervalMs = (following?.due ?? Number.POSITIVE_INFINITY) - due;
+  return now - at > Math.min(MINUTE, intervalMs / 2);
 }
 
 export function dueTime(source: TickSource, row: Readonly<ScheduleRow>, due: number): DueTime {

@@ -4,7 +4,7 @@
  */
 
 import { settingsOfSchedule, type PlannedTime, type ScheduleRow, type ScheduleTick } from "@holdfast/engine";
-import { parseDuration, type ScheduleSettings } from "@holdfast/protocol";
+import { MINUTE, parseDuration, type ScheduleSettings } from "@holdfast/protocol";
 
 import { periodOf } from "../world/plan-schedules.ts";
 import type { DurableFold, Step } from "./durable-fold.ts";
@@ -98,7 +98,9 @@ export class ScheduleMonitor implements Monitor {
     const mostJitter = parseDuration(settings.jitter ?? "") ?? 0;
     const areLate = lateOnes.every((due) => due < oldest && due !== newest);
     const areInTime = times.every(({ due }) => due + mostJitter >= oldest || due === newest);
-    this.#judge.holds("SCH-3", areLate && areInTime, told);
+    const delay = now - (before.next?.at ?? now);
+    const reportsOutage = tick.afterOutage === true || (late === undefined && delay <= MINUTE);
+    this.#judge.holds("SCH-3", areLate && areInTime && reportsOutage, told);
   }
 }
 

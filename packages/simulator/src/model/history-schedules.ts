@@ -32,7 +32,7 @@ function drawFields(draws: Draws): ScheduleFields {
   return {
     ...draws.oneOf([{ every: "1s" }, { cron: "* * * * *" }, { cron: "* * * * *", zone: "UTC" }]),
     overlap: draws.oneOf(["skip", ...OVERLAPS]),
-    ...draws.oneOf([{}, { pauseOnFailure: true }, { input: 7 }]),
+    ...draws.oneOf([{}, { pauseOnFailure: true }, { input: 7 }, { catchUp: "1d" }]),
   };
 }
 
@@ -41,7 +41,7 @@ function drawTimes(world: World, draws: Draws): ScheduleTick["times"] {
     [...world.tables.invocations.all()].length > INVOCATIONS_MAX ? 0 : draws.oneOf([1, 1, 1, 2, 3]);
   // Few different times, so that the run of a workflow is asked for twice.
   return Array.from({ length: count }, () => {
-    // Some lie around the present, where a pause or the duration of a delayed run decides their outcome.
+    // Some lie around the present, where a pause decides their outcome.
     const due = draws.below(2) === 0 ? 1_000 * draws.below(6) : world.now + draws.oneOf([-20, 0, 1]);
     const covers = { calendar: draws.oneOf([1, 1, 1, 2]), until: due + (due < 6_000 ? 1_000 : 1) };
     return { due, covers, id: world.idOf({ service: "mail", handler: "send", key: "" }, undefined) };
@@ -116,6 +116,7 @@ function fire(world: World, draws: Draws): void {
     timer,
     times: drawTimes(world, draws),
     ...(draws.below(6) === 5 ? { late } : {}),
+    ...(draws.below(3) === 2 ? { afterOutage: true } : {}),
     ...(draws.below(12) < 11
       ? { next: { due, at: due + draws.oneOf([0, 30]) } }
       : draws.oneOf([{}, { problem: "no such zone" }])),

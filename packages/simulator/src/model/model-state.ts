@@ -155,8 +155,7 @@ export type ModelTime = {
   readonly due: number;
   readonly id?: string;
   readonly calendar?: number | undefined;
-  readonly kind?: "backfill" | "delayed" | undefined;
-  startedAt?: number;
+  kind?: "backfill" | "delayed" | "catch-up" | undefined;
   state: "waiting" | "running" | "succeeded" | "failed" | "cancelled" | NotRun;
 };
 

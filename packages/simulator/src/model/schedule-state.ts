@@ -74,11 +74,6 @@ export function endRun(state: ModelState, { id, source, result, cancel }: ModelI
         ? "cancelled"
         : "failed";
   }
-  if (time.kind === "delayed" && (settingsOf(schedule).overlap ?? "skip") === "skip") {
-    const duration = state.now - (time.startedAt ?? 0);
-    for (const other of timesThat(schedule, "waiting"))
-      if (other.kind === "delayed" && other.due - time.due < duration) other.state = "overlap";
-  }
   if (
     time.state === "failed" &&
     settingsOf(schedule).pauseOnFailure === true &&

@@ -190,7 +190,8 @@ export function followCode(state: ModelState): void {
 }
 
 /** A tick counts only with the schedule's present timer, and not before its time. */
-export function tick(state: ModelState, { timer: key, late, times, next, problem }: ScheduleTick): void {
+export function tick(state: ModelState, given: ScheduleTick): void {
+  const { timer: key, late, times, next, problem, afterOutage = false } = given;
   const [due, number] = key.split("-").map(Number);
   const timer = state.timers.get(number ?? 0);
   const schedule = timer?.kind === "schedule" ? state.schedules.get(timer.id) : undefined;
@@ -212,15 +213,16 @@ export function tick(state: ModelState, { timer: key, late, times, next, problem
   };
   for (let count = late?.count ?? 0; count > 0; count--)
     schedule.times.push({ due: late?.first ?? 0, state: excuse(late?.last ?? 0) ?? "late" });
+  if (afterOutage) for (const run of timesThat(schedule, "running")) run.kind ??= "delayed";
   for (const time of times) {
     const why = excuse(time.due);
     if (why !== undefined) schedule.times.push({ due: time.due, state: why });
-    else offer(state, schedule, time, settingsOf(schedule).overlap, times.length > 1 ? "catch-up" : "timer");
+    else offer(state, schedule, time, settingsOf(schedule).overlap, afterOutage ? "outage" : "timer");
   }
   arm(state, schedule);
 }
 
-type Origin = "timer" | "catch-up" | "run" | "backfill";
+type Origin = "timer" | "outage" | "run" | "backfill";
 
 function offer(
   state: ModelState,
@@ -243,6 +245,9 @@ function offer(
       if (invocation !== undefined) (overlap === "kill" ? kill : cancel)(state, invocation);
     }
   }
+  const isRegularSkip = overlap === "skip" && origin === "timer";
+  if (isRegularSkip && rivals("running").length > 0)
+    for (const time of timesThat(schedule, "waiting")) if (time.kind === "delayed") time.state = "overlap";
   const isInTheWay =
     skips && rivals("waiting").length + (overlap === "skip" ? rivals("running").length : 0) > 0;
   const kind = kindOf(schedule, overlap, origin);
@@ -253,20 +258,23 @@ function offer(
   const outcome = isInTheWay ? "overlap" : isFull ? "backlog" : "waiting";
   const time: ModelTime = { due, id, kind, calendar: covers?.calendar, state: outcome };
   schedule.times.push(time);
-  if (time.state !== "waiting") return;
-  if (overlap === "allow") begin(state, schedule, time);
-  else letIn(state, schedule);
+  if (time.state === "waiting" && overlap === "allow") begin(state, schedule, time);
+  else if (time.state === "waiting") letIn(state, schedule);
+  // A delay excuses a run only once.
+  if (isRegularSkip)
+    for (const run of timesThat(schedule, "running")) if (run.kind !== "backfill") run.kind = undefined;
 }
 
 function kindOf(schedule: ModelSchedule, overlap: Overlap, origin: Origin): ModelTime["kind"] {
   if (origin === "backfill") return origin;
   if (origin === "run" || (overlap !== "skip" && overlap !== "queue-one")) return undefined;
+  if (origin === "outage") return settingsOf(schedule).catchUp === undefined ? "delayed" : "catch-up";
   const isHeldUp = schedule.times.some(({ state, kind }) =>
     overlap === "skip"
       ? (state === "running" || state === "waiting") && kind !== undefined
       : state === "running" && kind === "backfill",
   );
-  return origin === "catch-up" || isHeldUp ? "delayed" : undefined;
+  return isHeldUp ? "delayed" : undefined;
 }
 
 /** Waiting occurrences start while nothing runs. */
@@ -284,7 +292,6 @@ function begin(state: ModelState, schedule: ModelSchedule, time: ModelTime): voi
     ? `${settings.key ?? schedule.name}@${iso.replace(/\.000Z$/, "Z")}`
     : (settings.key ?? "");
   const id = time.id ?? "";
-  time.startedAt = state.now;
   try {
     const address = { service, handler, key };
     const target = {
