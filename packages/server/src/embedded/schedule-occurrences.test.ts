@@ -4,6 +4,7 @@ import { test } from "node:test";
 
 import fc from "fast-check";
 
+import { createTestEngine } from "./test-engine.ts";
 import { HOUR, jobs, outage, outcomes, started } from "./testing/schedule-fixture.ts";
 
 const UNKNOWN = { code: "schedule-history-incomplete" };
@@ -245,6 +246,42 @@ test("a backfill needs a flag for the runs under another name, also after a roll
     ],
   );
   await engine.close();
+});
+
+test("a backfill of an ended schedule needs a flag only if a successor may have run", async () => {
+  for (const successor of [{ every: "1h", name: "new" }, undefined]) {
+    const before = await started(undefined, jobs({ every: "1h" }));
+    await before.advance("2h");
+    await using engine = await before.restart([jobs(successor).definition]);
+    await engine.advance("3h");
+    const backfill = (range) => engine.schedules.backfill("jobs/work", { ...range, dryRun: true });
+    if (successor === undefined) assert.equal((await backfill(EVERYTHING)).times.length, 3);
+    else await assert.rejects(backfill(EVERYTHING), { ...UNKNOWN, message: /3 of .*successor/ });
+    assert.equal((await backfill({ from: "2029-12-31", to: "2029-12-31" })).times.length, 24);
+  }
+});
+
+test("a backfill needs a flag for runs of the fifth edition only after the timing has changed", async () => {
+  const { definition, work } = jobs(undefined);
+  await using engine = await createTestEngine({ services: [definition], log() {}, settings: { edition: 5 } });
+  await engine.schedules.create("job", work, { cron: "0 2 * * *" });
+  await engine.advance("5d");
+  const backfill = () =>
+    engine.schedules.backfill("job", { ...EVERYTHING, from: "2029-12-31", dryRun: true });
+  assert.deepEqual(await backfill(), { times: ["2029-12-31T02:00:00.000Z"], leftOut: 5 });
+  await engine.schedules.update("job", { cron: "0 4 * * *" });
+  await assert.rejects(backfill(), { ...UNKNOWN, message: /different settings/ });
+});
+
+test("a concurrent backfill is rejected if it would exceed the limit of runs in flight", async () => {
+  await using engine = await started({ every: "1m", input: "1h" });
+  const backfill = (from: string, to: string) =>
+    engine.schedules.backfill("job", { from, to, overlap: "allow" });
+  await backfill("2029-12-01T00:00Z", "2029-12-01T00:00Z");
+  await assert.rejects(backfill("2029-12-02T00:00Z", "2029-12-02T16:39Z"), {
+    code: "request-invalid",
+    message: /running, and 1000 more/,
+  });
 });
 
 test("a date in a backfill means that whole day in the schedule's zone", async () => {

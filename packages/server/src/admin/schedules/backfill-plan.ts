@@ -3,15 +3,17 @@
 import {
   coveredPeriods,
   isCovered,
+  periodOfAllRuns,
   SCHEDULE_ENTRIES_MAX,
   SCHEDULE_RUNS_MAX,
   settingsOfSchedule,
+  type CoveredPeriod,
   type DueTime,
   type ScheduleEntryRow,
   type ScheduleRow,
   type Tables,
 } from "@holdfast/engine";
-import { HoldfastError, OVERLAPS } from "@holdfast/protocol";
+import { HoldfastError, OVERLAPS, type Overlap } from "@holdfast/protocol";
 
 import { iso } from "../../base/shown-time.ts";
 import { boolean, oneOf, required, type Field } from "../../http/json-request.ts";
@@ -26,6 +28,7 @@ type Occurrence = Omit<DueTime, "id">;
 type Request = {
   readonly from?: Bound;
   readonly to?: Bound;
+  readonly overlap?: Overlap;
   readonly again?: boolean;
   readonly includeUnknown?: boolean;
 };
@@ -38,7 +41,7 @@ const bound: Field<Bound> = (value, path) => ({
 export const BACKFILL_FIELDS: {
   readonly from: Field<Bound>;
   readonly to: Field<Bound>;
-  readonly overlap: Field<(typeof OVERLAPS)[number]>;
+  readonly overlap: Field<Overlap>;
 } & Readonly<Record<"again" | "includeUnknown" | "dryRun", Field<boolean>>> = {
   from: bound,
   to: bound,
@@ -62,12 +65,13 @@ export function planBackfill(
     const ran = history.filter(({ outcome }) => outcome === "ran");
     const done = new Set([...ran, ...row.running, ...row.waiting].map(({ due }) => due));
     occurrences = all.filter((each) => !done.has(each.due) && !isCovered(row, each));
-    if (request.includeUnknown !== true) requireKnown(row, history, occurrences, now);
+    if (request.includeUnknown !== true) requireKnown(tables, row, history, occurrences, now);
   }
-  const waiting = row.waiting.filter(({ kind }) => kind === "backfill").length;
-  if (waiting + occurrences.length > SCHEDULE_RUNS_MAX)
+  const list = request.overlap === "allow" ? "running" : "waiting";
+  const earlier = row[list].filter(({ kind }) => kind === "backfill").length;
+  if (earlier + occurrences.length > SCHEDULE_RUNS_MAX)
     throw backfillInvalid(
-      `${waiting} occurrences of earlier backfills are waiting, and ${occurrences.length} more would exceed the limit of ${SCHEDULE_RUNS_MAX}`,
+      `${earlier} occurrences of earlier backfills are ${list}, and ${occurrences.length} more would exceed the limit of ${SCHEDULE_RUNS_MAX}`,
       "Wait for the earlier backfills, or choose a shorter range.",
     );
   return { occurrences, total: all.length };
@@ -97,6 +101,7 @@ function firstPending({ next, earlier, ended, since }: Readonly<ScheduleRow>): n
 
 /** Throws if one of the occurrences lies in a period with runs, and the history cannot show that it was not among them. */
 function requireKnown(
+  tables: Tables,
   row: Readonly<ScheduleRow>,
   history: ReadonlyArray<Readonly<ScheduleEntryRow>>,
   occurrences: readonly Occurrence[],
@@ -107,11 +112,16 @@ function requireKnown(
   const listedFrom = isComplete
     ? 0
     : (history.findLast(({ by }) => by === undefined)?.due ?? Number.POSITIVE_INFINITY);
-  const periods = coveredPeriods(row, now).filter(({ isLegacy }) => !(isLegacy === true && isComplete));
+  // A complete history lists all runs of earlier editions, but not the timing that they had.
+  const isLegacyListed = isComplete && row.since === row.createdAt;
+  const periods = coveredPeriods(row, now).filter(({ isLegacy }) => !(isLegacy === true && isLegacyListed));
+  const succeededFrom = successorsFrom(tables, row, now);
   const unknown = occurrences.flatMap(({ due }) => {
+    if (due >= succeededFrom)
+      return { due, reason: "the schedule has ended, and a renamed successor may have run them" };
     if (due > row.since && due >= listedFrom) return [];
     const period = periods.find(({ from, until }) => from <= due && due < until);
-    return period === undefined ? [] : [{ due, period }];
+    return period === undefined ? [] : { due, reason: whyUnknown(period, isComplete) };
   });
   const [first] = unknown;
   if (first === undefined) return;
@@ -120,11 +130,30 @@ function requireKnown(
     count: unknown.length,
     first: iso(first.due),
     last: iso((unknown.at(-1) ?? first).due),
-    reason:
-      first.period.calendar === undefined
-        ? "the history no longer reaches back that far, or a deleted or renamed schedule ran in that period"
-        : "the schedule ran with different settings in that period",
+    reason: first.reason,
   });
+}
+
+function whyUnknown({ calendar, isLegacy }: CoveredPeriod, isHistoryComplete: boolean): string {
+  if (calendar !== undefined) return "the schedule ran with different settings in that period";
+  return isLegacy === true && isHistoryComplete
+    ? "the schedule may have run with different settings in that period"
+    : "the history no longer reaches back that far, or a deleted or renamed schedule ran in that period";
+}
+
+/**
+ * A schedule that the code no longer declares may have been renamed to any declared schedule that started later. Returns the time
+ * from which such a successor may have run its occurrences: the end of its own runs. Infinite if there is no possible successor.
+ */
+function successorsFrom(tables: Tables, row: Readonly<ScheduleRow>, now: number): number {
+  const hasSuccessor =
+    row.ended?.why === "undeclared" &&
+    [...tables.schedules.declared()].some(
+      ({ name, since, counts }) => name !== row.name && since > row.createdAt && counts.ran > 0,
+    );
+  if (!hasSuccessor) return Number.POSITIVE_INFINITY;
+  // The schedule ended no later than its last modification.
+  return Math.min(periodOfAllRuns([row], now)?.until ?? row.createdAt, row.modifiedAt + 1);
 }
 
 function backfillInvalid(reason: string, hint: string): HoldfastError {
