@@ -2,11 +2,11 @@
 import { declaredScheduleName, type ScheduleSettings } from "@holdfast/protocol";
 
 import { isFifthEdition, isSixthEdition } from "../limits.ts";
-import type { ScheduleRow } from "../schedule-rows.ts";
+import type { CoveredPeriod, ScheduleRow } from "../schedule-rows.ts";
 import { byCodeUnit } from "../tables/key-order.ts";
 import type { Tables } from "../tables/tables.ts";
 import type { Fold } from "./fold.ts";
-import { addPeriod, periodOfAllRuns } from "./schedule-coverage.ts";
+import { addPeriod, periodOfAllRuns, spanning } from "./schedule-coverage.ts";
 import {
   armSchedule,
   changeSettings,
@@ -71,18 +71,24 @@ function inheritRuns(
   dropped: ReadonlyArray<Readonly<ScheduleRow>>,
 ): void {
   const { schedules } = fold.tables;
-  const lookalikes = new Map<string, Array<Readonly<ScheduleRow>>>();
-  for (const row of schedules.declared())
-    if (row.declared !== undefined && !appeared.includes(row.name)) {
-      const key = lookalikeKey(row.declared);
-      lookalikes.set(key, [...(lookalikes.get(key) ?? []), row]);
-    }
+  const isNew = new Set(appeared);
+  const ofDropped = periodOfAllRuns(dropped, fold.at);
+  // A service can have many lookalikes, so they are merged into one period per service first.
+  const lookalikes = new Map<string, Map<string, CoveredPeriod>>();
+  for (const row of schedules.declared()) {
+    const period = isNew.has(row.name) ? undefined : periodOfAllRuns([row], fold.at);
+    if (row.declared === undefined || period === undefined) continue;
+    const key = lookalikeKey(row.declared);
+    const byService = lookalikes.get(key) ?? new Map<string, CoveredPeriod>();
+    byService.set(row.declared.service, spanning([period, byService.get(row.declared.service) ?? period]));
+    lookalikes.set(key, byService);
+  }
   for (const name of appeared) {
     const row = schedules.edit(name);
-    const similar = row.declared === undefined ? [] : (lookalikes.get(lookalikeKey(row.declared)) ?? []);
-    const elsewhere = similar.filter(({ declared }) => declared?.service !== row.declared?.service);
-    const period = periodOfAllRuns([...dropped, ...elsewhere], fold.at);
-    if (period !== undefined) addPeriod(row, period, fold.at);
+    const periods = ofDropped === undefined ? [] : [ofDropped];
+    for (const [service, period] of (row.declared && lookalikes.get(lookalikeKey(row.declared))) ?? [])
+      if (service !== row.declared?.service) periods.push(period);
+    if (periods.length > 0) addPeriod(row, spanning(periods), fold.at);
   }
 }
 

@@ -52,7 +52,8 @@ export function periodOfAllRuns(
   return { from, until: Math.min(until, now + 1) };
 }
 
-function spanning(periods: readonly CoveredPeriod[]): CoveredPeriod {
+/** The shortest imprecise period that contains all of these. */
+export function spanning(periods: readonly CoveredPeriod[]): CoveredPeriod {
   return {
     from: periods.reduce((least, { from }) => Math.min(least, from), Number.POSITIVE_INFINITY),
     until: periods.reduce((most, { until }) => Math.max(most, until), 0),
