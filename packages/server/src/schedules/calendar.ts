@@ -9,7 +9,7 @@ import type { CronPattern } from "croner";
 import { cronRules, NEVER, nextWallTime, type CronRule } from "./cron-rules.ts";
 import { Zone } from "./zone.ts";
 
-/** The first instant behind the given one. Infinite if there is none. */
+/** The first instant after the given one. Infinite if there is none. */
 type Next = (after: number) => number;
 
 /** The times of one rule of an expression. */
@@ -37,7 +37,7 @@ export class Calendar {
     this.#crons = rules.map((rule) => cronTimes(rule, this.#zone));
   }
 
-  /** The first time behind `after`. Undefined if there is none. */
+  /** The first time after `after`. Undefined if there is none. */
   next(after: number): number | undefined {
     const from = Math.max(after, this.#start - 1);
     if (from >= this.#end) return undefined;
@@ -48,7 +48,7 @@ export class Calendar {
     return next <= this.#end ? next : undefined;
   }
 
-  /** At most `limit` times behind `after`, up to and including `until`. */
+  /** At most `limit` times after `after`, up to and including `until`. */
   between(after: number, until: number, limit: number): number[] {
     const times: number[] = [];
     while (times.length < limit) {
@@ -71,7 +71,7 @@ export class Calendar {
     return found;
   }
 
-  /** The number of those times. Of expressions it counts an hour at once, and gives up behind `hoursMax` hours that have times. */
+  /** The number of those times. Of expressions it counts an hour at once, and gives up after `hoursMax` hours that have times. */
   count(after: number, until: number, hoursMax: number): { count: number; isMore: boolean } {
     const last = Math.min(until, this.#end);
     let first = this.next(after) ?? NEVER;
@@ -84,7 +84,7 @@ export class Calendar {
       let end = Math.min(hour + HOUR - 1, last);
       if (this.#zone.offsetAt(end) !== offset) end = this.#zone.changeBetween(first, end) - 1;
       const secondOf = (instant: number): number => Math.floor((instant - hour) / 1_000);
-      // The first may stand for times that the clocks jumped over. Behind it, an expression has all its seconds from its next one on.
+      // The first may stand for times that the clocks jumped over. After it, an expression has all its seconds from its next one on.
       let seconds = 0n;
       let following = NEVER;
       for (const { next, pattern } of this.#crons) {

@@ -64,16 +64,19 @@ export function cronText({ second, minute, hour, day, month, weekday, year }: Cr
 export function fromQuartz(fields: CronFields): CronFields | undefined {
   const weekday = namedWeekdays(fields.weekday === "L" ? "SAT" : fields.weekday, QUARTZ_WEEK);
   if (weekday === undefined) return undefined;
-  return { ...withPlainRanges(fields), weekday, year: fields.year.replace(/(^|,)\*?\//g, "$11970/") };
+  return {
+    ...withPlainRanges(fields),
+    weekday,
+    year: fields.year.replace(/(?<before>^|,)\*?\//g, "$<before>1970/"),
+  };
 }
 
 /** Spring always requires both the day of the month and the weekday to match. It rejects a range that wraps around. */
 export function fromSpring(fields: CronFields): CronFields | undefined {
-  const ranges: Partial<Record<keyof CronFields, FieldRange>> = { ...RANGES, weekday: SPRING_WEEK };
-  const wraps = Object.entries(ranges).some(([name, range]) =>
-    fields[name as keyof CronFields]
-      .split(",")
-      .some((item) => !item.endsWith("-SUN") && isWrapping(item, range)),
+  const wraps = hasItem(
+    fields,
+    SPRING_WEEK,
+    (item, range) => !item.endsWith("-SUN") && isWrapping(item, range),
   );
   const weekday = namedWeekdays(fields.weekday, SPRING_WEEK);
   return wraps || weekday === undefined ? undefined : withBothDays({ ...withPlainRanges(fields), weekday });
@@ -107,9 +110,9 @@ function withPlainRanges(fields: CronFields): CronFields {
     const range: FieldRange = RANGES[name];
     const items = fields[name].split(",").map((item) => {
       const values = valuesOf(item, range);
-      const isOversized = Number(item.split("/")[1]) > range.last - range.first + 1;
-      const wraps = values !== undefined && isWrapping(item, range);
-      return values !== undefined && (isOversized || wraps) ? listOf(values, String) : item;
+      return values !== undefined && (isOversized(item, range) || isWrapping(item, range))
+        ? listOf(values, String)
+        : item;
     });
     return items.join();
   };
@@ -134,6 +137,30 @@ function numberOf(text: string, { first, last, limits, names = [], firstName = 0
   if (names.includes(text)) return names.indexOf(text) + firstName;
   const [min, max] = limits ?? [first, last];
   return /^\d+$/.test(text) && Number(text) >= min && Number(text) <= max ? Number(text) : Number.NaN;
+}
+
+export function hasWrappingRange(fields: CronFields, isQuartz: boolean): boolean {
+  // Holdfast reads "SUN" at the end of a range as 7.
+  const weekday = fields.weekday.replaceAll("-SUN", "-7");
+  return hasItem({ ...fields, weekday }, isQuartz ? QUARTZ_WEEK : UNIX_WEEK, isWrapping);
+}
+
+export function hasOversizedStep(fields: CronFields): boolean {
+  return hasItem(fields, UNIX_WEEK, isOversized);
+}
+
+function hasItem(
+  fields: CronFields,
+  weekday: FieldRange,
+  matches: (item: string, range: FieldRange) => boolean,
+): boolean {
+  return Object.entries({ ...RANGES, weekday }).some(([name, range]) =>
+    fields[name as keyof CronFields].split(",").some((item) => matches(item.replace(/^\+/, ""), range)),
+  );
+}
+
+function isOversized(item: string, { first, last }: FieldRange): boolean {
+  return Number(item.split("/")[1]) > last - first + 1;
 }
 
 function isWrapping(item: string, range: FieldRange): boolean {

@@ -5,6 +5,7 @@ import fc from "fast-check";
 
 import { Calendar } from "./calendar.ts";
 import { cronDefect, reviewCron } from "./cron-review.ts";
+import { cronRules } from "./cron-rules.ts";
 import { cronWords } from "./cron-words.ts";
 import { EXPRESSIONS, timesIn, type Dialect } from "./testing/other-schedulers.ts";
 import { reviewZone } from "./zone-review.ts";
@@ -75,6 +76,7 @@ test("an expression without an equivalent is rejected with the reason", () => {
     ["0 0 31 2,4 *", /never fires/],
     ["0 30 6 */32 * 0L", /never fires/],
     ["0 0 L-30 2 *", /never fires/],
+    ["0 0 L-30,30 2 *", /never fires/],
     ["0 0 L-31 * *", /at most 30/],
     ["cron(0 12 * * *)", /six fields/],
     ["cron(0 12 ? * 0 *)", /weekday is invalid/],
@@ -87,6 +89,17 @@ test("an expression without an equivalent is rejected with the reason", () => {
     assert.match(reviewCron(text).objection ?? "", reason);
     assert.equal(reviewCron(text).equivalent, undefined, text);
   }
+});
+
+test("a wrapping range and an oversized step are each named only if the expression has one", () => {
+  for (const [text, reason] of [
+    ["*/90 * * * *", "a step cannot be larger than its field"],
+    ["*/90 * * * FRI-SUN", "a step cannot be larger than its field"],
+    ["0 22-2/2 * * *", "a range cannot wrap around"],
+    ["*/5 * * * FRI-MON", "a range cannot wrap around"],
+    ["*/90 22-2 * * *", "a range cannot wrap around, and a step cannot be larger than its field"],
+  ] as const)
+    assert.equal(reviewCron(text).objection?.split(". ")[0], reason, text);
 });
 
 test("an expression that several dialects accept has a warning only if they disagree", () => {
@@ -135,7 +148,7 @@ test("the words say what the calendar does", () => {
       "0 6 */2 * +MON,WED",
       "at 06:00 on days 1, 3, 5, ..., 31 of the month if that day is Monday or Wednesday",
     ],
-    ["0 6 15W,L * *", "at 06:00 on the weekday nearest to day 15 and the last day of the month"],
+    ["0 6 15W,L * *", "at 06:00 on the last day and the weekday nearest to day 15 of the month"],
     ["0 6 L-3 1,7 *", "at 06:00 on the day 3 days before the last day of the month in January and July"],
     ["30 0 6 * * 5L 2030", "at 06:00:30 on the last Friday of the month in 2030"],
   ] as const)
@@ -150,6 +163,17 @@ test("L-n is one more day of the month, so a weekday without + adds its own days
   assert.deepEqual(days("0 6 L-3 * MON"), [7, 14, 21, 26, 28]);
   assert.deepEqual(days("0 6 2,L-1,L-3 * *"), [2, 26, 28]);
   assert.deepEqual(days("0 6 2,L-1,L-3 * +MON"), [28]);
+});
+
+test("the parts of a day field that never match are not searched", () => {
+  for (const [text, same] of [
+    ["* * L-30,15 2 *", "* * 15 2 *"],
+    ["0 0 L-1,L-2,1 * +MON#1", "0 0 1 * +MON#1"],
+    ["0 0 L-1,30 2 *", "0 0 L-1 2 *"],
+  ] as const) {
+    assert.equal(cronRules(text).length, 1, text);
+    assert.equal(cronWords(text), cronWords(same));
+  }
 });
 
 test("abbreviations of zones with daylight saving time are rejected alike", () => {

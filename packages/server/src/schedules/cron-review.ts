@@ -14,6 +14,8 @@ import {
   fromSpring,
   fromUnix,
   fromVixie,
+  hasOversizedStep,
+  hasWrappingRange,
   type CronFields,
 } from "./cron-dialects.ts";
 import { unpasted } from "./cron-pasted.ts";
@@ -209,11 +211,15 @@ function unsupportedFinding(parts: readonly string[], fields: CronFields, defect
       ? { reason }
       : { reason, advice: `Its ${parts.length} fields are read as ${names}` };
   }
-  const hasStep = all.some((field) => field.includes("/"));
+  const hasStep = hasOversizedStep(fields);
+  const faults = [
+    hasWrappingRange(fields, isQuartzOnly) ? "a range cannot wrap around" : [],
+    hasStep ? "a step cannot be larger than its field" : [],
+  ].flat();
   const reason =
     fields.weekday === "L"
       ? 'a weekday of "L" means Saturday in Quartz and AWS. For the last Friday of the month, write "FRIL"'
-      : `a range cannot wrap around${hasStep ? ", and a step cannot be larger than its field" : ""}`;
+      : faults.join(", and ") || defect;
   const advice = [
     hasStep
       ? 'A step restarts in every minute, hour, day or month; for a fixed interval, use the option "every"'

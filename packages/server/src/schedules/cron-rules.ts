@@ -25,6 +25,10 @@ const BEFORE_LAST_ITEMS_MAX = 7;
 /** Each round of a search advances by half a month or more, and a date falls on every weekday within 40 years. */
 const SEARCH_ROUNDS_MAX = 1_000;
 const LAST_DECADES = Date.UTC(9970, 0);
+const CACHED_EXPRESSIONS_MAX = 10_000;
+
+/** For each expression with several rules, whether each rule ever fires. An expression is parsed again at every occurrence. */
+const firingRules = new Map<string, readonly boolean[]>();
 
 /** Shortens "MONDAY" to "MON". */
 export function withShortNames(expression: string): string {
@@ -47,7 +51,15 @@ export function cronRules(expression: string): CronRule[] {
   const others = days.filter((item) => !BEFORE_LAST.test(item));
   if (others.length > 0 || addsWeekdays)
     rules.push({ pattern: patternOf(fields.with(dayAt, others.length > 0 ? others.join() : "*")) });
-  return rules;
+  return rules.length === 1 ? rules : withoutIdleRules(expression, rules);
+}
+
+/** Drops the rules that never fire, which every search would otherwise follow to its limit. The result is never empty. */
+function withoutIdleRules(expression: string, rules: readonly CronRule[]): CronRule[] {
+  const fires = firingRules.get(expression) ?? rules.map(everFires);
+  if (firingRules.size >= CACHED_EXPRESSIONS_MAX) firingRules.clear();
+  firingRules.set(expression, fires);
+  return fires.includes(true) ? rules.filter((_, index) => fires[index]) : rules.slice(0, 1);
 }
 
 function patternOf(fields: readonly string[]): CronPattern {

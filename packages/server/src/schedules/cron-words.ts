@@ -82,9 +82,10 @@ function monthDayWords({
   const days = valuesOf(day).map((index) => index + 1);
   const items = [
     ...(days.length > 0 ? [numbered("day", days)] : []),
-    ...valuesOf(nearestWeekdays).map((index) => `the weekday nearest to day ${index + 1}`),
     ...(lastWeekday ? ["the last weekday"] : []),
     ...(lastDayOfMonth ? ["the last day"] : []),
+    // These come last, so that "nearest to" cannot be read as applying to the other items.
+    ...valuesOf(nearestWeekdays).map((index) => `the weekday nearest to day ${index + 1}`),
   ];
   return `${joined(items)} of the month`;
 }

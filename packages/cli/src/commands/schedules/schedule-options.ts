@@ -14,7 +14,7 @@ export const scheduleOptions = {
     type: "string",
     value: "EXPRESSION",
     multiple: true,
-    help: 'minute, hour, day, month and weekday, optionally behind the second: "0 2 * * MON-FRI"',
+    help: 'minute, hour, day, month and weekday, optionally after the second: "0 2 * * MON-FRI"',
   },
   every: { type: "string", value: "DURATION", help: "an interval instead: 90s, 15m" },
   zone: { type: "string", value: "ZONE", help: "time zone of --cron: Europe/Berlin; default UTC" },
