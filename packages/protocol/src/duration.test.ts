@@ -73,7 +73,7 @@ test("a unit that can mean months is rejected with both spellings, and keeps its
     ["1M", 60_000, /"1m" for minutes.*"30d"/],
     [" 3 M ", 180_000, /"3m" for minutes.*"90d"/],
     ["1.5M", 90_000, /"1.5m"/],
-    ["1M 2d", 172_860_000, /"1M" can mean/],
+    ["1M 2d", 172_860_000, /"1M" can mean.*"1min"/],
     ["1m2w", 1_209_660_000, /"1m" can mean.*"1min"/],
   ] as const) {
     assert.equal(parseDuration(text), undefined, text);

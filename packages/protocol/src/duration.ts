@@ -66,7 +66,8 @@ export function durationAmbiguity(text: unknown): string | undefined {
   const [, count, upper, lower] = MAYBE_MONTHS.exec(text) ?? [];
   if (count === undefined) return undefined;
   const days = Math.round(Number(count) * 30);
-  return `"${count}${upper ?? lower}" can mean minutes or months. Write "${count}${upper === undefined ? "min" : "m"}" for minutes, or a number of days such as "${days}d"`;
+  const minutes = MAYBE_MONTHS.test(text.replace("M", "m")) ? "min" : "m";
+  return `"${count}${upper ?? lower}" can mean minutes or months. Write "${count}${minutes}" for minutes, or a number of days such as "${days}d"`;
 }
 
 /** Like `parseDuration`, but reads "1M" as one minute, as earlier versions did. Only for values that are already stored or recorded. */
