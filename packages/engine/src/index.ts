@@ -118,7 +118,7 @@ export { SCHEDULE_ENTRIES_MAX, SCHEDULE_RUNS_MAX } from "./limits.ts";
 export { updatedSet } from "./records/change-schedule.ts";
 export { keyOfRun } from "./records/schedules-due.ts";
 export { lookalikeKey } from "./rules/declared-schedules.ts";
-export { coveredPeriods, isCovered, periodOfAllRuns } from "./rules/schedule-coverage.ts";
+export { coveredPeriods, isCovered, periodOfAllRuns, twinKey, workKey } from "./rules/schedule-coverage.ts";
 export { newScheduleRow, settingsOfSchedule } from "./rules/schedules.ts";
 export type {
   CoveredPeriod,

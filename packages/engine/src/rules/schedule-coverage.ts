@@ -5,6 +5,8 @@
  * needs one period however long it runs. Invariant: every occurrence that started a run lies in a period. When there are too many
  * periods, the record loses precision but never coverage.
  */
+import type { ScheduleSettings } from "@holdfast/protocol";
+
 import { SCHEDULE_PERIODS_MAX } from "../limits.ts";
 import type { CoveredPeriod, DueTime, ScheduleRow } from "../schedule-rows.ts";
 
@@ -50,6 +52,16 @@ export function periodOfAllRuns(
   if (periods.length === 0) return undefined;
   const { from, until } = spanning(periods);
   return { from, until: Math.min(until, now + 1) };
+}
+
+/** Equal for schedules that run with the same arguments at the same times. They may call different handlers. */
+export function workKey({ cron, every, zone = "UTC", key, scope, input }: ScheduleSettings): string {
+  return JSON.stringify([[cron].flat(), every, zone, key, scope, input]);
+}
+
+/** Equal for twins: schedules that also call the same handler. */
+export function twinKey(settings: ScheduleSettings): string {
+  return `${settings.service}/${settings.handler} ${workKey(settings)}`;
 }
 
 /** The shortest imprecise period that contains all of these. */

@@ -1,5 +1,6 @@
 /** The tables of schedules and their keys. They are stored in the table `meta`. */
 import { decodeJsonRow, encodeJsonRow } from "../codec/row-codec.ts";
+import { hashText } from "../hash.ts";
 import { SCHEDULE_ENTRIES_MAX } from "../limits.ts";
 import type { CoveredPeriod, ScheduleEntryRow, ScheduleRow, ScheduleTotalsRow } from "../schedule-rows.ts";
 import { Table, type RowSource } from "./table.ts";
@@ -8,6 +9,8 @@ import { Table, type RowSource } from "./table.ts";
 const DECLARED = "schedules/code/";
 const CREATED = "schedules/made/";
 const DELETED = "schedule-deleted/";
+/** Followed by a hash. A collision only makes a backfill ask for confirmation. */
+const DELETED_TWINS = "schedule-deleted-twins/";
 const TOTALS_KEY = "schedule-totals";
 /** Sorts after every character of a name. */
 const AFTER_NAMES = "\u007f";
@@ -71,6 +74,17 @@ export class ScheduleTables {
     const period = this.#deleted.get(DELETED + name);
     if (period !== undefined) this.#deleted.delete(DELETED + name);
     return period;
+  }
+
+  /** When the deleted schedules with this `twinKey` ran. */
+  deletedTwins(twinKey: string): CoveredPeriod | undefined {
+    return this.#deleted.get(`${DELETED_TWINS}${hashText(twinKey)}`);
+  }
+
+  setDeletedTwins(twinKey: string, period: CoveredPeriod): void {
+    const key = `${DELETED_TWINS}${hashText(twinKey)}`;
+    if (this.#deleted.get(key) === undefined) this.#deleted.insert(key, { ...period });
+    else Object.assign(this.#deleted.edit(key), period);
   }
 
   declared(): Iterable<Readonly<ScheduleRow>> {

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { handler, service } from "@holdfast/sdk";
 import fc from "fast-check";
 
 import { createTestEngine } from "./test-engine.ts";
@@ -249,7 +250,7 @@ test("a backfill needs a flag for the runs under another name, also after a roll
 });
 
 test("a backfill of an ended schedule needs a flag only if a successor may have run", async () => {
-  for (const successor of [{ every: "1h", name: "new" }, undefined]) {
+  for (const successor of [{ cron: "@hourly", name: "new" }, undefined]) {
     const before = await started(undefined, jobs({ every: "1h" }));
     await before.advance("2h");
     await using engine = await before.restart([jobs(successor).definition]);
@@ -281,6 +282,41 @@ test("a concurrent backfill is rejected if it would exceed the limit of runs in 
   await assert.rejects(backfill("2029-12-02T00:00Z", "2029-12-02T16:39Z"), {
     code: "request-invalid",
     message: /running, and 1000 more/,
+  });
+});
+
+test("a backfill needs a flag after a rename over two releases", async () => {
+  const before = await started(undefined, jobs({ every: "1h" }));
+  await before.advance("2h");
+  const dropped = await before.restart([jobs(undefined).definition]);
+  const renamed = service("jobs", { other: handler({ schedule: { every: "1h" } }, async () => {}) });
+  await using engine = await dropped.restart([renamed]);
+  await assert.rejects(engine.schedules.backfill("jobs/other", EVERYTHING), {
+    ...UNKNOWN,
+    message: /2 of .*"jobs\/work"/,
+  });
+});
+
+test("a backfill needs a flag for the runs of a schedule with the same handler, timing and input", async () => {
+  const before = await started({ every: "1h" });
+  await before.advance("2h");
+  await using engine = await before.restart([jobs({ every: "1h" }).definition]);
+  const backfill = (name: string) => engine.schedules.backfill(name, { ...EVERYTHING, dryRun: true });
+  assert.match(String((await engine.schedules.get("job")).warnings), /jobs\/work .*runs twice/);
+  await assert.rejects(backfill("jobs/work"), { ...UNKNOWN, message: /2 of .*"job"/ });
+  await engine.schedules.delete("job");
+  await assert.rejects(backfill("jobs/work"), { ...UNKNOWN, message: /2 of .*deleted/ });
+  const tenant = await engine.schedules.create("tenant", before.work, { every: "1h", scope: "acme" });
+  assert.deepEqual([tenant.warnings, (await backfill("tenant")).times.length], [undefined, 2]);
+});
+
+test("a backfill needs a flag for a period whose occurrences are waiting with other settings", async () => {
+  await using engine = await started({ cron: "0 2 * * *", input: "1m" });
+  await engine.schedules.backfill("job", { from: "2029-12-25", to: "2029-12-31" });
+  await engine.schedules.update("job", { cron: "0 4 * * *" });
+  await assert.rejects(engine.schedules.backfill("job", { from: "2029-12-27", to: "2029-12-31" }), {
+    ...UNKNOWN,
+    message: /5 of .*different settings/,
   });
 });
 

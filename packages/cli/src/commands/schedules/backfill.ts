@@ -22,7 +22,7 @@ export const backfill: Command = defineCommand({
       value: "TIME",
       help: "end of the range; a date includes that whole day; default now",
     },
-    again: { type: "boolean", help: "also run occurrences that already ran" },
+    again: { type: "boolean", help: "also run occurrences that already ran, except retained workflow runs" },
     "include-unknown": { type: "boolean", help: "also run occurrences that may already have run" },
     overlap: {
       ...scheduleOptions.overlap,

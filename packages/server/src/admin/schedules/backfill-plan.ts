@@ -3,7 +3,6 @@
 import {
   coveredPeriods,
   isCovered,
-  periodOfAllRuns,
   SCHEDULE_ENTRIES_MAX,
   SCHEDULE_RUNS_MAX,
   settingsOfSchedule,
@@ -21,6 +20,7 @@ import { Calendar } from "../../schedules/calendar.ts";
 import { dayIn, isDate } from "../../schedules/date-bounds.ts";
 import { moment } from "../../schedules/schedule-check.ts";
 import { coversOf } from "../../schedules/schedule-plan.ts";
+import type { RelatedPeriod } from "./related-schedules.ts";
 
 /** An instant, or for a date without a time, the wall time at which that day begins. */
 type Bound = { readonly time: number; readonly isDate: boolean };
@@ -56,6 +56,7 @@ export function planBackfill(
   tables: Tables,
   row: Readonly<ScheduleRow>,
   request: Request,
+  related: readonly RelatedPeriod[],
   now: number,
 ): { readonly occurrences: readonly Occurrence[]; readonly total: number } {
   const all = occurrencesIn(row, request, now);
@@ -65,7 +66,7 @@ export function planBackfill(
     const ran = history.filter(({ outcome }) => outcome === "ran");
     const done = new Set([...ran, ...row.running, ...row.waiting].map(({ due }) => due));
     occurrences = all.filter((each) => !done.has(each.due) && !isCovered(row, each));
-    if (request.includeUnknown !== true) requireKnown(tables, row, history, occurrences, now);
+    if (request.includeUnknown !== true) requireKnown(row, history, occurrences, related, now);
   }
   const list = request.overlap === "allow" ? "running" : "waiting";
   const earlier = row[list].filter(({ kind }) => kind === "backfill").length;
@@ -101,10 +102,10 @@ function firstPending({ next, earlier, ended, since }: Readonly<ScheduleRow>): n
 
 /** Throws if one of the occurrences lies in a period with runs, and the history cannot show that it was not among them. */
 function requireKnown(
-  tables: Tables,
   row: Readonly<ScheduleRow>,
   history: ReadonlyArray<Readonly<ScheduleEntryRow>>,
   occurrences: readonly Occurrence[],
+  related: readonly RelatedPeriod[],
   now: number,
 ): void {
   const isComplete = row.entries <= SCHEDULE_ENTRIES_MAX;
@@ -114,14 +115,15 @@ function requireKnown(
     : (history.findLast(({ by }) => by === undefined)?.due ?? Number.POSITIVE_INFINITY);
   // A complete history lists all runs of earlier editions, but not the timing that they had.
   const isLegacyListed = isComplete && row.since === row.createdAt;
-  const periods = coveredPeriods(row, now).filter(({ isLegacy }) => !(isLegacy === true && isLegacyListed));
-  const succeededFrom = successorsFrom(tables, row, now);
+  const periods = [
+    ...coveredPeriods(row, now).filter(({ isLegacy }) => !(isLegacy === true && isLegacyListed)),
+    ...row.waiting.flatMap(({ due, covers }) => (covers === undefined ? [] : { from: due, ...covers })),
+  ];
   const unknown = occurrences.flatMap(({ due }) => {
-    if (due >= succeededFrom)
-      return { due, reason: "the schedule has ended, and a renamed successor may have run them" };
-    if (due > row.since && due >= listedFrom) return [];
-    const period = periods.find(({ from, until }) => from <= due && due < until);
-    return period === undefined ? [] : { due, reason: whyUnknown(period, isComplete) };
+    const contains = ({ from, until }: CoveredPeriod): boolean => from <= due && due < until;
+    const period = due > row.since && due >= listedFrom ? undefined : periods.find(contains);
+    const reason = period === undefined ? related.find(contains)?.reason : whyUnknown(period, isComplete);
+    return reason === undefined ? [] : { due, reason };
   });
   const [first] = unknown;
   if (first === undefined) return;
@@ -139,21 +141,6 @@ function whyUnknown({ calendar, isLegacy }: CoveredPeriod, isHistoryComplete: bo
   return isLegacy === true && isHistoryComplete
     ? "the schedule may have run with different settings in that period"
     : "the history no longer reaches back that far, or a deleted or renamed schedule ran in that period";
-}
-
-/**
- * A schedule that the code no longer declares may have been renamed to any declared schedule that started later. Returns the time
- * from which such a successor may have run its occurrences: the end of its own runs. Infinite if there is no possible successor.
- */
-function successorsFrom(tables: Tables, row: Readonly<ScheduleRow>, now: number): number {
-  const hasSuccessor =
-    row.ended?.why === "undeclared" &&
-    [...tables.schedules.declared()].some(
-      ({ name, since, counts }) => name !== row.name && since > row.createdAt && counts.ran > 0,
-    );
-  if (!hasSuccessor) return Number.POSITIVE_INFINITY;
-  // The schedule ended no later than its last modification.
-  return Math.min(periodOfAllRuns([row], now)?.until ?? row.createdAt, row.modifiedAt + 1);
 }
 
 function backfillInvalid(reason: string, hint: string): HoldfastError {

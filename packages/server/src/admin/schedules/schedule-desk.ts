@@ -38,6 +38,7 @@ import {
 } from "../../schedules/schedule-check.ts";
 import { dueTime } from "../../schedules/ticks.ts";
 import { BACKFILL_FIELDS, planBackfill } from "./backfill-plan.ts";
+import { relatedPeriods, twinWarnings } from "./related-schedules.ts";
 import { scheduleInfo, statusOf } from "./schedule-view.ts";
 
 const NEXT_SHOWN = 10;
@@ -89,7 +90,9 @@ export class ScheduleDesk {
 
   async get(name: string): Promise<ScheduleInfo> {
     const row = this.#row(name);
-    return this.#durable(scheduleInfo(row, this.#engine.tables.schedules.history(row), NEXT_SHOWN));
+    const { tables } = this.#engine;
+    const info = scheduleInfo(row, tables.schedules.history(row), NEXT_SHOWN);
+    return this.#durable(withWarnings(info, twinWarnings(tables, row)));
   }
 
   async create(request: unknown): Promise<ScheduleInfo> {
@@ -178,8 +181,11 @@ export class ScheduleDesk {
 
   async backfill(name: string, request: unknown): Promise<BackfillResponse> {
     const given = readFields(request, BACKFILL_FIELDS);
+    const isChecked = given.again !== true && given.includeUnknown !== true;
+    const related = isChecked ? await relatedPeriods(this.#engine, this.#row(name)) : [];
+    // The row may have changed during the scan.
     const row = this.#row(name);
-    const { occurrences, total } = planBackfill(this.#engine.tables, row, given, this.#engine.now());
+    const { occurrences, total } = planBackfill(this.#engine.tables, row, given, related, this.#engine.now());
     let dues = occurrences.map(({ due }) => due);
     if (given.dryRun !== true && dues.length > 0) {
       const detail = await this.#propose(name, {
@@ -231,6 +237,9 @@ export class ScheduleDesk {
 
 /** Only the request shows that a bound was a date: the schedule stores it as a time. */
 function withDateWarnings(info: ScheduleInfo, request: unknown): ScheduleInfo {
-  const added = dateWarnings(info, request ?? {});
+  return withWarnings(info, dateWarnings(info, request ?? {}));
+}
+
+function withWarnings(info: ScheduleInfo, added: readonly string[]): ScheduleInfo {
   return added.length === 0 ? info : { ...info, warnings: [...(info.warnings ?? []), ...added] };
 }
