@@ -113,12 +113,10 @@ const isOnTime = ({ kind }: ScheduleRun): boolean => kind === undefined;
 /** A regular occurrence is not skipped because of an outage or a backfill. It waits, and is then delayed itself. */
 function admitRegular(fold: Fold, row: ScheduleRow, time: DueTime, isLate: boolean): void {
   const { overlap = "skip", catchUp } = settingsOfSchedule(row);
+  const catchingUp = isLate && catchUp !== undefined ? "catch-up" : undefined;
   if (overlap !== "skip" && overlap !== "queue-one")
-    return admit(fold, row, time, { overlap, isRival: (run) => !isBackfill(run), kind: undefined });
-  if (isLate) {
-    const kind = catchUp === undefined ? "delayed" : "catch-up";
-    return admit(fold, row, time, { overlap, isRival: () => false, kind });
-  }
+    return admit(fold, row, time, { overlap, isRival: (run) => !isBackfill(run), kind: catchingUp });
+  if (isLate) return admit(fold, row, time, { overlap, isRival: () => false, kind: catchingUp ?? "delayed" });
   if (overlap === "skip") return admitOrSkip(fold, row, time);
   const kind = row.running.some(isBackfill) ? "delayed" : undefined;
   admit(fold, row, time, { overlap, isRival: isOnTime, kind });
@@ -163,6 +161,7 @@ function admit(fold: Fold, row: ScheduleRow, time: DueTime, { overlap, isRival, 
     const end = overlap === "cancel" ? cancelInvocation : killInvocation;
     for (const run of row.running.filter(isRival)) end(fold, run.id);
   }
+  if (overlap !== "allow" && by === undefined) makeRoom(fold, row);
   const peers = (overlap === "allow" ? row.running : row.waiting).filter(
     (run) => isBackfill(run) === (kind === "backfill"),
   );
@@ -173,6 +172,15 @@ function admit(fold: Fold, row: ScheduleRow, time: DueTime, { overlap, isRival, 
   // Backfills wait after all other runs.
   row.waiting.splice(kind === "backfill" ? row.waiting.length : peers.length, 0, run);
   startWaiting(fold, row);
+}
+
+/** A full queue drops its oldest catch-up occurrence, so that a long outage costs the oldest occurrences and not the newest. */
+function makeRoom(fold: Fold, row: ScheduleRow): void {
+  // Backfills wait after all other runs.
+  const last = row.waiting[SCHEDULE_RUNS_MAX - 1];
+  if (last === undefined || isBackfill(last)) return;
+  const oldest = row.waiting.find(({ kind }) => kind === "catch-up");
+  dropWaiting(fold, row, "backlog", (run) => run === oldest);
 }
 
 function startWaiting(fold: Fold, row: ScheduleRow): void {

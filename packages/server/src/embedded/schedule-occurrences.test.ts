@@ -102,6 +102,16 @@ test("a run that an outage interrupted does not displace the next occurrence", a
   assert.deepEqual(before.runs, ["01T01:00", "01T04:00", "01T05:00"]);
 });
 
+for (const overlap of ["skip", "queue"]) {
+  test(`a catch-up beyond the limit of the queue keeps the newest occurrences with the overlap policy ${overlap}`, async () => {
+    const before = await started({ every: "1m", catchUp: "7d", input: "1s", overlap });
+    await using engine = await outage(before, 20 * HOUR);
+    const { waiting, counts, times } = await engine.schedules.get("job");
+    assert.deepEqual([waiting, counts], [1_000, { ran: 1, skipped: 0, missed: 199 }]);
+    assert.deepEqual([times[0].due, times[0].outcome], ["2030-01-01T20:00:00.000Z", "waiting"]);
+  });
+}
+
 test("a second outage keeps the occurrences that are waiting to catch up", async () => {
   const before = await started({ every: "1h", catchUp: "7d", input: "1m" });
   await using engine = await outage(await outage(before, 5.5 * HOUR), 5 * HOUR);

@@ -251,11 +251,15 @@ function offer(
   const isInTheWay =
     skips && rivals("waiting").length + (overlap === "skip" ? rivals("running").length : 0) > 0;
   const kind = kindOf(schedule, overlap, origin);
-  const isFull =
+  const isFull = (): boolean =>
     timesThat(schedule, overlap === "allow" ? "running" : "waiting").filter(
       (other) => (other.kind === "backfill") === (kind === "backfill"),
     ).length >= RUNS_MAX;
-  const outcome = isInTheWay ? "overlap" : isFull ? "backlog" : "waiting";
+  if (!isInTheWay && overlap !== "allow" && (origin === "timer" || origin === "outage") && isFull()) {
+    const oldest = timesThat(schedule, "waiting").find((other) => other.kind === "catch-up");
+    if (oldest !== undefined) oldest.state = "backlog";
+  }
+  const outcome = isInTheWay ? "overlap" : isFull() ? "backlog" : "waiting";
   const time: ModelTime = { due, id, kind, calendar: covers?.calendar, state: outcome };
   schedule.times.push(time);
   if (time.state === "waiting" && overlap === "allow") begin(state, schedule, time);
@@ -267,8 +271,9 @@ function offer(
 
 function kindOf(schedule: ModelSchedule, overlap: Overlap, origin: Origin): ModelTime["kind"] {
   if (origin === "backfill") return origin;
+  if (origin === "outage" && settingsOf(schedule).catchUp !== undefined) return "catch-up";
   if (origin === "run" || (overlap !== "skip" && overlap !== "queue-one")) return undefined;
-  if (origin === "outage") return settingsOf(schedule).catchUp === undefined ? "delayed" : "catch-up";
+  if (origin === "outage") return "delayed";
   const isHeldUp = schedule.times.some(({ state, kind }) =>
     overlap === "skip"
       ? (state === "running" || state === "waiting") && kind !== undefined

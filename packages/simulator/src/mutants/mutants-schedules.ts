@@ -189,7 +189,7 @@ const all: readonly Mutant[] = [
     name: "schedule-discards-catch-up",
     breaks: "A long run discards the occurrences that wait to catch up.",
     file: DUE,
-    find: 'catchUp === undefined ? "delayed" : "catch-up"',
+    find: 'catchingUp ?? "delayed"',
     replace: '"delayed"',
   },
   {
