@@ -60,8 +60,18 @@ export function cronText({ second, minute, hour, day, month, weekday, year }: Cr
   return parts.join(" ").replaceAll("?", "*");
 }
 
-/** Quartz, and AWS after a second is added. Weekdays are 1 (Sunday) to 7, "L" alone is Saturday, and steps of years start in 1970. */
+/** Like AWS, except that Quartz ignores a step after a name: "JAN/3" is January. */
 export function fromQuartz(fields: CronFields): CronFields | undefined {
+  const stepAfterName = /(?<=(?:^|,)[A-Z]{3}(?:-[A-Z]{3})?)\/\d+/g;
+  const [month, weekday] = [
+    fields.month.replace(stepAfterName, ""),
+    fields.weekday.replace(stepAfterName, ""),
+  ];
+  return fromAws({ ...fields, month, weekday });
+}
+
+/** AWS, after a second is added. Weekdays are 1 (Sunday) to 7, "L" alone is Saturday, and steps of years start in 1970. */
+export function fromAws(fields: CronFields): CronFields | undefined {
   const weekday = namedWeekdays(fields.weekday === "L" ? "SAT" : fields.weekday, QUARTZ_WEEK);
   if (weekday === undefined) return undefined;
   return {
@@ -73,12 +83,10 @@ export function fromQuartz(fields: CronFields): CronFields | undefined {
 
 /** Spring always requires both the day of the month and the weekday to match. It rejects a range that wraps around. */
 export function fromSpring(fields: CronFields): CronFields | undefined {
-  const wraps = hasItem(
-    fields,
-    SPRING_WEEK,
-    (item, range) => !item.endsWith("-SUN") && isWrapping(item, range),
-  );
-  const weekday = namedWeekdays(fields.weekday, SPRING_WEEK);
+  // "SUN" is 7, and a 7 at the start of a range is 0.
+  const numbered = fields.weekday.replaceAll("SUN", "7").replace(/(?<=^|,)7-/g, "0-");
+  const wraps = hasItem({ ...fields, weekday: numbered }, SPRING_WEEK, isWrapping);
+  const weekday = namedWeekdays(numbered, SPRING_WEEK);
   return wraps || weekday === undefined ? undefined : withBothDays({ ...withPlainRanges(fields), weekday });
 }
 

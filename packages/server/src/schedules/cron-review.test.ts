@@ -43,6 +43,10 @@ test("a rejected expression names its equivalent, which is accepted without a wa
     ["cron(0/15 8-17 ? * 2-6 *)", { cron: "0/15 8-17 * * MON-FRI" }],
     ["15 10 ? * 6L 2030-2032", { cron: "0 15 10 * * FRIL 2030-2032" }],
     ["0 15 10 ? * 6#3 *", { cron: "15 10 * * FRI#3" }],
+    ["0 0 6 1 JAN/3 ? *", { cron: "0 6 1 JAN *" }],
+    ["0 0 6 ? * MON-FRI/2 *", { cron: "0 6 * * MON-FRI" }],
+    ["0 0 6 1-7 * 7-1", { cron: "0 6 1-7 * +SUN,MON" }],
+    ["0 0 6 1-7 * */2", { cron: "0 6 1-7 * +MON,WED,FRI,SUN" }],
     ["0 0 12 ? * L", { cron: "0 12 * * SAT" }],
     ["0 6 */2 * MON", { cron: "0 6 */2 * +MON" }],
     ["0 6 1-7 * */7", { cron: "0 6 1-7 * +SUN" }],
@@ -108,6 +112,7 @@ test("an expression that several dialects accept has a warning only if they disa
     ["0 0 12 ? * 6#3", /third Saturday.*use "0 12 \* \* FRI#3"$/],
     ["0 0 6 13 * FRI", /In Spring .*use "0 6 13 \* \+FRI"$/],
     ["0 0 6 * * */2", /In Spring .*use "0 6 \* \* MON,WED,FRI,SUN"$/],
+    ["0 0 6 * * SUN/2", /In Spring .*use "0 6 \* \* SUN"$/],
     ["? 12 * * *", /reads "\?" as "\*"/],
   ] as const)
     assert.match(reviewCron(text).warning ?? "", warning);
@@ -143,6 +148,7 @@ test("the words say what the calendar does", () => {
     ["*/45 * * * *", "at minutes 0 and 45 of every hour"],
     ["0 */5 * * *", "at 00:00, 05:00, 10:00, 15:00 and 20:00 every day"],
     ["0 6 1 * MON", "at 06:00 on day 1 of the month and also on Monday"],
+    ["0 6 13 1 FRI", "at 06:00 on day 13 of the month and also on Friday, but only in January"],
     ["0 6 1-31 * MON", "at 06:00 every day"],
     [
       "0 6 */2 * +MON,WED",

@@ -10,6 +10,7 @@ import { formatDuration, parseDuration, parseInstant, shortText } from "@holdfas
 import {
   cronFields,
   cronText,
+  fromAws,
   fromQuartz,
   fromSpring,
   fromUnix,
@@ -38,6 +39,7 @@ type Reading = { readonly cron: string; readonly words: string };
 const REASON_LENGTH_MAX = 200;
 const FIELD_NAMES = ["second", "minute", "hour", "day", "month", "weekday", "year"];
 const QUARTZ_NUMBERS = "Quartz and AWS number weekdays from 1 (Sunday) to 7, but in Holdfast 1 is Monday";
+const QUARTZ_STEPS = "Quartz reads steps differently, and ignores a step after a name";
 const MACROS: ReadonlyMap<string, string> = new Map([
   ["@minutely", "* * * * *"],
   ["@every_minute", "* * * * *"],
@@ -122,7 +124,7 @@ function awsFinding(parts: readonly string[], isWrapped: boolean): Finding | und
   // Without "?" or the wrapper, AWS would reject it too, so its weekday numbers may be Unix's.
   if (!isWrapped && !parts.includes("?"))
     return { reason: 'a year needs seven fields, starting with the second, as in "0 0 12 * * * 2030"' };
-  return rejected(reason, fromQuartz(fields));
+  return rejected(reason, fromAws(fields));
 }
 
 function cronFinding(parts: readonly string[]): Finding {
@@ -156,13 +158,14 @@ function hasQuartzFormat(parts: readonly string[], { day, weekday }: CronFields)
 function supportedFinding(parts: readonly string[], fields: CronFields): Finding {
   const words = cronWords(parts.join(" "));
   const vixie = fromVixie(fields);
-  if (vixie !== fields && readingOf(vixie)?.words !== words) return starFinding(fields);
+  if (vixie !== fields && readingOf(vixie)?.words !== words) return starFinding(parts, fields);
   const isQuartz = hasQuartzFormat(parts, fields);
   const quartz = isQuartz || fields.day === "?" ? readingOf(fromQuartz(fields)) : undefined;
   if (quartz !== undefined && quartz.words !== words) {
     // Spring also has "?", but no year.
     if (isQuartz && parts.length === 7) return rejected(quartzReason(fields), fromQuartz(fields));
-    return { warning: `${QUARTZ_NUMBERS}. In Quartz ${alternative(quartz)}` };
+    const cause = hasWeekdayNumber(fields) ? QUARTZ_NUMBERS : QUARTZ_STEPS;
+    return { warning: `${cause}. In Quartz ${alternative(quartz)}` };
   }
   const { second, minute, hour, month, year } = fields;
   if (![second, minute, hour, month, year].some((field) => field.includes("?"))) return {};
@@ -181,18 +184,30 @@ function alternative({ cron, words }: Reading): string {
   return `it would run ${words}; for that meaning, use "${cron}"`;
 }
 
-function quartzReason({ weekday }: CronFields): string {
-  return /\d/.test(weekday)
+/** A number after "/" or "#" is not a weekday. */
+function hasWeekdayNumber({ weekday }: CronFields): boolean {
+  return /(?:^|[,-])\d/.test(weekday);
+}
+
+function quartzReason(fields: CronFields): string {
+  return hasWeekdayNumber(fields)
     ? `it has the format of Quartz. ${QUARTZ_NUMBERS}`
     : "it has the format of Quartz, which reads it differently";
 }
 
-function starFinding(fields: CronFields): Finding {
+function starFinding(parts: readonly string[], fields: CronFields): Finding {
   const either = { ...fields, day: fields.day.replace(/^[*?]\//, "1-31/") };
   const cron = cronText({ ...either, weekday: fields.weekday.replace(/^[*?]\//, "0-6/") });
+  // Vixie cron has no form with six fields.
+  const spring = parts.length === 6 ? fromSpring(fields) : undefined;
   const reason =
-    'Vixie cron requires both the day and the weekday to match if one starts with "*", but other schedulers require only one';
-  return { ...rejected(reason, fromUnix(fields)), advice: `To run when either matches, use "${cron}"` };
+    spring === undefined
+      ? 'Vixie cron requires both the day and the weekday to match if one starts with "*", but other schedulers require only one'
+      : "Spring requires both the day and the weekday to match, but other schedulers require only one";
+  return {
+    ...rejected(reason, spring ?? fromUnix(fields)),
+    advice: `To run when either matches, use "${cron}"`,
+  };
 }
 
 /** For an expression that the calendar cannot use. */
@@ -201,7 +216,9 @@ function unsupportedFinding(parts: readonly string[], fields: CronFields, defect
   if (all.some((field) => /(?:^|,)H(?:$|[,/(])|~/.test(field))) return hashedFinding(fields);
   const isQuartzOnly =
     fields.weekday === "L" || (hasQuartzFormat(parts, fields) && fromQuartz(fields) !== undefined);
-  const translated = isQuartzOnly ? fromQuartz(fields) : fromUnix(fields);
+  // A range such as "7-1" wraps in Holdfast, but not in Spring.
+  const spring = parts.length === 6 && hasWrappingRange(fields, false) ? fromSpring(fields) : undefined;
+  const translated = isQuartzOnly ? fromQuartz(fields) : (spring ?? fromUnix(fields));
   const reading = readingOf(translated);
   if (reading === undefined) {
     // Report the defect that remains after ranges and steps are written out.

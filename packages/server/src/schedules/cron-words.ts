@@ -32,7 +32,15 @@ function ruleWords(rule: CronRule): string {
   const months = pattern.month.includes(0)
     ? `in ${listed(valuesOf(pattern.month), (month) => MONTHS[month] ?? "")}`
     : undefined;
-  return [time, days, months, yearWords(pattern)].filter((part) => part !== undefined).join(" ");
+  const limits = [months, yearWords(pattern)].filter((part) => part !== undefined);
+  // The months and years limit both alternatives of "and also".
+  if (days !== undefined && limits.length > 0 && !needsBothDays(pattern))
+    return `${time} ${days}, but only ${limits.join(" ")}`;
+  return [time, days, ...limits].filter((part) => part !== undefined).join(" ");
+}
+
+function needsBothDays({ useAndLogic, starDOM, starDOW }: CronPattern): boolean {
+  return useAndLogic || starDOM || starDOW;
 }
 
 function timeWords({ second, minute, hour }: CronPattern): string {
@@ -64,7 +72,7 @@ function intervalWords(values: readonly number[], unit: string): string | undefi
 /** Undefined if every day matches. */
 function dayWords({ pattern, beforeLast }: CronRule): string | undefined {
   const days = beforeLast === undefined ? monthDayWords(pattern) : beforeLastWords(beforeLast);
-  const needsBoth = pattern.useAndLogic || pattern.starDOM || pattern.starDOW;
+  const needsBoth = needsBothDays(pattern);
   const weekdays = weekdayWords(pattern, days !== undefined && needsBoth ? "or" : "and");
   if (days !== undefined && weekdays !== undefined)
     return needsBoth ? `on ${days} if that day is ${weekdays}` : `on ${days} and also on ${weekdays}`;

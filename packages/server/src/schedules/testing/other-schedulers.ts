@@ -47,7 +47,8 @@ function hasDay(field: string, date: Date): boolean {
 function hasWeekday(dialect: Dialect, field: string, date: Date): boolean {
   const sunday = dialect === "quartz" || dialect === "aws" ? 1 : 0;
   const today = date.getUTCDay() + sunday;
-  return numbered(field === "L" ? "SAT" : field, WEEKDAYS, sunday)
+  const text = dialect === "spring" ? field.replaceAll("SUN", "7").replaceAll("7-", "0-") : field;
+  return numbered(text === "L" ? "SAT" : text, WEEKDAYS, sunday)
     .split(",")
     .some((item) => {
       const [days = "", nth] = item.replace("L", "").split("#");
@@ -68,7 +69,8 @@ export function timesIn(
   until: number,
   count: number,
 ): number[] {
-  const fields = text.split(" ");
+  // Quartz ignores a step after a name.
+  const fields = (dialect === "quartz" ? text.replace(/(?<=[A-Z]{3})\/\d+/g, "") : text).split(" ");
   const [second = "", minute = "", hour = "", day = "", month = "", weekday = "", year = "*"] =
     dialect === "vixie" || dialect === "aws" ? ["0", ...fields] : fields;
   const among = (field: string, size: number): number[] =>
@@ -109,8 +111,12 @@ function field(min: number, max: number, { wraps, hasOpenSteps, names }: Syntax)
     pair.map((ends) => ends.join("-")),
     pair.map((ends) => ends.map(name).join("-")),
     fc.tuple(pair, step).map(([ends, by]) => `${ends.join("-")}/${by}`),
+    fc.tuple(pair, step).map(([ends, by]) => `${ends.map(name).join("-")}/${by}`),
     fc
-      .tuple(hasOpenSteps === true ? fc.oneof(fc.constant("*"), value) : fc.constant("*"), step)
+      .tuple(
+        hasOpenSteps === true ? fc.oneof(fc.constant("*"), value.map(name), value) : fc.constant("*"),
+        step,
+      )
       .map((parts) => parts.join("/")),
   );
   return fc.oneof(
