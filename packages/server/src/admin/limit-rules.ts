@@ -16,7 +16,6 @@ import {
   HoldfastError,
   limitPatternOf,
   ruleOptionsOf,
-  serviceOfRule,
   shownPattern,
   type LimitRuleInfo,
   type LimitRuleOptions,
@@ -34,7 +33,7 @@ import {
   requireRule,
   resumeRule,
 } from "../engine/limit-rule-changes.ts";
-import { newRuleWarning, unmatchedRuleWarning } from "../engine/limit-rule-warning.ts";
+import { mismatchOf, newRuleWarning, unmatchedRuleWarning } from "../engine/limit-rule-warning.ts";
 import { boolean, count, invalid, readFields, required, text, type Field } from "../http/json-request.ts";
 import { findHandler, findService } from "../ingress/addressing.ts";
 import { jsonOf, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
@@ -121,13 +120,13 @@ export async function pauseLimitRule(exchange: AdminExchange): Promise<AdminAnsw
 
 /** A pause of a misspelt name would stop nothing. */
 function requireServed(tables: Tables, name: string): void {
-  if (!name.startsWith(HANDLER_RULE)) return;
-  const service = findService(tables, serviceOfRule(name));
-  const [, handler = "", ...rest] = name.split("/");
-  const { name: served, kind } = service.manifest;
-  if (rest.length > 0 && kind === "service")
+  const mismatch = mismatchOf(tables, name);
+  if (mismatch === undefined) return;
+  if (mismatch.kind === "no service") return void findService(tables, mismatch.name); // It throws, with a hint.
+  const { name: served, kind } = mismatch.service.manifest;
+  if (mismatch.kind === "no keys")
     throw invalid(`"${served}" is a plain service, and has no keys`, { field: "pattern" });
-  if (rest.length > 0 || handler === "*" || service.handlers.has(handler)) return;
+  const { service, handler } = mismatch;
   if (kind === "service") findHandler(service, handler);
   const handlers = [...service.handlers.keys()];
   const hint = `It has: ${handlers.join(", ")}. A key is named with a star behind it: ${served}/${handler}/*.`;
