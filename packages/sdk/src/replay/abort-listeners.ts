@@ -2,7 +2,7 @@
  * Contains errors in the listeners of the SDK's abort signals. Runtimes report such an error as an uncaught exception, which ends
  * the process and all of its invocations. A listener of `ctx.cancelSignal` would do that again in every replay.
  */
-import type { AsyncContexts } from "./async-contexts.ts";
+import type { AsyncContexts, CapturedContext } from "./async-contexts.ts";
 
 export interface ListenerHost {
   readonly environment: { readonly contexts?: AsyncContexts | undefined };
@@ -11,52 +11,79 @@ export interface ListenerHost {
 
 type Listener = ((event: Event) => unknown) | { handleEvent(event: Event): unknown };
 
+const HOST = Symbol("host");
+const GUARDS = Symbol("guards");
+
+type GuardedSignal = AbortSignal & {
+  [HOST]: ListenerHost;
+  /** One guard for each listener, so that adding it twice has no effect and removing it works. */
+  [GUARDS]?: WeakMap<Listener, Guard>;
+};
+
 /**
  * An AbortController whose listeners run in the asynchronous context in which they were added. Their errors and rejections are
  * logged. A signal that is derived with `AbortSignal.any` has listeners of its own, which are not covered.
  */
 export function guardedController(host: ListenerHost): AbortController {
   const controller = new AbortController();
-  const { signal } = controller;
-  const add = signal.addEventListener.bind(signal) as (...args: unknown[]) => void;
-  const remove = signal.removeEventListener.bind(signal) as (...args: unknown[]) => void;
-  const guards = new WeakMap<Listener, Listener>();
-  const report = (error: unknown): void => host.listenerFailed(error);
-  const addEventListener = (type: string, listener: unknown, options?: unknown): void => {
-    if (!isListener(listener)) return add(type, listener, options);
-    // One guard for each listener, so that adding it twice has no effect and removing it works.
-    const guarded = guards.get(listener) ?? guard(listener, signal, host.environment.contexts, report);
-    guards.set(listener, guarded);
-    add(type, guarded, options);
-  };
-  const removeEventListener = (type: string, listener: unknown, options?: unknown): void =>
-    remove(type, isListener(listener) ? (guards.get(listener) ?? listener) : listener, options);
-  Object.defineProperties(signal, {
-    addEventListener: { value: addEventListener, writable: true, configurable: true },
-    removeEventListener: { value: removeEventListener, writable: true, configurable: true },
-  });
+  const signal = controller.signal as GuardedSignal;
+  // Every step that reads its signal has a controller, so all of them share the methods.
+  Object.defineProperties(signal, METHODS);
+  Object.defineProperty(signal, HOST, { value: host });
   return controller;
+}
+
+const METHODS: PropertyDescriptorMap = {
+  addEventListener: { value: addEventListener, writable: true, configurable: true },
+  removeEventListener: { value: removeEventListener, writable: true, configurable: true },
+};
+
+function addEventListener(this: GuardedSignal, type: string, listener: unknown, options?: unknown): void {
+  const guarded = isListener(listener) ? guardOf(this, listener) : listener;
+  AbortSignal.prototype.addEventListener.call(this, type, guarded as never, options as never);
+}
+
+function removeEventListener(this: GuardedSignal, type: string, listener: unknown, options?: unknown): void {
+  const guarded = isListener(listener) ? (this[GUARDS]?.get(listener) ?? listener) : listener;
+  AbortSignal.prototype.removeEventListener.call(this, type, guarded as never, options as never);
 }
 
 function isListener(value: unknown): value is Listener {
   return typeof value === "function" || (typeof value === "object" && value !== null);
 }
 
-function guard(
-  listener: Listener,
-  signal: AbortSignal,
-  contexts: AsyncContexts | undefined,
-  report: (error: unknown) => void,
-): Listener {
-  const context = contexts?.capture();
-  const call = (event: Event): void => {
+function guardOf(signal: GuardedSignal, listener: Listener): Guard {
+  const guards = (signal[GUARDS] ??= new WeakMap());
+  const guard = guards.get(listener) ?? new Guard(listener, signal);
+  guards.set(listener, guard);
+  return guard;
+}
+
+class Guard {
+  readonly #listener: Listener;
+  readonly #signal: GuardedSignal;
+  readonly #context: CapturedContext | undefined;
+
+  constructor(listener: Listener, signal: GuardedSignal) {
+    this.#listener = listener;
+    this.#signal = signal;
+    this.#context = signal[HOST].environment.contexts?.capture();
+  }
+
+  handleEvent(event: Event): void {
+    if (this.#context === undefined) this.#call(event);
+    else this.#context.runInAsyncScope(() => this.#call(event));
+  }
+
+  #call(event: Event): void {
+    const listener = this.#listener;
+    const report = (error: unknown): void => this.#signal[HOST].listenerFailed(error);
     try {
       const result =
-        typeof listener === "function" ? listener.call(signal, event) : listener.handleEvent(event);
+        typeof listener === "function" ? listener.call(this.#signal, event) : listener.handleEvent(event);
       if (result !== undefined) Promise.resolve(result).catch(report);
     } catch (error) {
       report(error);
     }
-  };
-  return context === undefined ? call : (event) => context.runInAsyncScope(() => call(event));
+  }
 }
