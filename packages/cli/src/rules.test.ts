@@ -37,7 +37,10 @@ test("a rule for a handler queues calls, which say where they wait", async (t) =
   for (const [line, complaint] of [
     ["rules set --handler mail/* --rate fast", /rate takes up to/],
     ["rules set a --handler mail/* --rate 1/s", /either scopes or a handler/],
-    ["rules set mail/* --rate 1/s", /for a scope named mail\. For the service, use the pattern "handler:mail\/\*"/],
+    [
+      "rules set mail/* --rate 1/s",
+      /for a scope named mail\. For the service, use the pattern "handler:mail\/\*"/,
+    ],
     ["services pause cart/ada --because fraud", /with a star behind it: cart\/ada\/\*/],
     ["send mail/send --priority 11", /--priority takes a whole number from -10 to 10/],
     ["send mail/send --debounce-max soon", /--debounce-max takes a duration/],

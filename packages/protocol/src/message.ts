@@ -117,6 +117,11 @@ export type CommandMeta = {
   readonly afterResult?: number;
   /** The command is a step without an undo function. Older SDKs do not set this. Never part of the replay comparison. */
   readonly hasNoUndo?: true;
+  /**
+   * Number of cancellations that the SDK had delivered before this command. A zero is omitted if `isAlongside` or `afterResult` is
+   * set, so the first command always has this field. Older SDKs do not set it. Never part of the replay comparison.
+   */
+  readonly cancelsBefore?: number;
 };
 
 /** Scope and limit key of an invocation. Both take part in the replay comparison. */

@@ -17,6 +17,7 @@ const INPUT_HASH_FIELD = 102;
 const ALONGSIDE_FIELD = 103;
 const AFTER_RESULT_FIELD = 104;
 const NO_UNDO_FIELD = 105;
+const CANCELS_BEFORE_FIELD = 106;
 
 /** Field numbers of a result's variants in one message; 0 where the message has no such field. */
 export type ResultFields = { readonly void: number; readonly value: number; readonly failure: number };
@@ -98,6 +99,7 @@ export function writeMeta(writer: ProtobufWriter, meta: CommandMeta): void {
   if (meta.isAlongside === true) writer.bool(ALONGSIDE_FIELD, true);
   if (meta.afterResult !== undefined) writer.uint32(AFTER_RESULT_FIELD, meta.afterResult);
   if (meta.hasNoUndo === true) writer.bool(NO_UNDO_FIELD, true);
+  if (meta.cancelsBefore !== undefined) writer.presentUint32(CANCELS_BEFORE_FIELD, meta.cancelsBefore);
 }
 
 /** Takes the field that `reader.next()` announced into `meta`, or skips it. An empty name counts as none. */
@@ -124,6 +126,9 @@ export function readMeta(reader: ProtobufReader, field: number, meta: Mutable<Co
       return;
     case NO_UNDO_FIELD:
       if (reader.bool()) meta.hasNoUndo = true;
+      return;
+    case CANCELS_BEFORE_FIELD:
+      meta.cancelsBefore = reader.uint32();
       return;
     default:
       reader.skip();

@@ -71,6 +71,7 @@ const meta: fc.Arbitrary<CommandMeta> = fc.record(
     isAlongside: fc.constant(true as const),
     afterResult: id,
     hasNoUndo: fc.constant(true as const),
+    cancelsBefore: fc.nat(3),
   },
   { requiredKeys: [], noNullPrototype: true },
 );

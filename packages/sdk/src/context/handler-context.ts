@@ -236,17 +236,20 @@ export class HandlerContext implements Context {
     }) as unknown as CallPromise<Ref["~output"]>;
   }
 
-  async send<Ref extends AnyHandlerRef>(
+  send<Ref extends AnyHandlerRef>(
     handler: Ref,
     ...args: readonly unknown[]
   ): Promise<SendHandle<Ref["~output"]>> {
-    enter(this, "ctx.send");
-    const invocationId = (await this.#issueSend(handler, args).promise) as string;
-    return {
-      invocationId,
-      cancel: () => this.cancel(invocationId),
-      reschedule: (delay) => this.#reschedule(invocationId, delay),
-    };
+    try {
+      enter(this, "ctx.send");
+      return (this.#issueSend(handler, args) as Operation<string>).wrap((invocationId) => ({
+        invocationId,
+        cancel: () => this.cancel(invocationId),
+        reschedule: (delay) => this.#reschedule(invocationId, delay),
+      }));
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
   #issueSend(handler: AnyHandlerRef, args: readonly unknown[]): Operation {

@@ -98,13 +98,16 @@ export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
     }
   }
 
-  async #complete(result: Result, own: Peek<unknown>): Promise<Settled<unknown>> {
+  #complete(result: Result, own: Peek<unknown>): Promise<Settled<unknown>> {
     const key = this.#name;
     const build = (completionId: number) =>
       ({ type: MessageType.CompletePromise, key, result, completionId }) as const;
     const read = (answer: NotificationResult): boolean => answer.kind !== "failure";
-    const first = await this.#session.request("settle", key, build, read, this.resolve).promise;
-    return { first, outcome: first ? own : await this.#peek() };
+    return this.#session
+      .request("settle", key, build, read, this.resolve)
+      .wrap((first) =>
+        first ? { first, outcome: own } : this.#peek().then((outcome) => ({ first, outcome })),
+      );
   }
 }
 

@@ -87,3 +87,13 @@ class Guard {
     }
   }
 }
+
+/** Calls back whenever code reads whether or why the signal has aborted. */
+export function watchReads(signal: AbortSignal, onRead: (takesReason: boolean) => void): void {
+  const read = (key: keyof AbortSignal) => (): unknown => {
+    onRead(key !== "aborted");
+    return Reflect.get(AbortSignal.prototype, key, signal);
+  };
+  for (const key of ["aborted", "reason", "throwIfAborted"] as const)
+    Object.defineProperty(signal, key, { get: read(key), configurable: true });
+}

@@ -32,6 +32,11 @@ function plainStep(completionId: number, name: string): Command {
   return { ...step(completionId, name), hasNoUndo: true };
 }
 
+function fromOlderSdk(command: Command): Command {
+  const { cancelsBefore: _, ...rest } = command;
+  return rest;
+}
+
 function ran(completionId: number): Notification {
   return { type: MessageType.RunCompletion, completionId, result: { kind: "value", value: encodeValue(1) } };
 }
@@ -127,6 +132,16 @@ describe("a failure after a cancellation", () => {
     assert.equal(failureIn(await engine.attempt()).code, 409);
     assert.deepEqual(undone, ["b 1", "a 1"]);
   });
+
+  for (const name of ["edit", ""]) {
+    test(`does not mistake a step of the handler for the undo of ${JSON.stringify(name)}`, async () => {
+      const { engine } = replay(
+        (ctx) => undoable(ctx, name, []).then(() => Promise.reject(new Error("new bug"))),
+        [INPUT, step(1, name), ran(1), plainStep(2, "undo the last edit"), ran(2), step(3, "pay"), CANCEL],
+      );
+      assert.match(errorIn(await engine.attempt()).message, /new bug\n.*before step "pay"/);
+    });
+  }
 
   test("includes a journal mismatch, under the same condition", async () => {
     const undone: string[] = [];
@@ -229,8 +244,16 @@ describe("a cancellation that arrives while the handler awaits no operation", ()
     assert.equal(failureIn(await engine.attempt()).code, 409);
     const uncancelled = drive(handler).engine;
     await uncancelled.attempt();
-    const call = uncancelled.commands[1] as Command;
+    const call = fromOlderSdk(uncancelled.commands[1] as Command);
     assert.equal(valueOf(await replay(handler, [INPUT, CANCEL, call]).engine.attempt()), "x");
+  });
+
+  test("rejects a first call that was in flight when the cancellation was recorded", async () => {
+    const handler: Handler = (ctx) => rounds().then(() => ctx.call(echo.back, "x"));
+    const uncancelled = drive(handler).engine;
+    await uncancelled.attempt();
+    const { engine } = replay(handler, [INPUT, CANCEL, uncancelled.commands[1] as Command]);
+    assert.equal(failureIn(await engine.attempt()).code, 409);
   });
 
   test("undoes a first step that was in flight when the cancellation was recorded", async () => {
@@ -244,7 +267,80 @@ describe("a cancellation that arrives while the handler awaits no operation", ()
   });
 });
 
+describe("the idempotency key of an undo step whose command a crash has lost", () => {
+  const pay = (ctx: Context, keys: string[], run: () => unknown = () => 1): Promise<unknown> =>
+    ctx.run("pay", run, { undo: (_, { idempotencyKey }) => void keys.push(idempotencyKey) });
+
+  test("is kept if only the first run read ctx.cancelSignal", async () => {
+    const keys: string[] = [];
+    const handler: Handler = (ctx) =>
+      pay(ctx, keys, () => delay(3_600_000, undefined, { signal: ctx.cancelSignal }));
+    const { engine } = drive(handler, { engine: { signals: [CANCEL] } });
+    await engine.attempt();
+    await replay(handler, engine.journal.slice(0, 3)).engine.attempt();
+    assert.deepEqual(keys, [keys[0], keys[0]]);
+  });
+
+  test("is kept if only one of the attempts fails outside a step", async () => {
+    const keys: string[] = [];
+    for (const fails of [true, false]) {
+      const handler: Handler = async (ctx) => {
+        await pay(ctx, keys);
+        if (fails) throw new Error("transient");
+        await ctx.signal("never");
+      };
+      await replay(handler, [
+        INPUT,
+        { ...step(1, "pay"), cancelsBefore: 0 },
+        ran(1),
+        CANCEL,
+      ]).engine.attempt();
+    }
+    assert.deepEqual(keys, [keys[0], keys[0]]);
+  });
+
+  test("is kept if the cancellation arrives after the crash", async () => {
+    const keys: string[] = [];
+    const handler: Handler = (ctx) => pay(ctx, keys).then(() => Promise.reject(new TerminalError("no")));
+    const { engine } = drive(handler);
+    await engine.attempt();
+    await replay(handler, [...engine.journal.slice(0, 3), CANCEL]).engine.attempt();
+    assert.deepEqual(keys, [keys[0], keys[0]]);
+  });
+
+  test("is the one that an older SDK used", async () => {
+    const keys: string[] = [];
+    const handler: Handler = (ctx) => pay(ctx, keys).then(() => ctx.signal("never"));
+    await replay(handler, [INPUT, step(1, "pay"), ran(1), CANCEL]).engine.attempt();
+    assert.match(keys.join(), /^\w+:2$/);
+  });
+});
+
 describe("ctx.cancelSignal", () => {
+  test("aborts while a draining attempt whose handler has failed waits for its steps", async () => {
+    const failure = Promise.withResolvers<never>();
+    let signal: AbortSignal | undefined;
+    const { engine } = replay(
+      (ctx) => {
+        signal = ctx.cancelSignal;
+        return Promise.all([
+          ctx.run("slow", () => new Promise(() => {}), { undo: () => {} }),
+          failure.promise,
+        ]);
+      },
+      [INPUT],
+    );
+    const session = engine.begin();
+    await rounds();
+    session.receive({ type: MessageType.SuspendRequest, drains: true });
+    failure.reject(new Error("bug"));
+    await rounds();
+    assert.equal(signal?.aborted, false);
+    session.receive(CANCEL);
+    await rounds();
+    assert.equal(signal?.aborted, true);
+  });
+
   test("aborts with the error of the interrupted waits, also if it is read afterwards", async () => {
     const { engine } = cancelWhenIdle(async (ctx) => {
       const error = await ctx.signal("never").catch((reason: unknown) => reason);

@@ -23,16 +23,19 @@ import {
 } from "@holdfast/protocol";
 
 import { CancelledError, type TerminalError } from "../errors.ts";
-import { guardedController } from "./abort-listeners.ts";
+import { guardedController, watchReads } from "./abort-listeners.ts";
+import { CancelReceipt } from "./cancel-receipt.ts";
 import type { Commands } from "./commands.ts";
 import { failureOf, handlerError, logCancelledFailure, USER_ERROR } from "./failure.ts";
 import type { Operation, OperationTable } from "./operations.ts";
 import type { Steps } from "./steps.ts";
-import type { Undoable } from "./undo.ts";
+import { undoNamesOf, type Undoable } from "./undo.ts";
 
 interface Queued {
   /** Number of recorded commands that the handler issued before it received this cancellation. */
   commandsBefore: number;
+  /** Number of commands that precede it in the journal. */
+  readonly position: number;
   /** Completion ids of the results that follow this cancellation in the journal. */
   readonly laterResults: Set<number>;
 }
@@ -43,8 +46,6 @@ const IDS_PER_UNDO = 10;
 
 /** Created with the first cancellation or the first use of `ctx.cancelSignal`, because most attempts have neither. */
 export class Cancellations {
-  /** True once a cancellation has been delivered. */
-  isDelivered = false;
   /** The next notification is a cancellation that waits for the replay of the commands before it. */
   isHeld = false;
   /** The handler has failed. The session ends the invocation, and ignores the handler from now on. */
@@ -56,8 +57,10 @@ export class Cancellations {
   readonly #steps: Steps;
   readonly #undoables: readonly Undoable[];
   readonly #queued: Queued[] = [];
-  /** A cancellation was delivered while the handler awaited no operation. The next operation is rejected. */
-  #isPending = false;
+  /** Of the last cancellation that interrupted the handler. */
+  #receipt: CancelReceipt | undefined = undefined;
+  /** Abort listeners are running. Their operations are cleanup: they are not rejected, and leave the cancellation pending. */
+  #isAborting = false;
   #highestSkippedId = 0;
   #controller: AbortController | undefined = undefined;
   #reason: CancelledError | undefined = undefined;
@@ -68,9 +71,7 @@ export class Cancellations {
     this.#steps = steps;
     this.#undoables = undoables;
     steps.cancelledLater = (reason) => {
-      if (!steps.isClosed) return;
-      this.#reason ??= reason;
-      this.#abortSignal();
+      if (steps.isClosed) this.#abortSignal(reason);
     };
   }
 
@@ -81,8 +82,14 @@ export class Cancellations {
     return this.#queued.length > 0;
   }
 
+  /** True once a cancellation has been delivered. */
+  get isDelivered(): boolean {
+    return this.#commands.cancels > 0;
+  }
+
   enqueue(): void {
-    this.#queued.push({ commandsBefore: this.#commands.recorded, laterResults: new Set() });
+    const position = this.#commands.recorded;
+    this.#queued.push({ commandsBefore: position, position, laterResults: new Set() });
   }
 
   /**
@@ -95,9 +102,12 @@ export class Cancellations {
     if (!isCommandType(message.type)) {
       if ("completionId" in message) last.laterResults.add(message.completionId);
     } else if (last.commandsBefore === this.#commands.recorded - 1) {
-      const { isAlongside, afterResult } = message as Command;
-      if (isAlongside === true || (afterResult !== undefined && !last.laterResults.has(afterResult)))
-        last.commandsBefore += 1;
+      const { cancelsBefore, isAlongside, afterResult } = message as Command;
+      const wasInFlight =
+        cancelsBefore === undefined
+          ? isAlongside === true || (afterResult !== undefined && !last.laterResults.has(afterResult))
+          : cancelsBefore < this.#queued.length;
+      if (wasInFlight) last.commandsBefore += 1;
     }
   }
 
@@ -107,40 +117,53 @@ export class Cancellations {
     return this.isHeld;
   }
 
+  /**
+   * Call when the replay is stuck. Returns true if that ends a hold. An older SDK whose replay delivered a cancellation early marked
+   * the next command like one that was in flight.
+   */
+  releases(): boolean {
+    const next = this.#queued[0];
+    if (!this.isHeld || next === undefined || this.#commands.replayed < next.position) return false;
+    next.commandsBefore = this.#commands.replayed;
+    return true;
+  }
+
   /** Returns the outcome that waited for this delivery, if there is one. */
   dequeue(): CancelledError | undefined {
     const { waitingOutcome } = this;
     this.#queued.shift();
-    this.isDelivered = true;
+    this.#commands.cancels += 1;
     this.waitingOutcome = undefined;
     return waitingOutcome;
   }
 
   /** Rejects the operations in flight, and aborts their steps and the signal. */
   interrupt(): void {
-    const isIdle = this.#operations.awaited().length === 0;
     const error = new CancelledError();
-    for (const operation of this.#operations.unsettled()) {
-      operation.isCancelled = true;
-      operation.reject(error);
-    }
+    const { turns } = this.#steps.environment;
+    this.#receipt = new CancelReceipt(error, this.#operations, turns, this.#controller !== undefined);
+    this.#isAborting = true;
     this.#steps.drop(error);
-    this.#reason ??= error;
-    // Operations that abort listeners start are cleanup: they are not rejected, and do not use up a pending cancellation.
-    this.#abortSignal();
-    this.#isPending = isIdle && !this.isEnding;
+    this.#abortSignal(error);
+    this.#isAborting = false;
+    if (this.isEnding) this.#receipt = undefined;
   }
 
   /** `ctx.cancelSignal`. */
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
       this.#controller = guardedController(this.#steps);
+      watchReads(this.#controller.signal, (takesReason) => {
+        // The function of a step does not run in a replay.
+        if (!this.#steps.isInside) this.#receipt?.signalRead(takesReason);
+      });
       this.#abortSignal();
     }
     return this.#controller.signal;
   }
 
-  #abortSignal(): void {
+  #abortSignal(reason?: CancelledError): void {
+    this.#reason ??= reason;
     if (this.#controller === undefined || this.#reason === undefined) return;
     this.#steps.cancelReason = this.#reason;
     this.#controller.abort(this.#reason);
@@ -148,17 +171,7 @@ export class Cancellations {
 
   /** Rejects a new operation if a cancellation is pending. Returns true if its command must not be issued. */
   rejects(operation: Operation): boolean {
-    if (!this.#isPending) return false;
-    const { kind, awaits } = operation;
-    const recorded = this.#commands.peek();
-    // The command was in flight when the cancellation arrived, so it is in the journal.
-    const isRecorded =
-      awaits.kind === "completion" && recorded !== undefined && completionIdsOf(recorded).includes(awaits.id);
-    // The id of a call leaves the cancellation to the call itself. Older SDKs did not, and recorded the call.
-    this.#isPending = kind === "call id" && !isRecorded;
-    operation.isCancelled = true;
-    operation.reject(new CancelledError());
-    return !isRecorded || kind === "call id";
+    return !this.#isAborting && this.#receipt?.rejects(operation, this.#commands.peek()) === true;
   }
 
   /**
@@ -203,9 +216,13 @@ export class Cancellations {
     this.isEnding = true;
     this.#skipUnreached();
     this.#steps.drop(outcome);
-    if (this.isDelivered) return outcome;
-    this.waitingOutcome = outcome;
-    return undefined;
+    if (!this.isDelivered) {
+      this.waitingOutcome = outcome;
+      return undefined;
+    }
+    // If the handler failed before the delivery, nothing has aborted the signal, and its steps may be waiting for that.
+    this.#abortSignal(outcome);
+    return outcome;
   }
 
   /** True if the next recorded command is an undo step. */
@@ -214,8 +231,11 @@ export class Cancellations {
     return recorded !== undefined && this.#isUndo(recorded);
   }
 
-  /** The output of an attempt that was lost before its end, if it takes precedence over the outcome of this attempt. */
-  recordedOutput(): OutputCommand | undefined {
+  /**
+   * Skips the commands that a failed handler has not reached. Returns the output of an attempt that was lost before its end, if it
+   * takes precedence over the outcome of this attempt.
+   */
+  skipToRecordedOutput(): OutputCommand | undefined {
     this.#skipUnreached();
     const recorded = this.#commands.peek();
     return recorded?.type === MessageType.Output && (this.isEnding || this.#steps.hasBegunUndo)
@@ -223,25 +243,40 @@ export class Cancellations {
       : undefined;
   }
 
-  /** Call before each undo step, with the last completion id used and that of the step to undo. Returns the id before its own. */
-  idBeforeUndo(lastId: number, undoneId: number): number {
+  /**
+   * Call before each undo step, with the last completion id used and that of the step to undo. Skips the commands that a failed
+   * handler has not reached, and returns the id before that of the undo step.
+   */
+  skipToUndo(lastId: number, undoneId: number): number {
     this.#skipUnreached();
     const recorded = this.#commands.peek();
-    if (recorded === undefined) {
-      this.#isPending = false;
-      // A step may have run although a crash lost its command, and this attempt may have stopped short of that step. The next
-      // free id, and with it the idempotency key, would then be that of another step. So the id follows from the step to undo.
-      const mayHaveStoppedShort = this.isEnding || this.#steps.cancelReason !== undefined;
-      const isDerived = this.#steps.hasBegunUndo ? lastId > UNDO_IDS_FROM : mayHaveStoppedShort;
-      if (!isDerived) return Math.max(lastId, this.#highestSkippedId);
-      const first = UNDO_IDS_FROM + undoneId * IDS_PER_UNDO;
-      return lastId > first && lastId < first + IDS_PER_UNDO ? lastId : first;
-    }
-    const isRun = recorded.type === MessageType.Run;
+    const isRun = recorded?.type === MessageType.Run;
     // Older SDKs let a pending cancellation reject the first undo step, which then used a completion id and left no command.
-    if (isRun && (recorded.hasNoUndo === true || recorded.completionId === lastId + 1))
-      this.#isPending = false;
-    return isRun && this.#isUndo(recorded) && !this.#isPending ? recorded.completionId - 1 : lastId;
+    const wasRejected =
+      this.#receipt?.isPendingForOlderSdk === true &&
+      recorded !== undefined &&
+      recorded.cancelsBefore === undefined &&
+      !(isRun && recorded.completionId === lastId + 1);
+    if (wasRejected) return lastId;
+    this.#receipt = undefined;
+    if (recorded === undefined) return this.#idBeforeNewUndo(lastId, undoneId);
+    return isRun && this.#isUndo(recorded) ? recorded.completionId - 1 : lastId;
+  }
+
+  /**
+   * A crash can lose the command of a step that has run, and the next attempt may stop at another point. The next free id, and with
+   * it the idempotency key, would then differ. So after a cancellation, the id of an undo step follows from the step to undo.
+   *
+   * The next free id remains where a lost undo step may have used it: if the handler threw a TerminalError before the delivery, or
+   * if an older SDK began the invocation.
+   */
+  #idBeforeNewUndo(lastId: number, undoneId: number): number {
+    const isDerived = this.#steps.hasBegunUndo
+      ? lastId > UNDO_IDS_FROM
+      : this.isEnding || (this.isDelivered && !this.#commands.beganOnOlderSdk);
+    if (!isDerived) return Math.max(lastId, this.#highestSkippedId);
+    const first = UNDO_IDS_FROM + undoneId * IDS_PER_UNDO;
+    return lastId > first && lastId < first + IDS_PER_UNDO ? lastId : first;
   }
 
   /** Recorded commands of the handler that the code has not repeated. Recorded undo steps and the output follow them. */
@@ -251,12 +286,12 @@ export class Cancellations {
     );
   }
 
-  /** A handler may give one of its own steps a name with the prefix of undo steps, so the rest of the name is checked too. */
+  /** A handler may give one of its own steps a name with the prefix of undo steps, so the whole name is compared. */
   #isUndo({ type, name = "" }: Command): boolean {
     return (
       type === MessageType.Run &&
       isUndoName(name) &&
-      this.#undoables.some(({ step }) => name.endsWith(step.name.toWellFormed()))
+      this.#undoables.some((undoable) => undoNamesOf(undoable).includes(name))
     );
   }
 

@@ -18,6 +18,10 @@ import { mismatchError, type Mismatch } from "./mismatch.ts";
 export type IssuedCommand = Exclude<Command, InputCommand>;
 
 export class Commands {
+  /** Number of cancellations that have been delivered. */
+  cancels = 0;
+  /** The first command was recorded by an SDK that does not set `cancelsBefore`. */
+  beganOnOlderSdk = false;
   readonly #start: StartMessage;
   readonly #environment: Environment;
   readonly #callSites: CallSites;
@@ -37,6 +41,7 @@ export class Commands {
 
   /** Adds a recorded command of the journal. */
   load(command: Command): void {
+    if (this.#recorded.length === 0) this.beganOnOlderSdk = command.cancelsBefore === undefined;
     this.#recorded.push(command);
   }
 
@@ -87,13 +92,15 @@ export class Commands {
     return this.#recorded[this.#next];
   }
 
-  /** Counts a new command, and adds the fields that restarts and operators read. */
+  /** Counts a new command, and adds the fields that replays, restarts and operators read. */
   add(command: IssuedCommand, entry: Entry | undefined): void {
     const delivered = this.#delivered;
     this.#delivered = undefined;
     this.#index += 1;
     if (delivered === undefined) (command as { isAlongside?: true }).isAlongside = true;
     else if (delivered > 0) (command as { afterResult?: number }).afterResult = delivered;
+    if (delivered === 0 || this.cancels > 0)
+      (command as { cancelsBefore?: number }).cancelsBefore = this.cancels;
     if (this.#environment.callSites && entry !== undefined) addCallSite(command, this.#callSites, entry);
     const hash = inputHash(command);
     if (hash !== undefined) (command as { inputHash?: number }).inputHash = hash;

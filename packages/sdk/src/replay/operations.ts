@@ -9,6 +9,12 @@ import {
 
 import { excuseError } from "./async-contexts.ts";
 import { AttemptOver } from "./failure.ts";
+import { queueMicrotask } from "./turns.ts";
+
+/** Counts the operations whose outcome the handler has received. */
+interface Receipts {
+  count: number;
+}
 
 /**
  * A native promise that knows whether anything awaits it. A plain promise cannot tell the two cases apart: "suspend until this is
@@ -18,6 +24,9 @@ export class DurablePromise<Value> extends Promise<Value> {
   /** Whether `then` was called: by await, by a combinator, or by hand. */
   awaited = false;
   onAwaited: (() => void) | undefined = undefined;
+  /** The outcomes that the handler has received, and their number when this promise was last awaited. */
+  receipts: Receipts | undefined = undefined;
+  receiptsBefore = 0;
 
   /** `then` and the combinators return plain promises, which need no such flag. */
   static override get [Symbol.species](): PromiseConstructor {
@@ -30,6 +39,7 @@ export class DurablePromise<Value> extends Promise<Value> {
     onRejected?: ((reason: unknown) => Rejected | PromiseLike<Rejected>) | null,
   ): Promise<Fulfilled | Rejected> {
     this.awaited = true;
+    this.receiptsBefore = this.receipts?.count ?? 0;
     this.onAwaited?.();
     return super.then(onFulfilled, onRejected);
   }
@@ -83,6 +93,8 @@ export class Operation<Value = unknown> {
   readonly name: string;
   readonly awaits: Awaited;
   readonly promise: DurablePromise<Value>;
+  /** The promise that the handler holds: `promise`, unless the SDK awaits that one itself. See `wrap`. */
+  exposed: DurablePromise<unknown>;
   isSettled = false;
   /** Round in which the operation began. Nothing was delivered between operations of the same round. */
   round = 0;
@@ -107,6 +119,27 @@ export class Operation<Value = unknown> {
       this.#resolve = resolve;
       this.#reject = reject;
     });
+    this.exposed = this.promise;
+  }
+
+  /** Like `promise.then`, but the operation receives a cancellation for the handler only if the handler awaits the result. */
+  wrap<Wrapped>(convert: (value: Value) => Wrapped | Promise<Wrapped>): Promise<Wrapped> {
+    const { onAwaited, receipts } = this.promise;
+    this.promise.onAwaited = undefined;
+    const wrapped = new DurablePromise<Wrapped>((resolve, reject) => {
+      const settle = (value: Value): void => {
+        try {
+          resolve(convert(value));
+        } catch (error) {
+          reject(error);
+        }
+      };
+      this.promise.then(settle, reject);
+    });
+    wrapped.onAwaited = onAwaited;
+    wrapped.receipts = receipts;
+    this.exposed = wrapped;
+    return wrapped;
   }
 
   /** Settles with the result in a notification. Later ones are ignored. */
@@ -136,6 +169,7 @@ export class Operation<Value = unknown> {
     if (this.isSettled) return;
     this.isSettled = true;
     this.#resolve(value);
+    this.#countReceipt();
   }
 
   /** Nothing needs the result any more: the promise never settles, and does not keep the attempt from suspending. */
@@ -149,6 +183,15 @@ export class Operation<Value = unknown> {
     excuseRejection(this.promise);
     excuseError(error);
     this.#reject(error);
+    this.#countReceipt();
+  }
+
+  #countReceipt(): void {
+    const { receipts, awaited } = this.exposed;
+    if (receipts === undefined) return;
+    if (awaited) receipts.count += 1;
+    // Deferred, so that the other promises of the same `Promise.race` are awaited first.
+    else this.exposed.onAwaited = () => queueMicrotask(() => void (receipts.count += 1));
   }
 }
 
@@ -166,6 +209,7 @@ export class OperationTable {
   readonly named = new NamedSignals();
   /** Number of the present round. Every delivery starts a new one. */
   round = 0;
+  readonly receipts: Receipts = { count: 0 };
   /** Results that arrived before the code issued their operation. */
   readonly #earlyCompletions = new Map<number, NotificationResult>();
   readonly #earlySignals = new Map<number, Result>();
@@ -182,6 +226,7 @@ export class OperationTable {
     if (this.#live.length >= this.#pruneAt) this.#prune();
     this.#live.push(operation);
     operation.round = this.round;
+    operation.promise.receipts = this.receipts;
     const { awaits } = operation;
     if (awaits.kind === "completion") this.#addCompletion(awaits.id, operation);
     else if (awaits.kind === "signal") this.#addSignal(awaits.index, operation);

@@ -456,8 +456,8 @@ export class Session implements SdkEnd {
   }
 
   /**
-   * Starts an operation with a command of its own. It is rejected at once if a cancel has been waiting for the handler's next
-   * wait, and never settles if the attempt has ended.
+   * Starts an operation with a command of its own. It is rejected immediately if a cancellation is pending, and
+   * never settles if the attempt has ended.
    */
   request<Value>(
     kind: OperationKind,
@@ -581,6 +581,7 @@ export class Session implements SdkEnd {
       if (recorded === undefined) return;
       const waitsFor = this.#operations.awaited().map(describeOperation).join(", ");
       if (waitsFor === "") this.#beginGrace();
+      else if (this.#cancellations?.releases() === true) this.#continueDeliveries();
       else this.#fail(this.#commands.mismatch(recorded, { waitsFor }));
     });
   }
@@ -626,12 +627,11 @@ export class Session implements SdkEnd {
   }
 
   #cancel(): void {
-    const waitingOutcome = this.#cancels.dequeue();
+    const outcome = this.#cancels.dequeue();
     if (this.#failure !== undefined) this.#fail(this.#failure);
-    if (this.#isFinishing && waitingOutcome === undefined) return; // Undo functions and the like are not interrupted.
+    if (this.#isFinishing && outcome === undefined) return; // Undo functions and the like are not interrupted.
     this.#cancels.interrupt();
-    if (waitingOutcome !== undefined)
-      this.#failTerminally(waitingOutcome).catch((error) => this.failWith(error));
+    if (outcome !== undefined) this.#failTerminally(outcome).catch((error) => this.failWith(error));
   }
 
   /** Ends a cancelled invocation whose handler has failed, possibly before it was called. */
@@ -714,11 +714,11 @@ export class Session implements SdkEnd {
 
   async #failTerminally(error: TerminalError): Promise<void> {
     this.#forgetWaits();
-    const recorded = this.#cancellations?.recordedOutput();
+    const recorded = this.#cancellations?.skipToRecordedOutput();
     if (recorded !== undefined) return this.#output(recorded.result);
     const notUndone = await undoAll(this.#undoables, this.values, (step, name, run, options) => {
       if (!this.#isCancelled) return this.run(name, run, options, undefined, step);
-      this.#lastCompletionId = this.#cancels.idBeforeUndo(this.#lastCompletionId, step.completionId);
+      this.#lastCompletionId = this.#cancels.skipToUndo(this.#lastCompletionId, step.completionId);
       this.#checkReplayWhenQuiet(); // The last recorded commands may have been skipped.
       return this.run(name, run, options, undefined, step);
     });
@@ -734,8 +734,8 @@ export class Session implements SdkEnd {
 
   #output(result: Result): void {
     const { beforeOutput } = this;
-    const recorded = this.#cancellations?.recordedOutput();
-    // A recorded step is a mismatch. A cancellation then runs the undo steps, which need what `beforeOutput` removes.
+    const recorded = this.#cancellations?.skipToRecordedOutput();
+    // If a step is recorded here, the output is a mismatch and the undo steps follow. They need the rows that `beforeOutput` deletes.
     if (beforeOutput === undefined || (this.#isCancelled && this.peekRecorded()?.type === MessageType.Run)) {
       if (this.issue(recorded ?? { type: MessageType.Output, result }) !== undefined) this.#complete();
     } else {

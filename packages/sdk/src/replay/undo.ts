@@ -17,6 +17,9 @@ export type RunUndoStep = (
 /** Key of an undo that runs its steps itself, as that of a transaction does. All installed copies of the SDK share it. */
 export const OWN_STEPS: unique symbol = Symbol.for("holdfast.undo-steps");
 
+/** Begins the name of the step that takes a ticket for the undo of a transaction. */
+export const UNDO_TICKET_PREFIX = `${UNDO_PREFIX}ticket: `;
+
 export type StepUndo =
   | NonNullable<RunOptions<unknown>["undo"]>
   | { readonly [OWN_STEPS]: (runStep: RunUndoStep) => Promise<unknown> };
@@ -31,6 +34,12 @@ interface DoneStep {
 export interface Undoable<Step = DoneStep> {
   readonly step: Step;
   readonly undo: StepUndo;
+}
+
+/** The recorded names of the steps that undo this one. The undo of a transaction takes a ticket first. */
+export function undoNamesOf({ step, undo }: Undoable): string[] {
+  const name = step.name.toWellFormed();
+  return OWN_STEPS in undo ? [UNDO_PREFIX + name, UNDO_TICKET_PREFIX + name] : [UNDO_PREFIX + name];
 }
 
 /** Undoes steps, the last one first. Resolves with a line for each step whose undo function threw a TerminalError. */

@@ -13,7 +13,7 @@ import type { CheckDurable } from "../durable.ts";
 import { shown, UsageError } from "../errors.ts";
 import { DurablePromise } from "../replay/operations.ts";
 import type { Session } from "../replay/session.ts";
-import { OWN_STEPS, type RunUndoStep, type StepUndo } from "../replay/undo.ts";
+import { OWN_STEPS, UNDO_TICKET_PREFIX, type RunUndoStep, type StepUndo } from "../replay/undo.ts";
 import { ISOLATION_LEVELS, type Database, type IsolationLevel, type TransactionOf } from "./database.ts";
 import { driverOf } from "./drivers/driver-of.ts";
 import { callFunction, type TransactionPlan } from "./function-call.ts";
@@ -195,7 +195,7 @@ function undoOf(plan: Plan, one: Try, given: NonNullable<Options["undo"]>): Step
   };
   const steps = async (runStep: RunUndoStep): Promise<void> => {
     await withTicket({ ...plan, name: UNDO_PREFIX + name, prepare }, limits, {
-      issue: (run) => runStep(`${UNDO_PREFIX}ticket: ${name}`, run, limits),
+      issue: (run) => runStep(UNDO_TICKET_PREFIX + name, run, limits),
       use: (run) => runStep(UNDO_PREFIX + name, run, { ...limits, asksAfterTimeout: true }),
     });
   };

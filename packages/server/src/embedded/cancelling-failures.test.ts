@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import { setImmediate } from "node:timers/promises";
 
 import { handler, object, PauseError, service, workflow, type Context } from "@holdfast/sdk";
 
@@ -93,3 +94,36 @@ it("a failure that is in flight when the cancellation arrives does not back off"
   await engine.settle();
   assert.equal(statusOf(engine, job.invocationId), "completed");
 });
+
+for (const order of ["before", "after"] as const) {
+  it(`a step that begins just ${order} a pause is undone if it has run`, async () => {
+    const [waiting, gate] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const effects = { run: 0, undone: 0 };
+    let pause: (() => void) | undefined;
+    const shop = service("shop", {
+      buy: async (ctx: Context) => {
+        waiting.resolve();
+        await (ctx.attempt === 1 ? gate.promise : setImmediate());
+        const run = (): void => {
+          effects.run += 1;
+          pause?.();
+        };
+        await ctx.run("reserve", run, { undo: () => void (effects.undone += 1) });
+        await ctx.signal("never");
+      },
+    });
+    await using engine = await createTestEngine({ services: [shop], log });
+    const handle = await engine.send(shop.buy);
+    await waiting.promise;
+    const paused = Promise.withResolvers<unknown>();
+    const request = (): void => paused.resolve(handle.act("pause"));
+    if (order === "before") pause = request;
+    else request();
+    await new Promise((resolve) => process.nextTick(resolve));
+    gate.resolve();
+    await paused.promise;
+    await handle.cancel();
+    await assert.rejects(handle.attach(), CANCELLED);
+    assert.equal(effects.undone, effects.run);
+  });
+}

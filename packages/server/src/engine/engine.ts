@@ -212,6 +212,7 @@ export class Engine implements EngineAccess {
   }
 
   propose(body: RecordBody, documents?: readonly DocumentChange[]): Promise<Outcome> {
+    if (body.kind === "pause") this.#beforePause(body.id);
     const outcome = this.#processor.propose(body, documents);
     return this.#tracer === undefined ? outcome : this.#tracer.proposing(body, outcome);
   }
@@ -222,6 +223,7 @@ export class Engine implements EngineAccess {
     urgency?: Urgency,
     documents?: readonly DocumentChange[],
   ): void {
+    if (body.kind === "pause") this.#beforePause(body.id);
     const tracer = this.#tracer;
     const told =
       tracer === undefined
@@ -231,6 +233,16 @@ export class Engine implements EngineAccess {
             done(outcome);
           };
     this.#processor.submitFromOutside(body, told, urgency, documents);
+  }
+
+  /**
+   * A pause rejects later messages of the attempt, but aborts it only once the pause is durable. A step that began in between would
+   * not be recorded, and a cancellation would not undo it. So no further step begins, and those that have begun are recorded first.
+   */
+  #beforePause(id: string): void {
+    if (this.#processor.refusal !== undefined) return;
+    this.#invoker.askToSuspend(id, true);
+    this.#invoker.flush();
   }
 
   whenDurable(tell: () => void, refuse: (error: HoldfastError) => void): void {

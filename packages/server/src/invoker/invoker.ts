@@ -153,8 +153,8 @@ export class Invoker implements AttemptEffects {
     return this.#awaited.ask(ids.filter(tellsIt).flatMap((id) => this.#attempts.get(id) ?? []));
   }
 
-  askToSuspend(id: string): void {
-    this.#attempts.get(id)?.session?.requestSuspend();
+  askToSuspend(id: string, drains = false): void {
+    this.#attempts.get(id)?.session?.requestSuspend(drains);
   }
 
   #silent(): readonly string[] {

@@ -86,9 +86,9 @@ describe("an attempt that was given up", () => {
     await using played = await puppetWorld();
     const { puppets, world, id } = played;
     const zombie = await puppets.session(1);
-    // In one turn: its messages are taken in, the invocation goes on elsewhere, and then they are handed over.
-    for (const message of LAST_WORDS) zombie.receive(message);
+    // In one turn: its messages arrive just after the pause, the invocation resumes, and then they are proposed.
     const paused = world.request({ kind: "pause", id });
+    for (const message of LAST_WORDS) zombie.receive(message);
     const resumed = world.request({ kind: "resume", id, deployment: undefined });
     await Promise.all([paused, resumed]);
     await puppets.session(2);

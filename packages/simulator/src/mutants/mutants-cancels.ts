@@ -3,6 +3,7 @@
 import type { Mutant } from "./mutant.ts";
 
 const CANCELLATIONS = "packages/sdk/src/replay/cancellations.ts";
+const RECEIPT = "packages/sdk/src/replay/cancel-receipt.ts";
 
 export const cancelMutants: readonly Mutant[] = [
   {
@@ -43,8 +44,24 @@ export const cancelMutants: readonly Mutant[] = [
     theme: "cancels",
     breaks: "A cancellation that found no wait rejects the first undo step.",
     file: CANCELLATIONS,
-    find: "this.#isPending = false;\n      // A step may",
-    replace: "// A step may",
+    find: "if (wasRejected) return lastId;\n    this.#receipt = undefined;",
+    replace: "if (wasRejected) return lastId;",
+  },
+  {
+    name: "race-loser-absorbs-cancellation",
+    theme: "cancels",
+    breaks: "The loser of a race absorbs a cancellation that arrives while the handler waits for a timer.",
+    file: RECEIPT,
+    find: 'awaited.length > 0 ? "uncertain"',
+    replace: 'awaited.length > 0 ? "received"',
+  },
+  {
+    name: "cancellation-thrown-twice",
+    theme: "cancels",
+    breaks: "A cancellation stays pending after the handler has caught it, and rejects the cleanup.",
+    file: RECEIPT,
+    find: "operation.exposed.onAwaited = this.#receive;",
+    replace: "",
   },
   {
     name: "failure-crosses-cancellation",

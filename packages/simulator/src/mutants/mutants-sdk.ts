@@ -166,15 +166,15 @@ export const sdkMutants: readonly Mutant[] = [
   {
     name: "cancel-not-thrown",
     breaks: "A cancel does not interrupt the handler's wait.",
-    file: `${REPLAY}cancellations.ts`,
-    find: "operation.isCancelled = true;\n      operation.reject(error);",
+    file: `${REPLAY}cancel-receipt.ts`,
+    find: "operation.isCancelled = true;\n    operation.reject(this.#error);",
     replace: "operation.isCancelled = true;",
   },
   {
     name: "cleaning-up-interrupted",
     breaks: "A cancel interrupts the undo of steps after a failure.",
     file: `${REPLAY}session.ts`,
-    find: "if (this.#isFinishing && waitingOutcome === undefined) return; // Undo functions and the like are not interrupted.",
+    find: "if (this.#isFinishing && outcome === undefined) return; // Undo functions and the like are not interrupted.",
     replace: "",
   },
   {

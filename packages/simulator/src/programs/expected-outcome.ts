@@ -135,6 +135,7 @@ function endingOfNode(node: Node, place: string): Ending {
     case "broken":
       return { failure: ANY };
     case "flicker":
+    case "late-wait":
     case "library":
     case "unstable":
       return { value: place };

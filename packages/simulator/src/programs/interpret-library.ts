@@ -2,7 +2,7 @@
 
 import { PauseError } from "@holdfast/sdk";
 
-import type { BrokenNode, LibraryNode } from "./program.ts";
+import type { BrokenNode, LateWaitNode, LibraryNode } from "./program.ts";
 import { ledgerStep, note, type Scope } from "./scope.ts";
 
 /** Part of the message of every error that a `broken` node throws. */
@@ -25,6 +25,26 @@ export async function interpretLibrary(scope: Scope, node: LibraryNode, place: s
     }
   }
   if (signal?.aborted === true) throw new Error(`thrown at ${place}: the library was aborted`);
+  return place;
+}
+
+export async function interpretLateWait(
+  { ctx, host }: Scope,
+  node: LateWaitNode,
+  place: string,
+): Promise<string> {
+  const awakeable = node.leaves === "awakeable" ? [ctx.awakeable().promise] : [];
+  const loser = node.leaves === "race-loser" ? [ctx.signal(`never ${place}`)] : [];
+  await Promise.race([...loser, ctx.sleep("1ms")]);
+  const deadline = node.leaves === "awakeable" ? ctx.sleep("6s") : undefined;
+  await host.sleepInStep(node.pauseMs);
+  try {
+    await Promise.race([...awakeable, deadline ?? ctx.sleep("6s")]);
+  } catch (error) {
+    await ctx.sleep("1ms").catch(() => Promise.reject(new Error("the cancellation came twice")));
+    throw error;
+  }
+  if (ctx.cancelSignal.aborted) throw new Error("the cancellation was lost");
   return place;
 }
 

@@ -6,7 +6,12 @@
 import { CancelledError, PauseError, RetryableError, TerminalError } from "@holdfast/sdk";
 
 import { interpretCall, interpretDeadlock, interpretForeign, interpretSend } from "./interpret-calls.ts";
-import { interpretBroken, interpretFlicker, interpretLibrary } from "./interpret-library.ts";
+import {
+  interpretBroken,
+  interpretFlicker,
+  interpretLateWait,
+  interpretLibrary,
+} from "./interpret-library.ts";
 import { increment, touchState } from "./interpret-state.ts";
 import { interpretRun } from "./interpret-steps.ts";
 import {
@@ -106,6 +111,8 @@ async function interpret(scope: Scope, node: Node, place: string): Promise<unkno
       return interpretFlicker(scope, place);
     case "library":
       return interpretLibrary(scope, node, place);
+    case "late-wait":
+      return interpretLateWait(scope, node, place);
     case "unstable":
       return unstable(scope, place);
   }

@@ -69,6 +69,7 @@ type NodeOfKind =
   | ThrowNode
   | BrokenNode
   | LibraryNode
+  | LateWaitNode
   | FlickerNode
   | UnstableNode;
 
@@ -289,6 +290,16 @@ export type LibraryNode = {
   readonly kind: "library";
   readonly errors: "wraps" | "swallows";
   readonly steps: number;
+  readonly pauseMs: number;
+};
+
+/**
+ * Leaves an operation behind, waits for a timer of its own, and then waits in `ctx` with cleanup. It throws an error that no
+ * program may throw if it misses a cancellation, or receives one twice.
+ */
+export type LateWaitNode = {
+  readonly kind: "late-wait";
+  readonly leaves: "race-loser" | "awakeable";
   readonly pauseMs: number;
 };
 

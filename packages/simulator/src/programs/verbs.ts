@@ -92,7 +92,7 @@ export const VERBS = [
 ] as const;
 
 /** Verbs that only the theme "cancels" draws. Coverage does not require them. */
-type CancelVerb = "throw-always" | "throw-on-replay" | "error-wrapped" | "cancel-signal";
+type CancelVerb = "throw-always" | "throw-on-replay" | "error-wrapped" | "cancel-signal" | "late-wait";
 
 export type Verb = (typeof VERBS)[number] | CancelVerb;
 
@@ -150,6 +150,7 @@ export function verbsOf(node: Node): readonly Verb[] {
     case "send-signal":
     case "increment":
     case "overlap":
+    case "late-wait":
     case "loop":
     case "unstable":
       return [node.kind];

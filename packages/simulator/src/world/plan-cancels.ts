@@ -59,6 +59,10 @@ function drawBody(random: Random): Node[] {
   for (let count = random.below(3); count > 0; count--)
     body.push({ ...STEP, undo: random.pick(["done", "slow", "flaky"] as const) });
   if (random.chance(0.3)) body.splice(random.below(body.length + 1), 0, { kind: "flicker" });
+  if (random.chance(0.3)) {
+    const leaves = random.pick(["race-loser", "awakeable"] as const);
+    return [...body, { kind: "late-wait", leaves, pauseMs: random.pick([5, 50, 400]) }];
+  }
   if (random.chance(0.5)) {
     const error = random.pick(["ordinary", "pause"] as const);
     return [...body, { kind: "broken", error, cancelsItself: random.chance(0.2) }];

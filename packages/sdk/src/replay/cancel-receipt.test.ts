@@ -1,0 +1,235 @@
+/** A handler receives a cancellation once, whether it arrives during a wait of `ctx` or during a timer before that wait. */
+import assert from "node:assert/strict";
+import { describe, test } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
+
+import { MessageType, type Command, type JournalMessage } from "@holdfast/protocol";
+
+import type { Context } from "../context.ts";
+import { drive, failureIn, valueOf } from "../testing/drive.ts";
+import { rounds, type FakeEngine } from "../testing/fake-engine.ts";
+import { CANCEL, INPUT } from "../testing/messages.ts";
+import { echo } from "../testing/replay-programs.ts";
+
+type Handler = (ctx: Context) => Promise<unknown>;
+
+const HOUR_MS = 3_600_000;
+
+/** A promise that is not from `ctx`. A replay delivers its cancellation before this resolves. */
+const timer = (): Promise<void> => rounds(2);
+
+function replay(handler: Handler, journal: readonly JournalMessage[]): FakeEngine {
+  return drive(handler, { engine: { journal }, environment: { timers: { set: () => () => {} } } }).engine;
+}
+
+/** Completes what it can, and cancels the invocation once the handler has passed its timers. */
+async function cancelLive(handler: Handler): Promise<FakeEngine> {
+  let idle = 0;
+  const choose = (ready: readonly JournalMessage[]): number | undefined => {
+    const other = ready.findIndex((one) => one !== CANCEL);
+    idle = other >= 0 ? 0 : idle + 1;
+    return other >= 0 ? other : idle > 3 && ready.length > 0 ? 0 : undefined;
+  };
+  const { engine } = drive(handler, { engine: { signals: [CANCEL], choose } });
+  await engine.attempt();
+  return engine;
+}
+
+function withCleanup(wait: Handler, beforeCleanup?: () => Promise<void>): Handler {
+  return (ctx) =>
+    wait(ctx).catch(async () => {
+      await beforeCleanup?.();
+      await ctx.run("release", () => {});
+      if (beforeCleanup === undefined) await ctx.sleep("1s");
+      return "cleaned up";
+    });
+}
+
+function namesOf({ commands }: FakeEngine): string[] {
+  return commands.map((one) => `${one.type} ${one.name} ${"completionId" in one ? one.completionId : ""}`);
+}
+
+const afterRace =
+  (loser: "first" | "last"): Handler =>
+  async (ctx) => {
+    await timer();
+    const starts = [() => ctx.signal("early"), () => ctx.sleep("1s")];
+    await Promise.race((loser === "last" ? starts.toReversed() : starts).map((start) => start()));
+    await timer();
+    await ctx.signal("never");
+  };
+
+const awakeableAfterTimer: Handler = async (ctx) => {
+  const { promise } = ctx.awakeable();
+  await ctx.run("ask", () => {});
+  await timer();
+  await promise;
+};
+
+const waits: Readonly<Record<string, Handler>> = {
+  "a signal after a race that a signal lost": afterRace("first"),
+  "a signal after a race whose loser began last": afterRace("last"),
+  "the loser of a race": async (ctx) => {
+    const signal = ctx.signal("never");
+    await Promise.race([signal, ctx.sleep("1s")]);
+    await timer();
+    await signal;
+  },
+  "an awakeable that it created before": awakeableAfterTimer,
+  "any of two signals": (ctx) => timer().then(() => Promise.any([ctx.signal("a"), ctx.signal("b")])),
+  "two signals that it catches separately": (ctx) =>
+    timer().then(() => Promise.any([ctx.signal("a").catch(Promise.reject.bind(Promise)), ctx.signal("b")])),
+  "a timer with ctx.cancelSignal": (ctx) => delay(HOUR_MS, undefined, { signal: ctx.cancelSignal }),
+  "a timer with ctx.cancelSignal after another timer": (ctx) =>
+    timer().then(() => delay(HOUR_MS, undefined, { signal: ctx.cancelSignal })),
+  "timers, and checks ctx.cancelSignal between them": async (ctx) => {
+    for (;;) await timer().then(() => ctx.cancelSignal.throwIfAborted());
+  },
+  "the rest of a Promise.all": (ctx) => Promise.all([ctx.signal("never"), ctx.run("a", () => {})]),
+};
+
+describe("the first run and every replay clean up once", () => {
+  for (const [name, wait] of Object.entries(waits)) {
+    for (const beforeCleanup of [undefined, timer]) {
+      test(`if the handler awaits ${name}${beforeCleanup ? ", and a timer precedes the cleanup" : ""}`, async () => {
+        const handler = withCleanup(wait, beforeCleanup);
+        const live = await cancelLive(handler);
+        assert.equal(live.end && valueOf(live.end), "cleaned up");
+        for (let length = live.journal.indexOf(CANCEL) + 1; length <= live.journal.length; length++) {
+          const engine = replay(handler, live.journal.slice(0, length));
+          assert.equal(valueOf(await engine.attempt()), "cleaned up", `from ${length}`);
+          assert.deepEqual(namesOf(engine), namesOf(live));
+        }
+      });
+    }
+  }
+});
+
+test("an awakeable that is awaited after a step has not lost a race, so the cleanup may sleep", async () => {
+  const { end } = await cancelLive(async (ctx) => {
+    await awakeableAfterTimer(ctx).catch(timer);
+    await ctx.sleep("1s");
+    return "cleaned up";
+  });
+  assert.equal(end && valueOf(end), "cleaned up");
+});
+
+test("a signal that is derived from ctx.cancelSignal does not reject the cleanup", async () => {
+  const handler = withCleanup((ctx) =>
+    delay(HOUR_MS, undefined, { signal: AbortSignal.any([ctx.cancelSignal]) }),
+  );
+  assert.equal(valueOf(await replay(handler, [INPUT, CANCEL]).attempt()), "cleaned up");
+});
+
+test("an abort listener that starts a step leaves the cancellation pending", async () => {
+  const handler: Handler = async (ctx) => {
+    ctx.cancelSignal.addEventListener("abort", () => void ctx.run("notify", () => {}));
+    await timer();
+    await ctx.run("charge", () => assert.fail());
+  };
+  assert.equal(failureIn(await replay(handler, [INPUT, CANCEL]).attempt()).code, 409);
+});
+
+test("a handler that has only checked ctx.cancelSignal runs its steps, and its next wait throws", async () => {
+  const handler: Handler = async (ctx) => {
+    await timer();
+    if (ctx.cancelSignal.aborted) await ctx.run("release", () => {});
+    await ctx.signal("never");
+  };
+  const engine = replay(handler, [INPUT, CANCEL]);
+  assert.deepEqual([failureIn(await engine.attempt()).code, engine.commands[1]?.name], [409, "release"]);
+});
+
+describe("ctx.send with a pending cancellation", () => {
+  const sends = ({ commands }: FakeEngine): number =>
+    commands.filter(({ type }) => type === MessageType.OneWayCall).length;
+
+  test("sends, and leaves the cancellation to the next step if it is not awaited", async () => {
+    const handler: Handler = async (ctx) => {
+      await timer();
+      // The SDK does not report this rejection, but the test runner would.
+      void Promise.prototype.then.call(ctx.send(echo.back, "x"), undefined, () => {});
+      await ctx.run("charge", () => assert.fail());
+    };
+    const first = replay(handler, [INPUT, CANCEL]);
+    assert.deepEqual([failureIn(await first.attempt()).code, sends(first)], [409, 1]);
+    const second = replay(handler, first.journal.slice(0, 3));
+    assert.deepEqual([failureIn(await second.attempt()).code, sends(second)], [409, 1]);
+  });
+
+  test("sends, and throws the cancellation once if it is awaited", async () => {
+    const engine = replay(
+      withCleanup((ctx) => timer().then(() => ctx.send(echo.back, "x"))),
+      [INPUT, CANCEL],
+    );
+    assert.deepEqual([valueOf(await engine.attempt()), sends(engine)], ["cleaned up", 1]);
+  });
+});
+
+describe("the journal of an older SDK replays", () => {
+  const step = (completionId: number, name: string): Command => ({
+    type: MessageType.Run,
+    completionId,
+    name,
+  });
+  const ran = { type: MessageType.RunCompletion, completionId: 1, result: { kind: "void" } } as const;
+
+  test("if the cancellation rejected only the first of two steps", async () => {
+    const engine = replay(
+      async (ctx) => {
+        await timer();
+        const results = await Promise.allSettled([ctx.run("a", () => {}), ctx.run("b", () => {})]);
+        return results.map(({ status }) => status);
+      },
+      [INPUT, CANCEL, step(2, "b")],
+    );
+    assert.deepEqual(valueOf(await engine.attempt()), ["rejected", "fulfilled"]);
+  });
+
+  for (const [times, recorded, outcome] of [
+    ["once", step(2, "release"), "fulfilled"],
+    ["twice", step(3, "refund"), "rejected"],
+  ] as const) {
+    test(`if the cancellation was thrown ${times}`, async () => {
+      const engine = replay(
+        async (ctx) => {
+          await awakeableAfterTimer(ctx).catch(() => {});
+          const [release] = await Promise.allSettled([ctx.run("release", () => {})]);
+          await ctx.run("refund", () => {});
+          return release.status;
+        },
+        [INPUT, step(1, "ask"), ran, CANCEL, recorded],
+      );
+      assert.equal(valueOf(await engine.attempt()), outcome);
+    });
+  }
+
+  test("if its cleanup is marked like a command that was in flight", async () => {
+    const journal = [
+      INPUT,
+      step(1, "ask"),
+      ran,
+      CANCEL,
+      { ...step(2, "release"), isAlongside: true } as const,
+    ];
+    const handler: Handler = async (ctx) => {
+      await ctx.run("ask", () => {});
+      return ctx.signal("never").catch(() => ctx.run("release", () => "released"));
+    };
+    assert.equal(valueOf(await drive(handler, { engine: { journal } }).engine.attempt()), "released");
+  });
+
+  test("if the loser of a race absorbed the cancellation", async () => {
+    const signal = { type: MessageType.Signal, signalName: "late", result: { kind: "void" } } as const;
+    const engine = replay(
+      async (ctx) => {
+        await Promise.race([ctx.signal("early"), ctx.run("a", () => {})]);
+        await timer();
+        await ctx.signal("late");
+        return ctx.run("b", () => "done");
+      },
+      [INPUT, step(1, "a"), ran, CANCEL, signal, step(2, "b")],
+    );
+    assert.equal(valueOf(await engine.attempt()), "done");
+  });
+});
