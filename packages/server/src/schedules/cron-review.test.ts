@@ -47,6 +47,7 @@ test("a rejected expression names its equivalent, which is accepted without a wa
     ["0 0 6 ? * MON-FRI/2 *", { cron: "0 6 * * MON-FRI" }],
     ["0 0 6 1-7 * 7-1", { cron: "0 6 1-7 * +SUN,MON" }],
     ["0 0 6 1-7 * */2", { cron: "0 6 1-7 * +MON,WED,FRI,SUN" }],
+    ["0 30 6 1W * */8", { cron: "30 6 1W * +MON" }],
     ["0 0 12 ? * L", { cron: "0 12 * * SAT" }],
     ["0 6 */2 * MON", { cron: "0 6 */2 * +MON" }],
     ["0 6 1-7 * */7", { cron: "0 6 1-7 * +SUN" }],

@@ -216,9 +216,12 @@ function unsupportedFinding(parts: readonly string[], fields: CronFields, defect
   if (all.some((field) => /(?:^|,)H(?:$|[,/(])|~/.test(field))) return hashedFinding(fields);
   const isQuartzOnly =
     fields.weekday === "L" || (hasQuartzFormat(parts, fields) && fromQuartz(fields) !== undefined);
-  // A range such as "7-1" wraps in Holdfast, but not in Spring.
-  const spring = parts.length === 6 && hasWrappingRange(fields, false) ? fromSpring(fields) : undefined;
-  const translated = isQuartzOnly ? fromQuartz(fields) : (spring ?? fromUnix(fields));
+  const unix = fromUnix(fields);
+  // A range such as "7-1" wraps in Holdfast, but not in Spring. Spring's steps can also match a date that Unix's never match.
+  const isSpring = parts.length === 6 && (hasWrappingRange(fields, false) || readingOf(unix) === undefined);
+  const translated = isQuartzOnly
+    ? fromQuartz(fields)
+    : ((isSpring ? fromSpring(fields) : undefined) ?? unix);
   const reading = readingOf(translated);
   if (reading === undefined) {
     // Report the defect that remains after ranges and steps are written out.
