@@ -16,8 +16,6 @@ export type ListedRow = RowTarget & {
   readonly claim: string | undefined;
   readonly inputBytes: number;
   readonly error: string | undefined;
-  /** The index of waiting rows has it: its column `error` is NULL. */
-  readonly isIndexed: boolean;
 };
 
 export type OutboxRow = ListedRow &
@@ -34,13 +32,32 @@ export type OutboxRow = ListedRow &
 
 export type OutboxCounts = {
   readonly waiting: number;
-  /** Rejected rows, including the final ones. */
+  /** Rejected rows, including the next two kinds. */
   readonly refused: number;
   readonly final: number;
+  /** Rejected by an engine that lacks the handler. Another engine may have it. */
+  readonly unclaimed: number;
   readonly oldestMs: number;
 };
 
+/** The ids above `after`, up to and including `until`. */
+export type IdRange = { readonly after: bigint; readonly until: bigint | undefined };
+
+/** Each id is undefined if the table has too few rows for it. */
+export type IdBounds = {
+  /** The last id of a full page. */
+  readonly pageEnd: bigint | undefined;
+  /** The highest id below the `RECENT_ROWS` newest rows. */
+  readonly belowRecent: bigint | undefined;
+  readonly highest: bigint | undefined;
+};
+
+export const LOWEST_ID = -9223372036854775807n;
+export const WHOLE_TABLE: IdRange = { after: LOWEST_ID, until: undefined };
 export const ROWS_PER_ROUND = 500;
+/** Most rows that a statement reads, however many rejected rows the table has. SQLite runs on the engine's thread. */
+const ROWS_PER_PAGE = 5_000;
+const RECENT_ROWS = 1_000;
 const ERROR_LENGTH = 500;
 
 const NO_ERROR = isBlank("error");
@@ -130,24 +147,54 @@ export class OutboxTable {
     }
   }
 
+  /** The bounds of the page that begins after an id, and of the table. */
+  async bounds(after: bigint): Promise<IdBounds> {
+    const ids = [
+      `WHERE id > ${after} ORDER BY id LIMIT 1 OFFSET ${ROWS_PER_PAGE - 1}`,
+      `ORDER BY id DESC LIMIT 1 OFFSET ${RECENT_ROWS}`,
+      "ORDER BY id DESC LIMIT 1",
+    ].map((which) => `CAST((SELECT id FROM ${this.#table} ${which}) AS ${this.#sql.text})`);
+    const [row = []] = await this.#connection.query(`SELECT ${ids.join(", ")}`);
+    const [pageEnd, belowRecent, highest] = row
+      .map(textOf)
+      .map((id) => (id === undefined ? undefined : BigInt(whole(id))));
+    return { pageEnd, belowRecent, highest };
+  }
+
+  /** Where the first page of a range ends, and the range itself. An open range ends at the table's highest id now, so that a pass ends although the table grows. */
+  async firstPage({ after, until }: IdRange): Promise<{ readonly until: bigint; readonly end: bigint }> {
+    const { pageEnd, highest = LOWEST_ID } = await this.bounds(after);
+    const end = until ?? highest;
+    return { until: pageEnd !== undefined && pageEnd < end ? pageEnd : end, end };
+  }
+
   /** The oldest rows whose `error` is NULL. An index finds them, however many rejected rows the table has. */
   listIndexed(engine: string): Promise<ListedRow[]> {
     return this.#list(engine, "error IS NULL");
   }
 
-  /**
-   * The oldest waiting rows. These include rows with a blank `error`, and unclaimed rows for one of `handlers` that were rejected
-   * because an engine lacked the handler. The database reads past all rejected rows to find them.
-   */
-  listWaiting(engine: string, handlers: readonly string[]): Promise<ListedRow[]> {
-    const names = handlers.filter((name) => /^[\w./-]+$/.test(name)).map((name) => `'${name}'`);
-    const isKnown = `${this.#sql.handler} IN (${names.join(", ") || "NULL"})`;
-    return this.#list(engine, `(${NO_ERROR} OR (${NO_CLAIM} AND ${isKnown} AND NOT ${IS_FINAL}))`);
+  /** The oldest waiting rows of a page. */
+  listWaiting(engine: string, handlers: readonly string[], page: IdRange): Promise<ListedRow[]> {
+    return this.#list(engine, `${within(page)} AND ${this.#isWaiting(handlers)}`);
   }
 
-  /** The rows after an id that were rejected for a temporary cause. */
-  listRetryable(engine: string, after: string): Promise<ListedRow[]> {
-    return this.#list(engine, `id > ${whole(after)} AND NOT ${NO_ERROR} AND NOT ${IS_FINAL}`);
+  /** The rows of a page that are not final, and that neither `listIndexed` nor `listWaiting` above `floor` finds. */
+  listRetryable(
+    engine: string,
+    handlers: readonly string[],
+    page: IdRange,
+    floor: bigint,
+  ): Promise<ListedRow[]> {
+    const isMissed = `(id <= ${floor} OR NOT ${this.#isWaiting(handlers)})`;
+    return this.#list(engine, `${within(page)} AND error IS NOT NULL AND NOT ${IS_FINAL} AND ${isMissed}`);
+  }
+
+  /** A row waits if its `error` is blank, or if it is for one of `handlers` and was rejected by an engine that lacked the handler. */
+  #isWaiting(handlers: readonly string[]): string {
+    const names = handlers.filter((name) => /^[\w./-]+$/.test(name)).map((name) => `'${name}'`);
+    if (names.length === 0) return NO_ERROR;
+    const isKnown = `coalesce(${this.#sql.handler}, '') IN (${names.join(", ")})`;
+    return `(${NO_ERROR} OR (${NO_CLAIM} AND ${isKnown} AND NOT ${IS_FINAL}))`;
   }
 
   /** Leaves out rows that another engine has claimed. */
@@ -214,17 +261,15 @@ export class OutboxTable {
     }
   }
 
-  async count(): Promise<OutboxCounts> {
-    const [[all, waiting, final, oldestMs] = []] = await this.#connection.query(
-      `SELECT count(*), count(CASE WHEN ${NO_ERROR} THEN 1 END), count(CASE WHEN ${IS_FINAL} THEN 1 END), ` +
-        `max(CASE WHEN ${NO_ERROR} THEN ${this.#sql.ageMs} END) FROM ${this.#table}`,
+  async count(page: IdRange): Promise<OutboxCounts> {
+    const isUnclaimed = `${NO_CLAIM} AND NOT ${NO_ERROR} AND NOT ${IS_FINAL}`;
+    const counts = [NO_ERROR, IS_FINAL, isUnclaimed].map((is) => `count(CASE WHEN ${is} THEN 1 END)`);
+    const [row = []] = await this.#connection.query(
+      `SELECT count(*), ${counts.join(", ")}, max(CASE WHEN ${NO_ERROR} THEN ${this.#sql.ageMs} END) ` +
+        `FROM ${this.#table} WHERE ${within(page)}`,
     );
-    return {
-      waiting: Number(waiting),
-      refused: Number(all) - Number(waiting),
-      final: Number(final),
-      oldestMs: Math.max(0, Number(oldestMs)),
-    };
+    const [all = 0, waiting = 0, final = 0, unclaimed = 0, oldestMs = 0] = row.map(Number);
+    return { waiting, refused: all - waiting, final, unclaimed, oldestMs: Math.max(0, oldestMs) };
   }
 }
 
@@ -251,7 +296,6 @@ function listedRow([
     inputBytes: Number(bytes),
     claim: unlessBlank(claim),
     error: unlessBlank(error),
-    isIndexed: error === null,
     handler: textOf(handler) ?? "",
     // Spaces are a valid key of an object.
     key: textOf(key),
@@ -274,7 +318,12 @@ function unlessBlank(value: unknown): string | undefined {
 
 function isBlank(column: string): string {
   const stripped = ["\t", "\r", "\n"].reduce((text, space) => `replace(${text}, '${space}', '')`, column);
-  return `(${column} IS NULL OR trim(${stripped}) = '')`;
+  // The first character rules out most values at a fraction of the cost.
+  return `(${column} IS NULL OR (substr(${column}, 1, 1) IN ('', ' ', '\t', '\r', '\n') AND trim(${stripped}) = ''))`;
+}
+
+function within({ after, until }: IdRange): string {
+  return until === undefined ? `id > ${after}` : `id > ${after} AND id <= ${until}`;
 }
 
 function among(ids: readonly string[]): string {

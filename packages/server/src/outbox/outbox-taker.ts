@@ -12,6 +12,10 @@
  *
  * An engine claims only rows whose handler or key it has. If the handler is removed later, the engine releases its claim, again with a
  * receipt before the statement. The next leader therefore never starts a row under a claim that a late statement could still remove.
+ *
+ * No statement reads all rejected rows. A poll reads the index of rows without an error, and one page of rows above a floor. The floor
+ * passes only rows that a poll has seen, which keeps the order, and stays below the newest rows, among which others may still commit.
+ * A slower pass retries rejected rows, and finds what committed below the floor and is not in the index.
  */
 
 import { randomUUID } from "node:crypto";
@@ -19,8 +23,11 @@ import { randomUUID } from "node:crypto";
 import { documentText, documentsUnder } from "../engine/documents.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import {
+  LOWEST_ID,
   ROWS_PER_ROUND,
   storedError,
+  WHOLE_TABLE,
+  type IdRange,
   type ListedRow,
   type OutboxRow,
   type OutboxTable,
@@ -34,7 +41,6 @@ const ENGINE_ID = "outbox/engine";
 const [STARTED, RELEASED] = ["outbox/started/", "outbox/released/"];
 /** Inputs that are read at once, bytes. A larger one is read alone. */
 const BYTES_PER_ROUND = 8 * 1024 * 1024;
-const LOWEST_ID = "-9223372036854775807";
 /** How long another engine has to take a row before this one reports that it lacks the handler, ms. */
 const FOREIGN_MS = 1_000;
 
@@ -48,14 +54,18 @@ export class OutboxTaker {
   readonly #limits: RowLimits;
   /** By id: when this engine first saw the waiting rows whose handlers it lacks. */
   #foreignSince = new Map<string, number>();
-  /** The last poll suggests that the index lacks some waiting rows. */
-  #needsScan = true;
+  /** Polls find rows up to this id only through the index. */
+  #floor = LOWEST_ID;
+  /** The handlers for which the rows up to the floor were read. */
+  #floorHandlers = "";
   /** Start of the last poll that handled all waiting rows, in the engine's time. */
   #waitingCheckedAt = 0;
-  /** Start of the last complete pass over the retryable rows. Undefined while there are none. */
+  /** Start of the last complete pass over the retryable rows. Undefined while polls find every row. */
   #retryableCheckedAt: number | undefined = 0;
   /** The pass over the retryable rows that is in progress. */
-  #pass: { readonly startedAt: number; readonly after: string } | undefined;
+  #pass: { readonly startedAt: number; readonly rest: IdRange } | undefined;
+  /** Rows retried since the last pause. */
+  #retried = 0;
 
   constructor(engine: EngineAccess, table: OutboxTable, limits: RowLimits) {
     this.#engine = engine;
@@ -88,16 +98,25 @@ export class OutboxTaker {
         );
       }
     }
-    this.#needsScan = true;
   }
 
   /** Takes the oldest waiting rows. Resolves with true if more may follow immediately. */
-  async takeNew({ prefersIndex = false } = {}): Promise<boolean> {
+  async takeNew(): Promise<boolean> {
     const now = this.#engine.now();
-    const scans = this.#needsScan || !prefersIndex;
-    const listed = await (scans
-      ? this.#table.listWaiting(this.#engineId(), this.#handlers())
-      : this.#table.listIndexed(this.#engineId()));
+    const handlers = this.#handlers();
+    if (handlers.join() !== this.#floorHandlers) this.#resetFloor();
+    this.#floorHandlers = handlers.join();
+    const floor = this.#floor;
+    const { pageEnd, belowRecent, highest = LOWEST_ID } = await this.#table.bounds(floor);
+    // Rows were deleted, and SQLite uses their ids again.
+    if (floor > LOWEST_ID && (belowRecent === undefined || highest <= floor)) {
+      this.#resetFloor();
+      return true;
+    }
+    const above = await this.#table.listWaiting(this.#engineId(), handlers, { after: floor, until: pageEnd });
+    // Read second, so that it has every row that committed before one of `above`.
+    const indexed = floor === LOWEST_ID ? [] : await this.#table.listIndexed(this.#engineId());
+    const listed = [...indexed.filter(({ id }) => BigInt(id) <= floor), ...above].slice(0, ROWS_PER_ROUND);
     const rows = this.#withinBytes(listed);
     const isAll = rows.length === listed.length && listed.length < ROWS_PER_ROUND;
     const { own, foreign } = this.#split(rows);
@@ -108,24 +127,47 @@ export class OutboxTaker {
     );
     await this.#start(own);
     await this.#leave(overdue);
-    if (scans && isAll) this.#waitingCheckedAt = now;
-    this.#needsScan = scans && (!isAll || rows.some((row) => !row.isIndexed));
-    return own.length > 0 || !isAll;
+    if (!isAll) return true;
+    if (belowRecent !== undefined && belowRecent > floor) {
+      this.#retryableCheckedAt ??= this.#waitingCheckedAt;
+      this.#floor = pageEnd !== undefined && pageEnd < belowRecent ? pageEnd : belowRecent;
+    }
+    if (pageEnd === undefined) this.#waitingCheckedAt = now;
+    return own.length > 0 || pageEnd !== undefined;
   }
 
-  /** Retries the next page of rows that were rejected for a temporary cause. Resolves with true if it started any. */
-  async retryRejected(): Promise<boolean> {
+  /**
+   * Retries the next page of rows that were rejected for a temporary cause. Resolves with "started" if it started any, and otherwise
+   * with "pause" at the end of a pass and after every `ROWS_PER_ROUND` rows.
+   */
+  async retryRejected(): Promise<"started" | "continue" | "pause"> {
     const before = this.started;
-    const { startedAt, after } = this.#pass ?? { startedAt: this.#engine.now(), after: LOWEST_ID };
-    const listed = await this.#table.listRetryable(this.#engineId(), after);
+    const { startedAt, rest } = this.#pass ?? { startedAt: this.#engine.now(), rest: WHOLE_TABLE };
+    const { until, end } = await this.#table.firstPage(rest);
+    const page = { after: rest.after, until };
+    const listed = await this.#table.listRetryable(this.#engineId(), this.#handlers(), page, this.#floor);
     const rows = this.#withinBytes(listed);
     const { own, foreign } = this.#split(rows);
     await this.#start(own);
     await this.#leave(foreign);
-    const isLast = rows.length === listed.length && listed.length < ROWS_PER_ROUND;
-    this.#pass = isLast ? undefined : { startedAt, after: rows.at(-1)?.id ?? after };
-    if (isLast) this.#retryableCheckedAt = after === LOWEST_ID && rows.length === 0 ? undefined : startedAt;
-    return this.started > before;
+    const isAll = rows.length === listed.length && listed.length < ROWS_PER_ROUND;
+    const after = isAll ? until : BigInt(rows.at(-1)?.id ?? until);
+    this.#pass = after === end ? undefined : { startedAt, rest: { after, until: end } };
+    if (after === end) {
+      const isNeedless = rest === WHOLE_TABLE && rows.length === 0 && this.#floor === LOWEST_ID;
+      this.#retryableCheckedAt = isNeedless ? undefined : startedAt;
+    }
+    this.#retried += rows.length;
+    const pauses = after === end || !isAll || this.#retried >= ROWS_PER_ROUND;
+    if (pauses) this.#retried = 0;
+    if (this.started > before) return "started";
+    return pauses ? "pause" : "continue";
+  }
+
+  /** The rows below the old floor pass from the retries to the polls, which have not checked them. */
+  #resetFloor(): void {
+    this.#waitingCheckedAt = this.checkedUntil;
+    this.#floor = LOWEST_ID;
   }
 
   #engineId(): string {

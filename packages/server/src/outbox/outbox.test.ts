@@ -7,14 +7,17 @@ import { it } from "node:test";
 import { service, workflow } from "@holdfast/sdk";
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
+import { systemClock } from "../base/clock.ts";
 import { createTestEngine } from "../embedded/test-engine.ts";
 import { documentText } from "../engine/documents.ts";
 import { defaultCallLimits } from "../ingress/ingress-settings.ts";
 import { readOutboxAddress } from "./outbox-address.ts";
 import { outboxConnection } from "./outbox-connection.ts";
+import { outboxProblems } from "./outbox-problems.ts";
 import { OutboxTable } from "./outbox-table.ts";
 import { OutboxTaker } from "./outbox-taker.ts";
-import { checkOutbox } from "./outbox.ts";
+import { checkOutbox, Outbox } from "./outbox.ts";
+import { RowCounter } from "./row-counter.ts";
 
 it("a row that was started and not deleted starts nothing a year later; a new row with its id does", async (t) => {
   const path = join(temporaryDirectory(t), "shop.db");
@@ -63,7 +66,14 @@ async function manualOutbox(t, services, limits = {}) {
   const tested = await createTestEngine({ services });
   t.after(() => tested.close());
   const rows = () => db.prepare("SELECT claim, error FROM jobs ORDER BY id").all();
-  return { db, table, tested, takerOf, taker: await takerOf(tested), rows };
+  const fill = (count, columns, values) =>
+    db.exec(`WITH RECURSIVE s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < ${count})
+      INSERT INTO jobs (${columns}) SELECT ${values} FROM s`);
+  return { path, fill, db, table, tested, takerOf, taker: await takerOf(tested), rows };
+}
+
+async function drain(taker) {
+  while (await taker.takeNew());
 }
 
 function shop() {
@@ -94,7 +104,7 @@ it("a duplicate that is rejected for a temporary cause becomes final", async (t)
   assert.equal(taker.checkedUntil, startedAt);
   await tested.advance("30d");
   db.exec("UPDATE jobs SET delay = NULL");
-  assert.deepEqual([await taker.takeNew(), await taker.retryRejected()], [false, false]);
+  assert.deepEqual([await taker.takeNew(), await taker.retryRejected()], [false, "pause"]);
   assert.deepEqual(
     rows().map(({ error }) => error.split(":")[0]),
     ["idempotency-conflict", "workflow-already-started"],
@@ -122,15 +132,104 @@ it("rows that an earlier version rejected: a conflict is final, and a claim with
   assert.deepEqual([...new Set(calls)], [2]);
 });
 
-it("with many rejected rows, the poll that reads past them finds a row with an empty error", async (t) => {
-  const { mail } = shop();
-  const { db, taker } = await manualOutbox(t, [mail]);
-  await taker.takeNew();
-  db.exec("INSERT INTO jobs (handler, error) VALUES ('mail/send', ''), ('mail/send', NULL)");
-  await taker.takeNew({ prefersIndex: true });
-  assert.equal(taker.started, 1);
-  await taker.takeNew();
-  assert.equal(taker.started, 2);
+it("reads many final rows once, a page at a time, and then only the newest ones", async (t) => {
+  const { calls, mail } = shop();
+  const { db, fill, table, tested, taker } = await manualOutbox(t, [mail]);
+  fill(12_000, "handler, error", "'mail/send', 'idempotency-conflict: x'");
+  const reads = ["listWaiting", "listRetryable", "count"].map((name) => t.mock.method(table, name).mock);
+  const rowsRead = () =>
+    reads.flatMap((mock) => {
+      const pages = mock.calls.map((call) => call.arguments.find((one) => one.after !== undefined));
+      mock.resetCalls();
+      const count = db.prepare("SELECT count(*) AS n FROM jobs WHERE id > ? AND id <= ?");
+      return pages.map(({ after, until = 1e9 }) => count.get(after, until).n);
+    });
+  await drain(taker);
+  while ((await taker.retryRejected()) !== "pause");
+  const counter = new RowCounter(table);
+  while (!(await counter.step()));
+  assert.deepEqual(counter.counts, { waiting: 0, refused: 12_000, final: 12_000, unclaimed: 0, oldestMs: 0 });
+  assert.equal(Math.max(...rowsRead()), 5_000);
+
+  await taker.recover();
+  db.exec("INSERT INTO jobs (handler, input, error) VALUES ('mail/send', '2', ''), ('mail/send', '3', NULL)");
+  db.exec("UPDATE jobs SET input = '1', error = NULL WHERE id = 7");
+  await drain(taker);
+  await tested.settle();
+  assert.deepEqual(calls, [1, 2, 3]);
+  assert.equal(Math.max(...rowsRead()), 1_000);
+});
+
+it("holds keys until a pass has found the row with a blank error among many final rows", async (t) => {
+  const { db, fill, tested, taker } = await manualOutbox(t, [shop().mail]);
+  await taker.retryRejected();
+  fill(2_000, "handler, error", "'mail/send', 'idempotency-conflict: x'");
+  await drain(taker);
+  await tested.advance("1s");
+  const committedAt = tested.engine.now();
+  db.exec("UPDATE jobs SET error = '' WHERE id = 7");
+  await drain(taker);
+  assert.ok(taker.checkedUntil < committedAt);
+  await taker.retryRejected();
+  assert.deepEqual([taker.started, taker.checkedUntil], [1, committedAt]);
+
+  db.exec("DELETE FROM jobs; INSERT INTO jobs (handler, error) VALUES ('mail/send', '')");
+  await drain(taker);
+  assert.equal(taker.started, 2, "a poll finds a row whose id is used again");
+});
+
+it("keys expire while rows are rejected faster than they are retried", async (t) => {
+  const { fill, tested, taker } = await manualOutbox(t, []);
+  const begunAt = tested.engine.now();
+  for (let round = 0; round < 3; round++) {
+    fill(600, "handler, error", "'gone/send', 'service-not-found: gone'");
+    await drain(taker);
+    await taker.retryRejected();
+    await tested.advance("5s");
+  }
+  assert.equal(taker.checkedUntil, begunAt);
+});
+
+it("starts rows in order after another engine has rejected some, among many rejected rows", async (t) => {
+  const { calls, mail } = shop();
+  const { fill, table, tested, taker, takerOf } = await manualOutbox(t, [mail]);
+  await using other = await createTestEngine({ services: [] });
+  const otherTaker = await takerOf(other);
+  fill(1_500, "handler, error", "'mail/send', 'idempotency-conflict: x'");
+  await drain(taker);
+  fill(510, "handler, input", "'mail/send', n");
+  await drain(otherTaker);
+
+  const counter = new RowCounter(table);
+  await counter.step();
+  const [{ message }] = outboxProblems({ table: "jobs", counts: counter.counts, heldMs: 0 });
+  assert.match(message, /lacks the handler for 500 of them: .* another engine .* delete the other rows/);
+
+  await taker.retryRejected();
+  assert.equal(taker.started, 0, "a retry does not overtake the poll");
+  await drain(taker);
+  await tested.settle();
+  assert.deepEqual(
+    calls,
+    Array.from({ length: 510 }, (_, n) => n + 1),
+  );
+});
+
+it("reports that keys are held when the check of the rejected rows falls behind", async (t) => {
+  const { path, fill, tested } = await manualOutbox(t, []);
+  fill(900, "handler, error", "'gone/send', 'service-not-found: gone'");
+  // The clock of the outbox stands still, so its pass over the rejected rows stays incomplete.
+  const clock = { ...systemClock, elapsed: () => 0 };
+  const settings = { url: `sqlite:${path}`, table: "jobs", intervalMs: 5, limits: defaultCallLimits };
+  const outbox = await Outbox.open(tested.engine, clock, settings);
+  try {
+    await until(() => outbox.problems().length === 1);
+    assert.doesNotMatch(outbox.problems()[0].message, /delete/);
+    await tested.advance("6m");
+    assert.equal(outbox.problems()[0].code, "outbox-retention-held");
+  } finally {
+    await outbox.close();
+  }
 });
 
 it("starts a row with a large integer only if that is accepted, and the handler's log then warns once", async (t) => {

@@ -1,14 +1,16 @@
 /** Keeps taking rows from an outbox while an engine leads, and tells what is wrong with it. */
 
-import { formatDuration, reasonOf, withShownAddresses, type HealthInfo } from "@holdfast/protocol";
+import { reasonOf, withShownAddresses, type HealthInfo } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
 import type { Engine } from "../engine/engine.ts";
 import { sample, type Sample } from "../metrics/sample.ts";
 import { readOutboxAddress } from "./outbox-address.ts";
 import { outboxConnection, type OutboxConnection } from "./outbox-connection.ts";
-import { OutboxTable, type OutboxCounts } from "./outbox-table.ts";
+import { outboxProblems } from "./outbox-problems.ts";
+import { OutboxTable } from "./outbox-table.ts";
 import { OutboxTaker } from "./outbox-taker.ts";
+import { RowCounter } from "./row-counter.ts";
 import type { RowLimits } from "./row-start.ts";
 
 export type OutboxSettings = {
@@ -23,12 +25,8 @@ export type OutboxSettings = {
 
 /** Time between two counts of the rows, and between two tries of refused ones, ms. */
 const REVIEW_MS = 5_000;
-/** With more rejected rows than this, most polls use the index of waiting rows instead of reading past them. */
-const REJECTED_SCANNED_MAX = 1_000;
 /** Wait after a failure, which doubles from the first to the second, ms. */
 const [RETRY_MS_MIN, RETRY_MS_MAX] = [50, 5_000];
-/** Failures for a shorter time are no problem: a connection was closed, or SQLite's file was locked. */
-const FAILING_MS_MIN = 2_000;
 /** How long `close` lets a round go on, ms. What it leaves is finished after the next start. */
 const CLOSE_MS = 1_000;
 
@@ -42,10 +40,11 @@ export class Outbox {
   readonly #clock: Clock;
   readonly #settings: OutboxSettings;
   readonly #connection: OutboxConnection;
-  readonly #table: OutboxTable;
+  readonly #counter: RowCounter;
   readonly #taker: OutboxTaker;
   readonly #running: Promise<void>;
-  #counts: OutboxCounts | undefined;
+  /** In the engine's time. */
+  readonly #openedAt: number;
   #failing: { readonly since: number; readonly lastAt: number; readonly reason: string } | undefined;
   #isRecovered = false;
   #countAt = 0;
@@ -58,8 +57,10 @@ export class Outbox {
     this.#clock = clock;
     this.#settings = settings;
     this.#connection = connection;
-    this.#table = new OutboxTable(connection, readOutboxAddress(settings.url, settings.table));
-    this.#taker = new OutboxTaker(engine, this.#table, settings.limits);
+    const table = new OutboxTable(connection, readOutboxAddress(settings.url, settings.table));
+    this.#taker = new OutboxTaker(engine, table, settings.limits);
+    this.#counter = new RowCounter(table);
+    this.#openedAt = engine.now();
     this.#running = this.#run();
   }
 
@@ -96,20 +97,15 @@ export class Outbox {
     const now = this.#clock.elapsed();
     // An engine that takes no work says so itself, and the rows wait.
     const takes = this.#engine.health().refusal === undefined;
-    const isRetryDue = now >= this.#retryRefusedAt;
-    const isCrowded = (this.#counts?.refused ?? 0) > REJECTED_SCANNED_MAX;
-    let hasMore = takes && (await this.#taker.takeNew({ prefersIndex: isCrowded && !isRetryDue }));
-    if (takes && isRetryDue) {
-      if (await this.#taker.retryRejected()) hasMore = true;
-      else this.#retryRefusedAt = now + REVIEW_MS;
+    let hasMore = takes && (await this.#taker.takeNew());
+    if (takes && now >= this.#retryRefusedAt) {
+      const next = await this.#taker.retryRejected();
+      if (next === "started") hasMore = true;
+      if (next === "pause") this.#retryRefusedAt = now + REVIEW_MS;
     }
     this.#engine.releaseKeys(this.#taker.checkedUntil);
-    if (now >= this.#countAt) {
-      // Also after a failure, so that rows are still taken if there are too many to count in time.
-      this.#counts = await this.#table
-        .count()
-        .finally(() => (this.#countAt = this.#clock.elapsed() + REVIEW_MS));
-    }
+    if (now >= this.#countAt && (await this.#counter.step()))
+      this.#countAt = this.#clock.elapsed() + REVIEW_MS;
     return hasMore;
   }
 
@@ -126,29 +122,20 @@ export class Outbox {
   }
 
   problems(): HealthInfo["problems"] {
-    const { table } = this.#settings;
-    const problems = [];
+    const { table, intervalMs } = this.#settings;
     const failing = this.#failing;
-    if (failing !== undefined && failing.lastAt - failing.since >= FAILING_MS_MIN) {
-      const lasted = formatDuration(Math.round(failing.lastAt - failing.since), 1);
-      const message = `No rows could be taken from the outbox ${table} for ${lasted}: ${failing.reason}. The rows stay in the table and start once this is resolved`;
-      problems.push({ code: "outbox-unreachable", message });
-    }
-    const { refused = 0, final = 0 } = this.#counts ?? {};
-    if (refused > 0) {
-      const rows = refused === 1 ? "1 row" : `${refused} rows`;
-      const finals =
-        final === 0 ? "" : `, and ${final} of them will not be retried until you set error to NULL`;
-      const message = `${rows} of the outbox cannot be started${finals}. Fix or delete these rows. To list their errors, run: SELECT id, handler, error FROM ${table} WHERE error <> ''`;
-      problems.push({ code: "outbox-rows-refused", message });
-    }
-    return problems;
+    return outboxProblems({
+      table,
+      failing: failing && { forMs: failing.lastAt - failing.since, reason: failing.reason },
+      counts: this.#counter.counts,
+      heldMs: this.#engine.now() - Math.max(this.#openedAt, this.#taker.checkedUntil) - 2 * intervalMs,
+    });
   }
 
   measure(): Sample[] {
     const started = sample("holdfast_outbox_started_total", this.#taker.started);
-    if (this.#counts === undefined) return [started];
-    const { waiting, refused, oldestMs } = this.#counts;
+    if (this.#counter.counts === undefined) return [started];
+    const { waiting, refused, oldestMs } = this.#counter.counts;
     return [
       started,
       sample("holdfast_outbox_rows", waiting, "waiting"),

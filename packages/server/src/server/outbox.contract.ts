@@ -189,6 +189,19 @@ export function outboxContract(kind) {
       );
     });
 
+    it("counts several pages of rejected rows, and starts the rows among and after them", async (t) => {
+      const { run, called, calls, problem } = await open(t);
+      const values = Array.from({ length: 6_000 }, (_, n) =>
+        n % 2_500 === 0 ? `('mail/send', '${n + 1}', '')` : "('mail/send', NULL, 'idempotency-conflict: x')",
+      );
+      await run(`INSERT INTO holdfast_outbox (handler, input, error) VALUES ${values}`);
+      await called(3);
+      await run("UPDATE holdfast_outbox SET input = '2', error = ' ' WHERE id = 2");
+      await until(async () => (await problem("outbox-rows-refused"))?.startsWith("5996 rows"));
+      await called(4);
+      assert.deepEqual(calls.flat(), [1, 2_501, 5_001, 2]);
+    });
+
     it("two engines with logs of their own start each row once", async (t) => {
       const { url, run, emptied, called, calls } = await open(t);
       await serveOutbox(t, { "outbox.url": url }, calls);
@@ -239,7 +252,7 @@ export function outboxContract(kind) {
     it("says once that its database is away, without the password, and goes on when it is back", async (t) => {
       const { insert, called, problem, get, lines } = await open(t);
       await database.kill();
-      await until(() => problem("outbox-unreachable"));
+      assert.match(await until(() => problem("outbox-unreachable")), /keys and workflow runs do not expire/);
       const told = (what) => lines.filter((line) => line.kind === what && /No rows could/.test(line.message));
       await until(() => told("problem").length > 0);
       const shown = await Promise.all(["/health", "/metrics", "/config"].map(get));

@@ -1,0 +1,48 @@
+/** Describes the problems of an outbox for `holdfast health` and the log. */
+
+import { formatDuration, type HealthInfo } from "@holdfast/protocol";
+
+import type { OutboxCounts } from "./outbox-table.ts";
+
+export type OutboxState = {
+  readonly table: string;
+  readonly failing: { readonly forMs: number; readonly reason: string } | undefined;
+  readonly counts: OutboxCounts | undefined;
+  /** How long keys have been kept beyond their retention, not counting the wait between polls. */
+  readonly heldMs: number;
+};
+
+/** Failures for a shorter time are no problem: a connection was closed, or SQLite's file was locked. */
+const FAILING_MS_MIN = 2_000;
+const HELD_MS_MIN = 5 * 60_000;
+const HELD = "Idempotency keys and workflow runs do not expire";
+
+export function outboxProblems({ table, failing, counts, heldMs }: OutboxState): HealthInfo["problems"] {
+  const problems = [];
+  if (failing !== undefined && failing.forMs >= FAILING_MS_MIN) {
+    const lasted = formatDuration(Math.round(failing.forMs), 1);
+    const message = `No rows could be taken from the outbox ${table} for ${lasted}: ${failing.reason}. The rows stay in the table and start once this is resolved. ${HELD} until then`;
+    problems.push({ code: "outbox-unreachable", message });
+  } else if (heldMs >= HELD_MS_MIN) {
+    const behind = formatDuration(Math.round(heldMs), 1);
+    const message = `${HELD} on time, because the check of the outbox ${table} for duplicates is ${behind} behind. Resolve its rejected rows, or wait until its backlog has started`;
+    problems.push({ code: "outbox-retention-held", message });
+  }
+  if (counts !== undefined && counts.refused > 0)
+    problems.push({ code: "outbox-rows-refused", message: rejectedMessage(table, counts) });
+  return problems;
+}
+
+function rejectedMessage(table: string, { refused, final, unclaimed }: OutboxCounts): string {
+  const finals = final === 0 ? "" : `, and ${final} of them will not be retried until you set error to NULL`;
+  const sentences = [
+    `${refused === 1 ? "1 row" : `${refused} rows`} of the outbox cannot be started${finals}`,
+  ];
+  if (unclaimed > 0)
+    sentences.push(
+      `This engine lacks the handler for ${unclaimed} of them: register the handler, correct its name, or leave them for another engine that has it`,
+    );
+  if (unclaimed < refused) sentences.push(`Fix or delete ${unclaimed === 0 ? "these" : "the other"} rows`);
+  sentences.push(`To list their errors, run: SELECT id, handler, error FROM ${table} WHERE error <> ''`);
+  return sentences.join(". ");
+}
