@@ -361,6 +361,9 @@ test("state: list, get, set, patch, clear", async () => {
   await json("state", "patch", "counter/stated", '{"value":1}', "--replace");
   assert.deepEqual((await json("state", "get", "counter/stated")).entries, { value: 1 });
 
+  await json("state", "set", "counter/large", `id={"$raw":"${btoa("9007199254740993")}"}`);
+  assert.match(await text("state", "get", "counter/large", "--json"), /"id":9007199254740993\b/);
+
   const keys = (await lines("state", "list", "counter", "--all")).map(({ key }) => key);
   assert.ok(keys.includes("stated"));
   assert.match((await run("state", "list", "counter", "--limit", "1")).stderr, /There are more/);

@@ -30,9 +30,18 @@ export class StateAdmin {
     return this.#transport.json(["services", service, "state"], { query: { ...options } });
   }
 
-  /** State of one key, with its version. */
-  get(service: string, key: string, { scope }: InScope = {}): Promise<StateInfo> {
-    return this.#transport.json(["services", service, "state", key], { query: { scope } });
+  /**
+   * State of one key, with its version.
+   *
+   * @param options.exactIntegers Return integers above 2^53 as `JSON.rawJSON` objects, which `JSON.stringify` writes with every digit.
+   */
+  async get(
+    service: string,
+    key: string,
+    { scope, exactIntegers = false }: InScope & { readonly exactIntegers?: boolean } = {},
+  ): Promise<StateInfo> {
+    const response = await this.#transport.send(["services", service, "state", key], { query: { scope } });
+    return JSON.parse(await response.text(), exactIntegers ? rawIfUnsafe : undefined) as StateInfo;
   }
 
   /**
@@ -88,4 +97,9 @@ export class StateAdmin {
     const request = { method: "DELETE", query: { ...options } };
     return this.#transport.json(["services", service, "state", key], request);
   }
+}
+
+function rawIfUnsafe(_name: string, value: unknown, { source = "" }: { source?: string } = {}): unknown {
+  if (Number.isSafeInteger(value) || !/^-?\d+$/.test(source)) return value;
+  return (JSON as typeof JSON & { rawJSON(text: string): unknown }).rawJSON(source);
 }

@@ -4,6 +4,7 @@ import { ACTION_NAMES, actionInfo, type ActionOffer } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
+import { typedJson } from "../forms/typed-json.ts";
 import { errorText, useIdentity, useMay, useSession } from "../frame/session.ts";
 import { Question } from "../parts/question.tsx";
 import { withReason } from "../parts/reason-field.tsx";
@@ -40,10 +41,11 @@ function fieldsOf({ action }: Offer, typed: Readonly<Record<string, string>>): R
 
 function jsonOf(text: string): unknown {
   try {
-    return JSON.parse(text);
+    JSON.parse(text);
   } catch {
     throw new Error(`Nothing was done: ${text} is not JSON. A text needs its double quotes.`);
   }
+  return typedJson(text);
 }
 
 const FROM_FAILED: Restart = {

@@ -8,6 +8,7 @@ import { shownLine } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 
+import { typedJson } from "../forms/typed-json.ts";
 import { goTo } from "../frame/place.ts";
 import { errorText, useSession } from "../frame/session.ts";
 import { fieldOf } from "../parts/form-field.ts";
@@ -68,10 +69,13 @@ export function RunAgain({ detail: { id }, asked, onClose }: RunAgainProps): JSX
 
   const submit = (event: SubmitEvent): void => {
     event.preventDefault();
-    const options = optionsOf(asked, fieldOf(event, "edited"));
-    setProblem(options === undefined ? 'This is no JSON. A text needs quotation marks: "yes".' : undefined);
-    if (options !== undefined)
+    try {
+      const options = optionsOf(asked, fieldOf(event, "edited"));
+      setProblem(undefined);
       (isTyped ? showPlan(options) : restart(options, fieldOf(event, REASON_FIELD))).catch(refused);
+    } catch (error) {
+      setProblem(errorText(error));
+    }
   };
 
   return (
@@ -96,17 +100,11 @@ export function RunAgain({ detail: { id }, asked, onClose }: RunAgainProps): JSX
   );
 }
 
-/** Undefined if what was typed is no JSON. */
-function optionsOf({ fromCommand, result, input }: Restart, typed: string): RestartOptions | undefined {
-  try {
-    if (result !== undefined && typeof fromCommand === "number")
-      return { result: { command: fromCommand, value: JSON.parse(typed) as unknown } };
-    return input === undefined || input === typed
-      ? { fromCommand }
-      : { fromCommand, input: JSON.parse(typed) as unknown };
-  } catch {
-    return undefined;
-  }
+/** Throws if what was typed cannot be sent. */
+function optionsOf({ fromCommand, result, input }: Restart, typed: string): RestartOptions {
+  if (result !== undefined && typeof fromCommand === "number")
+    return { result: { command: fromCommand, value: typedJson(typed) } };
+  return input === undefined || input === typed ? { fromCommand } : { fromCommand, input: typedJson(typed) };
 }
 
 function sentenceFrom(reason: string): string {

@@ -3,11 +3,12 @@ import { HoldfastClientError, type StateInfo } from "@holdfast/client";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
+import { typedJson } from "../forms/typed-json.ts";
 import { fieldOf } from "../parts/form-field.ts";
 import { Name } from "../parts/names.tsx";
 import { StoredValue } from "../parts/stored-value.tsx";
 import { Problem, useWork } from "../parts/use-work.tsx";
-import { jsonIn, previewOf, textOf } from "./state-text.ts";
+import { previewOf, textOf } from "./state-text.ts";
 
 type Change = { readonly entries?: Readonly<Record<string, unknown>>; readonly remove?: readonly string[] };
 
@@ -79,7 +80,7 @@ function changeIn(event: SubmitEvent, entry: string | undefined, { entries }: St
   if (entry === undefined && Object.hasOwn(entries, name))
     throw new Error(`There is an entry ${name}: change that one.`);
   if (event.submitter?.getAttribute("value") === "remove") return { remove: [name] };
-  return { entries: { [name]: jsonIn(fieldOf(event, "value")) } };
+  return { entries: { [name]: typedJson(fieldOf(event, "value")) } };
 }
 
 type TheirsProps = { readonly state: StateInfo; readonly entry: string | undefined };

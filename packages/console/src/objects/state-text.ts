@@ -13,11 +13,3 @@ export function previewOf(text: string): ValuePreview {
   const isLong = text.length > LENGTH_MAX;
   return { bytes: text.length, text: text.slice(0, LENGTH_MAX), ...(isLong ? { truncated: true } : {}) };
 }
-
-export function jsonIn(text: string): unknown {
-  try {
-    return JSON.parse(text) as unknown;
-  } catch (cause) {
-    throw new Error('This is no JSON. A text needs quotation marks: "yes".', { cause });
-  }
-}

@@ -4,6 +4,8 @@ import type { RestartStepCount } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
+import { typedJson } from "../forms/typed-json.ts";
+import { errorText } from "../frame/session.ts";
 import { fieldOf } from "./form-field.ts";
 import { Name, shownCount } from "./names.tsx";
 import { Problem } from "./use-work.tsx";
@@ -27,12 +29,12 @@ export function EditForm({ onTyped, onEdit }: EditFormProps): JSX.Element {
       return setProblem("Another result needs both the name of the step and a value.");
     try {
       onEdit({
-        ...(patch === "" ? {} : { patch: JSON.parse(patch) as Record<string, unknown> }),
-        ...(step === "" ? {} : { result: { step, value: JSON.parse(result) as unknown } }),
+        ...(patch === "" ? {} : { patch: typedJson(patch) as Record<string, unknown> }),
+        ...(step === "" ? {} : { result: { step, value: typedJson(result) } }),
       });
       setProblem(undefined);
-    } catch {
-      setProblem('This is no JSON. A text needs quotation marks: "yes".');
+    } catch (error) {
+      setProblem(errorText(error));
     }
   };
   return (

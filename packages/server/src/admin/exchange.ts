@@ -1,6 +1,6 @@
 /** A request to the admin API, with what its route needs to answer it. */
 
-import { closestName, HoldfastError } from "@holdfast/protocol";
+import { closestName, HoldfastError, roundedInteger, roundedIntegerMessage } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
 import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
@@ -49,6 +49,14 @@ export type AdminRoute = (
 /** The parsed body; undefined when there is none. */
 export function jsonOf(exchange: AdminExchange): unknown {
   return parseBody(exchange.body, exchange.req.headers["content-type"]);
+}
+
+/** Like `jsonOf`, for a body with values of the user. They are used in parsed form, so an integer that parsing rounds is rejected. */
+export function exactJsonOf(exchange: AdminExchange): unknown {
+  const value = jsonOf(exchange);
+  const rounded = roundedInteger(exchange.body);
+  if (rounded === undefined) return value;
+  throw invalid(roundedIntegerMessage("the body", rounded).replace(/\.$/, ""));
 }
 
 export function param(exchange: AdminExchange, name: string): string {

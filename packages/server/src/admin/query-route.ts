@@ -13,7 +13,7 @@ import {
   type QueryParameter,
 } from "../query/query-task.ts";
 import { STATEMENT_LENGTH_MAX } from "../query/statement.ts";
-import { jsonOf, readQuery, type AdminExchange } from "./exchange.ts";
+import { exactJsonOf, readQuery, type AdminExchange } from "./exchange.ts";
 import { seesPayloads } from "./payloads.ts";
 
 const JSON_TYPE = "application/json";
@@ -29,7 +29,7 @@ const CONTENT_TYPES: Readonly<Record<QueryFormat, string>> = {
 export async function answerQuery(exchange: AdminExchange): Promise<undefined> {
   readQuery(exchange);
   const { engine, res, settings } = exchange;
-  const given = readFields(jsonOf(exchange), { query: text, parameters: list(parameter) });
+  const given = readFields(exactJsonOf(exchange), { query: text, parameters: list(parameter) });
   const sql = required(given.query, "query");
   const parameters = given.parameters ?? [];
   // Check the size before the query waits, because it takes up memory meanwhile.

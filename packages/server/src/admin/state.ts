@@ -14,7 +14,14 @@ import { sendBytes } from "../http/response.ts";
 import { findService, requireKey } from "../ingress/addressing.ts";
 import { refusalOf } from "../ingress/outcome.ts";
 import { requireScope } from "../ingress/scopes.ts";
-import { jsonOf, param, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
+import {
+  exactJsonOf,
+  param,
+  queryCount,
+  readQuery,
+  type AdminAnswer,
+  type AdminExchange,
+} from "./exchange.ts";
 import { hiddenValue, seesPayloads } from "./payloads.ts";
 
 type Entries = ReadonlyMap<string, Uint8Array>;
@@ -71,7 +78,10 @@ export async function getState(exchange: AdminExchange): Promise<undefined> {
 
 export function putState(exchange: AdminExchange): Promise<AdminAnswer> {
   const address = requireAddress(exchange, readQuery(exchange, "scope"));
-  const given = readFields(jsonOf(exchange), { expectedVersion: stateVersion, entries: record(storable) });
+  const given = readFields(exactJsonOf(exchange), {
+    expectedVersion: stateVersion,
+    entries: record(storable),
+  });
   if (given.entries === undefined) throw invalid('"entries" is missing');
   const entries = encodeEntries(given.entries);
   return change(exchange, address, given.expectedVersion, () => entries);
@@ -79,7 +89,7 @@ export function putState(exchange: AdminExchange): Promise<AdminAnswer> {
 
 export function patchState(exchange: AdminExchange): Promise<AdminAnswer> {
   const address = requireAddress(exchange, readQuery(exchange, "scope"));
-  const given = readFields(jsonOf(exchange), {
+  const given = readFields(exactJsonOf(exchange), {
     expectedVersion: stateVersion,
     entries: record(storable),
     remove: list(text),

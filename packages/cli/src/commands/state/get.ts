@@ -23,7 +23,10 @@ export const get: Command = defineCommand({
   ],
   async run({ args, options, out, environment }) {
     const { service, key } = objectAddress(args[0] ?? "");
-    const state = await connectTo(options, environment).admin.state.get(service, key);
+    // The output may be edited and written back.
+    const state = await connectTo(options, environment).admin.state.get(service, key, {
+      exactIntegers: true,
+    });
     const [, name] = args;
     if (name !== undefined) {
       if (!Object.hasOwn(state.entries, name)) throw noEntry(`${service}/${key}`, name, state.entries);

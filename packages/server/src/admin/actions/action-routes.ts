@@ -10,7 +10,7 @@ import {
 
 import { boolean, count, invalid, oneOf, readFields, required } from "../../http/json-request.ts";
 import { pathNotFound } from "../../http/request-path.ts";
-import { jsonOf, param, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
+import { exactJsonOf, param, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
 import { requireInvocation, withWholeIds } from "../invocations/invocation-lookup.ts";
 import { readFilter } from "../invocations/invocation-search.ts";
 import { requireRole } from "../route-roles.ts";
@@ -38,7 +38,10 @@ export async function actOnInvocation(exchange: AdminExchange): Promise<AdminAns
   const action = actionInPath(exchange);
   requireRole(exchange.operator, actionInfo(action).role);
   const { id } = requireInvocation(exchange.engine, param(exchange, "id"));
-  const response = await actOn(exchange.engine, id, { ...query, ...readAction(action, jsonOf(exchange)) });
+  const response = await actOn(exchange.engine, id, {
+    ...query,
+    ...readAction(action, exactJsonOf(exchange)),
+  });
   return { status: response.outcome === "requested" ? 202 : 200, body: response };
 }
 
@@ -55,7 +58,7 @@ function actionInPath(exchange: AdminExchange): InvocationAction {
 
 export async function startBulk(exchange: AdminExchange): Promise<AdminAnswer> {
   readQuery(exchange);
-  const value = jsonOf(exchange);
+  const value = exactJsonOf(exchange);
   const named = readFields(
     fieldsWhere(value, (name) => name === "action"),
     BULK_FIELDS,

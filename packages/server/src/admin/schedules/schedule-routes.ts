@@ -3,7 +3,7 @@
 import type { ScheduleInfo } from "@holdfast/protocol";
 
 import {
-  jsonOf,
+  exactJsonOf,
   param,
   queryBoolean,
   queryCount,
@@ -21,7 +21,12 @@ function ofOne(
   return async (exchange) => {
     readQuery(exchange);
     return {
-      body: await act(new ScheduleDesk(exchange.engine), param(exchange, "name"), jsonOf(exchange), exchange),
+      body: await act(
+        new ScheduleDesk(exchange.engine),
+        param(exchange, "name"),
+        exactJsonOf(exchange),
+        exchange,
+      ),
     };
   };
 }
@@ -43,7 +48,7 @@ export const scheduleRoutes = {
   },
   create: async (exchange) => {
     readQuery(exchange);
-    return { body: await new ScheduleDesk(exchange.engine).create(jsonOf(exchange)) };
+    return { body: await new ScheduleDesk(exchange.engine).create(exactJsonOf(exchange)) };
   },
   get: ofOne(async (desk, name, _body, exchange) => shown(exchange, await desk.get(name))),
   update: ofOne((desk, name, body) => desk.update(name, body)),

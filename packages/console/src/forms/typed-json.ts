@@ -1,0 +1,21 @@
+/** Reads JSON that a person has typed or edited. */
+
+/**
+ * Throws an error to show next to the field. Every integer beyond the safe range is rejected, not only one that parsing changes now:
+ * a field that was filled with a stored value already holds the rounded digits.
+ */
+export function typedJson(text: string): unknown {
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch (cause) {
+    throw new Error('This is no JSON. A text needs quotation marks: "yes".', { cause });
+  }
+  const unsafe = text
+    .match(/"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g)
+    ?.find((token) => /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token)));
+  if (unsafe === undefined) return value;
+  throw new Error(
+    `JavaScript rounds integers as large as ${unsafe.slice(0, 40)}, including those that this page shows. Enter the exact digits as a string, or as {"$bigint":"DIGITS"}.`,
+  );
+}

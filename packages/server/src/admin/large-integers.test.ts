@@ -1,0 +1,27 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { AdminRig } from "./testing/admin-rig.ts";
+
+it("rejects a user's value with an integer that it would round", async (t) => {
+  const rig = await AdminRig.start();
+  t.after(() => rig.close());
+  const id = await rig.invoke({ service: "Greeter", handler: "echo" });
+  const value = '{"id":9007199254740993}';
+  for (const [method, path, body] of [
+    ["POST", "/schedules", `{"name":"n","service":"Greeter","handler":"echo","every":"1h","input":${value}}`],
+    ["PATCH", "/schedules/n", `{"input":${value}}`],
+    ["PUT", "/services/Counter/state/k", `{"entries":${value}}`],
+    ["PATCH", "/services/Counter/state/k", `{"entries":${value}}`],
+    ["PATCH", `/invocations/${id}/restart`, `{"input":${value}}`],
+    ["POST", "/invocations/bulk", `{"action":"restart","filter":{"service":"Greeter"},"patch":${value}}`],
+    ["POST", "/query", '{"query":"SELECT ?","parameters":[9007199254740993]}'],
+  ]) {
+    const response = await rig.send(method, path, undefined, {
+      body,
+      headers: { "content-type": "application/json" },
+    });
+    assert.equal(response.status, 400, path);
+    assert.match(response.json.message, /has the integer 9007199254740993/, path);
+  }
+});
