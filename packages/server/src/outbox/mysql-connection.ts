@@ -12,7 +12,12 @@ import { isLoopbackAddress } from "../http/access.ts";
  * to another program next. READ COMMITTED takes no gap locks, which would block the application's inserts.
  */
 function inTransaction(sql: string): string {
-  return `SET TRANSACTION ISOLATION LEVEL READ COMMITTED; START TRANSACTION; ${sql}; COMMIT AND NO CHAIN`;
+  // With sql_safe_updates, the server rejects a write whose plan it considers too broad. MariaDB reads the first comment, MySQL the second.
+  const statement = sql.replace(
+    /^(UPDATE|DELETE) /,
+    "/*M! SET STATEMENT sql_safe_updates = 0 FOR */ $1 /*+ SET_VAR(sql_safe_updates = OFF) */ ",
+  );
+  return `SET TRANSACTION ISOLATION LEVEL READ COMMITTED; START TRANSACTION; ${statement}; COMMIT AND NO CHAIN`;
 }
 
 /** Rejects with an error that says what is wrong with the address, without the password. */

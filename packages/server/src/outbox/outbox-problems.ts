@@ -2,12 +2,14 @@
 
 import { formatDuration, type HealthInfo } from "@holdfast/protocol";
 
-import type { OutboxCounts } from "./outbox-table.ts";
+import { storedError, type OutboxCounts } from "./outbox-table.ts";
 
 export type OutboxState = {
   readonly table: string;
   readonly failing: { readonly forMs: number; readonly reason: string } | undefined;
   readonly counts: OutboxCounts | undefined;
+  /** A claim of another engine under which rows have been waiting for a long time. */
+  readonly abandonedClaim: string | undefined;
   /** How long keys have been kept beyond their retention, not counting the wait between polls. */
   readonly heldMs: number;
 };
@@ -17,7 +19,8 @@ const FAILING_MS_MIN = 2_000;
 const HELD_MS_MIN = 5 * 60_000;
 const HELD = "Idempotency keys and workflow runs do not expire";
 
-export function outboxProblems({ table, failing, counts, heldMs }: OutboxState): HealthInfo["problems"] {
+export function outboxProblems(state: OutboxState): HealthInfo["problems"] {
+  const { table, failing, counts, abandonedClaim, heldMs } = state;
   const problems = [];
   if (failing !== undefined && failing.forMs >= FAILING_MS_MIN) {
     const lasted = formatDuration(Math.round(failing.forMs), 1);
@@ -30,6 +33,11 @@ export function outboxProblems({ table, failing, counts, heldMs }: OutboxState):
   }
   if (counts !== undefined && counts.refused > 0)
     problems.push({ code: "outbox-rows-refused", message: rejectedMessage(table, counts) });
+  if (abandonedClaim !== undefined) {
+    const claim = storedError(abandonedClaim).replaceAll(/['\\]/g, "?");
+    const message = `Rows of the outbox are claimed by another engine, which has not finished them for a minute. If that engine is gone, or its data was replaced or restored, release them. Rows that it had already started then start again: UPDATE ${table} SET claim = NULL WHERE claim = '${claim}'`;
+    problems.push({ code: "outbox-rows-claimed", message });
+  }
   return problems;
 }
 

@@ -3,6 +3,9 @@
  * Their only values are checked ids, claims and handler names, and strings in hex, so they need no parameters.
  */
 
+import { hash } from "node:crypto";
+
+import type { Claimant } from "./claims.ts";
 import type { Dialect, OutboxAddress } from "./outbox-address.ts";
 import type { OutboxConnection } from "./outbox-connection.ts";
 import { FINAL_CODES, type RowTarget } from "./rejection.ts";
@@ -83,7 +86,7 @@ const SQL: Readonly<Record<Dialect, Sql>> = {
     text: "text",
     handler: "handler",
     inputBytes: "octet_length(CAST(input AS text))",
-    ageMs: "1000 * extract(epoch FROM now() - created_at)",
+    ageMs: "CASE WHEN isfinite(created_at) THEN 1000 * extract(epoch FROM now() - created_at) ELSE 0 END",
     create: (table, address) => [
       `CREATE TABLE IF NOT EXISTS ${table} (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, ${TEXTS}, input text, ` +
         "created_at timestamptz NOT NULL DEFAULT clock_timestamp(), claim text, error text)",
@@ -117,6 +120,8 @@ const SQL: Readonly<Record<Dialect, Sql>> = {
 };
 
 export class OutboxTable {
+  /** Identifies the address and the name of the table, without the credentials and options. */
+  readonly fingerprint: string;
   readonly #connection: OutboxConnection;
   readonly #address: OutboxAddress;
   readonly #sql: Sql;
@@ -131,6 +136,8 @@ export class OutboxTable {
     const { quote, text } = this.#sql;
     const names = address.schema === undefined ? [address.table] : [address.schema, address.table];
     this.#table = names.map((name) => quote + name + quote).join(".");
+    const place = address.url.replace(/\/\/[^/]*@/, "//").replace(/\?.*/s, "");
+    this.fingerprint = hash("sha256", `${place} ${this.#table}`).slice(0, 16);
     // The id as text, because a number of JavaScript cannot hold every id.
     this.#listed = `CAST(id AS ${text}) AS id_text, ${this.#sql.inputBytes}, claim, error, handler, object_key, scope, idempotency_key`;
   }
@@ -169,24 +176,24 @@ export class OutboxTable {
   }
 
   /** The oldest rows whose `error` is NULL. An index finds them, however many rejected rows the table has. */
-  listIndexed(engine: string): Promise<ListedRow[]> {
-    return this.#list(engine, "error IS NULL");
+  listIndexed(claimant: Claimant): Promise<ListedRow[]> {
+    return this.#list(claimant, "error IS NULL");
   }
 
   /** The oldest waiting rows of a page. */
-  listWaiting(engine: string, handlers: readonly string[], page: IdRange): Promise<ListedRow[]> {
-    return this.#list(engine, `${within(page)} AND ${this.#isWaiting(handlers)}`);
+  listWaiting(claimant: Claimant, handlers: readonly string[], page: IdRange): Promise<ListedRow[]> {
+    return this.#list(claimant, `${within(page)} AND ${this.#isWaiting(handlers)}`);
   }
 
   /** The rows of a page that are not final, and that neither `listIndexed` nor `listWaiting` above `floor` finds. */
   listRetryable(
-    engine: string,
+    claimant: Claimant,
     handlers: readonly string[],
     page: IdRange,
     floor: bigint,
   ): Promise<ListedRow[]> {
     const isMissed = `(id <= ${floor} OR NOT ${this.#isWaiting(handlers)})`;
-    return this.#list(engine, `${within(page)} AND error IS NOT NULL AND NOT ${IS_FINAL} AND ${isMissed}`);
+    return this.#list(claimant, `${within(page)} AND error IS NOT NULL AND NOT ${IS_FINAL} AND ${isMissed}`);
   }
 
   /** A row waits if its `error` is blank, or if it is for one of `handlers` and was rejected by an engine that lacked the handler. */
@@ -198,30 +205,33 @@ export class OutboxTable {
   }
 
   /** Leaves out rows that another engine has claimed. */
-  async #list(engine: string, condition: string): Promise<ListedRow[]> {
+  async #list(claimant: Claimant, condition: string): Promise<ListedRow[]> {
     const rows = await this.#connection.query(
-      `SELECT ${this.#listed} FROM ${this.#table} WHERE ${condition} AND (${NO_CLAIM} OR ${claimedBy(engine)}) ` +
+      `SELECT ${this.#listed} FROM ${this.#table} WHERE ${condition} AND (${NO_CLAIM} OR ${claimedBy(claimant)}) ` +
         `ORDER BY id LIMIT ${ROWS_PER_ROUND}`,
     );
     return rows.map(listedRow);
   }
 
-  /** Claims those that have no claim, and returns all of them that this engine has claimed, now or earlier. Leaves out final rows. */
-  async claim(ids: readonly string[], engine: string, claim: string, bytesMax: number): Promise<OutboxRow[]> {
-    if (ids.length === 0) return [];
-    const { inputBytes, ageMs, text } = this.#sql;
+  /** Claims those of the rows that still have no claim. */
+  async claim(ids: readonly string[], claim: string): Promise<void> {
     await this.#connection.query(
       `UPDATE ${this.#table} SET claim = ${literal(claim)} WHERE ${among(ids)} AND ${NO_CLAIM}`,
     );
+  }
+
+  /** Those of the rows that `claimant` selects and that are not final. */
+  async read(ids: readonly string[], claimant: Claimant, bytesMax: number): Promise<OutboxRow[]> {
+    const { inputBytes, ageMs, text } = this.#sql;
     const rows = await this.#connection.query(
       `SELECT ${this.#listed}, delay, limit_key, queue, CASE WHEN ${inputBytes} <= ${bytesMax} THEN CAST(input AS ${text}) END, ${ageMs} ` +
-        `FROM ${this.#table} WHERE ${among(ids)} AND ${claimedBy(engine)} AND NOT ${IS_FINAL} ORDER BY id`,
+        `FROM ${this.#table} WHERE ${among(ids)} AND ${claimedBy(claimant)} AND NOT ${IS_FINAL} ORDER BY id`,
     );
     return rows.map((values) => {
       const row = listedRow(values);
       const [delay, limitKey, queue, input] = values.slice(-5, -1).map(unlessBlank);
       const age = Math.max(0, Math.floor(Number(values.at(-1))));
-      return { ...row, claim: row.claim ?? claim, delay, limitKey, queue, input, ageMs: age };
+      return { ...row, claim: row.claim ?? "", delay, limitKey, queue, input, ageMs: age };
     });
   }
 
@@ -259,6 +269,14 @@ export class OutboxTable {
           : `CAST(x'${hex}' AS ${this.#sql.text})`;
       await this.#connection.query(`UPDATE ${this.#table} SET error = ${error} WHERE ${which}`);
     }
+  }
+
+  /** Some of the claims on the waiting rows of a page. */
+  async waitingClaims(page: IdRange): Promise<string[]> {
+    const rows = await this.#connection.query(
+      `SELECT DISTINCT claim FROM ${this.#table} WHERE ${within(page)} AND ${NO_ERROR} AND NOT ${NO_CLAIM} ORDER BY claim LIMIT 10`,
+    );
+    return rows.map(([claim]) => textOf(claim) ?? "");
   }
 
   async count(page: IdRange): Promise<OutboxCounts> {
@@ -330,8 +348,12 @@ function among(ids: readonly string[]): string {
   return `id IN (${ids.map(whole).join(", ")})`;
 }
 
-function claimedBy(engine: string): string {
-  return `substr(claim, 1, ${engine.length}) = ${literal(engine)}`;
+function claimedBy({ engine, copies }: Claimant): string {
+  const beginsWith = (prefix: string): string => `substr(claim, 1, ${prefix.length}) = ${literal(prefix)}`;
+  const notCopies = [...copies].map(
+    ([run, last]) => `NOT (${beginsWith(run)} AND substr(claim, ${run.length + 2}) > ${literal(last)})`,
+  );
+  return `(${[beginsWith(engine), ...notCopies].join(" AND ")})`;
 }
 
 function whole(id: string): string {

@@ -1,7 +1,7 @@
 /**
  * Takes rows from an outbox, so that each starts one invocation, wherever the process ends:
  *
- * 1. Claim them in the table, with the id of this engine's log. Engines with other logs leave them alone from then on.
+ * 1. Claim them in the table, with a value that is recorded in this engine's log. Engines with other logs leave them alone from then on.
  * 2. Start each. The same record of the log keeps a receipt for the row, as a document.
  * 3. Delete them from the table.
  * 4. Remove the receipts.
@@ -18,10 +18,9 @@
  * A slower pass retries rejected rows, and finds what committed below the floor and is not in the index.
  */
 
-import { randomUUID } from "node:crypto";
-
-import { documentText, documentsUnder } from "../engine/documents.ts";
+import { documentsUnder } from "../engine/documents.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
+import { Claims } from "./claims.ts";
 import {
   LOWEST_ID,
   ROWS_PER_ROUND,
@@ -36,11 +35,12 @@ import {
 import { errorOf, keyOwner, missingHandler, type Rejection } from "./rejection.ts";
 import { startRow, type RowLimits } from "./row-start.ts";
 
-const ENGINE_ID = "outbox/engine";
 /** Prefixes of receipts: the row has to be deleted, or its claim has to be released. */
 const [STARTED, RELEASED] = ["outbox/started/", "outbox/released/"];
 /** Inputs that are read at once, bytes. A larger one is read alone. */
 const BYTES_PER_ROUND = 8 * 1024 * 1024;
+/** Never reached: a round leaves at most `ROWS_PER_ROUND` receipts, and they outlast the next round only if the address changes. */
+const RECEIPTS_MAX = 2 ** 30;
 /** How long another engine has to take a row before this one reports that it lacks the handler, ms. */
 const FOREIGN_MS = 1_000;
 
@@ -49,6 +49,7 @@ type Rejected = { readonly row: ListedRow; readonly rejection: Rejection };
 export class OutboxTaker {
   /** Rows that have been started. */
   started = 0;
+  readonly claims: Claims;
   readonly #engine: EngineAccess;
   readonly #table: OutboxTable;
   readonly #limits: RowLimits;
@@ -69,6 +70,7 @@ export class OutboxTaker {
 
   constructor(engine: EngineAccess, table: OutboxTable, limits: RowLimits) {
     this.#engine = engine;
+    this.claims = new Claims(engine);
     this.#table = table;
     this.#limits = limits;
   }
@@ -85,17 +87,20 @@ export class OutboxTaker {
   async recover(): Promise<void> {
     const { tables } = this.#engine;
     await this.#table.ensure();
-    if (documentText(tables, ENGINE_ID) === undefined)
-      await this.#engine.propose({ kind: "keep-documents" }, [{ key: ENGINE_ID, text: randomUUID() }]);
+    await this.claims.ensureEngineId();
     await this.#durable();
     for (const prefix of [STARTED, RELEASED]) {
-      for (;;) {
-        const receipts = documentsUnder(tables, prefix, ROWS_PER_ROUND);
-        if (receipts.length === 0) break;
-        await this.#finish(
-          prefix,
-          receipts.map(({ key }) => rowOfReceipt(key.slice(prefix.length))),
+      const receipts = documentsUnder(tables, prefix, RECEIPTS_MAX);
+      for (let at = 0; at < receipts.length; at += ROWS_PER_ROUND) {
+        // A receipt from another address stays, because its row may still be there. It also applies here: the table may have moved.
+        // Receipts of earlier versions have no address.
+        const { here = [], elsewhere = [] } = Object.groupBy(
+          receipts.slice(at, at + ROWS_PER_ROUND),
+          ({ text }) => (text === "" || text === this.#table.fingerprint ? "here" : "elsewhere"),
         );
+        const rowOf = ({ key }: { readonly key: string }): RowName => rowOfReceipt(key.slice(prefix.length));
+        await this.#apply(prefix, elsewhere.map(rowOf));
+        await this.#finish(prefix, here.map(rowOf));
       }
     }
   }
@@ -113,9 +118,12 @@ export class OutboxTaker {
       this.#resetFloor();
       return true;
     }
-    const above = await this.#table.listWaiting(this.#engineId(), handlers, { after: floor, until: pageEnd });
+    const above = await this.#table.listWaiting(this.claims.claimant, handlers, {
+      after: floor,
+      until: pageEnd,
+    });
     // Read second, so that it has every row that committed before one of `above`.
-    const indexed = floor === LOWEST_ID ? [] : await this.#table.listIndexed(this.#engineId());
+    const indexed = floor === LOWEST_ID ? [] : await this.#table.listIndexed(this.claims.claimant);
     const listed = [...indexed.filter(({ id }) => BigInt(id) <= floor), ...above].slice(0, ROWS_PER_ROUND);
     const rows = this.#withinBytes(listed);
     const isAll = rows.length === listed.length && listed.length < ROWS_PER_ROUND;
@@ -145,7 +153,7 @@ export class OutboxTaker {
     const { startedAt, rest } = this.#pass ?? { startedAt: this.#engine.now(), rest: WHOLE_TABLE };
     const { until, end } = await this.#table.firstPage(rest);
     const page = { after: rest.after, until };
-    const listed = await this.#table.listRetryable(this.#engineId(), this.#handlers(), page, this.#floor);
+    const listed = await this.#table.listRetryable(this.claims.claimant, this.#handlers(), page, this.#floor);
     const rows = this.#withinBytes(listed);
     const { own, foreign } = this.#split(rows);
     await this.#start(own);
@@ -170,10 +178,6 @@ export class OutboxTaker {
     this.#floor = LOWEST_ID;
   }
 
-  #engineId(): string {
-    return documentText(this.#engine.tables, ENGINE_ID) ?? "";
-  }
-
   #handlers(): string[] {
     const { tables } = this.#engine;
     return [...tables.services.keys()].flatMap((service) =>
@@ -195,6 +199,7 @@ export class OutboxTaker {
     const own: ListedRow[] = [];
     const foreign: Rejected[] = [];
     for (const row of rows) {
+      if (row.claim !== undefined && !this.claims.isOwn(row.claim)) continue;
       const rejection = missingHandler(this.#engine.tables, row);
       if (rejection === undefined || keyOwner(this.#engine, row) !== undefined) own.push(row);
       else foreign.push({ row, rejection });
@@ -203,17 +208,15 @@ export class OutboxTaker {
   }
 
   async #start(listed: readonly ListedRow[]): Promise<void> {
-    const engineId = this.#engineId();
+    if (listed.length === 0) return;
+    // Only these are updated: MySQL would wait for the lock of any other row in the list, such as one that a person is repairing.
+    const unclaimed = listed.filter(({ claim }) => claim === undefined).map(({ id }) => id);
+    if (unclaimed.length > 0) await this.#table.claim(unclaimed, await this.claims.next());
     const ids = listed.map(({ id }) => id);
-    const rows = await this.#table.claim(
-      ids,
-      engineId,
-      `${engineId}:${randomUUID()}`,
-      this.#limits.bodyBytesMax,
-    );
-    const starts = rows.map((row) =>
-      startRow(this.#engine, this.#limits, row, { key: receiptOf(STARTED, row), text: "" }),
-    );
+    const claimed = await this.#table.read(ids, this.claims.claimant, this.#limits.bodyBytesMax);
+    // A copy of this engine may have claimed some of them first.
+    const rows = claimed.filter(({ claim }) => this.claims.isOwn(claim));
+    const starts = rows.map((row) => startRow(this.#engine, this.#limits, row, this.#receipt(STARTED, row)));
     // All of them, so that no receipt is still on its way when `recover` looks for them.
     const outcomes = await Promise.allSettled(starts);
     this.started += outcomes.filter((one) => one.status === "fulfilled" && one.value === undefined).length;
@@ -233,7 +236,7 @@ export class OutboxTaker {
   async #leave(foreign: readonly Rejected[]): Promise<void> {
     const claimed = foreign.flatMap(({ row: { id, claim } }) => (claim === undefined ? [] : [{ id, claim }]));
     if (claimed.length > 0) {
-      const receipts = claimed.map((row) => ({ key: receiptOf(RELEASED, row), text: "" }));
+      const receipts = claimed.map((row) => this.#receipt(RELEASED, row));
       await this.#engine.propose({ kind: "keep-documents" }, receipts);
       await this.#finish(RELEASED, claimed);
     }
@@ -259,9 +262,17 @@ export class OutboxTaker {
 
   async #finish(prefix: string, rows: readonly RowName[]): Promise<void> {
     if (rows.length === 0) return;
-    await (prefix === STARTED ? this.#table.delete(rows) : this.#table.release(rows));
+    await this.#apply(prefix, rows);
     const removals = rows.map((row) => ({ key: receiptOf(prefix, row), text: undefined }));
     await this.#engine.propose({ kind: "keep-documents" }, removals);
+  }
+
+  #apply(prefix: string, rows: readonly RowName[]): Promise<void> {
+    return prefix === STARTED ? this.#table.delete(rows) : this.#table.release(rows);
+  }
+
+  #receipt(prefix: string, row: RowName): { readonly key: string; readonly text: string } {
+    return { key: receiptOf(prefix, row), text: this.#table.fingerprint };
   }
 
   #durable(): Promise<void> {

@@ -9,7 +9,7 @@ import { temporaryDirectory, until } from "@holdfast/testkit";
 
 import { systemClock } from "../base/clock.ts";
 import { createTestEngine } from "../embedded/test-engine.ts";
-import { documentText } from "../engine/documents.ts";
+import { documentsUnder, documentText } from "../engine/documents.ts";
 import { defaultCallLimits } from "../ingress/ingress-settings.ts";
 import { readOutboxAddress } from "./outbox-address.ts";
 import { outboxConnection } from "./outbox-connection.ts";
@@ -58,8 +58,8 @@ async function manualOutbox(t, services, limits = {}) {
   const connection = await outboxConnection(address);
   t.after(() => connection.close().then(() => db.close()));
   const table = new OutboxTable(connection, address);
-  const takerOf = async ({ engine }) => {
-    const taker = new OutboxTaker(engine, table, { ...defaultCallLimits, ...limits });
+  const takerOf = async ({ engine }, from = table) => {
+    const taker = new OutboxTaker(engine, from, { ...defaultCallLimits, ...limits });
     await taker.recover();
     return taker;
   };
@@ -69,7 +69,7 @@ async function manualOutbox(t, services, limits = {}) {
   const fill = (count, columns, values) =>
     db.exec(`WITH RECURSIVE s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < ${count})
       INSERT INTO jobs (${columns}) SELECT ${values} FROM s`);
-  return { path, fill, db, table, tested, takerOf, taker: await takerOf(tested), rows };
+  return { path, connection, fill, db, table, tested, takerOf, taker: await takerOf(tested), rows };
 }
 
 async function drain(taker) {
@@ -227,6 +227,62 @@ it("reports that keys are held when the check of the rejected rows falls behind"
     assert.doesNotMatch(outbox.problems()[0].message, /delete/);
     await tested.advance("6m");
     assert.equal(outbox.problems()[0].code, "outbox-retention-held");
+  } finally {
+    await outbox.close();
+  }
+});
+
+it("a copy of the log leaves alone the rows that the running original has claimed since", async (t) => {
+  const { calls, mail } = shop();
+  const { db, fill, table, tested, taker, takerOf } = await manualOutbox(t, [mail]);
+  fill(1, "handler, input", "'mail/send', 0");
+  await drain(taker);
+  await using copy = await createTestEngine({ services: [mail] });
+  await copy.engine.propose({ kind: "keep-documents" }, documentsUnder(tested.engine.tables, "outbox/", 10));
+  const copyTaker = await takerOf(copy);
+
+  // The original has started a full page, and has not deleted it yet.
+  fill(510, "handler, input", "'mail/send', n");
+  t.mock.method(table, "delete", () => Promise.reject(new Error("lost")), { times: 1 });
+  await assert.rejects(taker.takeNew(), /lost/);
+  await drain(copyTaker);
+  assert.equal(copyTaker.started, 10);
+  await taker.recover();
+  await Promise.all([tested.settle(), copy.settle()]);
+  assert.deepEqual([calls.length, new Set(calls).size], [511, 511]);
+  assert.deepEqual(db.prepare("SELECT id FROM jobs").all(), []);
+});
+
+it("after a restart, starts the rows that it had claimed, but not those that it had started", async (t) => {
+  const { mail } = shop();
+  const { path, connection, db, table, tested, taker, takerOf, rows } = await manualOutbox(t, [mail]);
+  db.exec("INSERT INTO jobs (handler, input) VALUES ('mail/send', '1'), ('mail/send', '2')");
+  db.exec("UPDATE jobs SET delay = 'soon' WHERE id = 2");
+  t.mock.method(table, "delete", () => Promise.reject(new Error("lost")), { times: 1 });
+  await assert.rejects(taker.takeNew(), /lost/);
+  db.exec("UPDATE jobs SET delay = NULL");
+  await using restarted = await tested.restart();
+  // The engine first runs with a mistyped table name.
+  await takerOf(restarted, new OutboxTable(connection, readOutboxAddress(`sqlite:${path}`, "typo")));
+  const next = await takerOf(restarted);
+  await drain(next);
+  assert.deepEqual([next.started, rows()], [1, []]);
+  assert.deepEqual(documentsUnder(restarted.engine.tables, "outbox/started/", 1), []);
+});
+
+it("reports a row that stays claimed by another engine, with a statement that releases it", async (t) => {
+  const { calls, mail } = shop();
+  const { path, db, tested } = await manualOutbox(t, [mail]);
+  db.exec("INSERT INTO jobs (handler, input, claim) VALUES ('mail/send', '1', 'gone:1')");
+  let elapsed = 0;
+  const clock = { ...systemClock, elapsed: () => (elapsed += 5_000) };
+  const settings = { url: `sqlite:${path}`, table: "jobs", intervalMs: 1, limits: defaultCallLimits };
+  const outbox = await Outbox.open(tested.engine, clock, settings);
+  try {
+    const { code, message } = await until(() => outbox.problems()[0]);
+    assert.deepEqual([code, calls], ["outbox-rows-claimed", []]);
+    db.exec(message.slice(message.indexOf("UPDATE")));
+    await until(() => calls.length === 1 && outbox.problems().length === 0);
   } finally {
     await outbox.close();
   }

@@ -25,6 +25,8 @@ export type OutboxSettings = {
 
 /** Time between two counts of the rows, and between two tries of refused ones, ms. */
 const REVIEW_MS = 5_000;
+/** A waiting row that another engine has claimed for this long is reported, ms. */
+const ABANDONED_MS = 60_000;
 /** Wait after a failure, which doubles from the first to the second, ms. */
 const [RETRY_MS_MIN, RETRY_MS_MAX] = [50, 5_000];
 /** How long `close` lets a round go on, ms. What it leaves is finished after the next start. */
@@ -124,10 +126,14 @@ export class Outbox {
   problems(): HealthInfo["problems"] {
     const { table, intervalMs } = this.#settings;
     const failing = this.#failing;
+    const abandoned = [...this.#counter.claims].find(
+      ([claim, passes]) => passes > ABANDONED_MS / REVIEW_MS && !this.#taker.claims.isOwn(claim),
+    );
     return outboxProblems({
       table,
       failing: failing && { forMs: failing.lastAt - failing.since, reason: failing.reason },
       counts: this.#counter.counts,
+      abandonedClaim: abandoned?.[0],
       heldMs: this.#engine.now() - Math.max(this.#openedAt, this.#taker.checkedUntil) - 2 * intervalMs,
     });
   }

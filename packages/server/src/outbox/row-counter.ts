@@ -7,7 +7,10 @@ const NONE: OutboxCounts = { waiting: 0, refused: 0, final: 0, unclaimed: 0, old
 export class RowCounter {
   /** The result of the last complete pass. */
   counts: OutboxCounts | undefined;
+  /** Claims on waiting rows in the last complete pass, each with the number of consecutive passes that found it. */
+  claims: ReadonlyMap<string, number> = new Map();
   readonly #table: OutboxTable;
+  #found: readonly string[] = [];
   #rest = WHOLE_TABLE;
   #sum = NONE;
 
@@ -18,7 +21,9 @@ export class RowCounter {
   /** Counts the next page. Resolves with true if that completes a pass. */
   async step(): Promise<boolean> {
     const { until, end } = await this.#table.firstPage(this.#rest);
-    const page = await this.#table.count({ after: this.#rest.after, until });
+    const range = { after: this.#rest.after, until };
+    const page = await this.#table.count(range);
+    const found = [...this.#found, ...(page.waiting === 0 ? [] : await this.#table.waitingClaims(range))];
     const sum = {
       waiting: this.#sum.waiting + page.waiting,
       refused: this.#sum.refused + page.refused,
@@ -27,7 +32,11 @@ export class RowCounter {
       oldestMs: Math.max(this.#sum.oldestMs, page.oldestMs),
     };
     const isLast = until === end;
-    if (isLast) this.counts = sum;
+    if (isLast) {
+      this.counts = sum;
+      this.claims = new Map(found.map((claim) => [claim, (this.claims.get(claim) ?? 0) + 1]));
+    }
+    this.#found = isLast ? [] : found;
     this.#sum = isLast ? NONE : sum;
     this.#rest = isLast ? WHOLE_TABLE : { after: until, until: end };
     return isLast;

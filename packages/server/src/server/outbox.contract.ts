@@ -234,6 +234,34 @@ export function outboxContract(kind) {
       assert.deepEqual(calls, [[3], [1]]);
     });
 
+    it("an uncommitted repair of a rejected row holds up no other row", async (t) => {
+      const { db, run, insert, rows, called, calls } = await open(t);
+      await insert({ handler: "mail/send", input: "{" });
+      await until(async () => (await rows())[0].error !== null);
+      const repair = await (db.getConnection ?? db.connect).call(db);
+      await run("BEGIN", repair).then(() =>
+        run("UPDATE holdfast_outbox SET input = '1' WHERE id = 1", repair),
+      );
+      try {
+        // Only a retry starts this row, and the same retry reads the locked one.
+        await insert({ handler: "mail/send", input: "2", delay: "soon" });
+        await until(async () => (await rows())[1].error !== null);
+        await run("UPDATE holdfast_outbox SET delay = NULL WHERE id = 2");
+        await called(1);
+      } finally {
+        await run("COMMIT", repair).then(() => repair.release());
+      }
+      assert.deepEqual(calls[0], [2]);
+    });
+
+    if (kind.name === "PostgreSQL")
+      it("starts rows whose created_at is infinite", async (t) => {
+        const { insert, emptied, called } = await open(t);
+        for (const at of ["infinity", "-infinity"]) await insert({ handler: "mail/send", created_at: at });
+        await emptied();
+        await called(2);
+      });
+
     it("an insert that is not committed yet holds up no batch of rows", async (t) => {
       const { db, run, insert, called, emptied } = await open(t);
       const slow = await (db.getConnection ?? db.connect).call(db);

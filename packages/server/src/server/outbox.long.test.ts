@@ -76,6 +76,23 @@ it("the outbox changes no session variable of MariaDB", { skip: MARIADB.skip }, 
   assert.deepEqual(await writer.query("SELECT @@autocommit, @@tx_isolation"), [[0, "SERIALIZABLE"]]);
 });
 
+it("starts and rejects rows on MariaDB with sql_safe_updates", { skip: MARIADB.skip }, async (t) => {
+  const database = await MARIADB.start();
+  await t.test("set for all new sessions", async (inner) => {
+    const url = await database.create();
+    const { run, rows, created } = await openOutbox(inner, url);
+    await database.administer("SET GLOBAL sql_safe_updates = 1");
+    const { calls } = await serveOutbox(inner, { "outbox.url": url });
+    await created();
+    await run(
+      "INSERT INTO holdfast_outbox (handler, input) VALUES ('mail/send', '1'), ('mail/send', '{'), ('mail/send', '2')",
+    );
+    await until(async () => (await rows())[0].error !== null && calls.length === 2);
+    assert.equal((await rows()).length, 1);
+  });
+  await database.stop();
+});
+
 it("checks the certificate of MariaDB", { skip: MARIADB.skip }, async (t) => {
   const folder = temporaryDirectory(t);
   const [ca, cert, key] = ["ca", "cert", "key"].map((name) => join(folder, name));

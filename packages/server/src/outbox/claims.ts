@@ -1,0 +1,65 @@
+/**
+ * Makes the values of the column `claim`, and recognizes this engine's own: ENGINE:RUN:NUMBER.
+ *
+ * A copy of the log has the same ENGINE. Each process therefore has a random RUN, and records every NUMBER in its log before it uses
+ * it. A claim that was made after the copy is in only one of the two logs. The record of a run is never removed, because a rejected
+ * row keeps its claim for any length of time.
+ */
+
+import { randomUUID } from "node:crypto";
+
+import { documentText } from "../engine/documents.ts";
+import type { EngineAccess } from "../engine/engine-access.ts";
+
+/** Selects the claims of an engine and its copies, except those of the runs in `copies` that have a higher number. */
+export type Claimant = { readonly engine: string; readonly copies: ReadonlyMap<string, string> };
+
+const ENGINE_ID = "outbox/engine";
+const RUNS = "outbox/run/";
+/** Numbers have a fixed width, so that they compare as strings. */
+const DIGITS = 15;
+const NO_NUMBER = "0".repeat(DIGITS);
+
+export class Claims {
+  readonly #engine: EngineAccess;
+  readonly #run = randomUUID();
+  #count = 0;
+  /** By ENGINE:RUN, for runs whose claims were found to be a copy's: the last number that is in this log. */
+  readonly #copies = new Map<string, string>();
+
+  constructor(engine: EngineAccess) {
+    this.#engine = engine;
+  }
+
+  get claimant(): Claimant {
+    return { engine: documentText(this.#engine.tables, ENGINE_ID) ?? "", copies: this.#copies };
+  }
+
+  async ensureEngineId(): Promise<void> {
+    if (this.claimant.engine === "") await this.#keep(ENGINE_ID, randomUUID());
+  }
+
+  /** Resolves with a new claim once it is durable. */
+  async next(): Promise<string> {
+    const number = String(++this.#count).padStart(DIGITS, "0");
+    await this.#keep(RUNS + this.#run, number);
+    return `${this.claimant.engine}:${this.#run}:${number}`;
+  }
+
+  /** Also adds a copy's claim to `claimant`, so that its rows do not fill the next page. */
+  isOwn(claim: string): boolean {
+    const { engine } = this.claimant;
+    if (!claim.startsWith(engine)) return false;
+    const [, run, number] = /^:([\w-]+):(\d+)$/.exec(claim.slice(engine.length)) ?? [];
+    // Earlier versions wrote ENGINE:UUID.
+    if (run === undefined || number === undefined) return true;
+    const last = documentText(this.#engine.tables, RUNS + run) ?? NO_NUMBER;
+    if (number <= last) return true;
+    this.#copies.set(`${engine}:${run}`, last);
+    return false;
+  }
+
+  async #keep(key: string, text: string): Promise<void> {
+    await this.#engine.propose({ kind: "keep-documents" }, [{ key, text }]);
+  }
+}
