@@ -51,9 +51,11 @@ export class CancellationMonitor implements Monitor {
     if (fields.get("holdfast.name") !== "CancelledError") return;
     // A cancellation also ends a replay that differs from its journal, which would otherwise go unnoticed.
     const cause = fields.get("holdfast.cause");
+    // After an attempt has failed and begun to undo, a replay that does not fail there meets the recorded undo step.
+    const meetsUndo = cause?.includes(`recorded: run \\"${UNDO_PREFIX}`) === true;
     this.#judge.holds(
       "CAN-4",
-      cause === undefined || this.#accidents?.test(cause) !== false,
+      cause === undefined || meetsUndo || this.#accidents?.test(cause) !== false,
       () => `${id} ended as cancelled after an error that its program never throws: ${cause}`,
     );
     const left = new Map<number, string>();

@@ -34,7 +34,8 @@ export async function interpretLateWait(
   place: string,
 ): Promise<string> {
   const awakeable = node.leaves === "awakeable" ? [ctx.awakeable().promise] : [];
-  const loser = node.leaves === "race-loser" ? [ctx.signal(`never ${place}`)] : [];
+  // The attempt may suspend on the loser during the timer, so the loser has to end eventually.
+  const loser = node.leaves === "race-loser" ? [ctx.sleep("1m")] : [];
   await Promise.race([...loser, ctx.sleep("1ms")]);
   const deadline = node.leaves === "awakeable" ? ctx.sleep("6s") : undefined;
   await host.sleepInStep(node.pauseMs);
@@ -53,7 +54,9 @@ export function interpretFlicker({ ctx }: Scope, place: string): string {
   return place;
 }
 
-export function interpretBroken({ ctx }: Scope, { error, cancelsItself }: BrokenNode, place: string): never {
+export async function interpretBroken({ ctx, host }: Scope, node: BrokenNode, place: string): Promise<never> {
+  const { error, cancelsItself, pauseMs } = node;
   if (cancelsItself) ctx.cancel(ctx.invocationId);
+  if (pauseMs !== undefined) await host.sleepInStep(pauseMs);
   throw error === "pause" ? new PauseError(ALWAYS_THROWN + place) : new Error(ALWAYS_THROWN + place);
 }

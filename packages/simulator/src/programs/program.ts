@@ -280,6 +280,8 @@ export type BrokenNode = {
   readonly error: "ordinary" | "pause";
   /** It first cancels its own invocation, so the failure is in flight when the cancellation is recorded. */
   readonly cancelsItself: boolean;
+  /** It waits for a timer of its own first, so a cancellation is pending when it throws. */
+  readonly pauseMs?: number;
 };
 
 /**

@@ -61,11 +61,14 @@ function drawBody(random: Random): Node[] {
   if (random.chance(0.3)) body.splice(random.below(body.length + 1), 0, { kind: "flicker" });
   if (random.chance(0.3)) {
     const leaves = random.pick(["race-loser", "awakeable"] as const);
-    return [...body, { kind: "late-wait", leaves, pauseMs: random.pick([5, 50, 400]) }];
+    // A replay that awaits the loser for longer than the SDK's grace period is a mismatch.
+    const pauseMs = random.pick(leaves === "race-loser" ? [5, 50, 150] : [5, 50, 400]);
+    return [...body, { kind: "late-wait", leaves, pauseMs }];
   }
   if (random.chance(0.5)) {
     const error = random.pick(["ordinary", "pause"] as const);
-    return [...body, { kind: "broken", error, cancelsItself: random.chance(0.2) }];
+    const broken = { kind: "broken", error, cancelsItself: random.chance(0.2) } as const;
+    return [...body, error === "pause" ? { ...broken, pauseMs: 50 } : broken];
   }
   const errors = random.pick(["wraps", "swallows"] as const);
   return [
