@@ -161,6 +161,14 @@ describe("a failure after a cancellation", () => {
     assert.deepEqual(undone, ["a 1"]);
   });
 
+  test("excludes a journal mismatch once the handler has recorded cleanup", async () => {
+    const changed: Handler = (ctx) =>
+      ctx.signal("never").catch(() => ctx.run("renamed", () => assert.fail()));
+    const cleanup = { ...plainStep(1, "release"), cancelsBefore: 1 };
+    const { engine } = replay(changed, [INPUT, CANCEL, cleanup, ran(1)]);
+    assert.equal(errorIn(await engine.attempt()).code, JOURNAL_MISMATCH);
+  });
+
   test("includes code that waits instead of repeating a command", async () => {
     const { engine } = drive((ctx) => ctx.signal("new"), {
       engine: { journal: [INPUT, plainStep(1, "old"), CANCEL] },

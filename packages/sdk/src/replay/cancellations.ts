@@ -62,6 +62,7 @@ export class Cancellations {
   /** Abort listeners are running. Their operations are cleanup: they are not rejected, and leave the cancellation pending. */
   #isAborting = false;
   #highestSkippedId = 0;
+  #newest: Queued | undefined = undefined;
   #controller: AbortController | undefined = undefined;
   #reason: CancelledError | undefined = undefined;
 
@@ -89,7 +90,8 @@ export class Cancellations {
 
   enqueue(): void {
     const position = this.#commands.recorded;
-    this.#queued.push({ commandsBefore: position, position, laterResults: new Set() });
+    this.#newest = { commandsBefore: position, position, laterResults: new Set() };
+    this.#queued.push(this.#newest);
   }
 
   /**
@@ -197,6 +199,9 @@ export class Cancellations {
     if (start.isTrial === true && unreached.length > 0) return undefined;
     if (code === JOURNAL_MISMATCH && (start.isTrial === true || environment.isWatched === true))
       return undefined;
+    // The handler had begun its own cleanup. Restoring the code lets that finish, whereas ending here would drop the rest of it.
+    const recordedEnd = this.#commands.replayed + unreached.length;
+    if (code === JOURNAL_MISMATCH && recordedEnd > (this.#newest?.commandsBefore ?? 0)) return undefined;
     // The undo function of a step is known only once the code has reached the step. No undo is left out, or run out of order.
     const step = unreached.find(({ type, hasNoUndo }) => type === MessageType.Run && hasNoUndo !== true);
     if (step === undefined) return "final";

@@ -12,6 +12,7 @@ import {
   decodeValue,
   type HandlerEndpoint,
   type InputCommand,
+  type LogEntry,
   type Verdict,
 } from "@holdfast/protocol";
 import { inProcessEndpoint } from "@holdfast/sdk";
@@ -117,7 +118,12 @@ export class Deploys extends PlainHost {
       left: new LeftExecutions(),
     };
     const name = `version-${this.#version}`;
-    this.#endpoints.set(name, inProcessEndpoint(services, { log() {}, callSites: false }, environment));
+    // A cancelled invocation that does not match its journal ends instead of failing its attempt, and only the SDK's log says why.
+    const log = ({ invocationId, message }: LogEntry): void => {
+      if (message.startsWith("cancelled, so this failure is not retried"))
+        this.#stops.set(invocationId, message);
+    };
+    this.#endpoints.set(name, inProcessEndpoint(services, { log, callSites: false }, environment));
     return name;
   }
 
