@@ -169,6 +169,22 @@ describe("a failure after a cancellation", () => {
     assert.equal(errorIn(await engine.attempt()).code, JOURNAL_MISMATCH);
   });
 
+  test("includes a mismatch with a recorded undo step after recorded cleanup", async () => {
+    const undone: string[] = [];
+    const changed: Handler = async (ctx) => {
+      await undoable(ctx, "a", undone);
+      await ctx.signal("never").catch(() => ctx.run("release", () => assert.fail()));
+      await ctx.run("next", () => assert.fail());
+    };
+    const cleanup = [plainStep(2, "release"), plainStep(1_000_000_011, "undo a")].map((one) => ({
+      ...one,
+      cancelsBefore: 1,
+    }));
+    const { engine } = replay(changed, [INPUT, step(1, "a"), ran(1), CANCEL, cleanup[0], ran(2), cleanup[1]]);
+    assert.equal(failureIn(await engine.attempt()).code, 409);
+    assert.deepEqual(undone, ["a 1"]);
+  });
+
   test("includes code that waits instead of repeating a command", async () => {
     const { engine } = drive((ctx) => ctx.signal("new"), {
       engine: { journal: [INPUT, plainStep(1, "old"), CANCEL] },

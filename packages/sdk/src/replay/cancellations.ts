@@ -200,8 +200,11 @@ export class Cancellations {
     if (code === JOURNAL_MISMATCH && (start.isTrial === true || environment.isWatched === true))
       return undefined;
     // The handler had begun its own cleanup. Restoring the code lets that finish, whereas ending here would drop the rest of it.
-    const recordedEnd = this.#commands.replayed + unreached.length;
-    if (code === JOURNAL_MISMATCH && recordedEnd > (this.#newest?.commandsBefore ?? 0)) return undefined;
+    // A recorded undo step or output shows that an earlier attempt has already ended the handler.
+    const { replayed, recorded } = this.#commands;
+    const isCleaningUp =
+      replayed + unreached.length === recorded && recorded > (this.#newest?.commandsBefore ?? 0);
+    if (code === JOURNAL_MISMATCH && isCleaningUp) return undefined;
     // The undo function of a step is known only once the code has reached the step. No undo is left out, or run out of order.
     const step = unreached.find(({ type, hasNoUndo }) => type === MessageType.Run && hasNoUndo !== true);
     if (step === undefined) return "final";
