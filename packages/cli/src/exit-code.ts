@@ -13,7 +13,7 @@ export const ExitCode = {
   addressUnavailable: 10,
   /** serve, dev, doctor: another process uses the data directory. */
   directoryLocked: 11,
-  /** serve, dev, doctor: the data is damaged. */
+  /** serve, dev, doctor, backup: the data is damaged. */
   dataDamaged: 12,
   /** serve, dev, doctor: the data has a format that this version does not support. */
   dataUnsupported: 13,

@@ -4,6 +4,7 @@ export {
   type BackupManifest,
   BackupVersionError,
   backUpStopped,
+  DirectoryDamagedError,
   DirectoryNotEmptyError,
   type PackedBackup,
   restoreBackup,

@@ -18,4 +18,4 @@ export {
   type RestoreOptions,
   SYNCED_BYTES,
 } from "./backup/restore.ts";
-export { backUpStopped } from "./backup/stopped-directory.ts";
+export { backUpStopped, DirectoryDamagedError } from "./backup/stopped-directory.ts";

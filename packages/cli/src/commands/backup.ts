@@ -7,6 +7,7 @@ import {
   backupBucket,
   backupName,
   backUpStopped,
+  DirectoryDamagedError,
   isS3Address,
   writeBackupFile,
   type PackedBackup,
@@ -127,6 +128,11 @@ async function sourceOf(
   try {
     return await backUpStopped(directory, programVersion);
   } catch (error) {
+    if (error instanceof DirectoryDamagedError)
+      throw new CliError("data-damaged", error.message, {
+        exitCode: ExitCode.dataDamaged,
+        hint: "holdfast doctor DIR shows what is damaged. To keep the directory as it is, copy its files.",
+      });
     if (!(error instanceof DirectoryLockedError)) throw error;
     throw new CliError("directory-locked", error.message, {
       exitCode: ExitCode.directoryLocked,

@@ -1,7 +1,16 @@
 /** Backups of directories that no server has open, and what can be wrong with a backup. */
 
 import assert from "node:assert/strict";
-import { chownSync, cpSync, existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from "node:fs";
+import {
+  chownSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
@@ -9,6 +18,7 @@ import { fileURLToPath } from "node:url";
 
 import { seededRandom, temporaryDirectory, until } from "@holdfast/testkit";
 
+import { openDataDirectory } from "../data-directory.ts";
 import { lockDirectory } from "../directory-lock.ts";
 import { inspectDataDirectory } from "../doctor.ts";
 import {
@@ -176,6 +186,24 @@ test("a directory that is in use is not read as files", async (t) => {
   t.after(() => lock.release());
   await assert.rejects(backUpStopped(directory, "1"), { name: "DirectoryLockedError" });
 });
+
+for (const [what, damage] of Object.entries({
+  "has lost the end of its log": async (directory) => {
+    const opened = await openDataDirectory(directory);
+    const tail = opened.log.tail();
+    await opened.log.append({ position: tail + 1, payload: new Uint8Array(0) }, tail);
+    await opened.close();
+    const segments = readdirSync(join(directory, "log")).filter((name) => name.endsWith(".segment"));
+    rmSync(join(directory, "log", segments.sort().at(-1)));
+  },
+  "has a damaged checkpoint": (directory) =>
+    writeFileSync(join(directory, "checkpoint.db"), "x".repeat(8192)),
+}))
+  test(`a directory that ${what} is not backed up`, async (t) => {
+    const directory = directoryOf(t, "7");
+    await damage(directory);
+    await assert.rejects(backUpStopped(directory, "1"), { name: "DirectoryDamagedError" });
+  });
 
 const about = { version: "9.9.9", time: "2030-01-01T00:00:00.000Z", position: 1 };
 const ignore = { onManifest: (): void => undefined, onFile: () => (): void => undefined };

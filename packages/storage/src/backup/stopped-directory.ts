@@ -4,23 +4,33 @@ import { createReadStream, existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 
 import { lockDirectory } from "../directory-lock.ts";
+import { inspectDataDirectory } from "../doctor.ts";
 import { inspectLog } from "../log/inspect.ts";
 import { parseSegmentFileName } from "../log/segment.ts";
 import { packBackup, type BackupFile, type PackedBackup } from "./archive.ts";
 
 const PIECE_BYTES = 256 * 1024;
 
+/** A backup of this directory could not be restored, or would lack acknowledged work. */
+export class DirectoryDamagedError extends Error {
+  override readonly name = "DirectoryDamagedError";
+}
+
 /**
  * Holds the directory's lock until the backup is disposed of, so that no server starts on it. Fails with `DirectoryLockedError` if
- * one has, and with the reason if the log is damaged.
+ * one has, and with the reason if the log or the checkpoint is damaged.
  */
 export async function backUpStopped(directory: string, version: string): Promise<PackedBackup> {
   const log = join(directory, "log");
   if (!existsSync(log)) throw new Error(`There is no Holdfast data in ${directory}: it has no log/`);
+  // The inspection takes the lock itself, and reads everything even if a server holds it.
+  await (await lockDirectory(directory)).release();
+  const { store, log: inspected, problems } = await inspectDataDirectory(directory);
+  if (store.damage.length > 0 || inspected === undefined || inspected.corruption !== undefined)
+    throw new DirectoryDamagedError(`Cannot back up ${directory}. ${problems[0]}`);
   const lock = await lockDirectory(directory);
   try {
-    const { corruption, lastPosition } = inspectLog({ dir: log });
-    if (corruption !== undefined) throw new Error(corruption.message);
+    const { lastPosition } = inspectLog({ dir: log });
     const segments = readdirSync(log).filter((name) => parseSegmentFileName(name) !== undefined);
     const names = [
       "identity.pem",
