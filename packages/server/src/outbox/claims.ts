@@ -2,7 +2,7 @@
  * Makes the values of the column `claim`, and recognizes this engine's own: ENGINE:RUN:NUMBER.
  *
  * A copy of the log has the same ENGINE. Each process therefore has a random RUN, and records every NUMBER in its log before it uses
- * it. A claim that was made after the copy is in only one of the two logs. The record of a run is never removed, because a rejected
+ * it. A claim that was begun after the copy is in only one of the two logs. The record of a run is never removed, because a rejected
  * row keeps its claim for any length of time.
  */
 

@@ -77,6 +77,8 @@ type Sql = {
   readonly handler: string;
   readonly inputBytes: string;
   readonly ageMs: string;
+  /** Selects a value that differs when another table has taken the name. */
+  readonly identity: (table: string, address: Pick<OutboxAddress, "table" | "schema">) => string;
   readonly create: (table: string, address: Pick<OutboxAddress, "table" | "schema">) => readonly string[];
 };
 
@@ -87,6 +89,7 @@ const SQL: Readonly<Record<Dialect, Sql>> = {
     handler: "handler",
     inputBytes: "octet_length(CAST(input AS text))",
     ageMs: "CASE WHEN isfinite(created_at) THEN 1000 * extract(epoch FROM now() - created_at) ELSE 0 END",
+    identity: (table) => `SELECT CAST(CAST(CAST('${table}' AS regclass) AS oid) AS text)`,
     create: (table, address) => [
       `CREATE TABLE IF NOT EXISTS ${table} (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, ${TEXTS}, input text, ` +
         "created_at timestamptz NOT NULL DEFAULT clock_timestamp(), claim text, error text)",
@@ -99,6 +102,9 @@ const SQL: Readonly<Record<Dialect, Sql>> = {
     handler: "CAST(handler AS binary)",
     inputBytes: "octet_length(input)",
     ageMs: "timestampdiff(MICROSECOND, created_at, utc_timestamp(3)) / 1000",
+    identity: (_, { table, schema }) =>
+      "SELECT CAST(create_time AS char) FROM information_schema.tables " +
+      `WHERE table_schema = ${schema === undefined ? "DATABASE()" : `'${schema}'`} AND table_name = '${table}'`,
     create: (table) => [
       `CREATE TABLE IF NOT EXISTS ${table} (id bigint AUTO_INCREMENT PRIMARY KEY, ${TEXTS}, input longtext, ` +
         `created_at datetime(3) NOT NULL DEFAULT (utc_timestamp(3)), claim text, error varchar(${ERROR_LENGTH}), INDEX (error)) ` +
@@ -111,6 +117,8 @@ const SQL: Readonly<Record<Dialect, Sql>> = {
     handler: "handler",
     inputBytes: "octet_length(input)",
     ageMs: "1000 * (unixepoch('subsec') - unixepoch(created_at, 'subsec'))",
+    identity: (_, { table }) =>
+      `SELECT CAST(rootpage AS text) FROM sqlite_schema WHERE name = '${table}' COLLATE NOCASE`,
     create: (table, { table: name, schema }) => [
       `CREATE TABLE IF NOT EXISTS ${table} (id integer PRIMARY KEY, ${TEXTS}, input text, ` +
         "created_at text NOT NULL DEFAULT (strftime('%Y-%m-%d %H:%M:%f')), claim text, error text)",
@@ -120,8 +128,8 @@ const SQL: Readonly<Record<Dialect, Sql>> = {
 };
 
 export class OutboxTable {
-  /** Identifies the address and the name of the table, without the credentials and options. */
-  readonly fingerprint: string;
+  /** Identifies the address, without credentials and options, and the table that `ensure` found there. */
+  fingerprint = "";
   readonly #connection: OutboxConnection;
   readonly #address: OutboxAddress;
   readonly #sql: Sql;
@@ -136,8 +144,6 @@ export class OutboxTable {
     const { quote, text } = this.#sql;
     const names = address.schema === undefined ? [address.table] : [address.schema, address.table];
     this.#table = names.map((name) => quote + name + quote).join(".");
-    const place = address.url.replace(/\/\/[^/]*@/, "//").replace(/\?.*/s, "");
-    this.fingerprint = hash("sha256", `${place} ${this.#table}`).slice(0, 16);
     // The id as text, because a number of JavaScript cannot hold every id.
     this.#listed = `CAST(id AS ${text}) AS id_text, ${this.#sql.inputBytes}, claim, error, handler, object_key, scope, idempotency_key`;
   }
@@ -152,6 +158,9 @@ export class OutboxTable {
         throw error;
       for (const text of this.#sql.create(this.#table, this.#address)) await this.#connection.query(text);
     }
+    const place = this.#address.url.replace(/\/\/[^/]*@/, "//").replace(/\?.*/s, "");
+    const [identity = []] = await this.#connection.query(this.#sql.identity(this.#table, this.#address));
+    this.fingerprint = hash("sha256", `${place} ${this.#table} ${textOf(identity[0])}`).slice(0, 16);
   }
 
   /** The bounds of the page that begins after an id, and of the table. */

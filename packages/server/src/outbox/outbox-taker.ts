@@ -92,7 +92,7 @@ export class OutboxTaker {
     for (const prefix of [STARTED, RELEASED]) {
       const receipts = documentsUnder(tables, prefix, RECEIPTS_MAX);
       for (let at = 0; at < receipts.length; at += ROWS_PER_ROUND) {
-        // A receipt from another address stays, because its row may still be there. It also applies here: the table may have moved.
+        // A receipt from another address or table stays, because its row may still be there. It also applies here: the table may have moved.
         // Receipts of earlier versions have no address.
         const { here = [], elsewhere = [] } = Object.groupBy(
           receipts.slice(at, at + ROWS_PER_ROUND),

@@ -270,6 +270,23 @@ it("after a restart, starts the rows that it had claimed, but not those that it 
   assert.deepEqual(documentsUnder(restarted.engine.tables, "outbox/started/", 1), []);
 });
 
+it("does not start a row again whose table was renamed before the row was deleted", async (t) => {
+  const { mail } = shop();
+  const { path, connection, db, table, tested, taker, takerOf } = await manualOutbox(t, [mail]);
+  db.exec("INSERT INTO jobs (handler, input) VALUES ('mail/send', '1')");
+  t.mock.method(table, "delete", () => Promise.reject(new Error("lost")), { times: 1 });
+  await assert.rejects(taker.takeNew(), /lost/);
+  db.exec("ALTER TABLE jobs RENAME TO tasks");
+  // This creates an empty table with the old name.
+  await taker.recover();
+  const next = await takerOf(
+    tested,
+    new OutboxTable(connection, readOutboxAddress(`sqlite:${path}`, "tasks")),
+  );
+  await drain(next);
+  assert.deepEqual([next.started, db.prepare("SELECT id FROM tasks").all()], [0, []]);
+});
+
 it("reports a row that stays claimed by another engine, with a statement that releases it", async (t) => {
   const { calls, mail } = shop();
   const { path, db, tested } = await manualOutbox(t, [mail]);
