@@ -101,7 +101,7 @@ const INVOCATION_ACTIONS = {
     summary: "cancel invocations; their handlers can clean up",
     description:
       "The handler's next wait throws a CancelledError, so that it can clean up. Invocations that it has called and still waits for " +
-      "are cancelled too. An invocation that has not started ends at once; a paused one, or one that backs off, runs again to clean up. " +
+      "are cancelled too. An invocation that has not started ends immediately; a paused one, or one that backs off, runs again to clean up. " +
       "After a cancellation, an error outside a step ends the invocation with its undo steps, and is not retried.",
     past: "asked to cancel",
     unchanged: "is already being cancelled",
