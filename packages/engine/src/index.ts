@@ -117,8 +117,8 @@ export { isInputRefusal } from "./rules/refused-input.ts";
 export { SCHEDULE_ENTRIES_MAX, SCHEDULE_RUNS_MAX } from "./limits.ts";
 export { updatedSet } from "./records/change-schedule.ts";
 export { keyOfRun } from "./records/schedules-due.ts";
-export { lookalikeKey } from "./rules/declared-schedules.ts";
-export { coveredPeriods, isCovered, periodOfAllRuns, twinKey, workKey } from "./rules/schedule-coverage.ts";
+export { coveredPeriods, isCovered, waitingPeriods } from "./rules/schedule-coverage.ts";
+export { profileOf } from "./rules/schedule-profile.ts";
 export { newScheduleRow, settingsOfSchedule } from "./rules/schedules.ts";
 export type {
   CoveredPeriod,
@@ -127,6 +127,7 @@ export type {
   PlannedTime,
   ScheduleChange,
   ScheduleEntryRow,
+  ScheduleProfile,
   ScheduleRow,
   ScheduleTick,
   ScheduleTiming,

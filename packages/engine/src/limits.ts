@@ -78,7 +78,7 @@ const FIFTH_EDITION = 5;
  *
  * Schedule occurrences:
  * - occurrences that are due when a schedule's timing changes, or when code stops declaring it, keep their claim to an outcome;
- * - a schedule records the periods in which it started runs, and a successor inherits them;
+ * - a schedule records the periods in which it started runs or was undeclared, and leaves a profile when it is deleted;
  * - a backfill does not displace regular occurrences, and an outage does not make occurrences overlap;
  * - an occurrence that was due during a pause is skipped even if the schedule is resumed before it fires;
  * - `create` with `paused` pauses an existing schedule; a schedule that returns from `every` to `cron` gets its zone back.

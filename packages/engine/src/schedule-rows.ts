@@ -27,6 +27,20 @@ export type CoveredPeriod = {
   readonly isLegacy?: true;
 };
 
+/** What a backfill needs to know about a schedule to decide whether another one may do the same work. It outlives the schedule. */
+export type ScheduleProfile = {
+  readonly name: string;
+  readonly isDeclared: boolean;
+  readonly settings: Pick<ScheduleSettings, "service" | "handler" | "key"> & ScheduleTiming;
+  /** Hash of `key`, `scope`, `limitKey` and `input`. A collision only makes a backfill ask for confirmation. */
+  readonly argumentsHash: number;
+  readonly createdAt: number;
+  /** When it was undeclared or deleted, oldest first. */
+  readonly absences: readonly CoveredPeriod[];
+  /** The periods of the occurrences that ran or are waiting. */
+  readonly runs: readonly CoveredPeriod[];
+};
+
 export type ScheduleCounts = { ran: number; skipped: number; missed: number; lastMissedAt: number };
 
 export type ScheduleRow = {
@@ -43,6 +57,8 @@ export type ScheduleRow = {
   earlier?: readonly EarlierTiming[];
   /** Sorted by `from`. Absent until a run starts in the sixth edition. */
   covered?: readonly CoveredPeriod[];
+  /** When the code did not declare it, oldest first. Recorded from the sixth edition on. */
+  absences?: readonly CoveredPeriod[];
   /** The zone that was set at run time before `every` replaced `cron`. It applies again when `cron` returns. */
   formerZone?: string;
   /** When the last pause ended. */

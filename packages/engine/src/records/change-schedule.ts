@@ -5,7 +5,8 @@ import type { Outcome } from "../effect.ts";
 import { isSixthEdition } from "../limits.ts";
 import type { ChangeScheduleRecord } from "../record.ts";
 import type { Fold } from "../rules/fold.ts";
-import { isCovered, periodOfAllRuns, spanning, twinKey } from "../rules/schedule-coverage.ts";
+import { isCovered, periodOfAllRuns } from "../rules/schedule-coverage.ts";
+import { deletedProfile } from "../rules/schedule-profile.ts";
 import {
   armSchedule,
   changeSettings,
@@ -95,11 +96,10 @@ function remove(fold: Fold, row: ScheduleRow): Outcome {
   const { schedules, settings } = fold.tables;
   if (row.declared !== undefined && row.ended?.why !== "undeclared") return refuseDeclared(row.name);
   if (row.timer !== "") clearTimer(fold, row.timer);
-  const period = isSixthEdition(settings) ? periodOfAllRuns([row], fold.at) : undefined;
+  const period = isSixthEdition(settings) ? periodOfAllRuns(row, fold.at) : undefined;
   if (period !== undefined) {
-    const key = twinKey(settingsOfSchedule(row));
     schedules.rememberDeleted(row.name, period);
-    schedules.setDeletedTwins(key, spanning([period, schedules.deletedTwins(key) ?? period]));
+    schedules.keepProfile(deletedProfile(row, period, fold.at));
   }
   schedules.delete(row);
   return OK;

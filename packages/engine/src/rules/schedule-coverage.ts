@@ -5,8 +5,6 @@
  * needs one period however long it runs. Invariant: every occurrence that started a run lies in a period. When there are too many
  * periods, the record loses precision but never coverage.
  */
-import type { ScheduleSettings } from "@holdfast/protocol";
-
 import { SCHEDULE_PERIODS_MAX } from "../limits.ts";
 import type { CoveredPeriod, DueTime, ScheduleRow } from "../schedule-rows.ts";
 
@@ -28,7 +26,7 @@ export function coverRun(row: ScheduleRow, { due, covers }: DueTime, now: number
   else addPeriod(row, { from: due, ...covers }, now);
 }
 
-export function addPeriod(row: ScheduleRow, added: CoveredPeriod, now: number): void {
+function addPeriod(row: ScheduleRow, added: CoveredPeriod, now: number): void {
   const periods: CoveredPeriod[] = [];
   let merged = added;
   for (const period of coveredPeriods(row, now)) {
@@ -43,25 +41,17 @@ export function addPeriod(row: ScheduleRow, added: CoveredPeriod, now: number): 
   row.covered = periods;
 }
 
-/** One imprecise period with all runs of these schedules, for a schedule that may be their successor. Undefined if none ran. */
-export function periodOfAllRuns(
-  rows: ReadonlyArray<Readonly<ScheduleRow>>,
-  now: number,
-): CoveredPeriod | undefined {
-  const periods = rows.flatMap((row) => coveredPeriods(row, now));
+/** One imprecise period with all runs of the schedule. Undefined if none ran. */
+export function periodOfAllRuns(row: Readonly<ScheduleRow>, now: number): CoveredPeriod | undefined {
+  const periods = coveredPeriods(row, now);
   if (periods.length === 0) return undefined;
   const { from, until } = spanning(periods);
   return { from, until: Math.min(until, now + 1) };
 }
 
-/** Equal for schedules that run with the same arguments at the same times. They may call different handlers. */
-export function workKey({ cron, every, zone = "UTC", key, scope, input }: ScheduleSettings): string {
-  return JSON.stringify([[cron].flat(), every, zone, key, scope, input]);
-}
-
-/** Equal for twins: schedules that also call the same handler. */
-export function twinKey(settings: ScheduleSettings): string {
-  return `${settings.service}/${settings.handler} ${workKey(settings)}`;
+/** The periods of the occurrences that are waiting. */
+export function waitingPeriods({ waiting }: Readonly<ScheduleRow>): CoveredPeriod[] {
+  return waiting.flatMap(({ due, covers }) => (covers === undefined ? [] : { from: due, ...covers }));
 }
 
 /** The shortest imprecise period that contains all of these. */

@@ -39,8 +39,12 @@ export function withoutReplaced(
 }
 
 /** The same for two schedules with the same times. */
-export function timingKey({ cron, every, zone, start, end, jitter }: ScheduleTiming): string {
+function timingKey({ cron, every, zone, start, end, jitter }: ScheduleTiming): string {
   return JSON.stringify([cron, every, zone, start, end, jitter]);
+}
+
+export function timingOf(settings: ScheduleTiming): ScheduleTiming {
+  return Object.fromEntries(Object.entries(settings).filter(([name]) => TIMING_FIELDS.has(name)));
 }
 
 type Given = Pick<ScheduleRow, "declared" | "set" | "paused">;
@@ -83,8 +87,7 @@ export function retireTiming(fold: Fold, row: ScheduleRow, timing: ScheduleTimin
   // The remaining jitter is cut short, because it would hold up the occurrences of the new timing.
   if (row.next !== undefined) row.next = { due: row.next.due, at: Math.min(row.next.at, fold.at) };
   if (row.next === undefined && row.since === fold.at) return;
-  const kept = Object.fromEntries(Object.entries(timing).filter(([name]) => TIMING_FIELDS.has(name)));
-  row.earlier = [...(row.earlier ?? []), { timing: kept, after: row.since, until: fold.at }];
+  row.earlier = [...(row.earlier ?? []), { timing: timingOf(timing), after: row.since, until: fold.at }];
 }
 
 /** Has the server work out the next time again. A time that is due already keeps its claim to an outcome. */

@@ -2,15 +2,22 @@
 import { decodeJsonRow, encodeJsonRow } from "../codec/row-codec.ts";
 import { hashText } from "../hash.ts";
 import { SCHEDULE_ENTRIES_MAX } from "../limits.ts";
-import type { CoveredPeriod, ScheduleEntryRow, ScheduleRow, ScheduleTotalsRow } from "../schedule-rows.ts";
+import type {
+  CoveredPeriod,
+  ScheduleEntryRow,
+  ScheduleProfile,
+  ScheduleRow,
+  ScheduleTotalsRow,
+} from "../schedule-rows.ts";
 import { Table, type RowSource } from "./table.ts";
 
 /** Declared schedules lie apart, so that a deploy does not read the others. */
 const DECLARED = "schedules/code/";
 const CREATED = "schedules/made/";
 const DELETED = "schedule-deleted/";
-/** Followed by a hash. A collision only makes a backfill ask for confirmation. */
-const DELETED_TWINS = "schedule-deleted-twins/";
+/** Profiles of deleted schedules. Those of run-time schedules can be many, so they are grouped by their arguments. */
+const DECLARED_PROFILES = "schedule-profiles/code/";
+const CREATED_PROFILES = "schedule-profiles/made/";
 const TOTALS_KEY = "schedule-totals";
 /** Sorts after every character of a name. */
 const AFTER_NAMES = "\u007f";
@@ -28,21 +35,25 @@ export class ScheduleTables {
   readonly #entries: Table<ScheduleEntryRow>;
   readonly #totals: Table<ScheduleTotalsRow>;
   readonly #deleted: Table<CoveredPeriod>;
+  readonly #profiles: Table<ScheduleProfile>;
 
   constructor(source: RowSource) {
     this.#rows = jsonTable(source);
     this.#entries = jsonTable(source);
     this.#totals = jsonTable(source);
     this.#deleted = jsonTable(source);
+    this.#profiles = jsonTable(source);
   }
 
   /** For checkpoints. */
   get tables(): readonly unknown[] {
-    return [this.#rows, this.#entries, this.#totals, this.#deleted];
+    return [this.#rows, this.#entries, this.#totals, this.#deleted, this.#profiles];
   }
 
   get dirtyCount(): number {
-    return this.#rows.dirtyCount + this.#entries.dirtyCount + this.#deleted.dirtyCount;
+    return (
+      this.#rows.dirtyCount + this.#entries.dirtyCount + this.#deleted.dirtyCount + this.#profiles.dirtyCount
+    );
   }
 
   get(name: string): Readonly<ScheduleRow> | undefined {
@@ -76,34 +87,30 @@ export class ScheduleTables {
     return period;
   }
 
-  /** When the deleted schedules with this `twinKey` ran. */
-  deletedTwins(twinKey: string): CoveredPeriod | undefined {
-    return this.#deleted.get(`${DELETED_TWINS}${hashText(twinKey)}`);
+  /** Stores the profile of a deleted schedule. It replaces an earlier one with the same name, handler and arguments. */
+  keepProfile(profile: ScheduleProfile): void {
+    const { name, isDeclared, argumentsHash, settings } = profile;
+    const group = isDeclared ? DECLARED_PROFILES : CREATED_PROFILES;
+    const key = `${group}${argumentsHash}/${hashText(`${settings.service}/${settings.handler}`)}/${name}`;
+    if (this.#profiles.get(key) === undefined) this.#profiles.insert(key, profile);
+    else Object.assign(this.#profiles.edit(key), profile);
   }
 
-  setDeletedTwins(twinKey: string, period: CoveredPeriod): void {
-    const key = `${DELETED_TWINS}${hashText(twinKey)}`;
-    if (this.#deleted.get(key) === undefined) this.#deleted.insert(key, { ...period });
-    else Object.assign(this.#deleted.edit(key), period);
+  /** The profiles of all deleted declared schedules, and of the deleted run-time schedules with these arguments. */
+  *deletedProfiles(argumentsHash: number): Iterable<ScheduleProfile> {
+    for (const from of [DECLARED_PROFILES, `${CREATED_PROFILES}${argumentsHash}/`])
+      yield* rowsBetween(this.#profiles, from, from + AFTER_NAMES);
   }
 
   declared(): Iterable<Readonly<ScheduleRow>> {
-    return this.#between(DECLARED, DECLARED + AFTER_NAMES);
+    return rowsBetween(this.#rows, DECLARED, DECLARED + AFTER_NAMES);
   }
 
   /** Those whose names begin with `prefix`, from behind the name `after` on: first the declared ones, then the others, by name. */
   *all(prefix = "", after?: string): Iterable<Readonly<ScheduleRow>> {
     const behind = after === undefined ? "" : `${rowKey(after)}\u0000`;
     for (const from of [DECLARED + prefix, CREATED + prefix])
-      yield* this.#between(behind > from ? behind : from, from + AFTER_NAMES);
-  }
-
-  *#between(first: string, to: string): Iterable<Readonly<ScheduleRow>> {
-    for (let from = first; from < to;) {
-      const page = this.#rows.scan(from, to, PAGE_ROWS);
-      for (const [, row] of page) yield row;
-      from = page.length < PAGE_ROWS ? to : `${page.at(-1)?.[0]}\u0000`;
-    }
+      yield* rowsBetween(this.#rows, behind > from ? behind : from, from + AFTER_NAMES);
   }
 
   /** Undefined if the entry with this number has been pushed out. */
@@ -140,6 +147,18 @@ export class ScheduleTables {
   editTotals(): ScheduleTotalsRow {
     if (this.#totals.get(TOTALS_KEY) === undefined) this.#totals.insert(TOTALS_KEY, { ...NO_TOTALS });
     return this.#totals.edit(TOTALS_KEY);
+  }
+}
+
+function* rowsBetween<Row extends object>(
+  table: Table<Row>,
+  first: string,
+  to: string,
+): Iterable<Readonly<Row>> {
+  for (let from = first; from < to;) {
+    const page = table.scan(from, to, PAGE_ROWS);
+    for (const [, row] of page) yield row;
+    from = page.length < PAGE_ROWS ? to : `${page.at(-1)?.[0]}\u0000`;
   }
 }
 

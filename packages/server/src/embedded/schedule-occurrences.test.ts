@@ -55,6 +55,15 @@ test("an occurrence of a pause stays skipped when the schedule is resumed before
   assert.deepEqual(await outcomes(engine), ["skipped because the schedule was paused"]);
 });
 
+test("a brief pause skips an occurrence that is waiting for its jitter", async () => {
+  await using engine = await started({ every: "1d", jitter: "1d" });
+  await engine.advance(24 * HOUR + 1);
+  await engine.schedules.pause("job");
+  await engine.schedules.resume("job");
+  await engine.advance(24 * HOUR - 2);
+  assert.deepEqual(await outcomes(engine), ["skipped because the schedule was paused"]);
+});
+
 for (const overlap of [undefined, "queue-one"]) {
   test(`catchUp runs every occurrence of an outage with the overlap policy ${overlap ?? "by default"}`, async () => {
     const before = await started({ cron: "@daily", catchUp: "7d", input: "10h", overlap });
@@ -267,7 +276,7 @@ test("a backfill of an ended schedule needs a flag only if a successor may have 
     await engine.advance("3h");
     const backfill = (range) => engine.schedules.backfill("jobs/work", { ...range, dryRun: true });
     if (successor === undefined) assert.equal((await backfill(EVERYTHING)).times.length, 3);
-    else await assert.rejects(backfill(EVERYTHING), { ...UNKNOWN, message: /3 of .*successor/ });
+    else await assert.rejects(backfill(EVERYTHING), { ...UNKNOWN, message: /3 of .*"jobs\/work\/new"/ });
     assert.equal((await backfill({ from: "2029-12-31", to: "2029-12-31" })).times.length, 24);
   }
 });

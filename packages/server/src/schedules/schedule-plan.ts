@@ -31,18 +31,19 @@ type Stretch = {
   readonly until: number;
 };
 
-/** The period that an occurrence covers. Two timings have the same `calendar` if they differ only in their bounds or jitter. */
-export function coversOf(
-  { cron, every, zone = "UTC", start }: ScheduleTiming,
-  calendar: Calendar,
-  due: number,
-): Covers {
+/** The period that an occurrence covers. */
+export function coversOf(timing: ScheduleTiming, calendar: Calendar, due: number): Covers {
+  return { calendar: calendarId(timing), until: calendar.next(due) ?? due + 1 };
+}
+
+/** Equal for timings that differ only in their bounds, their jitter or the spelling of their interval. */
+export function calendarId({ cron, every, zone = "UTC", start }: ScheduleTiming): number {
   const intervalMs = parseStoredDuration(every ?? "");
   const identity =
     intervalMs === undefined
       ? [[cron].flat(), zone]
       : [intervalMs, (parseInstant(start ?? "") ?? 0) % intervalMs];
-  return { calendar: hashText(JSON.stringify(identity)), until: calendar.next(due) ?? due + 1 };
+  return hashText(JSON.stringify(identity));
 }
 
 export class SchedulePlan {

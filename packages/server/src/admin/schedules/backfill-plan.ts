@@ -6,6 +6,7 @@ import {
   SCHEDULE_ENTRIES_MAX,
   SCHEDULE_RUNS_MAX,
   settingsOfSchedule,
+  waitingPeriods,
   type CoveredPeriod,
   type DueTime,
   type ScheduleEntryRow,
@@ -117,7 +118,7 @@ function requireKnown(
   const isLegacyListed = isComplete && row.since === row.createdAt;
   const periods = [
     ...coveredPeriods(row, now).filter(({ isLegacy }) => !(isLegacy === true && isLegacyListed)),
-    ...row.waiting.flatMap(({ due, covers }) => (covers === undefined ? [] : { from: due, ...covers })),
+    ...waitingPeriods(row),
   ];
   const unknown = occurrences.flatMap(({ due }) => {
     const contains = ({ from, until }: CoveredPeriod): boolean => from <= due && due < until;
@@ -140,7 +141,7 @@ function whyUnknown({ calendar, isLegacy }: CoveredPeriod, isHistoryComplete: bo
   if (calendar !== undefined) return "the schedule ran with different settings in that period";
   return isLegacy === true && isHistoryComplete
     ? "the schedule may have run with different settings in that period"
-    : "the history no longer reaches back that far, or a deleted or renamed schedule ran in that period";
+    : "the history no longer reaches back that far, or a deleted schedule with the same name ran in that period";
 }
 
 function backfillInvalid(reason: string, hint: string): HoldfastError {

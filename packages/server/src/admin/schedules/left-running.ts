@@ -1,7 +1,9 @@
 /** Warns of declared schedules that outlive the release that replaces their code. */
 
-import { lookalikeKey, type ScheduleRow, type Tables } from "@holdfast/engine";
+import { type ScheduleRow, type Tables } from "@holdfast/engine";
 import type { EndpointManifest } from "@holdfast/protocol";
+
+import { calendarId } from "../../schedules/schedule-plan.ts";
 
 /**
  * A service stays on its deployment when a release omits it, and so do its schedules. If the release renamed the service, both the old
@@ -19,14 +21,13 @@ export function schedulesLeftRunning(
     services
       .filter(({ name }) => tables.service(name) === undefined)
       .flatMap(({ handlers }) => handlers)
-      .flatMap(({ name, schedules = [] }) =>
-        schedules.map((each) => lookalikeKey({ ...each, handler: name })),
-      ),
+      .flatMap(({ name, schedules = [] }) => schedules.map((each) => `${name} ${calendarId(each)}`)),
   );
   return [...tables.schedules.declared()].flatMap((row) => {
     if (row.declared === undefined || names.has(row.declared.service)) return [];
     const deployment = tables.service(row.declared.service)?.deployment;
-    const isLeft = superseded.has(deployment) || added.has(lookalikeKey(row.declared));
+    const isLeft =
+      superseded.has(deployment) || added.has(`${row.declared.handler} ${calendarId(row.declared)}`);
     return isLeft && deployment !== replaced ? warningOf(tables, row) : [];
   });
 }

@@ -1,77 +1,131 @@
-/** Finds other schedules that may do the same work as a schedule, for example after a rename. */
+/**
+ * Finds other schedules that may do the same work as a schedule. Nothing tells the engine that a schedule was renamed, so it compares
+ * profiles. Existing and deleted schedules are compared in the same way, and the order of two backfills does not matter.
+ */
 
-import {
-  coveredPeriods,
-  periodOfAllRuns,
-  settingsOfSchedule,
-  twinKey,
-  workKey,
-  type CoveredPeriod,
-  type ScheduleRow,
-  type Tables,
-} from "@holdfast/engine";
+import { profileOf, type CoveredPeriod, type ScheduleProfile, type ScheduleRow } from "@holdfast/engine";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
+import { calendarId } from "../../schedules/schedule-plan.ts";
+
+type Period = Pick<CoveredPeriod, "from" | "until">;
 
 /** A period in which another schedule may have run the occurrences, and a sentence that says so. */
-export type RelatedPeriod = Pick<CoveredPeriod, "from" | "until"> & { readonly reason: string };
+export type RelatedPeriod = Period & { readonly reason: string };
 
-/** Only a declared schedule is compared with the run-time schedules, which can be many. The scan yields to other work. */
+type Candidate = ScheduleProfile & {
+  readonly calendar: number;
+  readonly isWorkflow: boolean;
+  /** The current pause. */
+  readonly pause?: Period;
+};
+
+/** The scan yields to other work. */
 export async function relatedPeriods(
   engine: EngineAccess,
   row: Readonly<ScheduleRow>,
 ): Promise<RelatedPeriod[]> {
-  const { schedules } = engine.tables;
-  const settings = settingsOfSchedule(row);
-  const work = workKey(settings);
+  const own = candidateOfRow(engine, row);
   const periods: RelatedPeriod[] = [];
-  const deleted = schedules.deletedTwins(twinKey(settings));
-  if (deleted !== undefined)
-    periods.push({
-      ...deleted,
-      reason: "a deleted schedule with the same handler and timing ran in that period",
-    });
-  for (const other of row.declared === undefined ? schedules.declared() : schedules.all()) {
-    if (other.name !== row.name) periods.push(...periodsOf(other, row, work, engine.now()));
+  for (const [other, what] of othersOf(engine, own)) {
+    if (other.name !== own.name)
+      for (const { from, until } of sharedPeriods(own, other))
+        periods.push({
+          from,
+          until,
+          reason: `the ${what} "${other.name}" may have done the same work in that period`,
+        });
     const pause = engine.pause();
     if (pause !== undefined) await pause;
   }
   return periods;
 }
 
-/** `work` is the `workKey` of `row`. */
-function periodsOf(
-  other: Readonly<ScheduleRow>,
-  row: Readonly<ScheduleRow>,
-  work: string,
-  now: number,
-): RelatedPeriod[] {
-  const [own, theirs] = [settingsOfSchedule(row), settingsOfSchedule(other)];
-  const reason = `the schedule "${other.name}" may have done the same work in that period`;
-  const isSameWork = workKey(theirs) === work;
-  if (isSameWork && own.service === theirs.service && own.handler === theirs.handler)
-    return coveredPeriods(other, now).map((period) => ({ ...period, reason }));
-  const runs = periodOfAllRuns([other], now);
-  if (runs === undefined || row.declared === undefined || other.declared === undefined) return [];
-  // A manifest does not say that a schedule was renamed, so any schedule that started later may succeed one that has ended.
-  if (row.ended?.why === "undeclared" && other.since > row.createdAt && other.counts.ran > 0) {
-    // The schedule ended no later than its last modification.
-    const from = Math.min(periodOfAllRuns([row], now)?.until ?? row.createdAt, row.modifiedAt + 1);
-    return [
-      { from, until: runs.until, reason: `the schedule has ended, and "${other.name}" may be its successor` },
-    ];
-  }
-  const isPredecessor = isSameWork && other.ended?.why === "undeclared";
-  return isPredecessor ? [{ from: runs.from, until: Math.min(runs.until, row.createdAt + 1), reason }] : [];
+/** Only a declared schedule is compared with the existing run-time schedules, which can be many. */
+function* othersOf(engine: EngineAccess, own: Candidate): Iterable<readonly [Candidate, string]> {
+  const { schedules } = engine.tables;
+  for (const row of own.isDeclared ? schedules.all() : schedules.declared())
+    yield [candidateOfRow(engine, row), "schedule"];
+  for (const profile of schedules.deletedProfiles(own.argumentsHash))
+    yield [candidateOf(engine, profile), "deleted schedule"];
+}
+
+/** The periods in which `other` may have done the work of `own`. */
+function sharedPeriods(own: Candidate, other: Candidate): readonly Period[] {
+  if (areTwins(own, other)) return other.runs;
+  if (!mayBeRenamed(own, other)) return [];
+  // While both were active, each was responsible for its own occurrences.
+  const inactive = [own, other].flatMap(({ createdAt, absences, pause }) => [
+    { from: Number.NEGATIVE_INFINITY, until: createdAt + 1 },
+    ...absences,
+    ...(pause === undefined ? [] : [pause]),
+  ]);
+  return other.runs
+    .flatMap((run) =>
+      inactive.map(({ from, until }) => ({
+        from: Math.max(from, run.from),
+        until: Math.min(until, run.until),
+      })),
+    )
+    .filter(({ from, until }) => from < until);
+}
+
+/** Twins make the same calls at the same times. A workflow's key defaults to the schedule's name, so those calls differ. */
+function areTwins(a: Candidate, b: Candidate): boolean {
+  const hasOwnKey = a.isWorkflow && a.settings.key === undefined;
+  return isSameCall(a, b) && a.calendar === b.calendar && !hasOwnKey;
+}
+
+function isSameCall(a: Candidate, b: Candidate): boolean {
+  const isSameHandler =
+    a.settings.service === b.settings.service && a.settings.handler === b.settings.handler;
+  return isSameHandler && a.argumentsHash === b.argumentsHash;
+}
+
+/** Symmetric. The cases are listed in docs/schedules.md. */
+function mayBeRenamed(a: Candidate, b: Candidate): boolean {
+  const areDeclared = a.isDeclared && b.isDeclared;
+  if (areDeclared && (wasReplacedBy(a, b) || wasReplacedBy(b, a))) return true;
+  const wasRemoved = a.absences.length + b.absences.length > 0;
+  if (wasRemoved && isSameCall(a, b)) return true;
+  if (a.argumentsHash !== b.argumentsHash || a.calendar !== b.calendar) return false;
+  if (!areDeclared)
+    return wasRemoved && a.isDeclared !== b.isDeclared && a.settings.service === b.settings.service;
+  if (a.createdAt === b.createdAt) return false;
+  if (wasRemoved) return true;
+  // A renamed service keeps its schedules. Workflows share their handler's name, so for them only a pause indicates a rename.
+  const older = a.createdAt < b.createdAt ? a : b;
+  return a.settings.handler === b.settings.handler && (!a.isWorkflow || older.pause !== undefined);
+}
+
+/** True if one release dropped `old`, and added or restored `next`. */
+function wasReplacedBy(old: Candidate, next: Candidate): boolean {
+  const starts = new Set([next.createdAt, ...next.absences.map(({ until }) => until)]);
+  return old.absences.some(({ from }) => starts.has(from));
+}
+
+function candidateOfRow(engine: EngineAccess, row: Readonly<ScheduleRow>): Candidate {
+  const candidate = candidateOf(engine, profileOf(row, engine.now()));
+  if (row.paused === undefined) return candidate;
+  // The start of a pause is not stored. It is no later than the last modification, and no regular occurrence has run since.
+  const from = Math.min(row.modifiedAt, Math.max(row.createdAt, row.covered?.at(-1)?.until ?? row.createdAt));
+  return { ...candidate, pause: { from, until: Number.POSITIVE_INFINITY } };
+}
+
+function candidateOf({ tables }: EngineAccess, profile: ScheduleProfile): Candidate {
+  const { service, handler } = profile.settings;
+  const isWorkflow = tables.service(service)?.handlers.get(handler)?.kind === "run";
+  return { ...profile, calendar: calendarId(profile.settings), isWorkflow };
 }
 
 /** Warns if an active run-time schedule duplicates an active declared one. */
-export function twinWarnings({ schedules }: Tables, row: Readonly<ScheduleRow>): string[] {
+export function twinWarnings(engine: EngineAccess, row: Readonly<ScheduleRow>): string[] {
   if (row.declared !== undefined || !isActive(row)) return [];
-  const settings = settingsOfSchedule(row);
-  const key = twinKey(settings);
-  return [...schedules.all(`${settings.service}/${settings.handler}`)]
-    .filter((other) => isActive(other) && twinKey(settingsOfSchedule(other)) === key)
+  const own = candidateOfRow(engine, row);
+  return [...engine.tables.schedules.all(`${own.settings.service}/${own.settings.handler}`)]
+    .filter(isActive)
+    .map((other) => candidateOfRow(engine, other))
+    .filter((other) => isSameCall(own, other) && own.calendar === other.calendar)
     .map(
       ({ name }) =>
         `The declared schedule ${name} has the same handler, timing and input, so each occurrence runs twice. Pause or delete one of them.`,

@@ -92,7 +92,7 @@ export class ScheduleDesk {
     const row = this.#row(name);
     const { tables } = this.#engine;
     const info = scheduleInfo(row, tables.schedules.history(row), NEXT_SHOWN);
-    return this.#durable(withWarnings(info, twinWarnings(tables, row)));
+    return this.#durable(withWarnings(info, twinWarnings(this.#engine, row)));
   }
 
   async create(request: unknown): Promise<ScheduleInfo> {

@@ -1,0 +1,58 @@
+/** Records when a schedule existed and what it called, so that a backfill can compare it with other schedules. */
+import { hashText } from "../hash.ts";
+import { SCHEDULE_PERIODS_MAX } from "../limits.ts";
+import type { CoveredPeriod, ScheduleProfile, ScheduleRow } from "../schedule-rows.ts";
+import { byCodeUnit } from "../tables/key-order.ts";
+import { coveredPeriods, spanning, waitingPeriods } from "./schedule-coverage.ts";
+import { settingsOfSchedule, timingOf } from "./schedules.ts";
+
+/** The `until` of an absence that has not ended. Rows are stored as JSON, which has no infinity. */
+const OPEN_END = Number.MAX_SAFE_INTEGER;
+
+export function profileOf(row: Readonly<ScheduleRow>, now: number): ScheduleProfile {
+  const settings = settingsOfSchedule(row);
+  const { service, handler, key, scope, limitKey, input } = settings;
+  // Runs of earlier editions have no recorded periods, and are assumed to last until this time.
+  const lastActive = row.ended?.why === "undeclared" ? row.modifiedAt : now;
+  return {
+    name: row.name,
+    isDeclared: row.declared !== undefined,
+    settings: { service, handler, ...(key === undefined ? {} : { key }), ...timingOf(settings) },
+    argumentsHash: hashText(JSON.stringify({ key, scope, limitKey, input }, withSortedKeys)),
+    createdAt: row.createdAt,
+    absences: absencesOf(row),
+    runs: [...coveredPeriods(row, lastActive), ...waitingPeriods(row)],
+  };
+}
+
+/** The profile that remains of a schedule that is deleted at `now`. All its runs lie in `period`. */
+export function deletedProfile(
+  row: Readonly<ScheduleRow>,
+  period: CoveredPeriod,
+  now: number,
+): ScheduleProfile {
+  const absences = row.ended?.why === "undeclared" ? absencesOf(row) : [{ from: now, until: OPEN_END }];
+  return { ...profileOf(row, now), absences, runs: [period] };
+}
+
+/** Call before the schedule is marked as undeclared. */
+export function beginAbsence(row: ScheduleRow, now: number): void {
+  const absences = [...absencesOf(row), { from: now, until: OPEN_END }];
+  if (absences.length > SCHEDULE_PERIODS_MAX) absences.unshift(spanning(absences.splice(0, 2)));
+  row.absences = absences;
+}
+
+/** Call before an undeclared schedule is changed to be declared again. */
+export function endAbsence(row: ScheduleRow, now: number): void {
+  row.absences = absencesOf(row).map(({ from, until }) => ({ from, until: Math.min(until, now) }));
+}
+
+/** Earlier editions recorded no absences. There, the last modification stands for the end of an undeclared schedule. */
+function absencesOf({ absences, ended, modifiedAt }: Readonly<ScheduleRow>): readonly CoveredPeriod[] {
+  return absences ?? (ended?.why === "undeclared" ? [{ from: modifiedAt, until: OPEN_END }] : []);
+}
+
+function withSortedKeys(_key: string, value: unknown): unknown {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
+  return Object.fromEntries(Object.entries(value).sort(([a], [b]) => byCodeUnit(a, b)));
+}
