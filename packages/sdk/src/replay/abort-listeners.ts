@@ -3,6 +3,7 @@
  * the process and all of its invocations. A listener of `ctx.cancelSignal` would do that again in every replay.
  */
 import type { AsyncContexts, CapturedContext } from "./async-contexts.ts";
+import { callerAmong } from "./races.ts";
 
 export interface ListenerHost {
   readonly environment: { readonly contexts?: AsyncContexts | undefined };
@@ -72,7 +73,7 @@ class Guard {
 
   handleEvent(event: Event): void {
     if (this.#context === undefined) this.#call(event);
-    else this.#context.runInAsyncScope(() => this.#call(event));
+    else this.#context.runInAsyncScope(() => asListener(this.#signal[HOST], () => this.#call(event)));
   }
 
   #call(event: Event): void {
@@ -88,12 +89,31 @@ class Guard {
   }
 }
 
-/** Calls back whenever code reads whether or why the signal has aborted. */
-export function watchReads(signal: AbortSignal, onRead: (takesReason: boolean) => void): void {
-  const read = (key: keyof AbortSignal) => (): unknown => {
-    onRead(key !== "aborted");
-    return Reflect.get(AbortSignal.prototype, key, signal);
+/** Runs `callback`, and all code that it starts, as an abort listener of `host`. */
+export function asListener(host: ListenerHost, callback: () => void): void {
+  const { contexts } = host.environment;
+  if (contexts === undefined) callback();
+  else contexts.runAbortListener(host, callback);
+}
+
+/** "reason" includes `throwIfAborted()`. `AbortSignal.any` only copies the reason, which counts as a check. */
+export type SignalUse = "check" | "reason" | "removal";
+
+/** Calls back whenever code reads the aborted signal, or removes a listener from it. */
+export function watchUses(signal: AbortSignal, onUse: (use: SignalUse) => void): void {
+  const watch = (
+    key: keyof AbortSignal,
+    use: () => SignalUse,
+    from: object = AbortSignal.prototype,
+  ): void => {
+    const get = (): unknown => {
+      if (Reflect.get(AbortSignal.prototype, "aborted", signal)) onUse(use());
+      return Reflect.get(from, key, signal);
+    };
+    Object.defineProperty(signal, key, { get, configurable: true });
   };
-  for (const key of ["aborted", "reason", "throwIfAborted"] as const)
-    Object.defineProperty(signal, key, { get: read(key), configurable: true });
+  watch("aborted", () => "check");
+  watch("reason", () => (callerAmong(AbortSignal.any) === undefined ? "reason" : "check"));
+  watch("throwIfAborted", () => "reason");
+  watch("removeEventListener", () => "removal", { removeEventListener });
 }

@@ -15,6 +15,10 @@ export interface AsyncContexts {
   runStep<Step, Result>(steps: object, callback: (step: Step) => Result, step: Step): Result;
   /** The `steps` of the step that the calling code belongs to, also after an `await`. */
   step(): object | undefined;
+  /** Runs an abort listener in a context that names the attempt's steps. */
+  runAbortListener(steps: object, callback: () => void): void;
+  /** The `steps` of the abort listener that the calling code belongs to, also after an `await`. */
+  abortListener(): object | undefined;
   /** Runs `callback`. `listener` also receives each unhandled rejection of the code that it starts, except excused errors. */
   watchRejections<Result>(listener: (reason: unknown) => void, callback: () => Result): Result;
   /** The listener of the innermost `watchRejections` that the calling code belongs to. */
@@ -55,6 +59,7 @@ function createAsyncContexts(): AsyncContexts | undefined {
   const handlers = new AsyncLocalStorage();
   const steps = new AsyncLocalStorage();
   const listeners = new AsyncLocalStorage();
+  const abortListeners = new AsyncLocalStorage();
   // Created while modules are loaded, when no context is active.
   const outside = new AsyncResource("HoldfastHandler");
   return {
@@ -62,6 +67,8 @@ function createAsyncContexts(): AsyncContexts | undefined {
     handler: () => handlers.getStore() as HandlerOwner | undefined,
     runStep: (owner, callback, step) => steps.run(owner, callback, step),
     step: () => steps.getStore(),
+    runAbortListener: (owner, callback) => abortListeners.run(owner, callback),
+    abortListener: () => abortListeners.getStore(),
     watchRejections: (listener, callback) => listeners.run(listener, callback),
     rejectionListener: () => listeners.getStore() as ((reason: unknown) => void) | undefined,
     capture: () => new AsyncResource("HoldfastStep"),

@@ -6,6 +6,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { MessageType, type Command, type JournalMessage } from "@holdfast/protocol";
 
 import type { Context } from "../context.ts";
+import { TerminalError } from "../errors.ts";
 import { drive, failureIn, valueOf } from "../testing/drive.ts";
 import { rounds, type FakeEngine } from "../testing/fake-engine.ts";
 import { CANCEL, INPUT } from "../testing/messages.ts";
@@ -40,7 +41,7 @@ function withCleanup(wait: Handler, beforeCleanup?: () => Promise<void>): Handle
     wait(ctx).catch(async () => {
       await beforeCleanup?.();
       await ctx.run("release", () => {});
-      if (beforeCleanup === undefined) await ctx.sleep("1s");
+      await ctx.sleep("1s");
       return "cleaned up";
     });
 }
@@ -85,6 +86,20 @@ const waits: Readonly<Record<string, Handler>> = {
   "timers, and checks ctx.cancelSignal between them": async (ctx) => {
     for (;;) await timer().then(() => ctx.cancelSignal.throwIfAborted());
   },
+  "a signal after a Promise.any": async (ctx) => {
+    await Promise.any([ctx.signal("early"), ctx.sleep("1s")]);
+    await timer();
+    await ctx.signal("never");
+  },
+  "a Promise.any of which one operand has failed": (ctx) =>
+    Promise.any([ctx.signal("never"), ctx.run("a", () => Promise.reject(new TerminalError("no")))]),
+  "a race beside a step": (ctx) =>
+    Promise.all([ctx.run("a", () => {}), Promise.race([ctx.signal("b"), ctx.signal("c")])]),
+  "the second of two races": (ctx) =>
+    Promise.all([
+      Promise.race([ctx.run("a", () => {}), ctx.signal("b")]),
+      Promise.race([ctx.signal("c"), ctx.signal("d")]),
+    ]),
   "the rest of a Promise.all": (ctx) => Promise.all([ctx.signal("never"), ctx.run("a", () => {})]),
 };
 
@@ -97,7 +112,10 @@ describe("the first run and every replay clean up once", () => {
         assert.equal(live.end && valueOf(live.end), "cleaned up");
         for (let length = live.journal.indexOf(CANCEL) + 1; length <= live.journal.length; length++) {
           const engine = replay(handler, live.journal.slice(0, length));
-          assert.equal(valueOf(await engine.attempt()), "cleaned up", `from ${length}`);
+          // After several timers in a row, the fake engine requests a suspension.
+          const first = await engine.attempt();
+          const end = first.kind === "suspended" ? await engine.run() : first;
+          assert.equal(valueOf(end), "cleaned up", `from ${length}`);
           assert.deepEqual(namesOf(engine), namesOf(live));
         }
       });
@@ -121,11 +139,35 @@ test("a signal that is derived from ctx.cancelSignal does not reject the cleanup
   assert.equal(valueOf(await replay(handler, [INPUT, CANCEL]).attempt()), "cleaned up");
 });
 
-test("an abort listener that starts a step leaves the cancellation pending", async () => {
+test("an abort listener that runs steps leaves the cancellation pending", async () => {
   const handler: Handler = async (ctx) => {
-    ctx.cancelSignal.addEventListener("abort", () => void ctx.run("notify", () => {}));
-    await timer();
+    const notified = Promise.withResolvers<void>();
+    const notify = async (): Promise<void> => {
+      await ctx.run("first", () => {});
+      await ctx.run("second", () => {});
+    };
+    ctx.cancelSignal.addEventListener("abort", () => void notify().then(notified.resolve, notified.resolve));
+    await notified.promise;
     await ctx.run("charge", () => assert.fail());
+  };
+  const engine = replay(handler, [INPUT, CANCEL]);
+  assert.deepEqual([failureIn(await engine.attempt()).code, engine.commands[2]?.name], [409, "second"]);
+});
+
+test("the next wait throws if a listener has only read the reason", async () => {
+  const handler: Handler = async (ctx) => {
+    ctx.cancelSignal.addEventListener("abort", () => void ctx.cancelSignal.reason);
+    await timer();
+    await ctx.signal("never");
+  };
+  assert.equal(failureIn(await replay(handler, [INPUT, CANCEL]).attempt()).code, 409);
+});
+
+test("the next wait throws if the handler has only derived a signal from the aborted one", async () => {
+  const handler: Handler = async (ctx) => {
+    await timer();
+    AbortSignal.any([ctx.cancelSignal]);
+    await ctx.signal("never");
   };
   assert.equal(failureIn(await replay(handler, [INPUT, CANCEL]).attempt()).code, 409);
 });

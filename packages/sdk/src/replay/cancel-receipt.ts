@@ -7,12 +7,13 @@
 import { completionIdsOf, type Command } from "@holdfast/protocol";
 
 import type { CancelledError } from "../errors.ts";
+import type { SignalUse } from "./abort-listeners.ts";
 import type { Operation, OperationKind, OperationTable } from "./operations.ts";
 import { queueMicrotask, type Turns } from "./turns.ts";
 
 /**
  * - pending: the handler has awaited no rejected operation. New operations are rejected.
- * - uncertain: it has awaited only operations that may have lost a race, or some of its code has read the aborted signal. Its steps
+ * - uncertain: it has awaited only operations that have lost a race, or some of its code has read the aborted signal. Its steps
  *   and calls may be cleanup, and run. Its next wait is rejected, because the invocation might otherwise never end.
  */
 type State = "pending" | "uncertain" | "received";
@@ -29,6 +30,8 @@ export class CancelReceipt {
   /** Round of `Turns` in which the handler may be reacting to the cancellation; 0 if there is none. */
   #turn = 0;
   #state: State;
+  #hasListenerTakenReason = false;
+  #isListenerRemoved = false;
 
   /** Rejects the operations in flight. `hasSignal`: `ctx.cancelSignal` exists, so its abort may resume the handler. */
   constructor(error: CancelledError, operations: OperationTable, turns: Turns, hasSignal: boolean) {
@@ -37,17 +40,22 @@ export class CancelReceipt {
     this.isPendingForOlderSdk = operations.awaited().length === 0;
     const unsettled = operations.unsettled();
     const awaited = unsettled.filter(({ exposed }) => exposed.awaited);
-    // An operation can have lost a race only if the handler has received another outcome since awaiting it.
-    const isCertain = awaited.some(({ exposed }) => exposed.receiptsBefore === operations.receipts.count);
+    const isCertain = awaited.some(({ exposed }) => !exposed.operand.hasLost);
     this.#state = isCertain ? "received" : awaited.length > 0 ? "uncertain" : "pending";
     if (hasSignal || awaited.length > 0) this.#turn = turns.touch();
     for (const operation of unsettled) this.#reject(operation);
   }
 
-  /** Call when code outside a step reads the aborted `ctx.cancelSignal`. Only its reason can stand in for the thrown error. */
-  signalRead(takesReason: boolean): void {
-    if (this.#state === "pending") this.#state = "uncertain";
-    if (takesReason) this.#turn = this.#turns.touch();
+  /**
+   * Call when code outside a step uses the aborted `ctx.cancelSignal`. Its reason stands in for the thrown error. A listener may only
+   * log the reason, so it counts once a listener has been removed too: the wait that the listener belonged to has then ended.
+   */
+  signalUsed(use: SignalUse, isInListener: boolean): void {
+    if (use === "removal") this.#isListenerRemoved = true;
+    else if (this.#state === "pending") this.#state = "uncertain";
+    if (use === "reason" && isInListener) this.#hasListenerTakenReason = true;
+    const hasEndedWait = this.#hasListenerTakenReason && this.#isListenerRemoved;
+    if (hasEndedWait || (use === "reason" && !isInListener)) this.#state = "received";
   }
 
   /** Rejects a new operation if the handler has yet to receive the cancellation. Returns true if its command must not be issued. */

@@ -23,7 +23,7 @@ import {
 } from "@holdfast/protocol";
 
 import { CancelledError, type TerminalError } from "../errors.ts";
-import { guardedController, watchReads } from "./abort-listeners.ts";
+import { asListener, guardedController, watchUses } from "./abort-listeners.ts";
 import { CancelReceipt } from "./cancel-receipt.ts";
 import type { Commands } from "./commands.ts";
 import { failureOf, handlerError, logCancelledFailure, USER_ERROR } from "./failure.ts";
@@ -59,7 +59,7 @@ export class Cancellations {
   readonly #queued: Queued[] = [];
   /** Of the last cancellation that interrupted the handler. */
   #receipt: CancelReceipt | undefined = undefined;
-  /** Abort listeners are running. Their operations are cleanup: they are not rejected, and leave the cancellation pending. */
+  /** Identifies the synchronous part of abort listeners in a runtime without asynchronous contexts. */
   #isAborting = false;
   #highestSkippedId = 0;
   #newest: Queued | undefined = undefined;
@@ -155,9 +155,9 @@ export class Cancellations {
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
       this.#controller = guardedController(this.#steps);
-      watchReads(this.#controller.signal, (takesReason) => {
+      watchUses(this.#controller.signal, (use) => {
         // The function of a step does not run in a replay.
-        if (!this.#steps.isInside) this.#receipt?.signalRead(takesReason);
+        if (!this.#steps.isInside) this.#receipt?.signalUsed(use, this.#isInListener);
       });
       this.#abortSignal();
     }
@@ -168,12 +168,17 @@ export class Cancellations {
     this.#reason ??= reason;
     if (this.#controller === undefined || this.#reason === undefined) return;
     this.#steps.cancelReason = this.#reason;
-    this.#controller.abort(this.#reason);
+    asListener(this.#steps, () => this.#controller?.abort(this.#reason));
+  }
+
+  /** The operations of an abort listener are cleanup: they are not rejected, and leave the cancellation pending. */
+  get #isInListener(): boolean {
+    return this.#isAborting || this.#steps.environment.contexts?.abortListener() === this.#steps;
   }
 
   /** Rejects a new operation if a cancellation is pending. Returns true if its command must not be issued. */
   rejects(operation: Operation): boolean {
-    return !this.#isAborting && this.#receipt?.rejects(operation, this.#commands.peek()) === true;
+    return !this.#isInListener && this.#receipt?.rejects(operation, this.#commands.peek()) === true;
   }
 
   /**

@@ -1,0 +1,82 @@
+/**
+ * Finds the operations that have lost a `Promise.race` or `Promise.any`, so that they do not absorb a cancellation.
+ *
+ * The arguments of `then` do not identify a race: like `await`, every combinator first wraps a subclass of Promise in a plain promise.
+ * That reads the `constructor` of each operand while the combinator is on the call stack. Nothing here changes the order of microtasks.
+ */
+
+/** The first of `candidates` that is on the call stack. Undefined if there is none, or if the runtime cannot tell. */
+export function callerAmong(...candidates: readonly object[]): object | undefined {
+  // A trace omits all frames up to the given function. It equals that for `notCalled` unless the function is running.
+  const [empty, ...traces] = [notCalled, ...candidates].map(traceBelow);
+  return candidates.find((_, index) => traces[index] !== empty);
+}
+
+function notCalled(): void {
+  // Only its identity is used.
+}
+
+function traceBelow(caller: object): string {
+  const holder: { stack?: unknown } = {};
+  (Error as { captureStackTrace?: (holder: object, caller: object) => void }).captureStackTrace?.(
+    holder,
+    caller,
+  );
+  return String(holder.stack);
+}
+
+interface Race {
+  readonly isAny: boolean;
+  isDecided: boolean;
+}
+
+/** The promise that was last wrapped, while the next one may be an operand of the same combinator. */
+let previous: { readonly operand: Operand; readonly race: Race | undefined } | "no race" | undefined;
+
+/** Call when a promise is created or its `then` runs. Neither happens between the operands of one combinator. */
+export function endOperands(): void {
+  previous = undefined;
+}
+
+/** The part that one promise takes in races. */
+export class Operand {
+  /** Number of calls of `then`. A race makes one. */
+  awaits = 0;
+  #entered = 0;
+  #races: Race[] | undefined = undefined;
+  #outcome: "fulfilled" | "rejected" | undefined = undefined;
+
+  /** True if only races await the promise, and all of them are decided. */
+  get hasLost(): boolean {
+    return this.awaits === this.#entered && this.#races?.every(({ isDecided }) => isDecided) === true;
+  }
+
+  /** Call when the promise is wrapped. Inspecting the stack takes about 25 µs: never for a plain `await`, and once for a `Promise.all`. */
+  wrapped(): void {
+    if (previous === "no race") return;
+    if (previous === undefined) {
+      previous = { operand: this, race: undefined };
+      return;
+    }
+    const { operand: first, race: known } = previous;
+    const caller = callerAmong(Promise.race, Promise.any);
+    previous = "no race";
+    if (caller === undefined) return;
+    const race = known ?? { isAny: caller === Promise.any, isDecided: false };
+    if (known === undefined) first.#enter(race);
+    this.#enter(race);
+    previous = { operand: this, race };
+  }
+
+  settled(outcome: "fulfilled" | "rejected"): void {
+    this.#outcome = outcome;
+    if (this.#races === undefined) return;
+    for (const race of this.#races) race.isDecided ||= outcome === "fulfilled" || !race.isAny;
+  }
+
+  #enter(race: Race): void {
+    this.#entered += 1;
+    this.#races = [...(this.#races ?? []).filter(({ isDecided }) => !isDecided), race];
+    if (this.#outcome !== undefined) this.settled(this.#outcome);
+  }
+}
