@@ -123,6 +123,14 @@ describe("the first run and every replay clean up once", () => {
   }
 });
 
+test("the loser of a race is recognized if the application has turned stack traces off", async (t) => {
+  const { stackTraceLimit } = Error;
+  t.after(() => void (Error.stackTraceLimit = stackTraceLimit));
+  Error.stackTraceLimit = 0;
+  const { end } = await cancelLive(withCleanup(afterRace("first")));
+  assert.deepEqual([end && valueOf(end), Error.stackTraceLimit], ["cleaned up", 0]);
+});
+
 test("an awakeable that is awaited after a step has not lost a race, so the cleanup may sleep", async () => {
   const { end } = await cancelLive(async (ctx) => {
     await awakeableAfterTimer(ctx).catch(timer);

@@ -7,22 +7,36 @@
 
 /** The first of `candidates` that is on the call stack. Undefined if there is none, or if the runtime cannot tell. */
 export function callerAmong(...candidates: readonly object[]): object | undefined {
-  // A trace omits all frames up to the given function. It equals that for `notCalled` unless the function is running.
-  const [empty, ...traces] = [notCalled, ...candidates].map(traceBelow);
-  return candidates.find((_, index) => traces[index] !== empty);
+  const traces = Error as Traces;
+  const { prepareStackTrace, stackTraceLimit } = traces;
+  // The application's own settings could hide the frames. `Reflect.set` does not throw if `Error` is frozen.
+  Reflect.set(traces, "prepareStackTrace", countFrames);
+  Reflect.set(traces, "stackTraceLimit", 1);
+  try {
+    // The second test excludes runtimes that keep all frames for a function that is not running.
+    return candidates.find((candidate) => hasFrameBelow(candidate) && !hasFrameBelow(countFrames));
+  } finally {
+    Reflect.set(traces, "prepareStackTrace", prepareStackTrace);
+    Reflect.set(traces, "stackTraceLimit", stackTraceLimit);
+  }
 }
 
-function notCalled(): void {
-  // Only its identity is used.
+/** The stack trace API of V8. */
+interface Traces {
+  readonly prepareStackTrace?: unknown;
+  readonly stackTraceLimit?: unknown;
+  readonly captureStackTrace?: (holder: object, below: object) => void;
 }
 
-function traceBelow(caller: object): string {
+function countFrames(_error: unknown, frames: readonly unknown[]): number {
+  return frames.length;
+}
+
+/** A trace omits all frames up to the given function, so it is empty unless that function is running. */
+function hasFrameBelow(caller: object): boolean {
   const holder: { stack?: unknown } = {};
-  (Error as { captureStackTrace?: (holder: object, caller: object) => void }).captureStackTrace?.(
-    holder,
-    caller,
-  );
-  return String(holder.stack);
+  (Error as Traces).captureStackTrace?.(holder, caller);
+  return holder.stack === 1;
 }
 
 interface Race {
@@ -51,7 +65,7 @@ export class Operand {
     return this.awaits === this.#entered && this.#races?.every(({ isDecided }) => isDecided) === true;
   }
 
-  /** Call when the promise is wrapped. Inspecting the stack takes about 25 µs: never for a plain `await`, and once for a `Promise.all`. */
+  /** Call when the promise is wrapped. The stack is not inspected for a plain `await`, and only once for a `Promise.all`. */
   wrapped(): void {
     if (previous === "no race") return;
     if (previous === undefined) {
