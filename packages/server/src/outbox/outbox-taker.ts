@@ -6,7 +6,7 @@
  * 3. Delete them from the table.
  * 4. Remove the receipts.
  *
- * After a start or a failure, steps 3 and 4 are done for all receipts first. So a row that reaches step 2 has not been started.
+ * After a start or a failure, steps 3 and 4 are done for all receipts first. Step 2 skips a row that has a receipt.
  * Receipts do not expire, and depend on no retention. A server that has lost the lead cannot do step 2 any more, and the other steps
  * stay right if they come late.
  *
@@ -18,7 +18,7 @@
  * A slower pass retries rejected rows, and finds what committed below the floor and is not in the index.
  */
 
-import { documentsUnder } from "../engine/documents.ts";
+import { documentsUnder, documentText } from "../engine/documents.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { Claims } from "./claims.ts";
 import {
@@ -216,7 +216,12 @@ export class OutboxTaker {
     const claimed = await this.#table.read(ids, this.claims.claimant, this.#limits.bodyBytesMax);
     // A copy of this engine may have claimed some of them first.
     const rows = claimed.filter(({ claim }) => this.claims.isOwn(claim));
-    const starts = rows.map((row) => startRow(this.#engine, this.#limits, row, this.#receipt(STARTED, row)));
+    // A row can still have a receipt if its table was away during the last recovery, for example under another name.
+    const starts = rows.map((row) =>
+      documentText(this.#engine.tables, receiptOf(STARTED, row)) === undefined
+        ? startRow(this.#engine, this.#limits, row, this.#receipt(STARTED, row))
+        : Promise.resolve(undefined),
+    );
     // All of them, so that no receipt is still on its way when `recover` looks for them.
     const outcomes = await Promise.allSettled(starts);
     this.started += outcomes.filter((one) => one.status === "fulfilled" && one.value === undefined).length;

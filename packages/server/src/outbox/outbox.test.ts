@@ -287,6 +287,20 @@ it("does not start a row again whose table was renamed before the row was delete
   assert.deepEqual([next.started, db.prepare("SELECT id FROM tasks").all()], [0, []]);
 });
 
+it("does not start a row again whose table is renamed back while the engine runs", async (t) => {
+  const { calls, mail } = shop();
+  const { db, table, tested, taker, rows } = await manualOutbox(t, [mail]);
+  db.exec("INSERT INTO jobs (handler, input) VALUES ('mail/send', '1')");
+  t.mock.method(table, "delete", () => Promise.reject(new Error("lost")), { times: 1 });
+  await assert.rejects(taker.takeNew(), /lost/);
+  db.exec("ALTER TABLE jobs RENAME TO tasks");
+  await taker.recover();
+  db.exec("DROP TABLE jobs; ALTER TABLE tasks RENAME TO jobs");
+  await drain(taker);
+  await tested.settle();
+  assert.deepEqual([calls.length, rows()], [1, []]);
+});
+
 it("reports a row that stays claimed by another engine, with a statement that releases it", async (t) => {
   const { calls, mail } = shop();
   const { path, db, tested } = await manualOutbox(t, [mail]);
