@@ -175,6 +175,40 @@ for (const kind of [POSTGRES, MARIADB])
         assert.deepEqual(await ledger(), []);
       });
 
+      it("lets an adapter roll back only when a statement that has timed out in the client has ended", async (t) => {
+        const { url, run, ledger, outcome } = await open(t);
+        const client = new (await import("pg")).default.Client({ connectionString: url });
+        await client.connect();
+        t.after(() => client.end());
+        await run("SELECT pg_advisory_lock(1)");
+        let timeouts = 0;
+        // These statements time out while the lock is held, and the third timeout releases it.
+        const query = (text, isLimited) =>
+          client.query({ text, query_timeout: isLimited && timeouts < 3 ? 20 : 0 }).catch(async (error) => {
+            if (error.code === undefined && ++timeouts === 3) await run("SELECT pg_advisory_unlock(1)");
+            throw error;
+          });
+        let isStuck = false;
+        const adapter = {
+          dialect: "postgres",
+          query: async (text) => (await query(text, isStuck)).rows,
+          transaction: (work) =>
+            query("BEGIN")
+              .then(() => work({}))
+              .catch((error) => query("ROLLBACK", isStuck).then(() => Promise.reject(error))),
+        };
+        const work = () => (
+          (isStuck = true),
+          query("INSERT INTO ledger SELECT 1 FROM pg_advisory_xact_lock(1)", true)
+        );
+        assert.match(
+          await outcome((ctx) => transaction(ctx, adapter, "work", work, ONCE)),
+          /^failed: .*timeout/,
+        );
+        await client.query("COMMIT");
+        assert.deepEqual(await ledger(), []);
+      });
+
       it("lets a read-only function begin with SET TRANSACTION", async (t) => {
         const { db, run, outcome } = await open(t);
         const work = (tx) => run("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE, DEFERRABLE", tx);
@@ -211,6 +245,23 @@ for (const kind of [POSTGRES, MARIADB])
       };
       await outcome((ctx) => transaction(ctx, db, "work", work, ONCE));
       assert.deepEqual(await ledger(), [1, 2, 3, 11, 12, 13]);
+    });
+
+    it("does not reuse a prepared statement in another tenant's database", async (t) => {
+      const { db, run, ledger, outcome } = await open(t);
+      const [{ home }] = await run("SELECT DATABASE() AS home");
+      await server.administer(`GRANT ALL ON neighbour.* TO ${home}@'127.0.0.1'`);
+      await run("CREATE DATABASE neighbour");
+      await run("CREATE TABLE neighbour.ledger (cents int)");
+      const insert = (tx, n) => tx.execute("INSERT INTO ledger VALUES (?)", [n]);
+      await insert(db, 1);
+      const work = async (tx) => void (await Promise.all([tx.query("USE neighbour"), insert(tx, 2)]));
+      await outcome((ctx) => transaction(ctx, db, "work", work, ONCE));
+      await insert(db, 3);
+      assert.deepEqual(
+        [await ledger(), await run("SELECT cents FROM neighbour.ledger")],
+        [[1, 3], [{ cents: 2 }]],
+      );
     });
 
     it("commits after SET ROLE, and leaves the session as it was", async (t) => {

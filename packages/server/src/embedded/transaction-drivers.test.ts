@@ -240,3 +240,10 @@ it("an adapter's stream is closed when the transaction fails", async (t) => {
   );
   assert.equal(isStreamOpen, false);
 });
+
+it("Prisma's batch of queries, which would run on another connection, pauses the invocation", async (t) => {
+  const { db, run, outcome } = await openShop(t, server);
+  const adapter = adapterWith(db, run, { $transaction: () => assert.fail() });
+  const failure = await outcome((ctx) => transaction(ctx, adapter, "work", (tx) => tx.$transaction([])));
+  assert.match(failure, /^paused: .*outside of the transaction/);
+});

@@ -3,7 +3,7 @@
  * sending statements after their transaction has ended. So the function receives a proxy. Everything that it derives from
  * that proxy is a proxy too: builders, repositories, prepared statements, nested transactions. The library itself runs on its own objects.
  */
-import { UsageError } from "../../errors.ts";
+import { textOf, UsageError } from "../../errors.ts";
 import type { DatabaseAdapter } from "../database.ts";
 import { exclusiveTask } from "../event-loop.ts";
 import type { StatementGate } from "../statement-gate.ts";
@@ -27,6 +27,11 @@ const RELEASES = /^(?:return|close|destroy|rollback)$/;
  * SQLite's begins a transaction that keeps later statements from being committed until the adapter rolls back.
  */
 const FAILS_IN_TRANSACTION = { mysql: "SET TRANSACTION READ WRITE", sqlite: "BEGIN" };
+/** A method that returns its builder has changed it, so the queued statement would no longer be the one that was meant. */
+const CHANGED_WHILE_QUEUED =
+  "a query builder was changed while its statement was still queued. Await the statement first, or create a builder for each statement.";
+
+const TIMEOUTS_MAX = 100;
 
 export function custom(adapter: DatabaseAdapter<unknown>): Driver {
   const { dialect } = adapter;
@@ -36,7 +41,12 @@ export function custom(adapter: DatabaseAdapter<unknown>): Driver {
     query: (text, tx) => adapter.query(text, tx),
     async transaction(work, mode) {
       if (dialect === "sqlite") await exclusiveTask();
-      return await adapter.transaction(work, mode);
+      const workOrSettle = (tx: unknown): ReturnType<typeof work> =>
+        work(tx).catch(async (error: unknown) => {
+          if (dialect === "postgres") await whenResponsive(adapter, tx);
+          throw error;
+        });
+      return await adapter.transaction(workOrSettle, mode);
     },
     guard: (tx, gate) => new Handles(gate, dialect !== "postgres").wrap(tx),
     async isOpenAfter(outcome, tx) {
@@ -50,6 +60,22 @@ export function custom(adapter: DatabaseAdapter<unknown>): Driver {
       }
     },
   };
+}
+
+/**
+ * After the `query_timeout` of `pg`, the statement is still running. The library's ROLLBACK would time out behind it, and the connection
+ * would return to the pool with its transaction open. So this waits until the connection responds, for a limited number of timeouts.
+ */
+async function whenResponsive(adapter: DatabaseAdapter<unknown>, tx: unknown): Promise<void> {
+  for (let count = 0; count < TIMEOUTS_MAX; count++) {
+    try {
+      return void (await adapter.query("SELECT 1", tx));
+    } catch (error) {
+      // `pg` gives this error no code, and libraries may wrap it.
+      const { cause } = Object(error) as { readonly cause?: unknown };
+      if (!`${textOf(error)} ${textOf(cause)}`.includes("Query read timeout")) return;
+    }
+  }
 }
 
 class Handles {
@@ -103,6 +129,10 @@ class Handles {
       return invoke(this.#send(self, start), name, given);
     }
     const gate = this.#gate;
+    if (name === "$transaction" && Array.isArray(given[0]))
+      throw this.#misuse(
+        "Prisma runs $transaction([…]) outside of the transaction. Await each query, or pass a function.",
+      );
     const takesCallback = TAKES_CALLBACK.test(name) && given.length > 1 && typeof given.at(-1) === "function";
     const args = given.map((arg) => this.#argument(arg, takesCallback ? "" : name));
     // The function that Kysely's executeTakeFirstOrThrow takes only creates an error.
@@ -118,7 +148,7 @@ class Handles {
     const isNested = hasCallback && PASSES_HANDLE.test(name);
     if (isNested) gate.noteBypass();
     const result = this.#apply(method, self, args);
-    if (result === self && this.#queued.has(self)) throw this.#changedWhileQueued();
+    if (result === self && this.#queued.has(self)) throw this.#misuse(CHANGED_WHILE_QUEUED);
     // A nested transaction sends statements of its own, so it must not hold the queue.
     if (isNested && isThenable(result)) return gate.track(Promise.resolve(result));
     if (!isEagerPromise(result)) return isPlainData(result) ? result : this.wrap(result);
@@ -165,11 +195,9 @@ class Handles {
     });
   }
 
-  /** A method that returns its builder has changed it, so the queued statement would no longer be the one that was meant. */
-  #changedWhileQueued(): UsageError {
-    const error = new UsageError(
-      "a query builder was changed while its statement was still queued. Await the statement first, or create a builder for each statement.",
-    );
+  /** Prevents the commit even if the function catches the error. */
+  #misuse(message: string): UsageError {
+    const error = new UsageError(message);
     this.#gate.fail(error);
     return error;
   }

@@ -38,11 +38,23 @@ async function rowsOf(sql: string, connection: MysqlConnection): Promise<readonl
 }
 
 function guard(connection: MysqlConnection, gate: StatementGate): MysqlConnection {
+  let hasSwitchedDatabase = false;
+  // A prepared statement stays bound to the database in which it was prepared, and mysql2 caches it by its text.
+  const send = async (target: object, name: string, args: readonly unknown[]): Promise<unknown> => {
+    const isCached = hasSwitchedDatabase && target === connection && name === "execute";
+    hasSwitchedDatabase ||= target === connection && /^\s*use\b/i.test(String(sqlOf(args[0])));
+    if (isCached) invoke(connection, "unprepare", [args[0]]);
+    try {
+      return await invoke(target, name, args);
+    } finally {
+      if (isCached) invoke(connection, "unprepare", [args[0]]);
+    }
+  };
   const queued =
     (target: object, name: string): Method =>
     (...given) => {
       const args = gate.isIdle ? given : given.map(copyOf);
-      return gate.run(() => invoke(target, name, args), target === connection ? sqlOf(args[0]) : undefined);
+      return gate.run(() => send(target, name, args), target === connection ? sqlOf(args[0]) : undefined);
     };
   const prepare = async (...args: unknown[]): Promise<object> => {
     const statement = (await queued(connection, "prepare")(...args)) as object;

@@ -20,6 +20,7 @@ type Submittable = {
   readonly submit: Method;
   /** pg-query-stream wraps a cursor. */
   readonly cursor?: Submittable;
+  readonly state?: string;
   read?: Method;
   close?(): unknown;
   on?(event: "error", listener: () => void): unknown;
@@ -84,7 +85,8 @@ function watch(query: Submittable, client: PgClient, gate: StatementGate): void 
   /** Ends the tracking of each pending read. A cursor that was never submitted does not call back. */
   const reads = new Set<() => void>();
   gate.whenFunctionEnds((hasFailed) => {
-    if (!hasFailed) return cursor.close?.();
+    // A cursor that has failed is closed already, and its `close` would never resolve.
+    if (!hasFailed) return cursor.state === "error" ? undefined : cursor.close?.();
     for (const end of reads) end();
     // Only closing the connection ends a COPY.
     query.on?.("error", leaveToNextStatement);
