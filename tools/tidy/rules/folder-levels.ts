@@ -66,6 +66,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
   ],
   "packages/storage": [
     ["backup", "a data directory as one stream, and a directory from such a stream"],
+    ["doctor.ts", "checks a data directory, and reports what is damaged or lost"],
     ["store", "the checkpoint store: the tables at one position of the log, in SQLite"],
     ["shared", "the log that several servers share: one leads, the others can take over"],
     ["log-position.ts", "records how far the log has been durable, in a file outside of it"],
