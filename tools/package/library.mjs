@@ -151,9 +151,25 @@ async function compile(build) {
     });
     for (const input of Object.keys(metafile.inputs)) inputs.add(input);
     for (const { path, contents } of outputFiles)
-      files.set(relative(dist, path).replaceAll(sep, "/"), contents);
+      files.set(
+        relative(dist, path).replaceAll(sep, "/"),
+        path.endsWith(".map") ? withoutEmbedded(contents) : contents,
+      );
   }
   return { files, inputs };
+}
+
+/**
+ * Shortens the lines of a source map's sources that hold an embedded thread or page. The bundle already has that text.
+ *
+ * @param {Uint8Array} contents
+ */
+function withoutEmbedded(contents) {
+  const map = /** @type {{ sourcesContent: string[] }} */ (JSON.parse(Buffer.from(contents).toString()));
+  /** @param {string} line */
+  const shortened = (line) => (line.length > 10_000 ? `${line.slice(0, 100)}…` : line);
+  map.sourcesContent = map.sourcesContent.map((source) => source.split("\n").map(shortened).join("\n"));
+  return Buffer.from(JSON.stringify(map));
 }
 
 /** @param {ReadonlyMap<string, Uint8Array>} files */
