@@ -49,7 +49,11 @@ for (const [what, damage] of Object.entries(DAMAGE))
 it("is written while the log is open, so that it survives a crash", async (t) => {
   const dir = temporaryDirectory(t);
   const opened = await append(dir);
-  await until(() => readLogPosition(dir)?.position === 3).finally(opened.close);
+  try {
+    await until(() => readLogPosition(dir)?.position === 3);
+  } finally {
+    await opened.close();
+  }
 });
 
 it("a damaged file is ignored", async (t) => {
