@@ -255,12 +255,18 @@ for (const kind of [POSTGRES, MARIADB])
       await run("CREATE TABLE neighbour.ledger (cents int)");
       const insert = (tx, n) => tx.execute("INSERT INTO ledger VALUES (?)", [n]);
       await insert(db, 1);
-      const work = async (tx) => void (await Promise.all([tx.query("USE neighbour"), insert(tx, 2)]));
+      const work = async (tx) => {
+        await Promise.all([tx.query("/* tenant */ USE neighbour"), insert(tx, 2)]);
+        await promisify(tx.connection.execute)("INSERT INTO ledger VALUES (?)", [2]);
+      };
       await outcome((ctx) => transaction(ctx, db, "work", work, ONCE));
       await insert(db, 3);
       assert.deepEqual(
         [await ledger(), await run("SELECT cents FROM neighbour.ledger")],
-        [[1, 3], [{ cents: 2 }]],
+        [
+          [1, 3],
+          [{ cents: 2 }, { cents: 2 }],
+        ],
       );
     });
 

@@ -7,7 +7,7 @@ import { textOf, UsageError } from "../../errors.ts";
 import type { DatabaseAdapter } from "../database.ts";
 import { exclusiveTask } from "../event-loop.ts";
 import type { StatementGate } from "../statement-gate.ts";
-import { copyOf, invoke, type Driver, type Method } from "./driver.ts";
+import { copyOf, invoke, reportTo, type Driver, type Method } from "./driver.ts";
 
 /** Methods that send one statement and return a promise. Only these can be queued: other methods may return a builder. */
 const SENDS_STATEMENT = /^(?:execute\w*|query)$/;
@@ -208,7 +208,7 @@ class Handles {
     const { promise, resolve, reject } = Promise.withResolvers<unknown[]>();
     const done: Method = (error, ...results) => (error ? reject(error) : resolve(results));
     const result: unknown = Reflect.apply(method, self, [...args.slice(0, -1), done]);
-    void this.#gate.trackUnqueued(promise).then((results) => report(null, ...results), report);
+    reportTo(report, this.#gate.trackUnqueued(promise));
     return result;
   }
 

@@ -45,16 +45,16 @@ export function sqlOf(query: unknown): unknown {
   return text ?? sql ?? query;
 }
 
-/** Sends a statement whose result goes to the Node-style callback `report`. `send` receives the callback to pass to the driver. */
-export function runWithCallback(
-  gate: StatementGate,
-  sql: unknown,
-  report: Method,
-  send: (done: Method) => void,
-): void {
-  const statement = (): Promise<unknown[]> =>
-    new Promise((resolve, reject) => send((error, ...results) => (error ? reject(error) : resolve(results))));
-  void gate.run(statement, sql).then((results) => report(null, ...results), report);
+/** Calls `send` with a Node-style callback, and resolves with the results that the callback receives. */
+export function withCallback(send: (done: Method) => void): Promise<unknown[]> {
+  return new Promise((resolve, reject) =>
+    send((error, ...results) => (error ? reject(error) : resolve(results))),
+  );
+}
+
+/** Passes the outcome of `withCallback` on to the caller's own callback. */
+export function reportTo(report: Method, outcome: Promise<unknown>): void {
+  void outcome.then((results) => report(null, ...(results as unknown[])), report);
 }
 
 /** Copies arrays, plain objects, dates and bytes. Drivers read their arguments during the call, so a caller may reuse them while its statement is queued. */

@@ -1,7 +1,16 @@
 /** The driver for a pool of `mysql2/promise`. */
 import type { MysqlPool } from "../database.ts";
 import type { StatementGate, StatementOutcome } from "../statement-gate.ts";
-import { copyOf, guarded, invoke, runWithCallback, sqlOf, type Driver, type Method } from "./driver.ts";
+import {
+  copyOf,
+  guarded,
+  invoke,
+  reportTo,
+  sqlOf,
+  withCallback,
+  type Driver,
+  type Method,
+} from "./driver.ts";
 import { keepConnection, pooled } from "./pooled.ts";
 
 export type MysqlConnection = {
@@ -37,24 +46,34 @@ async function rowsOf(sql: string, connection: MysqlConnection): Promise<readonl
   return (await connection.query({ sql, rowsAsArray: false, nestTables: false, typeCast: true }))[0];
 }
 
+/** The gates of transactions that may have sent USE. A false positive only costs a prepare. */
+const switched = new WeakSet<StatementGate>();
+
+/** A prepared statement stays bound to the database in which it was prepared, and mysql2 caches it by its text. So after USE, none is cached. */
+async function uncached(
+  { connection, gate }: { readonly connection: object; readonly gate: StatementGate },
+  name: string,
+  query: unknown,
+  send: () => unknown,
+): Promise<unknown> {
+  const isCached = switched.has(gate) && name === "execute";
+  if (name === "query" && /\buse\b/i.test(String(sqlOf(query)))) switched.add(gate);
+  if (isCached) invoke(connection, "unprepare", [query]);
+  try {
+    return await send();
+  } finally {
+    if (isCached) invoke(connection, "unprepare", [query]);
+  }
+}
+
 function guard(connection: MysqlConnection, gate: StatementGate): MysqlConnection {
-  let hasSwitchedDatabase = false;
-  // A prepared statement stays bound to the database in which it was prepared, and mysql2 caches it by its text.
-  const send = async (target: object, name: string, args: readonly unknown[]): Promise<unknown> => {
-    const isCached = hasSwitchedDatabase && target === connection && name === "execute";
-    hasSwitchedDatabase ||= target === connection && /^\s*use\b/i.test(String(sqlOf(args[0])));
-    if (isCached) invoke(connection, "unprepare", [args[0]]);
-    try {
-      return await invoke(target, name, args);
-    } finally {
-      if (isCached) invoke(connection, "unprepare", [args[0]]);
-    }
-  };
   const queued =
     (target: object, name: string): Method =>
     (...given) => {
       const args = gate.isIdle ? given : given.map(copyOf);
-      return gate.run(() => send(target, name, args), target === connection ? sqlOf(args[0]) : undefined);
+      const send = (): unknown => invoke(target, name, args);
+      if (target !== connection) return gate.run(send);
+      return gate.run(() => uncached({ connection, gate }, name, args[0], send), sqlOf(args[0]));
     };
   const prepare = async (...args: unknown[]): Promise<object> => {
     const statement = (await queued(connection, "prepare")(...args)) as object;
@@ -80,8 +99,10 @@ function guardCallbacks(connection: object, gate: StatementGate): object {
       const sql = sqlOf(args[0]);
       if (typeof last === "function") {
         const rest = args.slice(0, -1).map(copyOf);
-        return runWithCallback(gate, sql, last as Method, (done) =>
-          invoke(connection, name, [...rest, done]),
+        const send = (): unknown => withCallback((done) => invoke(connection, name, [...rest, done]));
+        return reportTo(
+          last as Method,
+          gate.run(() => uncached({ connection, gate }, name, rest[0], send), sql),
         );
       }
       // A stream has to be returned synchronously, so it cannot be queued.

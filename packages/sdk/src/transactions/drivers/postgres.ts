@@ -1,7 +1,16 @@
 /** The driver for a `Pool` of `pg`. */
 import type { PgPool } from "../database.ts";
 import type { StatementGate, StatementOutcome } from "../statement-gate.ts";
-import { copyOf, guarded, invoke, runWithCallback, sqlOf, type Driver, type Method } from "./driver.ts";
+import {
+  copyOf,
+  guarded,
+  invoke,
+  reportTo,
+  sqlOf,
+  withCallback,
+  type Driver,
+  type Method,
+} from "./driver.ts";
 import { keepConnection, pooled } from "./pooled.ts";
 
 type PgResult = { readonly command?: string; readonly rows: readonly unknown[] };
@@ -74,7 +83,8 @@ function guard(client: PgClient, gate: StatementGate): PgClient {
       return first;
     }
     if (typeof last !== "function") return gate.run(() => send(...args), sql);
-    return runWithCallback(gate, sql, last as Method, (done) => send(...args.slice(0, -1), done));
+    const statement = (): Promise<unknown> => withCallback((done) => send(...args.slice(0, -1), done));
+    return reportTo(last as Method, gate.run(statement, sql));
   };
   return guarded(client, gate, { query, release: keepConnection });
 }
