@@ -131,6 +131,16 @@ test("the loser of a race is recognized if the application has turned stack trac
   assert.deepEqual([end && valueOf(end), Error.stackTraceLimit], ["cleaned up", 0]);
 });
 
+test("consecutive races over existing promises are not taken for one, so the cleanup may sleep", async () => {
+  const { end } = await cancelLive(async (ctx) => {
+    const [deadline, ...jobs] = [ctx.signal("deadline"), ctx.run("quick", () => {}), ctx.signal("slow")];
+    await Promise.all(jobs.map((job) => Promise.race([job, deadline]))).catch(timer);
+    await ctx.sleep("1s");
+    return "cleaned up";
+  });
+  assert.equal(end && valueOf(end), "cleaned up");
+});
+
 test("an awakeable that is awaited after a step has not lost a race, so the cleanup may sleep", async () => {
   const { end } = await cancelLive(async (ctx) => {
     await awakeableAfterTimer(ctx).catch(timer);

@@ -42,6 +42,8 @@ function hasFrameBelow(caller: object): boolean {
 interface Race {
   readonly isAny: boolean;
   isDecided: boolean;
+  /** Consecutive races over existing promises look like one larger race, so only one with two operands is certain. */
+  operands: number;
 }
 
 /** The promise that was last wrapped, while the next one may be an operand of the same combinator. */
@@ -62,7 +64,10 @@ export class Operand {
 
   /** True if only races await the promise, and all of them are decided. */
   get hasLost(): boolean {
-    return this.awaits === this.#entered && this.#races?.every(({ isDecided }) => isDecided) === true;
+    return (
+      this.awaits === this.#entered &&
+      this.#races?.every(({ isDecided, operands }) => isDecided && operands === 2) === true
+    );
   }
 
   /** Call when the promise is wrapped. The stack is not inspected for a plain `await`, and only once for a `Promise.all`. */
@@ -76,7 +81,7 @@ export class Operand {
     const caller = callerAmong(Promise.race, Promise.any);
     previous = "no race";
     if (caller === undefined) return;
-    const race = known ?? { isAny: caller === Promise.any, isDecided: false };
+    const race = known ?? { isAny: caller === Promise.any, isDecided: false, operands: 0 };
     if (known === undefined) first.#enter(race);
     this.#enter(race);
     previous = { operand: this, race };
@@ -90,7 +95,8 @@ export class Operand {
 
   #enter(race: Race): void {
     this.#entered += 1;
-    this.#races = [...(this.#races ?? []).filter(({ isDecided }) => !isDecided), race];
+    race.operands += 1;
+    this.#races = [...(this.#races ?? []).filter((one) => !one.isDecided && one !== race), race];
     if (this.#outcome !== undefined) this.settled(this.#outcome);
   }
 }
