@@ -209,7 +209,9 @@ function compileCache(): Readonly<Record<string, string>> {
 export async function holdAgain(file: string): Promise<Socket | undefined> {
   const socket = socketOf(file);
   if (socket === undefined) return undefined;
-  const holder = await connectTo(socket);
+  let holder = await connectTo(socket);
+  // A process that dies while the connection is pending resets it. The next attempt shows whether it is gone.
+  if (holder === "ECONNRESET") holder = await connectTo(socket);
   if (typeof holder !== "string") return holder;
   if (!GONE.has(holder)) throw new Error(`The process at ${socket} could not be reached: ${holder}.`);
   removeSocket(socket); // It was killed, and could not do it.
