@@ -253,10 +253,11 @@ for (const kind of [POSTGRES, MARIADB])
       await server.administer(`GRANT ALL ON neighbour.* TO ${home}@'127.0.0.1'`);
       await run("CREATE DATABASE neighbour");
       await run("CREATE TABLE neighbour.ledger (cents int)");
-      const insert = (tx, n) => tx.execute("INSERT INTO ledger VALUES (?)", [n]);
+      const insert = (tx, n) =>
+        tx.execute({ sql: "INSERT INTO ledger VALUES (:n)", namedPlaceholders: true }, { n });
       await insert(db, 1);
       const work = async (tx) => {
-        await Promise.all([tx.query("/* tenant */ USE neighbour"), insert(tx, 2)]);
+        await Promise.all([tx.execute("/* tenant */ USE neighbour"), insert(tx, 2)]);
         await promisify(tx.connection.execute)("INSERT INTO ledger VALUES (?)", [2]);
       };
       await outcome((ctx) => transaction(ctx, db, "work", work, ONCE));

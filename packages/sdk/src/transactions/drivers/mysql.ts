@@ -46,24 +46,29 @@ async function rowsOf(sql: string, connection: MysqlConnection): Promise<readonl
   return (await connection.query({ sql, rowsAsArray: false, nestTables: false, typeCast: true }))[0];
 }
 
-/** The gates of transactions that may have sent USE. A false positive only costs a prepare. */
-const switched = new WeakSet<StatementGate>();
+/** For each transaction that may have sent USE: a comment that names its current database. */
+const databaseComments = new WeakMap<StatementGate, string>();
 
-/** A prepared statement stays bound to the database in which it was prepared, and mysql2 caches it by its text. So after USE, none is cached. */
-async function uncached(
-  { connection, gate }: { readonly connection: object; readonly gate: StatementGate },
+/**
+ * A prepared statement stays bound to the database in which it was prepared, and mysql2 caches it by its text. So after USE, a comment
+ * gives each database its own text. `send` receives the first argument for the driver's method.
+ */
+async function inDatabase(
+  { connection, gate }: { readonly connection: MysqlConnection; readonly gate: StatementGate },
   name: string,
   query: unknown,
-  send: () => unknown,
+  send: (query: unknown) => unknown,
 ): Promise<unknown> {
-  const isCached = switched.has(gate) && name === "execute";
-  if (name === "query" && /\buse\b/i.test(String(sqlOf(query)))) switched.add(gate);
-  if (isCached) invoke(connection, "unprepare", [query]);
-  try {
-    return await send();
-  } finally {
-    if (isCached) invoke(connection, "unprepare", [query]);
+  const sql = String(sqlOf(query));
+  const comment = name === "query" ? undefined : databaseComments.get(gate);
+  const withText = (text: string): unknown =>
+    typeof query === "string" ? text : { ...(query as object), sql: text };
+  const result = await send(comment === undefined ? query : withText(comment + sql));
+  if (/\buse\b/i.test(sql)) {
+    const [row] = await rowsOf("SELECT HEX(DATABASE()) AS name", connection);
+    databaseComments.set(gate, `/* ${(row as { readonly name: string }).name} */ `);
   }
+  return result;
 }
 
 function guard(connection: MysqlConnection, gate: StatementGate): MysqlConnection {
@@ -71,9 +76,9 @@ function guard(connection: MysqlConnection, gate: StatementGate): MysqlConnectio
     (target: object, name: string): Method =>
     (...given) => {
       const args = gate.isIdle ? given : given.map(copyOf);
-      const send = (): unknown => invoke(target, name, args);
-      if (target !== connection) return gate.run(send);
-      return gate.run(() => uncached({ connection, gate }, name, args[0], send), sqlOf(args[0]));
+      if (target !== connection) return gate.run(() => invoke(target, name, args));
+      const send = (query: unknown): unknown => invoke(target, name, [query, ...args.slice(1)]);
+      return gate.run(() => inDatabase({ connection, gate }, name, args[0], send), sqlOf(args[0]));
     };
   const prepare = async (...args: unknown[]): Promise<object> => {
     const statement = (await queued(connection, "prepare")(...args)) as object;
@@ -86,12 +91,13 @@ function guard(connection: MysqlConnection, gate: StatementGate): MysqlConnectio
     execute: queued(connection, "execute"),
     prepare,
     get connection() {
-      return guardCallbacks(connection.connection, gate);
+      return guardCallbacks(connection, gate);
     },
   });
 }
 
-function guardCallbacks(connection: object, gate: StatementGate): object {
+function guardCallbacks(promised: MysqlConnection, gate: StatementGate): object {
+  const { connection } = promised;
   const statement =
     (name: string): Method =>
     (...args) => {
@@ -99,10 +105,11 @@ function guardCallbacks(connection: object, gate: StatementGate): object {
       const sql = sqlOf(args[0]);
       if (typeof last === "function") {
         const rest = args.slice(0, -1).map(copyOf);
-        const send = (): unknown => withCallback((done) => invoke(connection, name, [...rest, done]));
+        const send = (query: unknown): unknown =>
+          withCallback((done) => invoke(connection, name, [query, ...rest.slice(1), done]));
         return reportTo(
           last as Method,
-          gate.run(() => uncached({ connection, gate }, name, rest[0], send), sql),
+          gate.run(() => inDatabase({ connection: promised, gate }, name, rest[0], send), sql),
         );
       }
       // A stream has to be returned synchronously, so it cannot be queued.
@@ -114,7 +121,7 @@ function guardCallbacks(connection: object, gate: StatementGate): object {
     ...controlMethods(gate),
     query: statement("query"),
     execute: statement("execute"),
-    promise: () => guard(invoke(connection, "promise", []) as MysqlConnection, gate),
+    promise: () => guard(promised, gate),
   });
 }
 
