@@ -72,8 +72,13 @@ class Guard {
   }
 
   handleEvent(event: Event): void {
-    if (this.#context === undefined) this.#call(event);
-    else this.#context.runInAsyncScope(() => asListener(this.#signal[HOST], () => this.#call(event)));
+    const call = (): void => asListener(this.#signal[HOST], () => this.#call(event));
+    try {
+      if (this.#context !== undefined) return this.#context.runInAsyncScope(call);
+    } catch {
+      // Cloudflare Workers reject a context from another request, in which a cancellation arrives. The listener has not run yet.
+    }
+    call();
   }
 
   #call(event: Event): void {
