@@ -5,6 +5,9 @@
  * That reads the `constructor` of each operand while the combinator is on the call stack. Nothing here changes the order of microtasks.
  */
 
+/** False in runtimes that keep all frames for a function that is not running. Tested once, because each trace is expensive. */
+let canTell: boolean | undefined;
+
 /** The first of `candidates` that is on the call stack. Undefined if there is none, or if the runtime cannot tell. */
 export function callerAmong(...candidates: readonly object[]): object | undefined {
   const traces = Error as Traces;
@@ -13,8 +16,8 @@ export function callerAmong(...candidates: readonly object[]): object | undefine
   Reflect.set(traces, "prepareStackTrace", countFrames);
   Reflect.set(traces, "stackTraceLimit", 1);
   try {
-    // The second test excludes runtimes that keep all frames for a function that is not running.
-    return candidates.find((candidate) => hasFrameBelow(candidate) && !hasFrameBelow(countFrames));
+    canTell ??= !hasFrameBelow(countFrames);
+    return canTell ? candidates.find(hasFrameBelow) : undefined;
   } finally {
     Reflect.set(traces, "prepareStackTrace", prepareStackTrace);
     Reflect.set(traces, "stackTraceLimit", stackTraceLimit);
