@@ -41,7 +41,7 @@ export type EngineOptions = {
   readonly completions?: Completions;
   /** The previous process on this data crashed. Default: it closed its engine. */
   readonly wasCrash?: boolean;
-  /** How long `close` waits for running steps, ms. Default: it aborts them at once. */
+  /** How long `close` waits for running steps, ms. Default: it aborts them immediately. */
   readonly drainMs?: number;
   /** Time between two sweeps of retention, ms. */
   readonly retentionIntervalMs?: number;

@@ -149,7 +149,7 @@ for (const format of [5, 6])
       assert.deepEqual(notices, [`${file} is of format 7 now. Older versions of Holdfast cannot open it`]);
     });
 
-    it("has the number in its files as soon as it is open, also while somebody reads it", async () => {
+    it("has the number in its files as soon as it is open, even while another connection reads it", async () => {
       using reader = new DatabaseSync(file, { readOnly: true });
       reader.exec("BEGIN; SELECT * FROM store");
       await using _store = await SqliteStore.open({ dir });
