@@ -54,6 +54,8 @@ export interface BuildSettings {
   readonly processes?: readonly ProcessSetting[];
   /** File to build an image from, relative to the application's folder. False: none, even if there is a Dockerfile. */
   readonly dockerfile?: string | false;
+  /** Whether commands are passed to the image's ENTRYPOINT, or replace it. */
+  readonly entrypoint?: boolean;
 }
 
 /** What is undefined is left to the Procfile, and to the default. */
@@ -136,6 +138,10 @@ const BUILD_SETTINGS = {
   dockerfile: {
     read: (value) => (value === false || (typeof value === "string" && isInside(value)) ? value : undefined),
     expected: 'a file inside of the application, such as "deploy/Dockerfile", or false',
+  },
+  entrypoint: {
+    read: (value) => (typeof value === "boolean" ? value : undefined),
+    expected: "true to pass commands to the image's ENTRYPOINT, or false to replace it",
   },
 } as const satisfies { readonly [Key in keyof BuildSettings]-?: Setting<BuildSettings[Key]> };
 

@@ -1,3 +1,6 @@
+import { startsWithEntrypoint } from "./entrypoint.ts";
+import type { ImageConfig } from "./interfaces/builder.ts";
+
 /** A word that a shell would take as it stands, but for its quotes. */
 const WORD = /(?:[\w@%+=:,./-]|'[^']*'|"[^"$`\\]*"|\\[^\n])+/gu;
 const QUOTED = /'([^']*)'|"([^"]*)"|\\(.)/gu;
@@ -14,4 +17,11 @@ export function commandWords(commandLine: string): readonly string[] {
       (_, single?: string, double?: string, letter?: string) => single ?? double ?? letter ?? "",
     ),
   );
+}
+
+/** The words that replace ENTRYPOINT and CMD, in containers and in pods. Empty for the image's own command. */
+export function containerCommand(commandLine: string, { wrapper = [] }: ImageConfig = {}): readonly string[] {
+  const words = commandWords(commandLine);
+  // A command that names the wrapper itself must not run it twice.
+  return words.length === 0 || startsWithEntrypoint(words, wrapper) ? words : [...wrapper, ...words];
 }

@@ -70,10 +70,15 @@ export function clusterTermsOf(
 }
 
 /** What every program of it is given and held to. */
-export function termsOf({ settings }: Plan): Pick<InstanceSpec, "graceMs" | "memoryBytes" | "cpus" | "port"> {
+export function termsOf({
+  settings,
+  imageConfig,
+}: Plan): Pick<InstanceSpec, "graceMs" | "memoryBytes" | "cpus" | "port" | "imageConfig"> {
   const { graceMs, memoryBytes, cpus, port } = settings;
   return Object.fromEntries(
-    Object.entries({ graceMs, memoryBytes, cpus, port }).filter(([, value]) => value !== undefined),
+    Object.entries({ graceMs, memoryBytes, cpus, port, imageConfig }).filter(
+      ([, value]) => value !== undefined,
+    ),
   );
 }
 

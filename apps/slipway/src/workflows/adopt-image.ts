@@ -2,6 +2,7 @@ import { TerminalError, type Context, type RetryOptions } from "@holdfast/sdk";
 
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { storedImageName } from "../model/image-name.ts";
+import { withWarnings } from "../model/image-warnings.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { Built } from "../model/interfaces/builder.ts";
 import { RegistryUnavailableError } from "../model/interfaces/images.ts";
@@ -18,7 +19,13 @@ export function adoptImage(ctx: Context, machine: Machine, deployment: string): 
   return shownStep(
     ctx,
     machine,
-    { deployment, name: "image", isOnce: true, retry: RETRY, describe: ({ image = "" }) => image },
+    {
+      deployment,
+      name: "image",
+      isOnce: true,
+      retry: RETRY,
+      describe: ({ image = "", warnings }) => withWarnings(image, warnings),
+    },
     async ({ signal, attempt }): Promise<Built> => {
       const row = await database.read
         .selectFrom("deployment")

@@ -5,6 +5,7 @@ import type { ActivationRequest } from "../database/activate.ts";
 import { linksFor } from "../database/links.ts";
 import { variablesOf } from "../database/variables-of.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
+import { withWarnings } from "../model/image-warnings.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { Built } from "../model/interfaces/builder.ts";
 import { shownFiles, type Tree } from "../model/interfaces/tree-store.ts";
@@ -196,7 +197,7 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
 }
 
 function describeBuild({ artifact, image, isCached, warnings }: Built): string {
-  if (image !== undefined) return image;
+  if (image !== undefined) return withWarnings(image, warnings);
   const built = `${shownFiles(artifact)}, ${artifact.digest.slice(0, SHOWN_DIGEST)}${isCached ? ", built before" : ""}`;
   return warnings === undefined ? built : `${built}. ${warnings.join(" ")}`;
 }

@@ -245,6 +245,10 @@ class Layout implements ImageReader {
     return readFile(this.#pathOf(digest));
   }
 
+  get(digest: string): Promise<AsyncIterable<Uint8Array>> {
+    return Promise.resolve(piecesOf(this.#pathOf(digest)));
+  }
+
   async copyTo(writer: ImageWriter, manifest: Manifest): Promise<void> {
     for (const part of manifest.parts)
       if (!(await writer.has(part.digest))) await writer.put(part, piecesOf(this.#pathOf(part.digest)));

@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { commandWords } from "../../model/command-words.ts";
+import { containerCommand } from "../../model/command-words.ts";
 import type { Images } from "../../model/interfaces/images.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import { exposedPort } from "../images/exposed-port.ts";
@@ -100,7 +100,7 @@ export class Containers {
       PORT: String(port),
       [OWNER_VARIABLE]: home,
     };
-    const [program, ...words] = commandWords(commandLine);
+    const [program, ...words] = containerCommand(commandLine, spec.imageConfig);
     if (program === "/bin/sh" && !(await this.#images.hasShell(image, labelsOf(dataDirectory, home))))
       throw noShell();
     const published = { [`${port}/tcp`]: [{ HostIp: "127.0.0.1", HostPort: String(wish.port) }] };

@@ -6,29 +6,27 @@ import type { Built } from "../../model/interfaces/builder.ts";
 import type { WantedImage } from "../../model/interfaces/images.ts";
 import type { Procfile } from "../build/procfile.ts";
 import { findWorkers } from "../build/workers.ts";
-import { exposedPort } from "./exposed-port.ts";
+import { configSchema, imageConfigOf } from "./image-config.ts";
+import { ImageFiles } from "./image-files.ts";
 import { imageInvalid, imageNotFound, jsonIn, type ImageReader, type Manifest } from "./manifests.ts";
 
 const ARCHITECTURES: Readonly<Record<string, string>> = { x64: "amd64", ia32: "386", ppc64: "ppc64le" };
 /** Containers run on Linux, also where Slipway does not. */
 export const PLATFORM = `linux/${ARCHITECTURES[process.arch] ?? process.arch}`;
 
-const words = z.array(z.string()).nullish();
 const configuration = z.object({
   os: z.string().min(1),
   architecture: z.string().min(1),
-  config: z
-    .object({
-      Entrypoint: words,
-      Cmd: words,
-      User: z.string().nullish(),
-      ExposedPorts: z.record(z.string(), z.unknown()).nullish(),
-      Labels: z.record(z.string(), z.string()).nullish(),
-    })
-    .nullish(),
+  config: configSchema.nullish(),
 });
 
-export type HowToRun = Pick<Built, "start" | "release" | "workers" | "settings" | "imageConfig">;
+/** The interactive programs that base images have as their CMD. Without a terminal they exit immediately. */
+const BASE_COMMAND =
+  /^(\S*\/)?((ba|da|a|z)?sh|node|python[\d.]*|pypy3?|irb|jshell|iex|erl|php -a|perl[\d.]* -de0)$/;
+const IGNORED_WEB =
+  'The "web" line of the Procfile is not used, because the image has its own command. To use the line, copy it to "start" in slipway.json.';
+
+export type HowToRun = Pick<Built, "start" | "release" | "workers" | "settings" | "imageConfig" | "warnings">;
 
 /**
  * Finds out how an image is to run. The given settings decide first, then its label, then its own command and the Procfile.
@@ -42,38 +40,54 @@ export async function inspectImage(
   wanted: WantedImage,
   procfile: Procfile = new Map(),
 ): Promise<HowToRun> {
-  const { config } = await configurationOf(reader, top, wanted.image);
+  const { config, layers } = await configurationOf(reader, top, wanted.image);
   const label = labelSettings(config?.Labels?.[SETTINGS_FILE]);
   const { app, build } = parseSettings(JSON.stringify({ ...label, ...wanted.settings }));
   const hasCommand = [...(config?.Entrypoint ?? []), ...(config?.Cmd ?? [])].some((word) => word !== "");
   const named = build.start ?? "";
-  const start = named !== "" || hasCommand ? named : procfile.get("web");
+  const web = procfile.get("web");
+  const isInherited = web !== undefined && hasOnlyBaseCommand(config ?? {});
+  const start = named !== "" || (hasCommand && !isInherited) ? named : web;
   if (start === undefined)
     throw imageInvalid(
       `${wanted.image} has no CMD and no ENTRYPOINT, and there is no "start" in slipway.json.`,
     );
   const release = build.release ?? procfile.get("release") ?? "";
   const workers = findWorkers(procfile, build.processes);
-  const [port, user] = [exposedPort(config?.ExposedPorts), config?.User];
-  const imageConfig = { ...(port !== undefined && { port }), ...(user && { user }) };
+  const commandLines = [start, release, ...workers.map((worker) => worker.start)];
+  const { imageConfig, warnings } = await imageConfigOf(config ?? {}, new ImageFiles(reader, layers), {
+    commandLines,
+    entrypoint: build.entrypoint,
+  });
+  const all = web !== undefined && start === "" ? [...warnings, IGNORED_WEB] : warnings;
   return {
     start,
     ...(Object.keys(imageConfig).length === 0 ? {} : { imageConfig }),
     settings: app,
+    ...(all.length === 0 ? {} : { warnings: all }),
     ...(release === "" ? {} : { release }),
     ...(workers.length === 0 ? {} : { workers }),
   };
 }
 
+/** Whether the command is one that a Dockerfile without CMD inherits from its base image. */
+function hasOnlyBaseCommand({ Entrypoint, Cmd }: z.infer<typeof configSchema>): boolean {
+  const command = Cmd?.join(" ") ?? "";
+  const entrypoint = Entrypoint?.join(" ") ?? "";
+  if (command === "")
+    return /(^|\/)(__cacert_entrypoint\.sh|tini( -\w)*( --)?|dumb-init( --)?)$/.test(entrypoint);
+  return BASE_COMMAND.test(command);
+}
+
 async function configurationOf(reader: ImageReader, top: Manifest, image: string) {
-  const { config } = top.config === undefined ? await ownPlatform(reader, top, image) : top;
+  const { config, parts } = top.config === undefined ? await ownPlatform(reader, top, image) : top;
   const bytes = config === undefined ? new Uint8Array() : await reader.document(config.digest);
   if (bytes === undefined) throw imageNotFound(`The registry lacks the configuration of ${image}.`);
   const { data } = configuration.safeParse(jsonIn(bytes));
   if (data === undefined)
     throw imageInvalid(`${image} is no image that can run. Is it a chart, or a signature?`);
   if (platformOf(data) !== PLATFORM) throw otherPlatform(image, [platformOf(data)]);
-  return data;
+  return { ...data, layers: parts.slice(1) };
 }
 
 async function ownPlatform(reader: ImageReader, index: Manifest, image: string): Promise<Manifest> {

@@ -56,6 +56,8 @@ export interface Manifest {
 export interface ImageReader {
   manifest(reference: string): Promise<Manifest | undefined>;
   document(digest: string): Promise<Uint8Array | undefined>;
+  /** Streams a layer. */
+  get(digest: string): Promise<AsyncIterable<Uint8Array> | undefined>;
 }
 
 /** Undefined if it is none. */

@@ -31,6 +31,8 @@ export interface Asked {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array | AsyncIterable<Uint8Array>;
+  /** The body of a successful response is returned as `content`, which the caller must read. */
+  readonly isStreamed?: boolean;
 }
 
 export interface Answer {
@@ -39,6 +41,7 @@ export interface Answer {
   readonly url: URL;
   /** Empty if it is longer than a document may be. */
   readonly bytes: Uint8Array;
+  readonly content?: AsyncIterable<Uint8Array>;
 }
 
 /** Requests to one repository of a registry. It signs in when it is asked to, also again when its token has expired. */
@@ -88,7 +91,7 @@ export class RegistrySession {
 
   async #exchange(
     url: URL,
-    { method = "GET", headers, body }: Asked,
+    { method = "GET", headers, body, isStreamed }: Asked,
     authorization?: string,
   ): Promise<Answer> {
     const { silenceMs = SILENCE_MS, fetch = globalThis.fetch } = this.#options;
@@ -109,8 +112,29 @@ export class RegistrySession {
         signal: AbortSignal.any([this.#options.signal, silence.signal]),
         ...(isStream ? { body: watched(body), duplex: "half", redirect: "error", window: null } : { body }),
       } as RequestInit);
-      const bytes = (await readDocument(response.body ?? [])) ?? new Uint8Array();
-      return { status: response.status, headers: response.headers, url: new URL(response.url || url), bytes };
+      const head = { status: response.status, headers: response.headers, url: new URL(response.url || url) };
+      if (isStreamed === true && response.ok && response.body !== null)
+        return { ...head, bytes: new Uint8Array(), content: this.#stream(url, response.body, silence) };
+      return { ...head, bytes: (await readDocument(response.body ?? [])) ?? new Uint8Array() };
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  async *#stream(
+    url: URL,
+    body: AsyncIterable<Uint8Array>,
+    request: AbortController,
+  ): AsyncGenerator<Uint8Array> {
+    const { silenceMs = SILENCE_MS } = this.#options;
+    const timer = setTimeout(() => request.abort(new Error(`nothing for ${silenceMs / 1_000} s`)), silenceMs);
+    try {
+      for await (const piece of body) {
+        timer.refresh();
+        yield piece;
+      }
+    } catch (error) {
+      throw this.#unreachable(url, error);
     } finally {
       clearTimeout(timer);
     }

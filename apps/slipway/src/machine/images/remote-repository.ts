@@ -39,6 +39,10 @@ export class RemoteRepository implements ImageReader, ImageWriter {
     return this.#read("blobs", digest);
   }
 
+  async get(digest: string): Promise<AsyncIterable<Uint8Array> | undefined> {
+    return (await this.#session.ask(`blobs/${digest}`, { isStreamed: true })).content;
+  }
+
   async has(digest: string): Promise<boolean> {
     return (await this.#session.ask(`blobs/${digest}`, { method: "HEAD" })).status !== 404;
   }

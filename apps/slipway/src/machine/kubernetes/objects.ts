@@ -3,10 +3,11 @@
 import { createHmac } from "node:crypto";
 
 import type { PatchDocument } from "../../model/cluster-patch.ts";
-import { commandWords } from "../../model/command-words.ts";
+import { containerCommand } from "../../model/command-words.ts";
 import { storedImageName } from "../../model/image-name.ts";
 import type { Pull } from "../../model/interfaces/images.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
+import { podUserOf, withStopHook } from "./image-in-pod.ts";
 import {
   ANNOTATIONS,
   CONTAINER,
@@ -19,8 +20,6 @@ import {
 } from "./kinds.ts";
 import { documentsFor, merge } from "./patch.ts";
 
-/** For an image that names no user, or root. */
-const NOBODY = 65_532;
 /** After this time on a node that is gone, a pod is replaced. Kubernetes would wait five minutes. */
 const LOST_NODE_S = 30;
 /** A Job's name becomes a label, and its pods' names get a few letters more. */
@@ -142,8 +141,6 @@ function base64(text: string): string {
 
 function templateOf(site: Site, program: Program, pull: Pull, secrets: ReturnType<typeof secretsOf>) {
   const { name, role, spec } = program;
-  const { user = "" } = spec.cluster ?? {};
-  const isRoot = /^(root|0)?(:|$)/.test(user);
   const isLasting = role === "web" || role === "worker";
   const labels = { ...labelsOf(site, spec.deployment), [LABELS.program]: name, [LABELS.role]: role };
   const annotations = {
@@ -169,9 +166,7 @@ function templateOf(site: Site, program: Program, pull: Pull, secrets: ReturnTyp
     ...(!hasAccount && { automountServiceAccountToken: false }),
     securityContext: {
       seccompProfile: { type: "RuntimeDefault" },
-      ...(isRoot && { runAsUser: NOBODY, runAsGroup: NOBODY }),
-      // The kubelet cannot tell of a name whether it is root's, and would start nothing.
-      ...((isRoot || /^\d+(:|$)/.test(user)) && { runAsNonRoot: true }),
+      ...podUserOf(spec.cluster),
       ...(portOf(spec) < 1_024 && { sysctls: [{ name: "net.ipv4.ip_unprivileged_port_start", value: "0" }] }),
     },
     ...(isLasting && {
@@ -187,7 +182,7 @@ function templateOf(site: Site, program: Program, pull: Pull, secrets: ReturnTyp
     (template, each) => merge(template, isLasting ? each.spec?.template : forOneRun(each)) as typeof template,
     { metadata: { labels, annotations }, spec: pod },
   );
-  return { ...patched, spec: withoutRights(patched.spec) };
+  return { ...patched, spec: withoutRights(withStopHook(patched.spec, spec.cluster)) };
 }
 
 /** For every container, also those that a patch has added. */
@@ -223,7 +218,7 @@ function containerOf({ region }: Site, { role, spec }: Program): object {
   const { deployment, start, memoryBytes, cpus, health, protocol, host } = spec;
   const port = portOf(spec);
   // Kubernetes would put variables in the place of $(NAME), and makes one $ of two.
-  const command = commandWords(start).map((word) => word.split("$").join("$$"));
+  const command = containerCommand(start, spec.cluster).map((word) => word.split("$").join("$$"));
   const limits = {
     ...(memoryBytes !== undefined && { memory: String(memoryBytes) }),
     ...(cpus !== undefined && { cpu: `${Math.round(cpus * 1_000)}m` }),

@@ -98,7 +98,7 @@ export async function readHeader(read: ReadBytes): Promise<Required<Header<Buffe
     const size = numberIn(long.get("size") ?? field(block, 124, 12), long.has("size") ? 10 : 8);
     const type = field(block, 156, 1).toString();
     if (type !== "x") {
-      const path = long.get("path") ?? field(block, 0, NAME_BYTES_MAX);
+      const path = long.get("path") ?? nameIn(block);
       const target = long.get("linkpath") ?? field(block, 157, NAME_BYTES_MAX);
       const time = Number.parseInt(field(block, 136, 12).toString(), 8) || 0;
       return { path, type, mode: numberIn(field(block, 100, 8), 8), size, target, time };
@@ -106,6 +106,14 @@ export async function readHeader(read: ReadBytes): Promise<Required<Header<Buffe
     if (size > PAX_BYTES_MAX) throw new TarError("An archive is damaged: a header is too long.");
     long = paxRecords(Buffer.from(await read(padded(size))).subarray(0, size));
   }
+}
+
+/** Other ustar writers put the start of a long name into a prefix field. */
+function nameIn(block: Buffer): Buffer {
+  const name = field(block, 0, NAME_BYTES_MAX);
+  const prefix = field(block, 345, 155);
+  const hasPrefix = prefix.length > 0 && field(block, 257, 6).toString() === "ustar";
+  return hasPrefix ? Buffer.concat([prefix, Buffer.from("/"), name]) : name;
 }
 
 function paxRecords(records: Buffer): ReadonlyMap<string, Buffer> {

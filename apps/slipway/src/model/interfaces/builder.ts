@@ -1,4 +1,5 @@
 import type { AppSettings } from "../app-settings.ts";
+import type { ImageAccount } from "../image-user.ts";
 import type { Worker } from "../workers.ts";
 import type { Tree } from "./tree-store.ts";
 
@@ -28,11 +29,30 @@ export interface BuildRequest {
   readonly onBegin?: () => void | Promise<void>;
 }
 
-/** What an image says of itself. An engine on this machine can be asked for it, a cluster cannot. */
+/** What an image declares about how it runs. Plans of earlier versions of Slipway have only `port` and `user`. */
 export interface ImageConfig {
   /** The one that it exposes. */
   readonly port?: number;
   readonly user?: string;
+  /** Set if `user` has a name or a group, unless the image's files could not be read. */
+  readonly account?: ImageAccount;
+  /** The words of ENTRYPOINT that precede every command. Default: commands replace ENTRYPOINT. */
+  readonly wrapper?: readonly string[];
+  /** A signal number of Linux. Default: SIGTERM. */
+  readonly stopSignal?: number;
+  readonly healthcheck?: ImageHealthcheck;
+  readonly volumes?: readonly string[];
+  /** Set if the image is known to have /bin/sh. */
+  readonly hasShell?: boolean;
+}
+
+export interface ImageHealthcheck {
+  /** The program and its arguments. */
+  readonly command: readonly string[];
+  readonly intervalMs: number;
+  readonly timeoutMs: number;
+  readonly startPeriodMs: number;
+  readonly retries: number;
 }
 
 export interface Built {

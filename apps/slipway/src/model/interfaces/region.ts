@@ -37,6 +37,7 @@ export interface InstanceSpec {
   readonly cpus?: number;
   /** Where the image listens in its container. Default: the port that it exposes, or any. */
   readonly port?: number;
+  readonly imageConfig?: ImageConfig;
   /** What only a cluster needs to know. */
   readonly cluster?: ImageConfig & {
     /** Names of project and environment: "shop/production". */

@@ -1,0 +1,66 @@
+/** The parts of a pod that follow from the configuration of its image. */
+
+import { SUBSTITUTE_ID } from "../../model/image-user.ts";
+import type { ImageConfig } from "../../model/interfaces/builder.ts";
+import { signalNumber, SIGTERM } from "../../model/stop-signal.ts";
+import { CONTAINER, type Fields } from "./kinds.ts";
+
+/**
+ * The kubelet signals only a container's first process, and kills all others when that one exits. A shell or npm exits without
+ * waiting for its program. This hook runs before the kubelet's signal. It suspends these launchers, signals the programs below
+ * them, and waits for the programs. It does nothing if the first process is not a launcher. $1 is the signal's number.
+ */
+const PRE_STOP = `
+field() { value=; while read -r key rest; do [ "$key" = "$2:" ] && value=$rest; done <"/proc/$1/status"; }
+descend() {
+  children=
+  for list in /proc/$1/task/*/children; do read -r some <"$list"; children="$children$some\${some:+ }"; done
+  field $1 Name
+  case $value in
+    npm|npm\\ *|tini*|dumb-init|catatonit) launcher=1 ;;
+    node*|MainThread) read -r line </proc/$1/cmdline; launcher=
+       case $line in *bin/yarn*|*/yarn.js*|*bin/pnpm*) launcher=1 ;; esac ;;
+    *) field $1 SigCgt; launcher=
+       for shell in /bin/sh /bin/bash; do [ /proc/$1/exe -ef $shell ] && launcher=$((1 - (0x\${value#????????} >> (signal - 1) & 1))); done ;;
+  esac
+  if [ "$launcher" = 1 ] && [ -n "$children" ]; then
+    kill -STOP $1; held="$1 $held"
+    for child in $children; do descend $child; done
+  elif [ -n "$held" ]; then kill -$signal $1; programs="$programs $1"
+  fi
+}
+exec 2>/dev/null
+signal=$1 first= held= programs=
+for path in /proc/[0-9]*; do
+  pid=\${path#/proc/}; field $pid PPid
+  [ "$value" = 0 ] && [ $pid != $$ ] && [ $path/ns/mnt -ef /proc/$$/ns/mnt ] && [ $pid -lt \${first:-$((pid + 1))} ] && first=$pid
+done
+[ -n "$first" ] && descend $first
+for pid in $programs; do
+  while field $pid State; [ -n "$value" ] && [ "\${value%% *}" != Z ]; do sleep 0.2 || sleep 1; done
+done
+[ -n "$held" ] && kill -TERM $held && kill -CONT $held
+exit 0`;
+
+/** Adds the hook to the application's container in a patched pod. A container has one such hook, so that of a patch is kept. */
+export function withStopHook(pod: Fields, { hasShell, stopSignal = SIGTERM }: ImageConfig = {}): Fields {
+  if (hasShell !== true) return pod;
+  type Container = { readonly name: string; readonly lifecycle?: Fields };
+  const containers = (pod["containers"] as readonly Container[]).map((each) => {
+    if (each.name !== CONTAINER) return each;
+    const named = each.lifecycle?.["stopSignal"];
+    const signal = (typeof named === "string" ? signalNumber(named) : undefined) ?? stopSignal;
+    const preStop = { exec: { command: ["/bin/sh", "-c", PRE_STOP, "sh", String(signal)] } };
+    return { ...each, lifecycle: { preStop, ...each.lifecycle } };
+  });
+  return { ...pod, containers };
+}
+
+/** Fields of the pod's security context. */
+export function podUserOf({ user = "", account }: ImageConfig = {}): object {
+  if (account !== undefined) return { runAsUser: account.uid, runAsGroup: account.gid, runAsNonRoot: true };
+  if (/^(root|0+)?(:|$)/.test(user))
+    return { runAsUser: SUBSTITUTE_ID, runAsGroup: SUBSTITUTE_ID, runAsNonRoot: true };
+  // The kubelet cannot verify that a name is not root, and would start nothing.
+  return /^\d+(:|$)/.test(user) ? { runAsNonRoot: true } : {};
+}

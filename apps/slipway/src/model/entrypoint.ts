@@ -1,0 +1,98 @@
+/**
+ * Decides whether commands run through an image's ENTRYPOINT. A wrapper prepares the environment and then runs its arguments, so
+ * commands must run through it. An application takes its arguments as options, so commands must replace it.
+ */
+
+/** Programs that run the command after their own options. */
+const INIT = /^(tini(-static)?(-\w+)?|dumb-init|catatonit|docker-init|env)$/;
+const SHELL = /^(ba|da|a|z|k)?sh$/;
+/** Wrappers that take arguments of their own before the command. */
+const RUNNER =
+  /^(bundle exec|(poetry|pipenv|uv|pdm) run|(doppler|infisical|op|dotenvx) run( .*)? --|chamber exec .* --)$/;
+/** "$@" in the position of a command, directly or after a program that runs its arguments. */
+const RUNS_ARGUMENTS =
+  /(?:^|[;&|]|\b(?:then|else|do) |^ ?[^\s(]+\)) ?(?:(?:exec|eval|command|env|[\w/]*(?:tini|dumb-init)(?: -\w+)*|(?:gosu|su-exec) [^\s;&|]+|bundle exec|(?:poetry|pipenv|uv) run|--) ){0,4}"?\$(?:[@*]|\{[@*]\})/m;
+/** The script always puts its own program before the arguments. */
+const PREPENDS_PROGRAM = /^set -- [^"$]/m;
+const SWITCHES_USER = /\b(gosu|su-exec) /;
+const CHECKS_USER = /\bid -u|\$\{?E?UID\b|\bwhoami\b/;
+
+export interface EntrypointFacts {
+  readonly entrypoint: readonly string[];
+  readonly cmd: readonly string[];
+  /** The "entrypoint" setting. */
+  readonly setting: boolean | undefined;
+  /** The text of the file that `programOf` names, if it is a script and could be read. */
+  readonly script: string | undefined;
+}
+
+export interface EntrypointUse {
+  /** The words that precede every command. */
+  readonly wrapper: readonly string[];
+  /** False if commands replace an ENTRYPOINT that may be a wrapper. */
+  readonly isCertain: boolean;
+}
+
+export function entrypointUse({ entrypoint, cmd, setting, script }: EntrypointFacts): EntrypointUse {
+  if (setting !== undefined) return { wrapper: setting ? entrypoint : [], isCertain: true };
+  const init = entrypoint.slice(0, initLength(entrypoint));
+  const rest = entrypoint.slice(init.length);
+  if (rest.length === 0 || RUNNER.test([baseName(rest[0]), ...rest.slice(1)].join(" ")))
+    return { wrapper: entrypoint, isCertain: true };
+  const inline = inlineScriptOf(rest);
+  // Without a word for $0 after the inline script, "$@" would lack the command's program.
+  const text = inline === undefined ? script : rest.at(-1) === inline ? "" : inline;
+  const isWrapper =
+    text === undefined
+      ? /entrypoint/i.test(baseName(programOf(entrypoint))) && /^[^-]/.test(cmd[0] ?? "")
+      : runsArguments(text);
+  return isWrapper ? { wrapper: entrypoint, isCertain: true } : { wrapper: init, isCertain: false };
+}
+
+/** The file that ENTRYPOINT runs, after any init process or shell. Undefined if it runs no file. */
+export function programOf(entrypoint: readonly string[]): string | undefined {
+  const rest = entrypoint.slice(initLength(entrypoint));
+  if (!SHELL.test(baseName(rest[0]))) return rest[0];
+  return rest.some(isCommandOption) ? undefined : rest.slice(1).find((word) => !word.startsWith("-"));
+}
+
+/** Whether the words of a command already start with the program of the ENTRYPOINT. */
+export function startsWithEntrypoint(words: readonly string[], entrypoint: readonly string[]): boolean {
+  const program = programOf(entrypoint) ?? entrypoint[0];
+  return program !== undefined && baseName(programOf(words) ?? words[0]) === baseName(program);
+}
+
+function runsArguments(script: string): boolean {
+  const code = script
+    .replaceAll(/\\\r?\n/g, " ")
+    .replaceAll(/[ \t]+/g, " ")
+    .replaceAll(/^ ?#.*$/gm, "");
+  // A script that always switches users needs root, so no command could run through it.
+  const needsRoot = SWITCHES_USER.test(code) && !CHECKS_USER.test(code);
+  return RUNS_ARGUMENTS.test(code) && !PREPENDS_PROGRAM.test(code) && !needsRoot;
+}
+
+/** The script of `sh -c SCRIPT`. */
+function inlineScriptOf(words: readonly string[]): string | undefined {
+  const option = SHELL.test(baseName(words[0])) ? words.findIndex(isCommandOption) : -1;
+  return option === -1 ? undefined : words[option + 1];
+}
+
+function isCommandOption(word: string): boolean {
+  return /^-[a-z]*c[a-z]*$/.test(word);
+}
+
+/** The number of leading words that belong to an init process and its options. */
+function initLength(words: readonly string[]): number {
+  if (!INIT.test(baseName(words[0]))) return 0;
+  const separator = words.indexOf("--");
+  const program = words.findIndex(
+    (word, index) => index > 0 && !/^(-|\w+=|\d+(:\d+)?$|SIG[A-Z]+$)/.test(word),
+  );
+  if (separator !== -1 && (program === -1 || separator < program)) return separator + 1;
+  return program === -1 ? words.length : program;
+}
+
+function baseName(path = ""): string {
+  return path.slice(path.lastIndexOf("/") + 1);
+}

@@ -1,0 +1,73 @@
+/** Resolves an image's USER as Docker does, except that the result is never root. */
+
+/** Replaces root, a missing USER, and an unknown name. Distroless images call this user "nonroot". */
+export const SUBSTITUTE_ID = 65_532;
+const ID_MAX = 2 ** 31 - 1;
+
+export interface ImageAccount {
+  readonly uid: number;
+  readonly gid: number;
+  /** Supplementary groups. */
+  readonly groups: readonly number[];
+  readonly home: string;
+  /** How the account differs from the one that Docker would use. */
+  readonly warnings: readonly string[];
+}
+
+/** The contents of the image's /etc/passwd and /etc/group. A missing file is empty. */
+export interface AccountFiles {
+  readonly passwd: string;
+  readonly group: string;
+}
+
+export function resolveUser(text: string, files: AccountFiles): ImageAccount {
+  const [name = "", groupName = ""] = text.split(":");
+  const warnings: string[] = [];
+  const isRoot = name === "" || name === "root";
+  const user = entriesOf(files.passwd).find((entry) => isEntryOf(entry, name));
+  const ownUid = isRoot ? 0 : idOf(user?.[2] ?? name);
+  const isSubstituted = ownUid === undefined || ownUid === 0;
+  if (isSubstituted && name !== "") {
+    const cause = ownUid === 0 ? "is root, which Slipway does not allow" : "is not in its /etc/passwd";
+    warnings.push(`The image's USER "${name}" ${cause}. The program runs as user ${SUBSTITUTE_ID}.`);
+  }
+  const groups = entriesOf(files.group);
+  // Docker gives group 0 to a numeric user without an entry. Images made for OpenShift rely on that.
+  const defaultGid = isSubstituted ? SUBSTITUTE_ID : (idOf(user?.[3] ?? "") ?? 0);
+  const namedGid =
+    groupName === "root" ? 0 : idOf(groups.find((entry) => isEntryOf(entry, groupName))?.[2] ?? groupName);
+  if (groupName !== "" && namedGid === undefined) {
+    warnings.push(
+      `The group "${groupName}" of the image's USER is not in its /etc/group. The program runs with group ${defaultGid}.`,
+    );
+  }
+  const gid = namedGid === undefined || (isSubstituted && namedGid === 0) ? defaultGid : namedGid;
+  if (isSubstituted) return { uid: SUBSTITUTE_ID, gid, groups: [], home: "/", warnings };
+  // As under Docker, a USER that names a group has no supplementary groups.
+  const memberships =
+    groupName === "" && user !== undefined
+      ? groups.filter(([, , , members = ""]) => members.split(",").includes(user[0] ?? ""))
+      : [];
+  const supplementary = memberships.flatMap(([, , id = ""]) => idOf(id) ?? []);
+  return { uid: ownUid, gid, groups: supplementary, home: user?.[5] || "/", warnings };
+}
+
+/** Whether USER has a name that only the image's files can resolve. */
+export function hasAccountName(text: string): boolean {
+  return text.split(":").some((part) => !/^(\d*|root)$/.test(part));
+}
+
+function entriesOf(file: string): readonly (readonly string[])[] {
+  return file
+    .split("\n")
+    .map((line) => line.trim().split(":"))
+    .filter((entry) => entry.length > 2 && entry[0] !== "");
+}
+
+function isEntryOf([name, , id = ""]: readonly string[], wanted: string): boolean {
+  return idOf(wanted) === undefined ? name === wanted : idOf(id) === idOf(wanted);
+}
+
+function idOf(text: string): number | undefined {
+  return /^\+?\d+$/.test(text) && Number(text) <= ID_MAX ? Number(text) : undefined;
+}
