@@ -3,22 +3,30 @@ import { request as plainRequest, type ClientRequest, type IncomingMessage } fro
 import { request as secureRequest } from "node:https";
 import type { Duplex } from "node:stream";
 import { text } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { reasonOf } from "@holdfast/protocol";
 
 import type { AccessSource } from "./access.ts";
-import { FIELD_MANAGER } from "./kinds.ts";
+import { FIELD_MANAGER, type ClusterObject } from "./kinds.ts";
 
 /** How long the API server may say nothing when an answer is due, ms. */
 const SILENCE_MS = 20_000;
 const MESSAGE_LETTERS = 600;
+const PAGE_ITEMS = 500;
+/** A request waits this long at most for a `Retry-After`, ms. During a longer pause it fails, so that users see the reason. */
+const RETRY_WAIT_MS_MAX = 10_000;
+const RETRY_AFTER_MS_MAX = 600_000;
+const ATTEMPTS_MAX = 4;
 
 /** The API server has answered with an error. Every other error means that it has not answered. */
 export class ApiError extends Error {
   override readonly name = "ApiError";
   readonly status: number;
+  /** Set if the API server asks for a pause before the next request. */
+  readonly retryAfterMs: number | undefined;
 
-  constructor(status: number, message: string) {
+  constructor(status: number, message: string, retryAfterMs?: number) {
     super(
       message
         .replaceAll(/\s+/g, " ")
@@ -26,6 +34,7 @@ export class ApiError extends Error {
         .replace(/[. ]+$/, ""),
     );
     this.status = status;
+    this.retryAfterMs = retryAfterMs;
   }
 }
 
@@ -42,10 +51,17 @@ export interface Call {
   readonly signal?: AbortSignal;
 }
 
+export interface ObjectList {
+  readonly metadata: { readonly resourceVersion: string; readonly continue?: string };
+  readonly items: readonly ClusterObject[];
+}
+
 /** Requests to the API server of a cluster. Its errors' messages are sentences without their end, for people. */
 export class ClusterApi {
   readonly #source: AccessSource;
   readonly #closing: AbortSignal;
+  /** The latest response with `Retry-After`. No request is sent before `until`, by `performance.now()`. */
+  #throttle: { readonly until: number; readonly error: ApiError } | undefined = undefined;
 
   constructor(source: AccessSource, closing: AbortSignal) {
     this.#source = source;
@@ -54,6 +70,18 @@ export class ClusterApi {
 
   async call<Answer>(path: string, call: Call = {}): Promise<Answer> {
     return JSON.parse(await text(await this.stream(path, call))) as Answer;
+  }
+
+  /** Reads all pages of a list. They form one snapshot; if it expires between two pages, this fails with the status 410. */
+  async list(path: string, labelSelector: string): Promise<ObjectList> {
+    const items: ClusterObject[] = [];
+    for (let token = ""; ;) {
+      const query = { labelSelector, limit: PAGE_ITEMS, ...(token !== "" && { continue: token }) };
+      const page = await this.call<ObjectList>(path, { query });
+      for (const item of page.items) items.push(item);
+      token = page.metadata.continue ?? "";
+      if (token === "") return { metadata: page.metadata, items };
+    }
   }
 
   /** Server-side apply. It takes no field from another manager: that is an error with the status 409. */
@@ -81,7 +109,27 @@ export class ClusterApi {
     throw new Error("the API server opens no WebSocket");
   }
 
+  /** Retries a request that the API server rejects with `Retry-After`. */
   async #send(path: string, call: Call, headers: Readonly<Record<string, string>>) {
+    const signal = AbortSignal.any([this.#closing, ...(call.signal === undefined ? [] : [call.signal])]);
+    for (let attempts = 1; ; attempts++) {
+      while (this.#throttle !== undefined && performance.now() < this.#throttle.until) {
+        const waitMs = this.#throttle.until - performance.now();
+        if (waitMs > RETRY_WAIT_MS_MAX) throw this.#throttle.error;
+        await sleep(waitMs, undefined, { signal });
+      }
+      try {
+        return await this.#sendOnce(path, { ...call, signal }, headers);
+      } catch (error) {
+        if (!(error instanceof ApiError) || error.retryAfterMs === undefined) throw error;
+        const until = performance.now() + error.retryAfterMs;
+        if (until > (this.#throttle?.until ?? 0)) this.#throttle = { until, error };
+        if (attempts === ATTEMPTS_MAX) throw error;
+      }
+    }
+  }
+
+  async #sendOnce(path: string, call: Call, headers: Readonly<Record<string, string>>) {
     const { method = "GET", query = {}, body, silenceMs = SILENCE_MS } = call;
     const { server, token, tls } = await this.#source.get();
     const url = new URL(`${server.origin}${server.pathname.replace(/\/$/, "")}${path}`);
@@ -89,7 +137,7 @@ export class ClusterApi {
     const request = (url.protocol === "https:" ? secureRequest : plainRequest)(url, {
       ...tls,
       method,
-      signal: AbortSignal.any([this.#closing, ...(call.signal === undefined ? [] : [call.signal])]),
+      signal: call.signal,
       timeout: SILENCE_MS,
       headers: {
         ...headers,
@@ -119,7 +167,7 @@ export class ClusterApi {
         status,
         `${who} lacks rights in the namespace ${where}, or that is gone. "slipway doctor" names the rights`,
       );
-    if (status !== 401) throw new ApiError(status, message);
+    if (status !== 401) throw new ApiError(status, message, retryAfterOf(answer.response));
     this.#source.refused();
     throw new ApiError(
       status,
@@ -138,6 +186,14 @@ function answerTo(request: ClientRequest, silenceMs: number) {
     });
     request.once("upgrade", (response, socket) => resolve({ response, socket: socket.setTimeout(0) }));
   });
+}
+
+/** The API server sends seconds. A proxy in front of it may send a date. */
+function retryAfterOf({ statusCode = 0, headers }: IncomingMessage): number | undefined {
+  if (statusCode !== 429 && statusCode < 500) return undefined;
+  const value = headers["retry-after"] ?? "";
+  const ms = /^\d+$/.test(value) ? 1_000 * Number(value) : Date.parse(value) - Date.now();
+  return Number.isNaN(ms) ? undefined : Math.min(Math.max(0, ms), RETRY_AFTER_MS_MAX);
 }
 
 function messageIn(body: string): string | undefined {

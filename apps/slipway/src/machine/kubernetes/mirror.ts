@@ -21,11 +21,6 @@ export interface MirrorOptions {
   readonly watchMs?: number;
 }
 
-export interface ObjectList {
-  readonly metadata: { readonly resourceVersion: string };
-  readonly items: readonly ClusterObject[];
-}
-
 type WatchEvent =
   | { readonly type: "ADDED" | "MODIFIED" | "DELETED" | "BOOKMARK"; readonly object: ClusterObject }
   | { readonly type: "ERROR"; readonly object: { readonly code: number; readonly message: string } };
@@ -50,7 +45,7 @@ export class Mirror {
     const { api, path, labelSelector, onChange } = this.#options;
     for (let pauseMs = PAUSE_MS; !signal.aborted; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
       try {
-        const list = await api.call<ObjectList>(path, { query: { labelSelector } });
+        const list = await api.list(path, labelSelector);
         this.objects = byName(list.items);
         this.isCurrent = true;
         this.failure = undefined;

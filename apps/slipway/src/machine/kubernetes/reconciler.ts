@@ -6,7 +6,6 @@ import { changesByHand } from "./changes-by-hand.ts";
 import { ApiError, hasStatus } from "./cluster-api.ts";
 import { ALL_KINDS, annotationOf, ANNOTATIONS, labelOf, type ClusterObject, type Kind } from "./kinds.ts";
 import type { Memory } from "./memory.ts";
-import type { ObjectList } from "./mirror.ts";
 import type { Namespace } from "./namespace.ts";
 import { objectsOf, type Program, type Site, type WantedObject } from "./objects.ts";
 import { granteesOf, isGranted, referencesOf } from "./patch.ts";
@@ -251,9 +250,8 @@ export class Reconciler {
     this.failure = failures.length === 0 ? undefined : reasonOf(failures[0]);
     if (gone.length === 0) return;
     // A watch may not have shown yet what was made a moment ago.
-    const query = { labelSelector: namespace.selector };
     for (const kind of ALL_KINDS) {
-      const { items } = await namespace.api.call<ObjectList>(namespace.pathOf(kind), { query });
+      const { items } = await namespace.api.list(namespace.pathOf(kind), namespace.selector);
       for (const object of items) there.add(labelOf(object, "deployment"));
     }
     for (const deployment of gone) if (!there.has(deployment)) this.placed.delete(deployment);

@@ -1,0 +1,64 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { describe, it } from "node:test";
+
+import { ClusterApi } from "./cluster-api.ts";
+
+/** A client of a server that gives these responses in order. */
+async function clientOf(t, ...responses) {
+  const queries = [];
+  const server = createServer((request, response) => {
+    queries.push(Object.fromEntries(new URL(request.url, "http://api").searchParams));
+    const [status, body, headers] = responses.shift();
+    response.writeHead(status, headers).end(JSON.stringify(body));
+  }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const closing = new AbortController();
+  t.after(() => (closing.abort(), server.close()));
+  const access = { server: new URL(`http://127.0.0.1:${server.address().port}`), tls: {} };
+  return { api: new ClusterApi({ get: async () => access, refused() {} }, closing.signal), queries };
+}
+
+const busy = (after, status = 429) => [status, { message: "too many requests" }, { "retry-after": after }];
+
+describe("the client of the API server", () => {
+  it("reads every page of a list", async (t) => {
+    const { api, queries } = await clientOf(
+      t,
+      [200, { metadata: { resourceVersion: "7", continue: "a+b=" }, items: [1, 2] }],
+      [200, { metadata: { resourceVersion: "7", continue: "c" }, items: [] }],
+      [200, { metadata: { resourceVersion: "7" }, items: [3] }],
+    );
+    assert.deepEqual(await api.list("/pods", "a=b"), {
+      metadata: { resourceVersion: "7" },
+      items: [1, 2, 3],
+    });
+    const first = { labelSelector: "a=b", limit: "500" };
+    assert.deepEqual(queries, [first, { ...first, continue: "a+b=" }, { ...first, continue: "c" }]);
+  });
+
+  it("retries after a short Retry-After, a limited number of times", async (t) => {
+    const { api, queries } = await clientOf(
+      t,
+      busy("0"),
+      busy("0", 503),
+      [200, "done"],
+      ...Array(4).fill(busy("0")),
+    );
+    assert.equal(await api.call("/pods"), "done");
+    await assert.rejects(api.call("/pods"), { status: 429 });
+    assert.equal(queries.length, 7);
+  });
+
+  for (const after of ["120", new Date(Date.now() + 86_400_000).toUTCString()])
+    it(`sends no request during a long Retry-After, given ${after.length > 3 ? "as a date" : "in seconds"}`, async (t) => {
+      const { api, queries } = await clientOf(t, busy(after), [200, "done"]);
+      await assert.rejects(api.call("/pods"), { status: 429 });
+      await assert.rejects(api.call("/secrets"), { message: "too many requests" });
+      assert.equal(queries.length, 1);
+      const later = performance.now() + 600_000;
+      t.mock.method(performance, "now", () => later);
+      assert.equal(await api.call("/pods"), "done");
+    });
+});
