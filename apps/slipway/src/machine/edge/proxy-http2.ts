@@ -88,6 +88,7 @@ class Http2Exchange {
     this.#outgoing = outgoing;
     this.#cancel.signal.addEventListener("abort", onReset);
     passage.cut = () => this.#breakOff("its version was stopped");
+    passage.abandon = (reason) => void (this.#state === "asking" && this.#fail(reason, true));
     response.once("close", this.#onVisitorGone);
     // A gRPC stream may be silent for days before its first message. Its client says how long it waits.
     if (!grpc.isGrpcCall(request)) outgoing.setTimeout(SILENCE_MS_MAX, () => this.#breakOff("silence"));

@@ -92,6 +92,7 @@ export function proxyRequest(exchange: Exchange, { address }: Target, agent: Age
       resolve({ kind: "over" });
     };
     response.once("close", onVisitorGone);
+    passage.abandon = (reason) => fail(reason, true);
     outgoing.on("error", (error) => fail(...causeOf(error))); // For ever: a request that has failed may say so again.
     outgoing.once("timeout", () => fail("silence"));
     outgoing.on("information", (information) => passHints(information, exchange));

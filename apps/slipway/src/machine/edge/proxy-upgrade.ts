@@ -8,6 +8,7 @@ import type { Origin } from "./origin.ts";
 import { causeOf, SILENCE_MS_MAX, whenConnected, type Outcome } from "./proxy-request.ts";
 import { BYTES, relay, type CloseStream } from "./relay.ts";
 import type { Target } from "./snapshot.ts";
+import type { Passage } from "./under-way.ts";
 import { closingFrame, Frames, GOING_AWAY, RESTART } from "./websocket-frames.ts";
 
 /** How long the other end may keep a connection after the last byte for it has left, ms. */
@@ -22,6 +23,7 @@ export interface Upgrade {
   readonly head: Uint8Array;
   readonly origin: Origin;
   readonly additions: Readonly<Record<string, string>>;
+  readonly passage: Passage;
   /** Called when both sides speak the other protocol. */
   readonly onStream: (close: CloseStream) => void;
 }
@@ -31,7 +33,7 @@ export interface Upgrade {
  * has answered, or could not.
  */
 export function proxyUpgrade(upgrade: Upgrade, { address }: Target): Promise<Outcome> {
-  const { request, visitor, head, origin, additions, onStream } = upgrade;
+  const { request, visitor, head, origin, additions, passage, onStream } = upgrade;
   const outgoing = httpRequest({
     host: address.host,
     port: address.port,
@@ -42,6 +44,7 @@ export function proxyUpgrade(upgrade: Upgrade, { address }: Target): Promise<Out
     timeout: SILENCE_MS_MAX,
     maxHeaderSize: HEADERS_BYTES_MAX,
   });
+  passage.abandon = (reason) => outgoing.destroy(new Error(reason)); // The passage ends when the response begins.
   return new Promise((resolve) => {
     let isSent = false;
     const onVisitorGone = (): void => {

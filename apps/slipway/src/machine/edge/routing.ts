@@ -81,6 +81,8 @@ export class Routing {
     this.#choice.keep(deployments.flatMap(([, { targets }]) => targets));
     this.#traffic.keep(new Set(this.#hosts.keys()));
     this.#underWay.take(this.#hosts, this.#deployments);
+    for (const [deployment, { unresponsive = [] }] of deployments)
+      this.#underWay.abandon(deployment, unresponsive);
     for (const look of this.#waiting) look();
   }
 
@@ -132,7 +134,7 @@ export class Routing {
         "X-Slipway-Region": target.region,
         ...(cookie === undefined ? {} : { "Set-Cookie": cookie }),
       };
-      const passage = this.#underWay.begin(host, deployment);
+      const passage = this.#underWay.begin(host, deployment, target.address);
       const outcome = await attempt({ target, additions, passage, leave }).finally(() =>
         this.#underWay.end(passage),
       );

@@ -11,6 +11,8 @@ export interface Target {
 
 export interface DeploymentTargets {
   readonly targets: readonly Target[];
+  /** Instances that have stopped responding. Absent in the snapshots of an older Slipway. */
+  readonly unresponsive?: readonly Address[];
   /** The state of all its instances in words, for a page. Undefined when no region has one. */
   readonly states: string | undefined;
   /** None of its instances becomes healthy, and waiting does not help. */
@@ -32,25 +34,24 @@ export type RegionView = Pick<Region, "name" | "list"> & Partial<Pick<Region, "o
 
 /** The instances of all deployments. */
 export function targetsOf(regions: readonly RegionView[]): ReadonlyMap<string, DeploymentTargets> {
-  const found = new Map<string, { targets: Target[]; states: string[]; isBroken: boolean }>();
+  const found = new Map<
+    string,
+    { targets: Target[]; unresponsive: Address[]; states: string[]; isBroken: boolean }
+  >();
   for (const region of regions) {
-    for (const { deployment, worker, index, status, address, trouble } of region.list()) {
+    for (const { deployment, worker, index, status, address, trouble, isUnresponsive } of region.list()) {
       if (worker !== undefined) continue;
-      const { targets, states, isBroken } = found.get(deployment) ?? {
-        targets: [],
-        states: [],
-        isBroken: true,
-      };
-      found.set(deployment, { targets, states, isBroken: isBroken && trouble?.kind === "start" });
-      states.push(`${region.name}: ${status}`);
-      if (status !== "healthy" || address === undefined) continue;
-      targets.push({ id: `${region.name}-${index}`, region: region.name, address });
+      const entry = found.get(deployment) ?? { targets: [], unresponsive: [], states: [], isBroken: true };
+      found.set(deployment, entry);
+      entry.isBroken &&= trouble?.kind === "start";
+      entry.states.push(`${region.name}: ${status}`);
+      if (address === undefined) continue;
+      if (status === "healthy")
+        entry.targets.push({ id: `${region.name}-${index}`, region: region.name, address });
+      else if (isUnresponsive === true) entry.unresponsive.push(address);
     }
   }
   return new Map(
-    [...found].map(([deployment, { targets, states, isBroken }]) => [
-      deployment,
-      { targets, states: states.join(", "), isBroken },
-    ]),
+    [...found].map(([deployment, entry]) => [deployment, { ...entry, states: entry.states.join(", ") }]),
   );
 }

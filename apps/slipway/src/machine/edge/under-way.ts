@@ -1,6 +1,7 @@
 import type { EventEmitter } from "node:events";
 
 import type { DrainOptions, EdgeRoute } from "../../model/interfaces/edge.ts";
+import type { Address } from "../../model/interfaces/region.ts";
 import type { CloseStream } from "./relay.ts";
 
 /** A request is long from this age on, ms. No visitor waits for a long one. */
@@ -18,6 +19,10 @@ export interface Passage {
   readonly since: number;
   /** Closes the connection to the instance. Whoever opens that sets it. */
   cut: () => void;
+  /** The instance. Undefined for a stream that is being closed. */
+  readonly address: Address | undefined;
+  /** Fails the attempt as a broken connection, unless the response has begun. Set together with `cut`. */
+  abandon: (reason: string) => void;
 }
 
 interface Drain extends DrainOptions {
@@ -53,8 +58,16 @@ export class UnderWay {
     }
   }
 
-  begin(host: string, deployment: string): Passage {
-    const passage = { host, deployment, since: performance.now(), cut: nothing };
+  /** Gives up the requests that await a response from one of these instances. */
+  abandon(deployment: string, unresponsive: readonly Address[]): void {
+    if (unresponsive.length === 0) return;
+    for (const { address, abandon } of this.#requests.get(deployment) ?? [])
+      if (unresponsive.some(({ host, port }) => host === address?.host && port === address.port))
+        abandon("it has stopped responding to health checks");
+  }
+
+  begin(host: string, deployment: string, address?: Address): Passage {
+    const passage = { host, deployment, address, since: performance.now(), cut: nothing, abandon: nothing };
     const requests = this.#requests.get(deployment);
     if (requests === undefined) this.#requests.set(deployment, new Set([passage]));
     else requests.add(passage);

@@ -265,7 +265,10 @@ export class VisitorServer implements Front {
     const page = await this.#routing.send(call, ({ target, additions, passage }) => {
       passage.cut = () => visitor.destroy();
       const onStream = (close: CloseStream): void => this.#underWay.keepAsStream(passage, visitor, close);
-      return proxyUpgrade({ request, visitor, head, origin: call.origin, additions, onStream }, target);
+      return proxyUpgrade(
+        { request, visitor, head, origin: call.origin, additions, passage, onStream },
+        target,
+      );
     });
     if (page !== undefined && visitor.writable) refuseUpgrade(request, visitor, page);
   }

@@ -69,6 +69,8 @@ export interface Instance {
   readonly status: InstanceStatus;
   /** Its address, once it has answered. */
   readonly address: Address | undefined;
+  /** Set when it has stopped responding to health checks. The edge gives up the requests that still await its response. */
+  readonly isUnresponsive?: boolean;
   /** Number of restarts. */
   readonly restarts: number;
   /** When its present process was started, ms since the Unix epoch. */
