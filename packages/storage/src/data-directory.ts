@@ -8,7 +8,7 @@ import { join } from "node:path";
 
 import { lockDirectory, type DirectoryLock } from "./directory-lock.ts";
 import { requireNoObstacle } from "./directory-obstacles.ts";
-import { LOG_POSITION_FILE, LogPositionWriter, readLogPosition } from "./log-position.ts";
+import { LogPositionWriter, readLogPosition, requireLogOrCheckpoint } from "./log-position.ts";
 import { EmbeddedLog } from "./log/embedded-log.ts";
 import { NodeDisk } from "./log/node-disk.ts";
 import { requireNotMoved } from "./moved-directory.ts";
@@ -54,9 +54,8 @@ export async function openDataDirectory(
   opened.defer(() => lock.release());
   requireNotMoved(dir);
   const onWarning = options.onWarning ?? console.warn;
-  // A directory whose log and checkpoint were both removed has been reset on purpose.
-  if (!["log", "checkpoint.db"].some((name) => existsSync(join(dir, name))))
-    rmSync(join(dir, LOG_POSITION_FILE), { force: true });
+  const tailWitness = readLogPosition(dir);
+  if (tailWitness !== undefined) requireLogOrCheckpoint(dir, tailWitness);
   const store = await SqliteStore.open({ dir, onNotice: onWarning });
   opened.defer(() => store.close());
   const position = new LogPositionWriter(dir);
@@ -64,7 +63,7 @@ export async function openDataDirectory(
   const log = await EmbeddedLog.open({
     dir: join(dir, "log"),
     minimumTail: store.appliedPosition(),
-    tailWitness: readLogPosition(dir),
+    tailWitness,
     onDurable: (tail) => position.note(tail),
     ...(options.segmentBytes === undefined ? {} : { segmentBytes: options.segmentBytes }),
   });

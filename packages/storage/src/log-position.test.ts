@@ -64,10 +64,13 @@ it("a damaged file is ignored", async (t) => {
   assert.equal(readLogPosition(dir).position, 9);
 });
 
-it("a directory without log and checkpoint starts empty", async (t) => {
+it("a directory without log and checkpoint starts empty only after the file is deleted too", async (t) => {
   const { dir } = await written(t);
   for (const name of readdirSync(dir))
     if (name !== LOG_POSITION_FILE) rmSync(join(dir, name), { recursive: true });
+  await assert.rejects(openDataDirectory(dir), { name: "LogCorruptError", message: /reached position 6/ });
+  assert.equal(readdirSync(dir).includes("checkpoint.db"), false);
+  rmSync(join(dir, LOG_POSITION_FILE));
   await (await append(dir)).close();
   assert.equal(readLogPosition(dir).position, 3);
 });

@@ -5,12 +5,13 @@
  * The file is written after the log's sync and is never synced itself. A crash can leave it old, torn or missing, and it then only
  * proves less. It can never be ahead of an intact log.
  */
-import { constants, readFileSync } from "node:fs";
+import { constants, existsSync, readFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout, clearTimeout } from "node:timers";
 import { crc32 } from "node:zlib";
 
+import { LogCorruptError } from "./log/log.ts";
 import type { TailWitness } from "./log/recover.ts";
 
 export const LOG_POSITION_FILE = "log-position";
@@ -35,6 +36,17 @@ export function readLogPosition(directory: string): TailWitness | undefined {
   }
   const position = Number.parseInt(text, 10);
   return text.startsWith(lineOf(position)) ? { file, position } : undefined;
+}
+
+/** Call before the store is opened, because opening it creates an empty checkpoint. */
+export function requireLogOrCheckpoint(directory: string, { file, position }: TailWitness): void {
+  if (["log", "checkpoint.db"].some((name) => existsSync(join(directory, name)))) return;
+  const witness = `${file} states that the log had reached position ${position}`;
+  throw new LogCorruptError(
+    `The log and the checkpoint of ${directory} are missing, but ${witness}. ` +
+      `Restore the directory from a backup. To start without any data, delete ${file}`,
+    { file: join(directory, "log"), offset: 0, position: 1, witness },
+  );
 }
 
 export class LogPositionWriter {
