@@ -36,6 +36,8 @@ rules:
       resources: [secrets, configmaps, serviceaccounts, persistentvolumeclaims],
       verbs: [get],
     }
+  # Optional: to quote the kubelet's reason when a probe fails a deployment.
+  - { apiGroups: [""], resources: [events], verbs: [list] }
   # For `slipway logs` and `slipway run`.
   - { apiGroups: [""], resources: [pods/log], verbs: [get] }
   - { apiGroups: [""], resources: [pods/attach], verbs: [get, create] }

@@ -53,13 +53,13 @@ export class DesiredState {
     const { regions, edge } = this.#parts;
     this.#generation += 1;
     // Before what is wanted: a deployment that starts between the two is then in both, and not in neither.
-    const releasing = regions.some(({ takes }) => takes === "images")
-      ? { releasing: await this.#releasing() }
+    const forClusters = regions.some(({ takes }) => takes === "images")
+      ? { releasing: await this.#releasing(), live: await this.#live() }
       : {};
     const wanted = await this.#wanted();
     for (const region of regions) {
       const instances = wanted.filter(({ where }) => where.includes(region.name)).map(({ spec }) => spec);
-      region.apply({ generation: this.#generation, instances, ...releasing });
+      region.apply({ generation: this.#generation, instances, ...forClusters });
     }
     const routes = await this.#routes(wanted.map(({ spec }) => spec));
     for (const host of this.#told) if (!routes.has(host)) routes.set(host, { deployment: undefined });
@@ -78,6 +78,17 @@ export class DesiredState {
       .where("status", "in", ["queued", "building"])
       .execute();
     return rows.map(({ id }) => id);
+  }
+
+  /** See `DesiredInstances.live`. */
+  async #live(): Promise<Readonly<Record<string, string>>> {
+    const rows = await this.#parts.database.read
+      .selectFrom("environment")
+      .innerJoin("deployment", "deployment.id", "environment.liveId")
+      .select(["environment.id as environment", "deployment.id"])
+      .where((row) => row("deployment.status", "in", RUNNING).or("environment.replacingId", "is not", null))
+      .execute();
+    return Object.fromEntries(rows.map(({ environment, id }) => [environment, id]));
   }
 
   /** The programs that have to run, and their regions. Of all deployments of an environment, only the live one has workers. */

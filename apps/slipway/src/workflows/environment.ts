@@ -11,7 +11,7 @@ import { storedPlan, windDown } from "./long-requests.ts";
 import { shownStep, type Machine } from "./machine.ts";
 import { deleteDeployment, deletePreview, endPreview, isWorkedOn } from "./preview.ts";
 import { retirementStop } from "./references.ts";
-import { hasToEndFirst } from "./regions.ts";
+import { hasToEndFirst, lacksCapacity } from "./regions.ts";
 
 /** How long the last requests of a version may take while visitors wait for the next one. Long ones have had their time before. */
 const DRAIN_WHILE_HELD = "2s";
@@ -31,7 +31,7 @@ export type StoppedBy = "idle" | { readonly actor: string };
 /** An environment before a switch. */
 interface View {
   readonly decision: Decision;
-  /** The deployment runs and has been visited. */
+  /** The deployment runs, has been visited, and has enough instances for the traffic. */
   readonly isUp: boolean;
   /** The version that is live and keeps files: it has to end before the next one starts. */
   readonly ending?: string;
@@ -110,7 +110,7 @@ async function look(machine: Machine, environment: string, request: ActivationRe
     .execute();
   const target = rows.find(({ id }) => id === request.deployment);
   const live = rows.find(({ id, liveId }) => id === liveId);
-  const isUp = target !== undefined && UP.includes(target.status);
+  const isUp = target !== undefined && UP.includes(target.status) && !lacksCapacity(regions, target.id);
   if (live === undefined || live.id === request.deployment) return { decision, isUp };
   const plan = await storedPlan(machine, request.deployment);
   if (!(await hasToEndFirst(regions, live.id, plan))) return { decision, isUp };

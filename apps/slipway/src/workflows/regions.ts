@@ -8,6 +8,11 @@ export function regionNamed(regions: readonly Region[], name: string): Region {
   throw new Error(`There is no region "${name}". There are: ${names}.`);
 }
 
+/** Whether a running deployment has to scale up before it takes over from the live one. */
+export function lacksCapacity(regions: readonly Region[], deployment: string): boolean {
+  return regions.some((region) => region.lacksCapacity?.(deployment) === true);
+}
+
 /** The ends of the commands that people run beside a deployment. */
 export function commandsOf(regions: readonly Region[], deployment: string): readonly Promise<unknown>[] {
   return regions.flatMap((region) => region.commandsOf(deployment));

@@ -46,6 +46,8 @@ export interface Call {
   readonly method?: "GET" | "POST" | "PATCH" | "DELETE";
   readonly query?: Readonly<Record<string, string | number | boolean>>;
   readonly body?: object;
+  /** The body of a PATCH is a merge patch, not a server-side apply. */
+  readonly isMerge?: boolean;
   /** Zero: no limit. */
   readonly silenceMs?: number;
   readonly signal?: AbortSignal;
@@ -131,6 +133,7 @@ export class ClusterApi {
 
   async #sendOnce(path: string, call: Call, headers: Readonly<Record<string, string>>) {
     const { method = "GET", query = {}, body, silenceMs = SILENCE_MS } = call;
+    const patchType = call.isMerge === true ? "application/merge-patch+json" : "application/apply-patch+yaml";
     const { server, token, tls } = await this.#source.get();
     const url = new URL(`${server.origin}${server.pathname.replace(/\/$/, "")}${path}`);
     for (const [name, value] of Object.entries(query)) url.searchParams.set(name, String(value));
@@ -144,7 +147,7 @@ export class ClusterApi {
         "user-agent": FIELD_MANAGER,
         ...(token !== undefined && { authorization: `Bearer ${token}` }),
         ...(body && {
-          "content-type": method === "PATCH" ? "application/apply-patch+yaml" : "application/json",
+          "content-type": method === "PATCH" ? patchType : "application/json",
           "content-length": Buffer.byteLength(JSON.stringify(body)),
         }),
       },

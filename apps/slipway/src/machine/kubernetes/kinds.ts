@@ -44,6 +44,8 @@ export const ANNOTATIONS = {
   version: "slipway/version",
   worker: "slipway/worker",
   environment: "slipway/environment",
+  /** On an autoscaler whose minimum is raised until its version has traffic: that minimum. */
+  reserved: "slipway/reserved",
   /** By the cluster's administrator: the projects whose patches may refer to an object. */
   grant: "slipway/for",
 } as const;
@@ -51,6 +53,7 @@ export const ANNOTATIONS = {
 export interface Condition {
   readonly type: string;
   readonly status: string;
+  readonly lastTransitionTime?: string;
   readonly reason?: string;
   readonly message?: string;
 }
@@ -67,6 +70,8 @@ export interface Terminated {
 export interface ContainerStatus {
   readonly name: string;
   readonly ready?: boolean;
+  /** Its startup probe has succeeded. */
+  readonly started?: boolean;
   readonly restartCount: number;
   readonly state?: {
     readonly waiting?: { readonly reason?: string; readonly message?: string };
@@ -85,6 +90,7 @@ export interface ClusterObject {
     readonly annotations?: Readonly<Record<string, string>>;
     /** When its time to end is over. */
     readonly deletionTimestamp?: string;
+    readonly deletionGracePeriodSeconds?: number;
     readonly ownerReferences?: readonly object[];
     readonly managedFields?: readonly {
       readonly manager: string;

@@ -18,19 +18,24 @@ import { workerLabel, workerLog } from "../../model/workers.ts";
 import { lastWords } from "../region/last-words.ts";
 import { GRACE_MS } from "../region/open-regions.ts";
 import { AccessSource } from "./access.ts";
+import { Capacity } from "./capacity.ts";
 import { ClusterApi } from "./cluster-api.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
-import { annotationOf, conditionOf, containerOf, labelOf, type ClusterObject } from "./kinds.ts";
+import { failureOfJob } from "./interruptions.ts";
+import { annotationOf, containerOf, labelOf, type ClusterObject } from "./kinds.ts";
 import { MemoryFile } from "./memory.ts";
 import { hasEnded, Namespace } from "./namespace.ts";
 import { ownerOf, programOf, versionOf, type Program, type Site } from "./objects.ts";
 import { referencesOf } from "./patch.ts";
 import { podCommand } from "./pod-command.ts";
-import { addressOf, isOfVersion, PodInstances, viewOf } from "./pod-instances.ts";
+import { addressOf, isOfVersion, PodInstances, statusOf, viewOf } from "./pod-instances.ts";
 import { PodLogs } from "./pod-logs.ts";
-import { Patience, replicasOf, waitOfCommand, waitOfInstances, type Wait } from "./progress.ts";
-import { lastExitOf } from "./reasons.ts";
+import { failingProbeOf, probeEventsOf } from "./probes.ts";
+import { Patience, waitOfCommand, waitOfInstances, type Wait } from "./progress.ts";
+import { exitReason, lastExitOf } from "./reasons.ts";
 import { Reconciler } from "./reconciler.ts";
+import { Releases } from "./releases.ts";
+import { rolloutTermsOf } from "./rollout-terms.ts";
 
 const ROLLOUT_S = 600;
 /** Between two looks at everything, ms. A change is looked at without delay. */
@@ -69,6 +74,10 @@ export class KubernetesRegion implements Region {
   readonly #reconciler: Reconciler;
   readonly #instances: PodInstances;
   readonly #logs: PodLogs;
+  readonly #capacity: Capacity;
+  readonly #releases: Releases;
+  /** One entry for each call of `whenHealthy` in flight. */
+  readonly #awaited = new Set<{ readonly deployment: string }>();
   readonly #listeners = new Set<() => void>();
   /** Called after each change and each tick. */
   readonly #waiters = new Set<() => void>();
@@ -89,17 +98,20 @@ export class KubernetesRegion implements Region {
     this.#options = options;
     const site = (this.#site = { region: name, identity, graceMs: GRACE_MS });
     this.#memory = new MemoryFile(options.memory);
-    const { pods, instances, logs, placed, begun } = this.#memory.read();
+    const { pods, instances, logs, placed, begun, releases, capacity } = this.#memory.read();
     const api = new ClusterApi(new AccessSource(options, environment), this.#closing.signal);
     const onChange = (): void => this.#changed();
     const namespace = new Namespace({ api, name: options.namespace, owner: ownerOf(site), pods, onChange });
     this.#namespace = namespace;
+    this.#capacity = new Capacity(namespace, (program) => rolloutTermsOf(site, program), capacity);
+    this.#releases = new Releases(namespace, releases);
     this.#reconciler = new Reconciler({
       namespace,
       site,
       images,
       placed,
       begun,
+      sizeOf: (program) => this.#capacity.sizeOf(program),
       onWarning,
       onPlaced: () => this.#remember(),
     });
@@ -122,11 +134,18 @@ export class KubernetesRegion implements Region {
     this.#changed();
   }
 
-  whenHealthy(deployment: string, signal: AbortSignal, isDispensable?: () => boolean): Promise<Address> {
+  async whenHealthy(
+    deployment: string,
+    signal: AbortSignal,
+    isDispensable?: () => boolean,
+  ): Promise<Address> {
     const patience = this.#patience();
-    return this.#until(() => {
+    const failed = `${deployment} did not become healthy in ${this.name}`;
+    const call = { deployment };
+    this.#awaited.add(call);
+    this.#changed();
+    const result = await this.#until((): Address | Wait | undefined => {
       const program = this.#webOf(deployment);
-      const failed = `${deployment} did not become healthy in ${this.name}`;
       if (this.#desired === undefined) return undefined;
       if (program === undefined) throw this.#failure(deployment, `${failed}: it is no longer wanted`);
       const wait = this.#waitOf(program);
@@ -135,9 +154,21 @@ export class KubernetesRegion implements Region {
       const reason = patience.judge(wait, Date.now());
       const isLeftOut =
         wait.stage === "cluster" && patience.awayMs > DISPENSABLE_MS && isDispensable?.() === true;
-      if (reason === undefined && !isLeftOut) return undefined;
-      throw this.#failure(deployment, `${failed}: ${reason ?? wait.reason}`, wait);
-    }, signal);
+      return reason === undefined && !isLeftOut ? undefined : { ...wait, reason: reason ?? wait.reason };
+    }, signal).finally(() => this.#awaited.delete(call));
+    if (!("stage" in result)) return result;
+    const events = result.pod === undefined ? [] : await probeEventsOf(this.#namespace, result.pod);
+    const reported = events.length === 0 ? "" : `. The kubelet reported: ${events.join("; ")}`;
+    throw this.#failure(deployment, `${failed}: ${result.reason}${reported}`, result);
+  }
+
+  lacksCapacity(deployment: string): boolean {
+    const program = this.#webOf(deployment);
+    if (program === undefined) return false;
+    return this.#capacity.isShort(
+      program,
+      this.#currentOf(program).filter(({ isServing }) => isServing).length,
+    );
   }
 
   /** It waits for a cluster that is away only if the deployment has been there. */
@@ -155,7 +186,7 @@ export class KubernetesRegion implements Region {
         status: "starting",
         restarts: 0,
       } as const;
-      for (let index = 0; views.length < replicasOf(this.#namespace, program); index++)
+      for (let index = 0; views.length < this.#capacity.replicasOf(program); index++)
         if (!views.some((view) => view.index === index))
           views.push({ ...missing, index, address: undefined, startedAt: undefined, lastExit: undefined });
       return views;
@@ -177,8 +208,10 @@ export class KubernetesRegion implements Region {
           `${whose || "the release command "}waits until those of the version before have ended`,
         );
       else if (wait?.stage === "cluster") add(deployment, `${whose}waits for the cluster: ${wait.reason}`);
-      else if (wait?.stage === "rollout") add(deployment, `${whose}waits: ${wait.reason}`);
+      else if (wait !== undefined && wait.stage !== "health")
+        add(deployment, `${whose}waits: ${wait.reason}`);
       else if (away !== undefined) add(deployment, `what runs goes on, but ${away}`);
+      for (const note of this.#notesOfPods(program)) add(deployment, note);
     }
     for (const deployment of this.#reconciler.placed)
       if (away !== undefined && !notes.has(deployment))
@@ -202,31 +235,29 @@ export class KubernetesRegion implements Region {
     this.#commands.set(program, undefined);
     this.#changed();
     try {
-      const pod = await this.#until(() => {
-        const [own] = this.#namespace.podsOf(program.name);
-        if (containerOf(own)?.state?.terminated !== undefined) return own;
-        const job = this.#namespace.get("Job", program.name);
-        if (conditionOf(job, "Complete")?.status === "True") return null; // The cluster has removed its pod since.
-        const ended = conditionOf(job, "Failed");
+      const outcome = await this.#until(() => {
+        const known = this.#releases.outcomeOf(program.name, this.#reconciler.hasLost(program), Date.now());
+        if (known !== undefined) return known;
         const wait = this.#waitOf(program);
-        const lost = this.#reconciler.hasLost(program)
-          ? "its Job was deleted, so Slipway cannot tell whether it finished"
-          : undefined;
-        const reason =
-          patience.judge(wait, Date.now()) ?? lost ?? (ended && `its pod is gone: ${ended.message}`);
+        const reason = patience.judge(wait, Date.now());
         if (reason === undefined) return undefined;
+        const hasJobFailed = failureOfJob(this.#namespace.get("Job", program.name)) !== undefined;
         throw this.#failure(
           deployment,
           `${failed}: ${reason}`,
-          (lost ?? ended) ? { code: "release_failed" } : wait,
+          hasJobFailed ? { code: "release_failed" } : wait,
         );
       }, signal);
-      if (pod === null) return;
+      const [pod] = this.#namespace.podsOf(program.name);
       const latest = Date.now() + LAST_LINES_MS;
-      await this.#until(() => this.#logs.isWhole(pod) || Date.now() > latest || undefined, signal);
-      if (containerOf(pod)?.state?.terminated?.exitCode === 0) return;
-      const exit = lastExitOf(pod, spec.memoryBytes);
-      throw this.#failure(deployment, `${failed}: ${exit?.reason}`, {
+      const isLogDone = (ended: ClusterObject): boolean =>
+        this.#logs.isWhole(ended) || this.#namespace.podsOf(program.name).length === 0 || Date.now() > latest;
+      if (pod !== undefined && containerOf(pod)?.state?.terminated !== undefined)
+        await this.#until(() => isLogDone(pod) || undefined, signal);
+      if (outcome.kind === "exited" && outcome.exitCode === 0) return;
+      const exit = pod && lastExitOf(pod, spec.memoryBytes);
+      const reason = outcome.kind === "exited" ? (exit?.reason ?? exitReason(outcome)) : outcome.reason;
+      throw this.#failure(deployment, `${failed}: ${reason}`, {
         code: "release_failed",
         lastLines: exit?.lastLines ?? [],
       });
@@ -258,7 +289,13 @@ export class KubernetesRegion implements Region {
       })) ?? undefined;
     const dismiss = (): void => void (this.#commands.delete(program) && this.#changed());
     this.#commands.set(program, undefined);
-    const command = podCommand({ namespace, name, until, dismiss });
+    const command = podCommand({
+      namespace,
+      name,
+      until,
+      dismiss,
+      isWanted: () => this.#commands.has(program),
+    });
     this.#commands.set(program, command.exited);
     this.#changed();
     return Promise.resolve(command);
@@ -304,11 +341,38 @@ export class KubernetesRegion implements Region {
     return this.#instances.of(program).filter((instance) => isOfVersion(instance, version));
   }
 
+  #isAwaited(deployment: string): boolean {
+    return [...this.#awaited].some((each) => each.deployment === deployment);
+  }
+
   #waitOf(program: Program): Wait | undefined {
-    const refusal = this.#reconciler.refusals.get(program.name);
-    return program.role === "web" || program.role === "worker"
-      ? waitOfInstances(this.#namespace, program, this.#currentOf(program), refusal)
-      : waitOfCommand(this.#namespace, this.#namespace.podsOf(program.name)[0], refusal);
+    const { name, role, spec } = program;
+    const refusal = this.#reconciler.refusals.get(name);
+    if (role === "release" || role === "run")
+      return waitOfCommand(this.#namespace, this.#namespace.podsOf(name)[0], refusal);
+    // A live version that starts again has requests waiting, and no switch to delay.
+    const isBeforeSwitch =
+      role === "web" && this.#isAwaited(spec.deployment) && !this.#capacity.isLive(program);
+    return waitOfInstances(this.#namespace, program, this.#currentOf(program), refusal, {
+      pods: this.#capacity.requiredOf(program),
+      minReadyMs: isBeforeSwitch ? rolloutTermsOf(this.#site, program).minReadyMs : 0,
+    });
+  }
+
+  #notesOfPods(program: Program): readonly string[] {
+    if (program.role === "release" || program.role === "run") return [];
+    const notes = this.#instances
+      .of(program)
+      .filter((instance) => statusOf(instance) === "unready")
+      .map(
+        ({ pod }) =>
+          `the pod ${pod.metadata.name} is not ready: ${failingProbeOf(pod) ?? "a container is not running"}`,
+      );
+    const { count, autoscaler } = rolloutTermsOf(this.#site, program);
+    const replicas = this.#capacity.replicasOf(program);
+    if (autoscaler !== undefined || replicas <= count) return notes;
+    const scaled = `the Deployment ${program.name} has ${replicas} replicas instead of ${count} because of manual scaling`;
+    return [...notes, `${scaled}. New versions keep that size until you change "instances" or scale it back`];
   }
 
   #patience(): Patience {
@@ -411,6 +475,12 @@ export class KubernetesRegion implements Region {
     if (this.#closing.signal.aborted || this.#desired === undefined) return;
     const { logPath } = this.#options;
     this.#instances.follow(this.#programs);
+    this.#releases.follow(this.#reconciler.begun);
+    const isAwaited = (deployment: string): boolean => this.#isAwaited(deployment);
+    this.#capacity.follow(
+      { programs: this.#programs, live: this.#desired.live ?? {}, isAwaited },
+      Date.now(),
+    );
     for (const program of this.#programs) {
       const { deployment, worker } = program.spec;
       for (const { pod, index } of this.#instances.of(program))
@@ -451,6 +521,8 @@ export class KubernetesRegion implements Region {
       logs: this.#logs.memory,
       placed,
       begun: Object.fromEntries(this.#reconciler.begun),
+      releases: this.#releases.memory,
+      capacity: this.#capacity.memory,
     });
   }
 }

@@ -3,18 +3,32 @@
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 
+import type { CapacityMemory } from "./capacity.ts";
 import type { ClusterObject } from "./kinds.ts";
+import type { ReleaseRecord } from "./releases.ts";
+
+/** The optional fields are absent in the files of an older Slipway. */
+export interface InstanceMemory {
+  readonly index: number;
+  readonly isServing: boolean;
+  readonly isAnswering?: boolean;
+  readonly hasServed?: boolean;
+  readonly servingSince?: number | undefined;
+}
 
 export interface Memory {
   readonly pods: readonly ClusterObject[];
-  /** By the pods' uids: their numbers among the instances, and whether they had visitors. */
-  readonly instances: Readonly<Record<string, { readonly index: number; readonly isServing: boolean }>>;
+  /** By the pods' uids: see `PodInstance`. */
+  readonly instances: Readonly<Record<string, InstanceMemory>>;
   /** By the pods' uids: the time of the last line that was copied from each log. */
   readonly logs: Readonly<Record<string, string>>;
   /** Deployments of which something may be in the namespace. */
   readonly placed: readonly string[];
   /** By their names: the deployments of the Jobs that were made. One that is deleted while no Slipway runs must not be made again. */
   readonly begun: Readonly<Record<string, string>>;
+  /** By Job name. */
+  readonly releases: Readonly<Record<string, ReleaseRecord>>;
+  readonly capacity: CapacityMemory;
 }
 
 export class MemoryFile {
@@ -26,7 +40,8 @@ export class MemoryFile {
   }
 
   read(): Memory {
-    const nothing = { pods: [], instances: {}, logs: {}, placed: [], begun: {} };
+    const capacity = { sizes: {}, reservations: {} };
+    const nothing = { pods: [], instances: {}, logs: {}, placed: [], begun: {}, releases: {}, capacity };
     try {
       return { ...nothing, ...(JSON.parse(readFileSync(this.#path, "utf8")) as Partial<Memory>) };
     } catch {

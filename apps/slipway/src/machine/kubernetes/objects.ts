@@ -19,6 +19,7 @@ import {
   type Kind,
 } from "./kinds.ts";
 import { documentsFor, merge } from "./patch.ts";
+import { withStopDelay } from "./stop-delay.ts";
 
 /** After this time on a node that is gone, a pod is replaced. Kubernetes would wait five minutes. */
 const LOST_NODE_S = 30;
@@ -266,7 +267,7 @@ function workloadOf(
       objectOf(kind, metadata, { spec: content }),
     );
   // A pod that has failed is not replaced: the command may have done half of its work.
-  if (role === "release") return [patched("Job", { backoffLimit: 0, template })];
+  if (role === "release") return [patched("Job", { backoffLimit: 0, template: withStopDelay(template) })];
   const selector = { matchLabels: { [LABELS.program]: name } };
   const ifWanted = (kind: PatchDocument["kind"], content: object): readonly WantedObject[] =>
     documents(kind).length > 0 && count > 0 ? [patched(kind, content)] : [];

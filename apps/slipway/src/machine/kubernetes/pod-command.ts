@@ -7,6 +7,7 @@ import { finished } from "node:stream/promises";
 import { reasonOf } from "@holdfast/protocol";
 
 import type { CommandOutput, RunningCommand } from "../../model/interfaces/region.ts";
+import { hasFinishedBefore, interruptionOf } from "./interruptions.ts";
 import { CONTAINER, containerOf, type ClusterObject } from "./kinds.ts";
 import type { Namespace } from "./namespace.ts";
 import { exitReason } from "./reasons.ts";
@@ -24,6 +25,8 @@ export interface CommandPod {
   readonly name: string;
   /** Resolves with the pod once it is so. Undefined: it is gone, or no longer wanted before it has started. */
   readonly until: (isSo: (pod: ClusterObject) => boolean) => Promise<ClusterObject | undefined>;
+  /** False once Slipway itself has asked the command to stop. */
+  readonly isWanted: () => boolean;
   /** Has the pod deleted. */
   readonly dismiss: () => void;
 }
@@ -58,7 +61,7 @@ export function podCommand(pod: CommandPod): RunningCommand {
 }
 
 async function run(
-  { namespace, name, until }: CommandPod,
+  { namespace, name, until, isWanted }: CommandPod,
   {
     input,
     output,
@@ -91,7 +94,13 @@ async function run(
   } catch (error) {
     if (!signal.aborted) say(`Its output may be incomplete: ${reasonOf(error)}`);
   }
-  const end = endOf(await ended.finally(() => void attached.then((socket) => socket?.destroy())));
+  const last = await ended.finally(() => void attached.then((socket) => socket?.destroy()));
+  const end = endOf(last);
+  const interruption = last && isWanted() ? interruptionOf(last) : undefined;
+  if (last !== undefined && interruption !== undefined && !hasFinishedBefore(last, interruption)) {
+    say(`The command was interrupted: ${interruption.reason}`);
+    if (end?.exitCode === 0) return TERMINATED;
+  }
   if (end?.reason === "OOMKilled" || end?.reason === "StartError")
     say(`The command failed: ${exitReason(end)}`);
   return end?.reason === "StartError" ? NOT_STARTED : (end?.exitCode ?? TERMINATED);

@@ -1,15 +1,24 @@
-import type { Address, Instance, InstanceTrouble } from "../../model/interfaces/region.ts";
-import { probe } from "../region/health-probe.ts";
+import { connect } from "node:net";
+
+import type { Address, Instance, InstanceStatus, InstanceTrouble } from "../../model/interfaces/region.ts";
+import { probe, type ProbeResult } from "../region/health-probe.ts";
 import { annotationOf, conditionOf, containerOf, type ClusterObject } from "./kinds.ts";
-import type { Memory } from "./memory.ts";
+import type { InstanceMemory, Memory } from "./memory.ts";
 import type { Namespace } from "./namespace.ts";
 import { portOf, type Program } from "./objects.ts";
+import { areContainersReady } from "./probes.ts";
 import { lastExitOf, obstacleOf, type Obstacle } from "./reasons.ts";
 
-/** Between the health checks of a pod that has visitors, ms. The others are asked at each `check`. */
+/** Between the health checks of a pod that passes them, ms. The others are checked at each `check`. */
 const CHECK_MS = 2_000;
-/** So many checks in a row have to fail before a pod loses its visitors, unless nothing listens. */
+/** A pod loses its traffic after this many consecutive failed checks, or immediately if nothing listens. */
 const MISSES_MAX = 2;
+const CONNECT_MS_MAX = 2_000;
+/**
+ * A pod that accepts connections without responding may be busy with a long request. It keeps its requests for this long, ms:
+ * `shared` if another pod can take them, and `alone` otherwise.
+ */
+const SILENCE_MS_MAX = { shared: 10_000, alone: 30_000 };
 /** An address that has not answered for this long may have gone to another pod. Only the cluster can say that it has not, ms. */
 const DOUBT_MS = 30_000;
 /** Number of ends after which a program counts as broken. */
@@ -22,24 +31,41 @@ export interface PodInstance {
   readonly program: Program;
   readonly index: number;
   pod: ClusterObject;
+  /** It passes Slipway's health checks. */
+  isAnswering: boolean;
+  /** It gets traffic. */
   isServing: boolean;
+  /** Since when it has been serving without a break, ms since the Unix epoch. */
+  servingSince: number | undefined;
   hasServed: boolean;
+  /** See `Instance`. */
+  isUnresponsive: boolean;
   /** What the last health check found, if it failed. */
   reason: string | undefined;
   misses: number;
+  /** When the first of the current run of checks without a response began. */
+  silentSince: number | undefined;
   answeredAt: number;
-  /** Infinite while a check is under way. */
+  /** Infinite while a check is in flight. */
   checkAt: number;
 }
 
+interface Check {
+  readonly address: Address;
+  readonly begunAt: number;
+  readonly result: ProbeResult;
+  /** False if not even a TCP connection could be opened. */
+  readonly isReachable: boolean;
+}
+
 /**
- * Decides which pods get visitors. A pod gets its first ones when the cluster calls it ready and it answers Slipway. From then on
- * only Slipway's own checks count, so visitors depend neither on the API server nor on what that hears of its nodes.
+ * Decides which pods get traffic: those that pass Slipway's health check and whose kubelet reports all containers as ready. The
+ * last report stays valid while the API server or the node's connection to it is down, so traffic depends on neither.
  */
 export class PodInstances {
   readonly #namespace: Namespace;
   readonly #onChange: () => void;
-  readonly #remembered: Map<string, Memory["instances"][string]>;
+  readonly #remembered: Map<string, InstanceMemory>;
   /** By the pods' uids. */
   #instances = new Map<string, PodInstance>();
 
@@ -51,7 +77,8 @@ export class PodInstances {
 
   get memory(): Memory["instances"] {
     const own = [...this.#instances].map(
-      ([uid, { index, isServing }]) => [uid, { index, isServing }] as const,
+      ([uid, { index, isServing, isAnswering, hasServed, servingSince }]) =>
+        [uid, { index, isServing, isAnswering, hasServed, servingSince }] as const,
     );
     return Object.fromEntries([...this.#remembered, ...own]);
   }
@@ -72,16 +99,15 @@ export class PodInstances {
           ({ metadata: { uid = "" } }) => (this.#instances.get(uid) ?? this.#remembered.get(uid))?.index,
         ),
       );
-      for (const pod of pods) {
+      const instances = pods.map((pod) => {
         const { uid = "" } = pod.metadata;
         const instance =
           this.#instances.get(uid) ?? newInstance(program, pod, this.#remembered.get(uid), taken);
-        const [before, now] = [containerOf(instance.pod), containerOf(pod)];
-        if (now?.state?.running === undefined || now.restartCount !== before?.restartCount)
-          instance.isServing = false;
-        instance.pod = pod;
+        update(instance, pod);
         next.set(uid, instance);
-      }
+        return instance;
+      });
+      this.#assignTraffic(instances);
     }
     this.#remembered.clear();
     this.#instances = next;
@@ -96,59 +122,110 @@ export class PodInstances {
         continue;
       instance.checkAt = Number.POSITIVE_INFINITY;
       const { host, health: path, protocol } = program.spec;
-      void probe({ port: address.port, host, path, protocol }, [address.host]).then((result) =>
-        this.#judge(instance, address, result),
-      );
+      const begunAt = Date.now();
+      void Promise.all([
+        probe({ port: address.port, host, path, protocol }, [address.host]),
+        instance.silentSince === undefined || isOnNetwork(address),
+      ]).then(([result, isReachable]) => this.#judge(instance, { address, begunAt, result, isReachable }));
     }
   }
 
-  #judge(instance: PodInstance, { host, port }: Address, result: Awaited<ReturnType<typeof probe>>): void {
-    const { isServing: wasServing, reason: before, pod } = instance;
-    const isDoubtful =
-      !this.#namespace.isCurrent && !wasServing && Date.now() - instance.answeredAt > DOUBT_MS;
-    if (result.kind === "healthy" && !isDoubtful) {
-      const isReady = instance.hasServed || conditionOf(pod, "Ready")?.status === "True";
-      instance.isServing = isReady && containerOf(pod)?.state?.running !== undefined;
+  #assignTraffic(instances: readonly PodInstance[]): void {
+    const isReady = ({ isAnswering, hasServed, pod }: PodInstance): boolean =>
+      isAnswering && areContainersReady(pod) && (hasServed || conditionOf(pod, "Ready")?.status === "True");
+    // Without the API server, Slipway would never learn that a pod has become ready again.
+    const isLastResort = this.#namespace.failure !== undefined && !instances.some(isReady);
+    for (const instance of instances) {
+      instance.isServing = isLastResort ? instance.isAnswering && instance.hasServed : isReady(instance);
       instance.hasServed ||= instance.isServing;
-      instance.reason = isReady ? undefined : "the cluster does not call its pod ready";
-      instance.misses = 0;
-      instance.answeredAt = Date.now();
-    } else if (result.kind !== "healthy") {
-      instance.misses += 1;
-      if (result.kind === "absent" || instance.misses >= MISSES_MAX) instance.isServing = false;
-      const isCutOff = result.kind !== "unhealthy" && !instance.hasServed && containerOf(pod)?.ready === true;
-      const found =
-        result.kind === "absent"
-          ? `nothing listens on its port ${port}. It has to listen on 0.0.0.0 and PORT`
-          : result.reason;
-      instance.reason = isCutOff
-        ? `its node reaches it, but at ${host}, port ${port}, ${found.replace(/\. It has to listen.*/, "")}. Slipway needs a route to the pods' addresses, and no network policy in its way`
-        : found;
+      instance.servingSince = instance.isServing ? (instance.servingSince ?? Date.now()) : undefined;
     }
-    instance.checkAt = Date.now() + (instance.isServing && instance.misses === 0 ? CHECK_MS : 0);
-    if (wasServing !== instance.isServing || before !== instance.reason) this.#onChange();
   }
+
+  #judge(instance: PodInstance, check: Check): void {
+    const { result, begunAt, isReachable } = check;
+    const stateOf = (): string => [instance.isAnswering, instance.isUnresponsive, instance.reason].join();
+    const before = stateOf();
+    const now = Date.now();
+    const isDoubtful =
+      !this.#namespace.isCurrent && !instance.isAnswering && now - instance.answeredAt > DOUBT_MS;
+    if (result.kind !== "healthy") {
+      instance.misses += 1;
+      if (result.kind === "absent" || instance.misses >= MISSES_MAX) instance.isAnswering = false;
+      instance.reason = failureOf(instance, check.address, result);
+    } else if (!isDoubtful) {
+      instance.isAnswering = containerOf(instance.pod)?.state?.running !== undefined;
+      instance.reason = undefined;
+      instance.misses = 0;
+      instance.answeredAt = now;
+    }
+    // An error status or a closed port shows that the pod is alive. It may still finish its requests.
+    instance.silentSince = result.kind === "silent" ? (instance.silentSince ?? begunAt) : undefined;
+    const isShared = this.of(instance.program).some((other) => other !== instance && other.isServing);
+    instance.isUnresponsive =
+      instance.silentSince !== undefined &&
+      instance.misses >= MISSES_MAX &&
+      (!isReachable || now - instance.silentSince >= SILENCE_MS_MAX[isShared ? "shared" : "alone"]);
+    instance.checkAt = now + (instance.isAnswering && instance.misses === 0 ? CHECK_MS : 0);
+    if (before !== stateOf()) this.#onChange();
+  }
+}
+
+function update(instance: PodInstance, pod: ClusterObject): void {
+  const [before, now] = [containerOf(instance.pod), containerOf(pod)];
+  if (now?.state?.running === undefined || now.restartCount !== before?.restartCount) {
+    instance.isAnswering = false;
+    instance.checkAt = Number.isFinite(instance.checkAt) ? 0 : instance.checkAt;
+  }
+  // The pod may have been unready between two observations, for example while Slipway was down.
+  const readySince = (each: ClusterObject) => conditionOf(each, "ContainersReady")?.lastTransitionTime;
+  if (readySince(pod) !== readySince(instance.pod)) instance.servingSince = undefined;
+  instance.pod = pod;
+}
+
+function failureOf(
+  { pod, hasServed }: PodInstance,
+  { host, port }: Address,
+  result: Exclude<ProbeResult, { kind: "healthy" }>,
+): string {
+  const found = result.kind === "absent" ? `nothing listens on its port ${port}` : result.reason;
+  if (result.kind !== "unhealthy" && !hasServed && containerOf(pod)?.ready === true)
+    return `its node reaches it, but at ${host}, port ${port}, ${found}. Slipway needs a route to the pods' addresses, and no network policy in its way`;
+  return result.kind === "absent" ? `${found}. It has to listen on 0.0.0.0 and PORT` : found;
+}
+
+/** A refused connection counts: it is a response from the pod's network stack. */
+function isOnNetwork({ host, port }: Address): Promise<boolean> {
+  const socket = connect({ host, port, timeout: CONNECT_MS_MAX });
+  return new Promise<boolean>((resolve) => {
+    socket.once("connect", () => resolve(true)).once("timeout", () => resolve(false));
+    socket.on("error", ({ code }: NodeJS.ErrnoException) => resolve(code === "ECONNREFUSED"));
+  }).finally(() => socket.destroy());
 }
 
 function newInstance(
   program: Program,
   pod: ClusterObject,
-  known: Memory["instances"][string] | undefined,
+  known: InstanceMemory | undefined,
   taken: Set<number | undefined>,
 ): PodInstance {
   let index = known?.index ?? 0;
   if (known === undefined) while (taken.has(index)) index += 1;
   taken.add(index);
-  const isServing = known?.isServing === true;
+  const { isServing = false, isAnswering = isServing, hasServed = isServing, servingSince } = known ?? {};
   return {
     program,
     pod,
     index,
+    isAnswering,
     isServing,
-    hasServed: isServing,
+    servingSince,
+    hasServed,
+    isUnresponsive: false,
     reason: undefined,
     misses: 0,
-    answeredAt: isServing ? Date.now() : 0,
+    silentSince: undefined,
+    answeredAt: isAnswering ? Date.now() : 0,
     checkAt: 0,
   };
 }
@@ -178,12 +255,19 @@ export function endsOf({ pod, program }: PodInstance): Obstacle | undefined {
   return { code: "region_unhealthy", reason: `${exit.reason}${advice}`, isFinal: true };
 }
 
+export function statusOf({ program, pod, isServing, hasServed }: PodInstance): InstanceStatus {
+  const isRunning = containerOf(pod)?.state?.running !== undefined;
+  const isWorker = program.role === "worker";
+  if (isWorker ? isRunning && areContainersReady(pod) : isServing) return "healthy";
+  if (isRunning && (hasServed || isWorker) && !areContainersReady(pod)) return "unready";
+  return lastExitOf(pod) === undefined && !hasServed ? "starting" : "restarting";
+}
+
 export function viewOf(instance: PodInstance): Instance {
-  const { program, index, pod, isServing, hasServed } = instance;
+  const { program, index, pod, hasServed, isUnresponsive } = instance;
   const { deployment, worker, memoryBytes } = program.spec;
   const { restartCount: restarts = 0, state } = containerOf(pod) ?? {};
   const lastExit = lastExitOf(pod, memoryBytes);
-  const isHealthy = worker === undefined ? isServing : state?.running !== undefined;
   const named = worker === undefined ? {} : { worker };
   const obstacle = obstacleOf(pod);
   const reason = (obstacle?.isFinal === true ? obstacle : endsOf(instance))?.reason;
@@ -193,8 +277,9 @@ export function viewOf(instance: PodInstance): Instance {
     deployment,
     ...named,
     index,
-    status: isHealthy ? "healthy" : lastExit === undefined && !hasServed ? "starting" : "restarting",
+    status: statusOf(instance),
     address: hasServed ? addressOf(instance) : undefined,
+    ...(isUnresponsive && { isUnresponsive }),
     restarts,
     startedAt: Date.parse(state?.running?.startedAt ?? "") || undefined,
     lastExit,

@@ -1,17 +1,52 @@
 /** How far a program is from running, from what is known of its objects. */
 
+import { PATCH_FILE } from "../../model/cluster-patch.ts";
 import { conditionOf, containerOf, type ClusterObject } from "./kinds.ts";
 import type { Namespace } from "./namespace.ts";
 import type { Program } from "./objects.ts";
-import { endsOf, type PodInstance } from "./pod-instances.ts";
+import { endsOf, statusOf, type PodInstance } from "./pod-instances.ts";
+import {
+  areContainersReady,
+  failingProbeOf,
+  pendingStartupOf,
+  readinessDelayMs,
+  startupAllowanceMs,
+  suspectProbesOf,
+} from "./probes.ts";
 import { lastExitOf, obstacleOf, obstacleOfDeployment, type Obstacle } from "./reasons.ts";
 import type { Refusal } from "./reconciler.ts";
 
-/** What a program waits for. Each stage has its own limit of time. */
+/** The stages of a wait, each with the time limit that applies to it. */
+const STAGES = {
+  /** For the API server or the namespace. */
+  cluster: undefined,
+  /** For a node, an image or a volume. */
+  rollout: "rollout",
+  /** For init containers. */
+  init: "rollout",
+  /** For startup probes. */
+  startup: "health",
+  /** For readiness probes and Slipway's health check. */
+  health: "health",
+  /** For `minReadySeconds`. */
+  stable: "rollout",
+} as const;
+
+/** What a program waits for. */
 export interface Wait extends Obstacle {
-  /** "cluster": for the API server or the namespace. "rollout": for a node, its image or its volumes. "health": for the program itself. */
-  readonly stage: "cluster" | "rollout" | "health";
+  readonly stage: keyof typeof STAGES;
+  /** The uid of the pod, if the stage's time is counted for each pod. */
+  readonly pod?: string | undefined;
+  /** Time that the patch adds to the stage's limit, ms. */
+  readonly extraMs?: number;
   readonly lastLines?: readonly string[];
+}
+
+/** When a program counts as healthy. */
+export interface Goal {
+  readonly pods: number;
+  /** How long each of them must have been serving without a break. */
+  readonly minReadyMs: number;
 }
 
 const NO_POD: Obstacle = { code: "region_unhealthy", reason: "the cluster has not made its pod yet" };
@@ -27,40 +62,52 @@ export function waitOfObjects(namespace: Namespace, refusal: Refusal | undefined
   return refusal && { ...refusal, stage: refusal.isOfCluster === true ? "cluster" : "rollout" };
 }
 
-/** The Deployment's desired replicas. An autoscaler or an operator may have changed them. */
-export function replicasOf(namespace: Namespace, { name, spec }: Program): number {
-  const replicas = namespace.get("Deployment", name)?.spec?.["replicas"];
-  return typeof replicas === "number" ? replicas : (spec.count ?? 1);
-}
-
-/** Of the web process or a worker. Undefined: enough of its pods run. */
+/** Of the web process or a worker. Undefined: it has reached the goal. */
 export function waitOfInstances(
   namespace: Namespace,
   program: Program,
   instances: readonly PodInstance[],
   refusal: Refusal | undefined,
+  { pods, minReadyMs }: Goal,
 ): Wait | undefined {
-  const count = Math.min(program.spec.count ?? 1, Math.max(1, replicasOf(namespace, program)));
-  const late = instances.filter(({ isServing, pod }) =>
-    program.role === "web" ? !isServing : containerOf(pod)?.state?.running === undefined,
-  );
-  if (instances.length - late.length >= count && refusal?.isFinal !== true) return undefined;
-  const waits = late.map(waitOfInstance);
+  const late = instances.filter((instance) => statusOf(instance) !== "healthy");
+  const hasEnough = instances.length - late.length >= pods;
+  const stable = instances.filter(({ servingSince = Infinity }) => Date.now() - servingSince >= minReadyMs);
+  if (hasEnough && (minReadyMs === 0 || stable.length >= pods) && refusal?.isFinal !== true) return undefined;
+  const waits = hasEnough ? [waitOfStability(minReadyMs)] : late.map(waitOfInstance);
   const missing = obstacleOfDeployment(namespace.get("Deployment", program.name)) ?? NO_POD;
-  return (
-    waitOfObjects(namespace, refusal) ??
+  const wait = waitOfObjects(namespace, refusal) ??
     waits.find(({ isFinal }) => isFinal) ??
     waits.find(({ stage }) => stage === "health") ??
-    waits[0] ?? { ...missing, stage: "rollout" }
-  );
+    waits.find(({ stage }) => stage !== "rollout") ??
+    waits[0] ?? { ...missing, stage: "rollout" };
+  if (wait.stage !== "rollout" || wait.isFinal === true || pods <= (program.spec.count ?? 1)) return wait;
+  const cause = "to match the live version or its autoscaler's minimum";
+  return { ...wait, reason: `${wait.reason}. It needs ${pods} ready pods ${cause}` };
+}
+
+function waitOfStability(minReadyMs: number): Wait {
+  const reason = `its pods have not stayed ready for ${minReadyMs / 1_000} s yet (minReadySeconds)`;
+  return { stage: "stable", code: "region_unhealthy", reason, extraMs: minReadyMs };
+}
+
+/** Undefined once the application's container has been started. */
+function waitOfStart(pod: ClusterObject): Wait | undefined {
+  const obstacle = obstacleOf(pod);
+  if (obstacle?.isInitializing !== true) return obstacle && { ...obstacle, stage: "rollout" };
+  return { ...obstacle, stage: "init", pod: pod.metadata.uid, extraMs: startupAllowanceMs(pod) };
+}
+
+/** The control plane withdraws only `Ready` when it loses contact with a node. */
+function isOnSilentNode(pod: ClusterObject): boolean {
+  return conditionOf(pod, "Ready")?.status === "False" && areContainersReady(pod);
 }
 
 function waitOfInstance(instance: PodInstance): Wait {
   const { pod, program } = instance;
-  const obstacle = obstacleOf(pod);
-  if (obstacle !== undefined) return { ...obstacle, stage: "rollout" };
-  // The control plane takes back the first alone when it hears nothing of a node.
-  if (conditionOf(pod, "Ready")?.status === "False" && conditionOf(pod, "ContainersReady")?.status === "True")
+  const start = waitOfStart(pod);
+  if (start !== undefined) return start;
+  if (isOnSilentNode(pod))
     return {
       stage: "rollout",
       code: "no_node",
@@ -68,53 +115,83 @@ function waitOfInstance(instance: PodInstance): Wait {
     };
   const exit = lastExitOf(pod, program.spec.memoryBytes);
   const ends = endsOf(instance);
+  const startup = pendingStartupOf(pod);
   const starts = (containerOf(pod)?.restartCount ?? 0) + 1;
-  const reason = ends
-    ? `it was started ${starts} times, and ${ends.reason}`
-    : (exit?.reason ?? instance.reason ?? "it has not answered yet");
+  const findings = ends
+    ? [`it was started ${starts} times, and ${ends.reason}`, suspectProbesOf(pod)]
+    : exit
+      ? [exit.reason, failingProbeOf(pod) ?? suspectProbesOf(pod)]
+      : startup === undefined
+        ? findingsOfHealth(instance)
+        : [startup];
   return {
-    stage: "health",
     code: "region_unhealthy",
     ...ends,
-    reason,
+    reason: sentences(findings),
+    pod: pod.metadata.uid,
+    ...(startup === undefined
+      ? { stage: "health", extraMs: readinessDelayMs(pod) }
+      : { stage: "startup", extraMs: startupAllowanceMs(pod) }),
     ...(exit && { lastLines: exit.lastLines }),
   };
 }
 
-/** Of a release command or a command of `slipway run`. Undefined: it has been started. */
+function findingsOfHealth({ pod, reason, isAnswering }: PodInstance): readonly (string | undefined)[] {
+  const probe = failingProbeOf(pod);
+  if (probe === undefined)
+    return [
+      reason ?? (isAnswering ? "the cluster does not report its pod as ready" : "it has not answered yet"),
+    ];
+  const advice = `If it needs more time to start, add a startupProbe to ${PATCH_FILE}`;
+  return [reason, probe, startupAllowanceMs(pod) === 0 ? advice : undefined];
+}
+
+function sentences(parts: readonly (string | undefined)[]): string {
+  return parts
+    .filter((part) => part !== undefined)
+    .map((part, index) => (index === 0 ? part : `${part.charAt(0).toUpperCase()}${part.slice(1)}`))
+    .join(". ");
+}
+
+/** Of a release command or a command of `slipway run`. Undefined: it is running or has ended. */
 export function waitOfCommand(
   namespace: Namespace,
   pod: ClusterObject | undefined,
   refusal: Refusal | undefined,
 ): Wait | undefined {
-  const obstacle = pod === undefined ? NO_POD : obstacleOf(pod);
-  return waitOfObjects(namespace, refusal) ?? (obstacle && { ...obstacle, stage: "rollout" });
+  const wait = waitOfObjects(namespace, refusal);
+  if (wait !== undefined || pod === undefined) return wait ?? { ...NO_POD, stage: "rollout" };
+  if (!isOnSilentNode(pod)) return waitOfStart(pod);
+  return { stage: "rollout", code: "release_failed", reason: "its node does not respond and may be lost" };
 }
 
-/** Counts the time of a wait. What is spent waiting for the cluster does not count, and the program's own time begins anew with each pod. */
+/** Counts the time spent in each stage of a wait. Waiting for the cluster has no limit. */
 export class Patience {
-  readonly #limits: Readonly<Record<Wait["stage"], number>>;
-  readonly #spent = { cluster: 0, rollout: 0, health: 0 };
-  #last: { readonly stage: Wait["stage"] | undefined; readonly at: number } = { stage: undefined, at: 0 };
+  readonly #limits: { readonly rollout: number; readonly health: number };
+  /** By stage and pod, ms. */
+  readonly #spent = new Map<string, number>();
+  #last: { readonly key: string; readonly at: number } | undefined = undefined;
 
   constructor(limits: { readonly rollout: number; readonly health: number }) {
-    this.#limits = { ...limits, cluster: Number.POSITIVE_INFINITY };
+    this.#limits = limits;
   }
 
   /** Time spent waiting for the cluster, ms. */
   get awayMs(): number {
-    return this.#spent.cluster;
+    return this.#spent.get("cluster") ?? 0;
   }
 
   /** Returns why the wait has to be given up, if it has to. */
   judge(wait: Wait | undefined, now: number): string | undefined {
-    const { stage, at } = this.#last;
-    if (stage !== undefined) this.#spent[stage] += now - at;
-    this.#last = { stage: wait?.stage, at: now };
+    const last = this.#last;
+    if (last !== undefined) this.#spent.set(last.key, (this.#spent.get(last.key) ?? 0) + now - last.at);
+    this.#last = undefined;
     if (wait === undefined) return undefined;
-    if (wait.stage !== "health") this.#spent.health = 0;
+    const key = `${wait.stage}${wait.pod ?? ""}`;
+    this.#last = { key, at: now };
     if (wait.isFinal === true) return wait.reason;
-    const limit = this.#limits[wait.stage];
-    return this.#spent[wait.stage] < limit ? undefined : `within ${limit / 1_000} s: ${wait.reason}`;
+    const name = STAGES[wait.stage];
+    const limit = name === undefined ? Infinity : this.#limits[name] + (wait.extraMs ?? 0);
+    return (this.#spent.get(key) ?? 0) < limit ? undefined : `within ${limit / 1_000} s: ${wait.reason}`;
   }
 }

@@ -3,6 +3,7 @@
 import type { FailureCode } from "../../model/failure-codes.ts";
 import type { InstanceExit } from "../../model/interfaces/region.ts";
 import { conditionOf, containerOf, type ClusterObject, type Terminated } from "./kinds.ts";
+import { pendingStartupOf } from "./probes.ts";
 
 const LINES_MAX = 20;
 const KILLED = 137;
@@ -20,6 +21,8 @@ export interface Obstacle {
   readonly reason: string;
   /** Waiting does not help. */
   readonly isFinal?: boolean;
+  /** The pod waits for an init container. */
+  readonly isInitializing?: boolean;
 }
 
 /** Undefined once the application's container has been started. */
@@ -58,6 +61,12 @@ export function obstacleOf(pod: ClusterObject): Obstacle | undefined {
   if ((own?.state?.running ?? own?.state?.terminated ?? own?.lastState?.terminated) !== undefined)
     return undefined;
   if (phase === "Failed") return { code: "no_node", reason: `its node has given it up: ${trimmed(message)}` };
+  // Init containers start in order, so the last running one is the one that the pod waits for.
+  const init = initContainerStatuses.findLast(({ state }) => state?.running !== undefined);
+  if (init !== undefined && conditionOf(pod, "Initialized")?.status !== "True") {
+    const reason = pendingStartupOf(pod) ?? `its init container "${init.name}" has not finished`;
+    return { code: "region_unhealthy", reason, isInitializing: true };
+  }
   const reason =
     scheduled === undefined ? "it has no node yet" : "its node is getting its image and its volumes";
   return { code: "region_unhealthy", reason };
@@ -100,6 +109,6 @@ export function lastExitOf(pod: ClusterObject, memoryBytes?: number): InstanceEx
   };
 }
 
-function trimmed(message: string | undefined): string {
+export function trimmed(message: string | undefined): string {
   return (message ?? "no reason is given").replaceAll(/\s+/g, " ").replace(/[. ]+$/, "");
 }

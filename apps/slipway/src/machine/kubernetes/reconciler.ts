@@ -2,14 +2,24 @@ import { reasonOf } from "@holdfast/protocol";
 
 import { PATCH_FILE } from "../../model/cluster-patch.ts";
 import type { Images, Pull } from "../../model/interfaces/images.ts";
+import type { Size } from "./capacity.ts";
 import { changesByHand } from "./changes-by-hand.ts";
 import { ApiError, hasStatus } from "./cluster-api.ts";
-import { ALL_KINDS, annotationOf, ANNOTATIONS, labelOf, type ClusterObject, type Kind } from "./kinds.ts";
+import {
+  ALL_KINDS,
+  annotationOf,
+  ANNOTATIONS,
+  FIELD_MANAGER,
+  labelOf,
+  type ClusterObject,
+  type Kind,
+} from "./kinds.ts";
 import type { Memory } from "./memory.ts";
 import type { Namespace } from "./namespace.ts";
 import { objectsOf, type Program, type Site, type WantedObject } from "./objects.ts";
 import { granteesOf, isGranted, referencesOf } from "./patch.ts";
 import type { Obstacle } from "./reasons.ts";
+import { resizing, sized } from "./scaling.ts";
 
 /** Before a request is repeated that has failed, or whose effect has not been seen, ms. */
 const AGAIN_MS = 3_000;
@@ -43,6 +53,7 @@ export interface ReconcilerOptions {
   readonly images: Images;
   readonly placed: readonly string[];
   readonly begun: Memory["begun"];
+  readonly sizeOf: (program: Program) => Size;
   /** Called when `placed` has grown, before anything is made, and when `begun` has. */
   readonly onPlaced: () => void;
   readonly onWarning: (message: string) => void;
@@ -67,6 +78,8 @@ export class Reconciler {
   /** When each wanted object was last applied, and whether it has been there. */
   readonly #applied = new Map<string, { readonly at: number; readonly wasThere: boolean }>();
   readonly #deleted = new WeakMap<ClusterObject, number>();
+  /** States of objects that have been resized. The watch replaces each with a newer one. */
+  readonly #resized = new WeakSet<ClusterObject>();
 
   constructor(options: ReconcilerOptions) {
     this.#options = options;
@@ -135,15 +148,20 @@ export class Reconciler {
     const { name, spec } = program;
     let objects: readonly WantedObject[] | undefined;
     try {
-      objects = objectsOf(site, program, await this.#pullOf(spec.image ?? ""));
+      const pull = await this.#pullOf(spec.image ?? "");
+      const size = this.#options.sizeOf(program);
+      objects = objectsOf(site, program, pull).map((object) => sized(object, size));
       const due = objects.filter((object) => this.#isDue(object));
-      if (due.length === 0) this.refusals.delete(name);
+      const resizes = objects.flatMap((object) => this.#resizeOf(object, size) ?? []);
+      const isDone = due.length + resizes.length === 0;
+      if (isDone) this.refusals.delete(name);
       const isPausing = Date.now() - (this.refusals.get(name)?.at ?? 0) < AGAIN_MS;
-      if (due.length === 0 || isEarly || isPausing || !namespace.isCurrent) return objects;
+      if (isDone || isEarly || isPausing || !namespace.isCurrent) return objects;
       if (due.some(({ kind }) => kind === "Deployment" || kind === "Job" || kind === "Pod"))
         await this.#requireGrants(program);
       this.placed.add(spec.deployment);
       onPlaced();
+      for (const resize of resizes) await resize();
       for (const object of due) await this.#apply(object);
       this.refusals.delete(name);
     } catch (error) {
@@ -160,6 +178,22 @@ export class Reconciler {
     const known = this.#pulls.get(image) ?? { pull: this.#options.images.pullOf(image), at: Date.now() };
     this.#pulls.set(image, known);
     return known.pull;
+  }
+
+  /** The request that gives an existing object its size, if one is needed. */
+  #resizeOf(wanted: WantedObject, size: Size): (() => Promise<void>) | undefined {
+    const { namespace } = this.#options;
+    const { kind, metadata } = wanted;
+    const there = namespace.get(kind, metadata.name);
+    const body = there && resizing(wanted, there, size);
+    if (there === undefined || body === undefined || this.#resized.has(there)) return undefined;
+    const call = { method: "PATCH", isMerge: true, query: { fieldManager: FIELD_MANAGER }, body } as const;
+    return async () => {
+      await namespace.api.call(namespace.pathOf(kind, metadata.name), call).catch((error: unknown) => {
+        if (!hasStatus(error, 404, 409)) throw error;
+      });
+      this.#resized.add(there);
+    };
   }
 
   #isDue(wanted: WantedObject): boolean {
@@ -180,7 +214,7 @@ export class Reconciler {
     const { kind, metadata } = wanted;
     const key = `${kind} ${metadata.name}`;
     const there = namespace.get(kind, metadata.name);
-    // The number of a deployment's instances never changes in Slipway. So another one is an autoscaler's, or somebody's.
+    // An existing Deployment keeps its replicas, which an autoscaler or an operator may have set.
     const replicas = there?.spec?.["replicas"];
     const object = replicas === undefined ? wanted : { ...wanted, spec: { ...wanted.spec, replicas } };
     const send = (): Promise<unknown> => namespace.api.apply(namespace.pathOf(kind, metadata.name), object);

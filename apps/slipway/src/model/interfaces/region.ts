@@ -55,9 +55,15 @@ export interface DesiredInstances {
   readonly instances: readonly InstanceSpec[];
   /** Deployments whose release command may have run without a record of it. A region that knows how it ended keeps that. */
   readonly releasing?: readonly string[];
+  /**
+   * By environment id: the live deployment, if it runs or has stopped only for its successor. A region that scales instances starts
+   * the environment's next version at the size of this one.
+   */
+  readonly live?: Readonly<Record<string, string>>;
 }
 
-export type InstanceStatus = "starting" | "healthy" | "restarting" | "stopping";
+/** "unready": a pod runs, but its kubelet reports it as not ready. */
+export type InstanceStatus = "starting" | "healthy" | "unready" | "restarting" | "stopping";
 
 /** An instance that a region is running. */
 export interface Instance {
@@ -141,6 +147,8 @@ export interface Region {
    *   unless `isDispensable` says that the deployment can do without it.
    */
   whenHealthy(deployment: string, signal: AbortSignal, isDispensable?: () => boolean): Promise<Address>;
+  /** Whether a running deployment has too few instances to take over from the live one. `whenHealthy` then scales it up. */
+  lacksCapacity?(deployment: string): boolean;
   /** Resolves when all processes of the deployment that are no longer wanted have ended. */
   whenStopped(deployment: string): Promise<void>;
   list(): readonly Instance[];

@@ -10,6 +10,7 @@ import { At, Since } from "../parts/times.tsx";
 const STATES: Readonly<Record<InstanceStatus, State>> = {
   starting: { word: "Starts", mark: "run", tone: "run" },
   healthy: { word: "Healthy", mark: "done", tone: "calm" },
+  unready: { word: "Not ready", mark: "retry", tone: "retry" },
   restarting: { word: "Starts again", mark: "retry", tone: "retry" },
   stopping: { word: "Stops", mark: "pause", tone: "calm" },
 };

@@ -1,0 +1,192 @@
+/** Decides how many pods a version starts with, so that it can take over the traffic of the live version. */
+
+import { containerOf, type ClusterObject } from "./kinds.ts";
+import type { Namespace } from "./namespace.ts";
+import type { Program } from "./objects.ts";
+import type { RolloutTerms } from "./rollout-terms.ts";
+
+/** How long a reservation outlasts the switch, ms. Until then, an autoscaler's metrics may describe idle pods. */
+const RESERVED_AFTER_SWITCH_MS = 60_000;
+
+/** The last observed size of a process of a live version. It outlasts the process, which may stop before its successor starts. */
+export interface LiveSize {
+  readonly environment: string;
+  readonly deployment: string;
+  /** The configured number of instances. */
+  readonly count: number;
+  readonly isAutoscaled: boolean;
+  readonly replicas: number;
+  /** Fewer than `replicas` if the cluster has no room for all of them. */
+  readonly running: number;
+}
+
+/** Pods that a program keeps until it has traffic. It exists only if that is more than the program's minimum. */
+export interface Reservation {
+  readonly replicas: number;
+  /** The switch waits for this many. */
+  readonly required: number;
+  /** When the program was first seen live, ms since the Unix epoch. */
+  readonly liveSince?: number;
+}
+
+export interface CapacityMemory {
+  /** By environment and process. */
+  readonly sizes: Readonly<Record<string, LiveSize>>;
+  /** By program name. */
+  readonly reservations: Readonly<Record<string, Reservation>>;
+}
+
+/** What the reconciler applies for a program. */
+export interface Size {
+  /** For a Deployment that does not exist yet. */
+  readonly replicas: number;
+  /** The autoscaler must not go below `replicas`. */
+  readonly isReserved: boolean;
+  /** An existing Deployment with fewer replicas is scaled up. */
+  readonly isScaledUp: boolean;
+}
+
+export interface CapacityInput {
+  readonly programs: readonly Program[];
+  /** See `DesiredInstances.live`. */
+  readonly live: Readonly<Record<string, string>>;
+  /** Whether a switch is waiting for this deployment. */
+  readonly isAwaited: (deployment: string) => boolean;
+}
+
+export class Capacity {
+  readonly #namespace: Namespace;
+  readonly #termsOf: (program: Program) => RolloutTerms;
+  readonly #sizes: Map<string, LiveSize>;
+  #reservations: ReadonlyMap<string, Reservation>;
+  #input: CapacityInput = { programs: [], live: {}, isAwaited: () => false };
+
+  constructor(namespace: Namespace, termsOf: (program: Program) => RolloutTerms, memory: CapacityMemory) {
+    this.#namespace = namespace;
+    this.#termsOf = termsOf;
+    this.#sizes = new Map(Object.entries(memory.sizes));
+    this.#reservations = new Map(Object.entries(memory.reservations));
+  }
+
+  get memory(): CapacityMemory {
+    return { sizes: Object.fromEntries(this.#sizes), reservations: Object.fromEntries(this.#reservations) };
+  }
+
+  /** Must be called after every change of the input or the namespace, before the reconciler acts on it. */
+  follow(input: CapacityInput, now: number): void {
+    this.#input = input;
+    const livePrograms = input.programs.filter((program) => this.isLive(program));
+    const keys = new Set(livePrograms.map(keyOf));
+    for (const [key, { environment, deployment }] of this.#sizes)
+      if (input.live[environment] !== deployment && !keys.has(key)) this.#sizes.delete(key);
+    if (this.#namespace.isCurrent) for (const program of livePrograms) this.#observe(program);
+    this.#reservations = new Map(
+      input.programs.flatMap((program) => {
+        const reservation = this.#nextReservation(program, now);
+        return reservation === undefined ? [] : [[program.name, reservation] as const];
+      }),
+    );
+  }
+
+  isLive({ spec }: Program): boolean {
+    return this.#input.live[spec.files ?? ""] === spec.deployment;
+  }
+
+  sizeOf(program: Program): Size {
+    const reservation = this.#reservations.get(program.name);
+    return {
+      replicas: reservation?.replicas ?? minimumOf(this.#termsOf(program)),
+      isReserved: reservation !== undefined,
+      isScaledUp: reservation !== undefined && this.#isCandidate(program),
+    };
+  }
+
+  /** The Deployment's desired replicas. An autoscaler or an operator may have changed them. */
+  replicasOf(program: Program): number {
+    return replicasIn(this.#namespace.get("Deployment", program.name)) ?? this.sizeOf(program).replicas;
+  }
+
+  /** How many pods must be ready for the program to count as healthy. */
+  requiredOf(program: Program): number {
+    const { required = minimumOf(this.#termsOf(program)) } = this.#reservations.get(program.name) ?? {};
+    return this.sizeOf(program).isScaledUp
+      ? required
+      : Math.min(required, Math.max(1, this.replicasOf(program)));
+  }
+
+  /** Whether a running version must scale up before a switch. Without the API server it cannot, and the switch must not wait. */
+  isShort(program: Program, serving: number): boolean {
+    if (this.isLive(program) || this.#namespace.failure !== undefined) return false;
+    return serving < (this.#reserve(program)?.required ?? 0);
+  }
+
+  #isCandidate(program: Program): boolean {
+    return !this.isLive(program) && this.#input.isAwaited(program.spec.deployment);
+  }
+
+  #observe(program: Program): void {
+    const namespace = this.#namespace;
+    const object = namespace.get("Deployment", program.name);
+    const replicas = replicasIn(object);
+    if (replicas === undefined || object?.metadata.deletionTimestamp !== undefined) return;
+    const { count, autoscaler } = this.#termsOf(program);
+    // A container in a restart loop has a node and counts. Readiness would understate the size of an overloaded version.
+    const hasRun = (pod: ClusterObject): boolean =>
+      (containerOf(pod)?.state?.running ?? containerOf(pod)?.lastState?.terminated) !== undefined;
+    this.#sizes.set(keyOf(program), {
+      environment: program.spec.files ?? "",
+      deployment: program.spec.deployment,
+      count,
+      isAutoscaled: autoscaler !== undefined,
+      replicas,
+      running: namespace.podsOf(program.name).filter((pod) => namespace.isStaying(pod) && hasRun(pod)).length,
+    });
+  }
+
+  #nextReservation(program: Program, now: number): Reservation | undefined {
+    const namespace = this.#namespace;
+    const isMissing = namespace.isCurrent && namespace.get("Deployment", program.name) === undefined;
+    if (isMissing || (this.#isCandidate(program) && namespace.failure === undefined))
+      return this.#reserve(program);
+    const reservation = this.#reservations.get(program.name);
+    if (reservation === undefined) return undefined;
+    const { liveSince } = reservation;
+    if (liveSince === undefined)
+      return this.isLive(program) ? { ...reservation, liveSince: now } : reservation;
+    return now - liveSince < RESERVED_AFTER_SWITCH_MS ? reservation : undefined;
+  }
+
+  #reserve(program: Program): Reservation | undefined {
+    return reservationFor(this.#termsOf(program), this.#sizes.get(keyOf(program)));
+  }
+}
+
+export function reservationFor(terms: RolloutTerms, live: LiveSize | undefined): Reservation | undefined {
+  const { count, autoscaler } = terms;
+  const minimum = minimumOf(terms);
+  const bounded = (pods: number): number =>
+    Math.max(minimum, Math.min(Math.max(pods, count), autoscaler?.max ?? Infinity));
+  const inherited = live !== undefined && isInherited(terms, live) ? live : undefined;
+  const replicas = bounded(inherited?.replicas ?? 0);
+  if (count === 0 || replicas <= minimum) return undefined;
+  return { replicas, required: Math.min(replicas, bounded(inherited?.running ?? 0)) };
+}
+
+/** A changed `instances` or a removed autoscaler states a size explicitly. Only an autoscaler can override that statement. */
+function isInherited({ count, autoscaler }: RolloutTerms, live: LiveSize): boolean {
+  if (autoscaler === undefined) return count === live.count && !live.isAutoscaled;
+  return !live.isAutoscaled || live.replicas > live.count;
+}
+
+function minimumOf({ count, autoscaler }: RolloutTerms): number {
+  return autoscaler?.min ?? count;
+}
+
+function keyOf({ spec }: Program): string {
+  return `${spec.files} ${spec.worker ?? "web"}`;
+}
+
+export function replicasIn(deployment: ClusterObject | undefined): number | undefined {
+  const replicas = deployment?.spec?.["replicas"];
+  return typeof replicas === "number" ? replicas : undefined;
+}

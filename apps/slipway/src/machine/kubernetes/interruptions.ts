@@ -1,0 +1,75 @@
+/** Tells whether the cluster interrupted a command. The exit code cannot tell: a program may exit with 0 on SIGTERM. */
+
+import { conditionOf, containerOf, type ClusterObject, type Condition } from "./kinds.ts";
+import { trimmed } from "./reasons.ts";
+
+/** By the reason of the condition `DisruptionTarget`, or of the pod's status. */
+const CAUSES: Readonly<Record<string, string>> = {
+  EvictionByEvictionAPI: "its pod was evicted, for example by a node drain",
+  Evicted: "its pod was evicted by its node",
+  TerminationByKubelet: "its pod was evicted by its node",
+  PreemptionByScheduler: "its pod was preempted by a pod with a higher priority",
+  Preempting: "its pod was preempted by a pod with a higher priority",
+  DeletionByTaintManager: "its pod was evicted because its node was lost or tainted",
+  DeletionByPodGC: "its node was lost",
+  NodeLost: "its node was lost",
+  DeadlineExceeded: "it exceeded its deadline (activeDeadlineSeconds)",
+};
+
+export interface Interruption {
+  /** A sentence without its end. */
+  readonly reason: string;
+  /** The earliest sign of it by the cluster's clocks, ms since the Unix epoch. Zero: the command was certainly still running. */
+  readonly at: number;
+}
+
+/** Set as soon as the Job controller has decided. `Failed` itself waits until the pod has terminated. */
+export function failureOfJob(job: ClusterObject | undefined): Condition | undefined {
+  return [conditionOf(job, "FailureTarget"), conditionOf(job, "Failed")].find(
+    (each) => each?.status === "True",
+  );
+}
+
+/** `earlier` is the previous result for the same pod. It preserves the time, which the final deletion of a pod overwrites. */
+export function interruptionOf(
+  pod: ClusterObject | undefined,
+  job?: ClusterObject,
+  earlier?: Interruption,
+): Interruption | undefined {
+  const signs: { readonly reason: string; readonly at: number }[] = [];
+  const failed = failureOfJob(job);
+  const failedAt = Date.parse(failed?.lastTransitionTime ?? "");
+  if (failed?.reason === "DeadlineExceeded") signs.push({ reason: causeOf(failed), at: failedAt });
+  // The kubelet reports its own evictions only after it has stopped the containers.
+  if (pod?.status?.reason !== undefined) signs.push({ reason: causeOf(pod.status), at: 0 });
+  const disruption = conditionOf(pod, "DisruptionTarget");
+  if (disruption?.status === "True") {
+    const isByKubelet = disruption.reason === "TerminationByKubelet";
+    signs.push({
+      reason: causeOf(disruption),
+      at: isByKubelet ? 0 : Date.parse(disruption.lastTransitionTime ?? ""),
+    });
+  }
+  const { deletionTimestamp, deletionGracePeriodSeconds } = pod?.metadata ?? {};
+  if (deletionTimestamp !== undefined) {
+    const grace = deletionGracePeriodSeconds ?? Number(pod?.spec?.["terminationGracePeriodSeconds"] ?? 0);
+    signs.push({ reason: "its pod was deleted", at: Date.parse(deletionTimestamp) - 1_000 * grace });
+  }
+  // A cluster withdraws `DisruptionTarget` if no deletion follows, so `earlier` alone counts only for a pod that is gone.
+  if (earlier !== undefined && (signs.length > 0 || pod === undefined)) signs.push(earlier);
+  if (failed !== undefined && containerOf(pod)?.state?.terminated?.exitCode === 0)
+    signs.push({ reason: `its Job has failed: ${trimmed(failed.message)}`, at: failedAt });
+  const [first] = signs;
+  const times = signs.map(({ at }) => at).filter((at) => !Number.isNaN(at));
+  return first && { reason: first.reason, at: times.length === 0 ? 0 : Math.min(...times) };
+}
+
+/** The cluster's times have whole seconds. A command that exits in the second of the interruption counts as interrupted. */
+export function hasFinishedBefore(pod: ClusterObject, { at }: Interruption): boolean {
+  return Date.parse(containerOf(pod)?.state?.terminated?.finishedAt ?? "") < at;
+}
+
+function causeOf({ reason = "", message }: Pick<Condition, "reason" | "message">): string {
+  const cause = CAUSES[reason] ?? "its pod was stopped by the cluster";
+  return message === undefined ? cause : `${cause} (${trimmed(message)})`;
+}

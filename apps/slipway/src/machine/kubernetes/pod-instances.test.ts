@@ -1,0 +1,189 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { describe, it } from "node:test";
+
+import { until } from "@holdfast/testkit";
+
+import { PodInstances, viewOf } from "./pod-instances.ts";
+import { Patience, waitOfInstances } from "./progress.ts";
+import { FakeNamespace } from "./testing/fake-namespace.ts";
+
+const RUNNING = { restartCount: 0, state: { running: {} }, ready: true, started: true };
+const HTTP = { httpGet: { path: "/readyz", port: "http" } };
+
+/** Each container has the fields of its spec and of its status. */
+function pod(uid, { app, sidecar, init, ready = "True", since } = {}) {
+  const containers = [
+    { name: "app", ...RUNNING, ...app },
+    ...(sidecar ? [{ name: "proxy", ...RUNNING, ...sidecar }] : []),
+  ];
+  const initContainers = init ? [{ name: "prepare", ...RUNNING, ...init }] : [];
+  const status = containers.every((each) => each.ready) ? "True" : "False";
+  const conditions = [
+    { type: "ContainersReady", status, lastTransitionTime: since },
+    { type: "Ready", status: status === "True" ? ready : status },
+  ];
+  return {
+    metadata: { name: uid, uid, labels: { "slipway/program": "web" } },
+    spec: { containers, initContainers },
+    status: {
+      podIP: "127.0.0.1",
+      conditions,
+      containerStatuses: containers,
+      initContainerStatuses: initContainers,
+    },
+  };
+}
+
+/** The pods "a" and "b" have been serving. */
+function open(port = 1) {
+  const namespace = new FakeNamespace();
+  const program = { name: "web", role: "web", spec: { deployment: "shop-1", host: "shop", port } };
+  const follow = () => instances.follow([program]);
+  const instances = new PodInstances(
+    namespace,
+    { a: { index: 0, isServing: true }, b: { index: 1, isServing: true } },
+    follow,
+  );
+  const report = (...pods) => {
+    namespace.objects.Pod = pods;
+    follow();
+    return instances.of(program).map((each) => viewOf(each).status);
+  };
+  const wait = (minReadyMs = 0) =>
+    waitOfInstances(namespace, program, instances.of(program), undefined, { pods: 1, minReadyMs });
+  return { namespace, instances, report, wait, first: () => instances.of(program)[0] };
+}
+
+describe("traffic to a pod", () => {
+  it("stops while a sidecar is not ready", () => {
+    const { report } = open();
+    assert.deepEqual(report(pod("a", { sidecar: { ready: false } }), pod("b")), ["unready", "healthy"]);
+    assert.deepEqual(report(pod("a", { sidecar: {} }), pod("b")), ["healthy", "healthy"]);
+  });
+
+  it("continues when only the control plane has lost its node", () => {
+    assert.deepEqual(open().report(pod("a", { ready: "False" })), ["healthy"]);
+  });
+
+  it("follows the last report without the API server, unless that leaves no pod", () => {
+    const { namespace, report } = open();
+    const unready = pod("a", { app: { ready: false } });
+    namespace.isAway = true;
+    assert.deepEqual(report(unready, pod("b")), ["unready", "healthy"]);
+    assert.deepEqual(report(unready, pod("new", { app: { ready: false } })), ["healthy", "starting"]);
+    namespace.isAway = false;
+    assert.deepEqual(report(unready), ["unready"]);
+  });
+});
+
+describe("a pod that fails its health checks", () => {
+  async function failing(t, handle) {
+    t.mock.timers.enable({ apis: ["Date"] });
+    const server = createServer(handle).listen(0, "127.0.0.1");
+    await once(server, "listening");
+    t.after(() => server.close());
+    const { instances, report, first } = open(server.address().port);
+    report(pod("a"));
+    return async (ms) => {
+      t.mock.timers.tick(ms);
+      const { misses } = first();
+      instances.check();
+      await until(() => first().misses > misses);
+      return viewOf(first()).isUnresponsive === true;
+    };
+  }
+
+  it("keeps its requests while it responds with an error", async (t) => {
+    const check = await failing(t, (_, response) => response.writeHead(503).end());
+    assert.deepEqual([await check(0), await check(60_000), await check(60_000)], [false, false, false]);
+  });
+
+  it("keeps its requests for a while if it accepts connections without responding", async (t) => {
+    const check = await failing(t, ({ socket }) => socket.destroy());
+    assert.deepEqual([await check(0), await check(29_000), await check(1_000)], [false, false, true]);
+  });
+});
+
+describe("the wait for a new pod", () => {
+  /** The failure after an hour in that state. */
+  function failureOf(containers) {
+    const { report, wait } = open();
+    report(pod("new", containers));
+    const patience = new Patience({ rollout: 600_000, health: 60_000 });
+    patience.judge(wait(), 0);
+    return patience.judge(wait(), 3_600_000);
+  }
+  const starting = {
+    ready: false,
+    started: false,
+    startupProbe: { ...HTTP, periodSeconds: 5, failureThreshold: 60 },
+  };
+  const waiting = { ready: false, state: { waiting: { reason: "PodInitializing" } } };
+  const killed = { ready: false, restartCount: 3, state: { terminated: { exitCode: 143 } } };
+
+  for (const [name, containers, expected] of [
+    [
+      "includes a startup probe",
+      { app: starting },
+      /^within 360 s: the startupProbe .* "app" \(GET \/readyz on port http\)/,
+    ],
+    [
+      "includes a sidecar's startup probe",
+      { sidecar: starting },
+      /^within 360 s: the startupProbe .* "proxy"/,
+    ],
+    [
+      "excludes a startup probe that has succeeded",
+      { app: { ...starting, started: true, readinessProbe: HTTP } },
+      /^within 60 s: the readinessProbe/,
+    ],
+    [
+      "includes an initial delay",
+      { app: { ready: false, livenessProbe: { initialDelaySeconds: 120 } } },
+      /^within 180 s/,
+    ],
+    [
+      "includes a slow readiness probe",
+      { app: { ready: false, readinessProbe: { periodSeconds: 30, successThreshold: 3 } } },
+      /^within 150 s/,
+    ],
+    [
+      "names an init container",
+      { app: waiting, init: {} },
+      /^within 600 s: its init container "prepare" has not finished/,
+    ],
+    [
+      "includes the startup probe of an init container",
+      { app: waiting, init: starting },
+      /^within 900 s: the startupProbe .* "prepare"/,
+    ],
+    [
+      "names a liveness probe",
+      { app: { ...killed, livenessProbe: HTTP } },
+      /exit code 143\. .*livenessProbe/,
+    ],
+  ])
+    it(name, () => assert.match(failureOf(containers), expected));
+
+  it("counts minReadySeconds again if the pod was unready between two reports", (t) => {
+    t.mock.timers.enable({ apis: ["Date"] });
+    const { report, wait } = open();
+    const stages = ["first", "first", "second", "second", "second"].map((since) => {
+      t.mock.timers.tick(6_000);
+      report(pod("a", { since }));
+      return wait(10_000)?.stage;
+    });
+    assert.deepEqual(stages, ["stable", "stable", "stable", "stable", undefined]);
+  });
+
+  it("gives each pod its own time", () => {
+    const patience = new Patience({ rollout: 600_000, health: 60_000 });
+    const at = (seconds, uid) => patience.judge({ stage: "health", pod: uid, reason: uid }, 1_000 * seconds);
+    assert.deepEqual(
+      [at(0, "a"), at(50, "b"), at(100, "b"), at(110, "b")],
+      [undefined, undefined, undefined, "within 60 s: b"],
+    );
+  });
+});

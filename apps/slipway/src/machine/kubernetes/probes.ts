@@ -1,0 +1,123 @@
+/** Reads a pod's probes: how much time they allow, and which one is failing. */
+
+import { conditionOf, type ClusterObject, type ContainerStatus } from "./kinds.ts";
+import type { Namespace } from "./namespace.ts";
+
+/** The defaults of Kubernetes. */
+const PERIOD_S = 10;
+const FAILURES = 3;
+/** Exit codes of a program that the kubelet has stopped: a clean shutdown, SIGKILL, SIGTERM. */
+const STOPPED = new Set([0, 137, 143]);
+const EVENTS_MS_MAX = 3_000;
+const EVENT_LETTERS = 300;
+
+interface Probe {
+  readonly httpGet?: { readonly path?: string; readonly port: number | string };
+  readonly tcpSocket?: { readonly port: number | string };
+  readonly grpc?: { readonly port: number };
+  readonly initialDelaySeconds?: number;
+  readonly periodSeconds?: number;
+  readonly timeoutSeconds?: number;
+  readonly failureThreshold?: number;
+  readonly successThreshold?: number;
+}
+
+type ProbeName = "startupProbe" | "readinessProbe" | "livenessProbe";
+
+interface Container extends Partial<Record<ProbeName, Probe>> {
+  readonly name: string;
+  readonly status: ContainerStatus | undefined;
+}
+
+/** Empty for a pod from `Memory`, which has no spec. */
+function containersOf({ spec, status }: ClusterObject): readonly Container[] {
+  const statuses = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
+  return ["initContainers", "containers"]
+    .flatMap((field) => (spec?.[field] ?? []) as readonly Container[])
+    .map((each) => ({ ...each, status: statuses.find(({ name }) => name === each.name) }));
+}
+
+/** The kubelet's verdict on all containers. Unlike `Ready`, it stays true when the control plane loses contact with the node. */
+export function areContainersReady(pod: ClusterObject): boolean {
+  return conditionOf(pod, "ContainersReady")?.status === "True";
+}
+
+/** The total time that the pod's startup probes allow, ms. Sidecars start one after another. */
+export function startupAllowanceMs(pod: ClusterObject): number {
+  const seconds = containersOf(pod).map(({ startupProbe: probe }) => {
+    if (probe === undefined) return 0;
+    const interval = Math.max(probe.periodSeconds ?? PERIOD_S, probe.timeoutSeconds ?? 1);
+    return (probe.initialDelaySeconds ?? 0) + (probe.failureThreshold ?? FAILURES) * interval;
+  });
+  return 1_000 * seconds.reduce((sum, each) => sum + each, 0);
+}
+
+/** The time that a healthy pod may need to become ready because of its probes, ms. A liveness delay also declares a slow start. */
+export function readinessDelayMs(pod: ClusterObject): number {
+  const seconds = containersOf(pod).map(({ readinessProbe: probe, livenessProbe }) => {
+    const delay = Math.max(probe?.initialDelaySeconds ?? 0, livenessProbe?.initialDelaySeconds ?? 0);
+    const checks = (probe?.successThreshold ?? 1) * (probe?.periodSeconds ?? PERIOD_S);
+    return delay + (checks > PERIOD_S ? checks : 0); // The health timeout covers one ordinary period.
+  });
+  return 1_000 * Math.max(0, ...seconds);
+}
+
+/** Names the startup probe that a running container has not passed yet. */
+export function pendingStartupOf(pod: ClusterObject): string | undefined {
+  const container = containersOf(pod).find(
+    ({ startupProbe, status }) => startupProbe && status?.state?.running && status.started !== true,
+  );
+  return container && `${nameOf(container, "startupProbe")} has not succeeded`;
+}
+
+/** Names the probe that keeps a running container from being ready. */
+export function failingProbeOf(pod: ClusterObject): string | undefined {
+  const unready = containersOf(pod).filter(
+    ({ readinessProbe, status }) => readinessProbe && status?.state?.running && status.ready !== true,
+  );
+  const names = unready.map((container) => `${nameOf(container, "readinessProbe")} does not succeed`);
+  return pendingStartupOf(pod) ?? (names.length > 0 ? names.join(", and ") : undefined);
+}
+
+/** Names the probes that may have stopped a container. A pod's status does not record why the kubelet stopped it. */
+export function suspectProbesOf(pod: ClusterObject): string | undefined {
+  const names = containersOf(pod).flatMap((container) => {
+    const { state, lastState } = container.status ?? {};
+    const ended = state?.terminated ?? lastState?.terminated;
+    if (ended === undefined || !STOPPED.has(ended.exitCode) || ended.reason === "OOMKilled") return [];
+    return (["startupProbe", "livenessProbe"] as const)
+      .filter((probe) => container[probe] !== undefined)
+      .map((probe) => nameOf(container, probe));
+  });
+  return names.length > 0 ? `Kubernetes may have stopped it because ${names.join(" or ")} failed` : undefined;
+}
+
+function nameOf(container: Container, name: ProbeName): string {
+  const { httpGet, tcpSocket, grpc } = container[name] ?? {};
+  const target =
+    (httpGet && `GET ${httpGet.path ?? "/"} on port ${httpGet.port}`) ??
+    (tcpSocket && `TCP port ${tcpSocket.port}`) ??
+    (grpc && `gRPC on port ${grpc.port}`) ??
+    "a command";
+  return `the ${name} of its container "${container.name}" (${target})`;
+}
+
+/** The kubelet's latest report of each kind of failed probe. Empty if Slipway may not list events: that right is optional. */
+export async function probeEventsOf(namespace: Namespace, uid: string): Promise<readonly string[]> {
+  type Event = { readonly message?: string; readonly lastTimestamp?: string };
+  const { items = [] } = await namespace.api
+    .call<{ readonly items?: readonly Event[] }>(`/api/v1/namespaces/${namespace.name}/events`, {
+      query: { fieldSelector: `involvedObject.uid=${uid},reason=Unhealthy` },
+      signal: AbortSignal.timeout(EVENTS_MS_MAX),
+    })
+    .catch(() => ({ items: [] }));
+  const messages = items
+    .toSorted((one, other) => (one.lastTimestamp ?? "").localeCompare(other.lastTimestamp ?? ""))
+    .map(({ message = "" }) =>
+      message
+        .slice(0, EVENT_LETTERS)
+        .replaceAll(/[\s\p{Cc}]+/gu, " ")
+        .replace(/[.: ]+$/, ""),
+    );
+  return [...new Map(messages.map((message) => [message.split(" ")[0], message])).values()];
+}

@@ -1,0 +1,88 @@
+/** Records how release commands end, because the cluster may delete a pod before a deployment has recorded the result. */
+
+import { failureOfJob, hasFinishedBefore, interruptionOf, type Interruption } from "./interruptions.ts";
+import { conditionOf, containerOf, labelOf, type ClusterObject } from "./kinds.ts";
+import type { Namespace } from "./namespace.ts";
+import { trimmed } from "./reasons.ts";
+
+/** A pod that still runs this long after its grace period is on a node that does not respond, ms. */
+const OVERDUE_MS = 10_000;
+
+export interface ReleaseRecord {
+  /** Of the pod. */
+  readonly uid: string;
+  readonly interruption?: Interruption;
+  /** Set once the command has exited without an interruption. Later events do not change the result. */
+  readonly exitCode?: number;
+}
+
+export type ReleaseOutcome =
+  | { readonly kind: "exited"; readonly exitCode: number }
+  | { readonly kind: "interrupted"; readonly reason: string };
+
+export class Releases {
+  readonly #namespace: Namespace;
+  /** By Job name. */
+  readonly #records: Map<string, ReleaseRecord>;
+
+  constructor(namespace: Namespace, remembered: Readonly<Record<string, ReleaseRecord>>) {
+    this.#namespace = namespace;
+    this.#records = new Map(Object.entries(remembered));
+  }
+
+  get memory(): Readonly<Record<string, ReleaseRecord>> {
+    return Object.fromEntries(this.#records);
+  }
+
+  /** Must see every state of the namespace. `begun` has the Jobs whose result may still be requested. */
+  follow(begun: ReadonlyMap<string, unknown>): void {
+    for (const name of this.#records.keys()) if (!begun.has(name)) this.#records.delete(name);
+    for (const pod of this.#namespace.all("Pod")) if (labelOf(pod, "role") === "release") this.#record(pod);
+  }
+
+  /** Undefined while the command may still run. `isJobLost`: its Job has been deleted. */
+  outcomeOf(name: string, isJobLost: boolean, now: number): ReleaseOutcome | undefined {
+    const namespace = this.#namespace;
+    const { exitCode, interruption: earlier } = this.#records.get(name) ?? {};
+    if (exitCode !== undefined) return { kind: "exited", exitCode };
+    if (!namespace.isCurrent) return undefined;
+    const [pod] = namespace.podsOf(name);
+    const job = namespace.get("Job", name);
+    const interruption = interruptionOf(pod, job, earlier);
+    const isOver =
+      pod === undefined ||
+      pod.status?.phase === "Failed" ||
+      containerOf(pod)?.state?.terminated !== undefined ||
+      now - Date.parse(pod.metadata.deletionTimestamp ?? "") > OVERDUE_MS;
+    if (isJobLost) return interrupted("its Job was deleted, so Slipway cannot tell whether it finished");
+    if (interruption !== undefined && isOver)
+      return interrupted(`${interruption.reason}, so it may have done only part of its work`);
+    if (pod !== undefined) return undefined;
+    // The pod was removed while no Slipway watched. The Job's condition is the only evidence left.
+    if (conditionOf(job, "Complete")?.status === "True") return { kind: "exited", exitCode: 0 };
+    const failed = failureOfJob(job);
+    return (
+      failed &&
+      interrupted(`its Job has failed, and its pod was evicted or deleted (${trimmed(failed.message)})`)
+    );
+  }
+
+  #record(pod: ClusterObject): void {
+    const name = labelOf(pod, "program");
+    const { uid = "" } = pod.metadata;
+    const known = this.#records.get(name);
+    const earlier = known?.uid === uid ? known : undefined;
+    if (earlier?.exitCode !== undefined) return;
+    const interruption = interruptionOf(pod, this.#namespace.get("Job", name), earlier?.interruption);
+    const exitCode = containerOf(pod)?.state?.terminated?.exitCode;
+    if (interruption !== undefined && !hasFinishedBefore(pod, interruption))
+      this.#records.set(name, { uid, interruption });
+    // After a restart, the pods may be listed before the Jobs.
+    else if (exitCode !== undefined && this.#namespace.isCurrent) this.#records.set(name, { uid, exitCode });
+    else this.#records.delete(name);
+  }
+}
+
+function interrupted(reason: string): ReleaseOutcome {
+  return { kind: "interrupted", reason };
+}

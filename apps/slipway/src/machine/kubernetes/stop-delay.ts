@@ -1,0 +1,21 @@
+import { CONTAINER, type Fields } from "./kinds.ts";
+
+/** The Job controller reacts to a change of a pod after one second. */
+const DELAY_S = 3;
+
+/**
+ * Delays SIGTERM for a release command, without shortening its grace period. The Job controller then sees the deleted pod while it
+ * still runs, and fails the Job. Otherwise a command that quickly exits with 0 on SIGTERM would complete its Job, and a Slipway that
+ * was down meanwhile would find no trace of the interruption.
+ */
+export function withStopDelay<Template extends { readonly spec: Fields }>(template: Template): Template {
+  const { spec } = template;
+  const containers = (spec["containers"] as readonly Fields[]).map((container) => {
+    if (container["name"] !== CONTAINER) return container;
+    const lifecycle = container["lifecycle"] as Fields | undefined;
+    const preStop = lifecycle?.["preStop"] ?? { sleep: { seconds: DELAY_S } };
+    return { ...container, lifecycle: { ...lifecycle, preStop } };
+  });
+  const terminationGracePeriodSeconds = Number(spec["terminationGracePeriodSeconds"]) + DELAY_S;
+  return { ...template, spec: { ...spec, containers, terminationGracePeriodSeconds } };
+}
