@@ -12,12 +12,15 @@ import (
 	"os/signal"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
 
 var life = strconv.FormatInt(time.Now().UnixNano(), 10)
 var eaten [][]byte
+var unready, released atomic.Bool
+var held atomic.Int32
 
 func main() {
 	steps := os.Args[1:]
@@ -49,6 +52,21 @@ func take(step string) string {
 		os.Exit(code)
 	case "idle":
 		time.Sleep(time.Hour)
+	case "sleep":
+		seconds, _ := strconv.Atoi(value)
+		time.Sleep(time.Duration(seconds) * time.Second)
+	case "unready", "ready":
+		unready.Store(name == "unready")
+	case "hold":
+		// Blocks until the step "release".
+		for held.Add(1); !released.Load(); {
+			time.Sleep(20 * time.Millisecond)
+		}
+		return "released"
+	case "held":
+		return fmt.Sprint(held.Load())
+	case "release":
+		released.Store(true)
 	case "deaf":
 		signal.Ignore(syscall.SIGTERM)
 	case "careful":
@@ -100,12 +118,15 @@ func take(step string) string {
 }
 
 // Answers "/?STEP" with what the step yields, and everything else with a number that differs for each start.
+// "/readyz" fails after the step "unready".
 func serve(address string) {
 	if address == "" {
 		address = net.JoinHostPort(os.Getenv("HOST"), os.Getenv("PORT"))
 	}
 	err := http.ListenAndServe(address, http.HandlerFunc(func(answer http.ResponseWriter, request *http.Request) {
-		if request.URL.RawQuery == "" {
+		if request.URL.Path == "/readyz" && unready.Load() {
+			answer.WriteHeader(http.StatusServiceUnavailable)
+		} else if request.URL.RawQuery == "" {
 			fmt.Fprint(answer, life)
 		} else {
 			fmt.Fprint(answer, take(request.URL.RawQuery))

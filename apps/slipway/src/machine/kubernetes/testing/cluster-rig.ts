@@ -19,7 +19,7 @@ export async function startCluster() {
   await using stack = new AsyncDisposableStack();
   const folder = new TemporaryDirectory().path;
   const cluster = stack.use(await KubernetesCluster.start(join(folder, "cluster")));
-  stack.use(await KubernetesNode.start(cluster, "node"));
+  const node = stack.use(await KubernetesNode.start(cluster, "node"));
   const registry = stack.use(await startRegistry("basic"));
   const env = { ...process.env, CGO_ENABLED: "0" };
   execFileSync("go", ["build", "-ldflags=-s", "-o", "app", SOURCE], { cwd: folder, env });
@@ -28,7 +28,7 @@ export async function startCluster() {
   });
   const authorization = `Basic ${btoa(`${REGISTRY_LOGIN.username}:${REGISTRY_LOGIN.password}`)}`;
   await pushImage(`http://${registry.host}/v2/shop`, "latest", made, { authorization });
-  return { cluster, registry, image: `${registry.host}/shop@${made.digest}`, servers: stack.move() };
+  return { cluster, node, registry, image: `${registry.host}/shop@${made.digest}`, servers: stack.move() };
 }
 
 /** A region in a namespace of its own, which it has to make. */
