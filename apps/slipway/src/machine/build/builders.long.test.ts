@@ -140,6 +140,15 @@ RUN --mount=type=secret,id=TOKEN t=$(cat /run/secrets/TOKEN); echo "\${#t} [$TOK
     assert.equal(await own.madeBy(other), "5 []\n");
   });
 
+  it("keeps HEALTHCHECK and STOPSIGNAL in the image", async () => {
+    const own = await open();
+    const source = await own.put({
+      Dockerfile: `${BASE}HEALTHCHECK CMD ["/up"]\nSTOPSIGNAL QUIT\nCMD ["/app"]\n`,
+    });
+    const { imageConfig } = await own.builder.build(wanted(source), signal);
+    assert.partialDeepStrictEqual(imageConfig, { healthcheck: { command: ["/up"] }, stopSignal: 3 });
+  });
+
   it("deletes layers that no build has used for two weeks", async () => {
     const [earlier, own] = [await open(), await open()];
     const files = { Dockerfile: `${BASE}CMD ["/app"]` };

@@ -131,9 +131,9 @@ export class ImageBuilds {
         "buildah push",
         "push",
         "--quiet",
-        "--format=oci",
+        "--format=v2s2", // The OCI format has no HEALTHCHECK.
         image,
-        `oci:../${aside.replace(/.*\//, "")}/layout`,
+        `dir:../${aside.replace(/.*\//, "")}/layout`,
       );
     });
   }
@@ -222,7 +222,7 @@ function registryOfBase(base: string): readonly string[] {
   }
 }
 
-/** A folder with one image, in the layout of OCI. */
+/** A folder with one image, as buildah writes it for the transport "dir". */
 class Layout implements ImageReader {
   readonly #directory: string;
 
@@ -231,8 +231,7 @@ class Layout implements ImageReader {
   }
 
   async top(): Promise<Manifest> {
-    const [first] = parseManifest(await readFile(join(this.#directory, "index.json")))?.parts ?? [];
-    const manifest = first && (await this.manifest(first.digest));
+    const manifest = parseManifest(await readFile(join(this.#directory, "manifest.json")));
     if (manifest === undefined) throw new Error("buildah has written no image.");
     return manifest;
   }
@@ -256,6 +255,6 @@ class Layout implements ImageReader {
   }
 
   #pathOf(digest: string): string {
-    return join(this.#directory, "blobs", "sha256", hexOf(digest));
+    return join(this.#directory, hexOf(digest));
   }
 }
