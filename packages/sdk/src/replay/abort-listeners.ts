@@ -3,7 +3,7 @@
  * the process and all of its invocations. A listener of `ctx.cancelSignal` would do that again in every replay.
  */
 import type { AsyncContexts, CapturedContext } from "./async-contexts.ts";
-import { callerAmong } from "./races.ts";
+import { isCalledBy } from "./call-stack.ts";
 
 export interface ListenerHost {
   readonly environment: { readonly contexts?: AsyncContexts | undefined };
@@ -118,7 +118,7 @@ export function watchUses(signal: AbortSignal, onUse: (use: SignalUse) => void):
     Object.defineProperty(signal, key, { get, configurable: true });
   };
   watch("aborted", () => "check");
-  watch("reason", () => (callerAmong(AbortSignal.any) === undefined ? "reason" : "check"));
+  watch("reason", () => (isCalledBy(AbortSignal.any) ? "check" : "reason"));
   watch("throwIfAborted", () => "reason");
   watch("removeEventListener", () => "removal", { removeEventListener });
 }

@@ -70,6 +70,28 @@ const awakeableAfterTimer: Handler = async (ctx) => {
 const waits: Readonly<Record<string, Handler>> = {
   "a signal after a race that a signal lost": afterRace("first"),
   "a signal after a race whose loser began last": afterRace("last"),
+  "a signal after a race of three": async (ctx) => {
+    await Promise.race([ctx.signal("a"), ctx.signal("b"), ctx.run("c", () => {})]);
+    await timer();
+    await ctx.signal("never");
+  },
+  "a signal after a race of derived promises": async (ctx) => {
+    await Promise.race([ctx.signal("a").then(String), (async () => await ctx.run("b", () => {}))()]);
+    await timer();
+    await ctx.signal("never");
+  },
+  "a signal after a race of existing promises, while another branch awaits": async (ctx) => {
+    const [a, b, c] = [ctx.signal("a"), ctx.run("b", () => {}), ctx.run("c", () => {})];
+    await Promise.all([(async () => await c)(), Promise.race([a, b])]);
+    await timer();
+    await ctx.signal("never");
+  },
+  "a signal after a timer, during which a listener would read the reason": async (ctx) => {
+    const listener = (): void => void ctx.cancelSignal.reason;
+    ctx.cancelSignal.addEventListener("abort", listener);
+    await timer().finally(() => ctx.cancelSignal.removeEventListener("abort", listener));
+    await ctx.signal("never");
+  },
   "the loser of a race": async (ctx) => {
     const signal = ctx.signal("never");
     await Promise.race([signal, ctx.sleep("1s")]);
@@ -123,12 +145,22 @@ describe("the first run and every replay clean up once", () => {
   }
 });
 
-test("the loser of a race is recognized if the application has turned stack traces off", async (t) => {
-  const { stackTraceLimit } = Error;
-  t.after(() => void (Error.stackTraceLimit = stackTraceLimit));
-  Error.stackTraceLimit = 0;
-  const { end } = await cancelLive(withCleanup(afterRace("first")));
-  assert.deepEqual([end && valueOf(end), Error.stackTraceLimit], ["cleaned up", 0]);
+test("the next sleep throws if the cancellation arrives during a timer after a race with a timeout", async () => {
+  const handler: Handler = async (ctx) => {
+    await Promise.race([ctx.run("a", () => {}).then(String), ctx.sleep("1h")]);
+    await timer();
+    await ctx.sleep("1s");
+  };
+  const { journal } = await cancelLive(handler);
+  const firstResult = journal.findIndex(({ type }) => type === MessageType.RunCompletion);
+  const engine = replay(handler, [...journal.slice(0, firstResult + 1), CANCEL]);
+  assert.equal(failureIn(await engine.attempt()).code, 409);
+});
+
+test("cleanup that begins with a timer may wait for a signal, unless a race could have absorbed the error", async () => {
+  const handler: Handler = (ctx) =>
+    ctx.signal("never").catch(() => timer().then(() => ctx.signal("acknowledged")));
+  assert.equal((await replay(handler, [INPUT, CANCEL]).run()).kind, "suspended");
 });
 
 test("consecutive races over existing promises are not taken for one, so the cleanup may sleep", async () => {
@@ -181,7 +213,11 @@ test("the next wait throws if a listener has only read the reason", async () => 
   assert.equal(failureIn(await replay(handler, [INPUT, CANCEL]).attempt()).code, 409);
 });
 
-test("the next wait throws if the handler has only derived a signal from the aborted one", async () => {
+test("the next wait throws if the handler has only derived a signal from the aborted one", async (t) => {
+  // The SDK needs a stack trace to tell that, whatever the application's limit is.
+  const { stackTraceLimit } = Error;
+  t.after(() => void (Error.stackTraceLimit = stackTraceLimit));
+  Error.stackTraceLimit = 0;
   const handler: Handler = async (ctx) => {
     await timer();
     AbortSignal.any([ctx.cancelSignal]);

@@ -13,14 +13,23 @@ import { queueMicrotask, type Turns } from "./turns.ts";
 
 /**
  * - pending: the handler has awaited no rejected operation. New operations are rejected.
- * - uncertain: it has awaited only operations that have lost a race, or some of its code has read the aborted signal. Its steps
- *   and calls may be cleanup, and run. Its next wait is rejected, because the invocation might otherwise never end.
+ * - uncertain: the error went to a sleep that looks like the timeout of a decided race, or some code has read the aborted signal.
+ *   Steps and calls may be cleanup, and run. The next wait is rejected, because the invocation might otherwise never end.
+ * - presumed: the error went to another receiver that the handler may have abandoned. The next operation is rejected only if it is
+ *   `ctx.signal`. That wait has no command, so a replay cannot hold the cancellation until the handler has reached it.
  */
-type State = "pending" | "uncertain" | "received";
+type State = "pending" | "uncertain" | "presumed" | "received";
 
 const WAITS: ReadonlySet<OperationKind> = new Set(["sleep", "signal", "awakeable", "promise", "attach"]);
 /** Handlers need not await these, so their commands are issued even if the operation is rejected. */
 const MESSAGES: ReadonlySet<OperationKind> = new Set(["send", "settle", "reschedule"]);
+
+/** The loser of a race cannot be told from the rest of a `Promise.all`: both were awaited before the last outcome was received. */
+function stateAfterRejecting(awaited: readonly Operation[], receipts: number): State {
+  if (awaited.length === 0) return "pending";
+  if (awaited.some(({ exposed }) => exposed.receiptsBefore === receipts)) return "received";
+  return awaited.some(({ kind }) => kind === "sleep") ? "uncertain" : "presumed";
+}
 
 export class CancelReceipt {
   /** Older SDKs rejected exactly one new operation if none was awaited at the delivery. True until that operation. */
@@ -40,22 +49,22 @@ export class CancelReceipt {
     this.isPendingForOlderSdk = operations.awaited().length === 0;
     const unsettled = operations.unsettled();
     const awaited = unsettled.filter(({ exposed }) => exposed.awaited);
-    const isCertain = awaited.some(({ exposed }) => !exposed.operand.hasLost);
-    this.#state = isCertain ? "received" : awaited.length > 0 ? "uncertain" : "pending";
+    this.#state = stateAfterRejecting(awaited, operations.receipts.count);
     if (hasSignal || awaited.length > 0) this.#turn = turns.touch();
     for (const operation of unsettled) this.#reject(operation);
   }
 
   /**
    * Call when code outside a step uses the aborted `ctx.cancelSignal`. Its reason stands in for the thrown error. A listener may only
-   * log the reason, so it counts once a listener has been removed too: the wait that the listener belonged to has then ended.
+   * log the reason, so it counts once a listener has been removed too: the wait that the listener belonged to has presumably ended.
    */
   signalUsed(use: SignalUse, isInListener: boolean): void {
     if (use === "removal") this.#isListenerRemoved = true;
     else if (this.#state === "pending") this.#state = "uncertain";
     if (use === "reason" && isInListener) this.#hasListenerTakenReason = true;
     const hasEndedWait = this.#hasListenerTakenReason && this.#isListenerRemoved;
-    if (hasEndedWait || (use === "reason" && !isInListener)) this.#state = "received";
+    if (use === "reason" && !isInListener) this.#state = "received";
+    else if (hasEndedWait && this.#state === "uncertain") this.#state = "presumed";
   }
 
   /** Rejects a new operation if the handler has yet to receive the cancellation. Returns true if its command must not be issued. */
@@ -68,6 +77,7 @@ export class CancelReceipt {
     this.isPendingForOlderSdk = false;
     // A handler that starts an operation in that round is reacting to the cancellation.
     if (!this.#turns.isOver(this.#turn)) this.#state = "received";
+    if (this.#state === "presumed" && kind !== "signal") this.#state = "received";
     if (this.#state === "received" || (this.#state === "uncertain" && !WAITS.has(kind))) return false;
     const isMessage = MESSAGES.has(kind);
     // The first run issued this command, so it had received the cancellation.
@@ -79,7 +89,7 @@ export class CancelReceipt {
 
   /** The next recorded command is that of an older SDK, so the replay repeats what that SDK did. */
   #rejectsAsOlderSdk(operation: Operation, isRecorded: boolean): boolean {
-    const isCleanup = isRecorded && this.#state === "received";
+    const isCleanup = isRecorded && (this.#state === "received" || this.#state === "presumed");
     const isRejected = this.isPendingForOlderSdk && !isCleanup;
     this.isPendingForOlderSdk = false;
     this.#state = "received";

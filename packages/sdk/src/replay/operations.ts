@@ -9,7 +9,12 @@ import {
 
 import { excuseError } from "./async-contexts.ts";
 import { AttemptOver } from "./failure.ts";
-import { endOperands, Operand } from "./races.ts";
+import { queueMicrotask } from "./turns.ts";
+
+/** Counts the operations whose outcome the handler has received. */
+interface Receipts {
+  count: number;
+}
 
 /**
  * A native promise that knows whether anything awaits it. A plain promise cannot tell the two cases apart: "suspend until this is
@@ -19,22 +24,9 @@ export class DurablePromise<Value> extends Promise<Value> {
   /** Whether `then` was called: by await, by a combinator, or by hand. */
   awaited = false;
   onAwaited: (() => void) | undefined = undefined;
-  readonly operand = new Operand();
-
-  static {
-    void Object.defineProperty(this.prototype, "constructor", {
-      configurable: true,
-      get(this: Partial<DurablePromise<unknown>>) {
-        this.operand?.wrapped();
-        return DurablePromise;
-      },
-    });
-  }
-
-  constructor(executor: ConstructorParameters<typeof Promise<Value>>[0]) {
-    super(executor);
-    endOperands();
-  }
+  /** The outcomes that the handler has received, and their number when this promise was last awaited. */
+  receipts: Receipts | undefined = undefined;
+  receiptsBefore = 0;
 
   /** `then` and the combinators return plain promises, which need no such flag. */
   static override get [Symbol.species](): PromiseConstructor {
@@ -47,21 +39,15 @@ export class DurablePromise<Value> extends Promise<Value> {
     onRejected?: ((reason: unknown) => Rejected | PromiseLike<Rejected>) | null,
   ): Promise<Fulfilled | Rejected> {
     this.awaited = true;
-    this.operand.awaits += 1;
+    this.receiptsBefore = this.receipts?.count ?? 0;
     this.onAwaited?.();
-    endOperands();
-    const next = super.then(onFulfilled, onRejected);
-    // `super.then` reads the constructor too.
-    endOperands();
-    return next;
+    return super.then(onFulfilled, onRejected);
   }
 }
 
 /** Keeps the runtime from reporting a rejection that the handler may still await. It does not set `awaited`. */
 function excuseRejection(promise: Promise<unknown>): void {
-  endOperands();
   void Promise.prototype.then.call(promise, undefined, ignore);
-  endOperands();
 }
 
 function ignore(): void {
@@ -138,7 +124,7 @@ export class Operation<Value = unknown> {
 
   /** Like `promise.then`, but the operation receives a cancellation for the handler only if the handler awaits the result. */
   wrap<Wrapped>(convert: (value: Value) => Wrapped | Promise<Wrapped>): Promise<Wrapped> {
-    const { onAwaited } = this.promise;
+    const { onAwaited, receipts } = this.promise;
     this.promise.onAwaited = undefined;
     const wrapped = new DurablePromise<Wrapped>((resolve, reject) => {
       const settle = (value: Value): void => {
@@ -151,6 +137,7 @@ export class Operation<Value = unknown> {
       this.promise.then(settle, reject);
     });
     wrapped.onAwaited = onAwaited;
+    wrapped.receipts = receipts;
     this.exposed = wrapped;
     return wrapped;
   }
@@ -182,7 +169,7 @@ export class Operation<Value = unknown> {
     if (this.isSettled) return;
     this.isSettled = true;
     this.#resolve(value);
-    this.exposed.operand.settled("fulfilled");
+    this.#countReceipt();
   }
 
   /** Nothing needs the result any more: the promise never settles, and does not keep the attempt from suspending. */
@@ -196,7 +183,15 @@ export class Operation<Value = unknown> {
     excuseRejection(this.promise);
     excuseError(error);
     this.#reject(error);
-    this.exposed.operand.settled("rejected");
+    this.#countReceipt();
+  }
+
+  #countReceipt(): void {
+    const { receipts, awaited } = this.exposed;
+    if (receipts === undefined) return;
+    if (awaited) receipts.count += 1;
+    // Deferred, so that the other promises of the same `Promise.race` are awaited first.
+    else this.exposed.onAwaited = () => queueMicrotask(() => void (receipts.count += 1));
   }
 }
 
@@ -214,6 +209,7 @@ export class OperationTable {
   readonly named = new NamedSignals();
   /** Number of the present round. Every delivery starts a new one. */
   round = 0;
+  readonly receipts: Receipts = { count: 0 };
   /** Results that arrived before the code issued their operation. */
   readonly #earlyCompletions = new Map<number, NotificationResult>();
   readonly #earlySignals = new Map<number, Result>();
@@ -230,6 +226,7 @@ export class OperationTable {
     if (this.#live.length >= this.#pruneAt) this.#prune();
     this.#live.push(operation);
     operation.round = this.round;
+    operation.promise.receipts = this.receipts;
     const { awaits } = operation;
     if (awaits.kind === "completion") this.#addCompletion(awaits.id, operation);
     else if (awaits.kind === "signal") this.#addSignal(awaits.index, operation);

@@ -52,8 +52,8 @@ export const cancelMutants: readonly Mutant[] = [
     theme: "cancels",
     breaks: "The loser of a race absorbs a cancellation that arrives while the handler waits for a timer.",
     file: RECEIPT,
-    find: 'awaited.length > 0 ? "uncertain"',
-    replace: 'awaited.length > 0 ? "received"',
+    find: '=== "sleep") ? "uncertain"',
+    replace: '=== "sleep") ? "received"',
   },
   {
     name: "cancellation-thrown-twice",

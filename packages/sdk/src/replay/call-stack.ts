@@ -1,0 +1,33 @@
+/** The stack trace API of V8. */
+interface Traces {
+  readonly prepareStackTrace?: unknown;
+  readonly stackTraceLimit?: unknown;
+  readonly captureStackTrace?: (holder: object, below: object) => void;
+}
+
+/** True if `caller` is on the call stack. False if the runtime cannot tell. This takes two stack traces, so it is not for hot paths. */
+export function isCalledBy(caller: object): boolean {
+  const traces = Error as Traces;
+  const { prepareStackTrace, stackTraceLimit } = traces;
+  // The application's own settings could hide the frames. `Reflect.set` does not throw if `Error` is frozen.
+  Reflect.set(traces, "prepareStackTrace", countFrames);
+  Reflect.set(traces, "stackTraceLimit", 1);
+  try {
+    // Some runtimes keep all frames for a function that is not running.
+    return hasFrameBelow(caller) && !hasFrameBelow(countFrames);
+  } finally {
+    Reflect.set(traces, "prepareStackTrace", prepareStackTrace);
+    Reflect.set(traces, "stackTraceLimit", stackTraceLimit);
+  }
+}
+
+function countFrames(_error: unknown, frames: readonly unknown[]): number {
+  return frames.length;
+}
+
+/** A trace omits all frames up to the given function, so it is empty unless that function is running. */
+function hasFrameBelow(caller: object): boolean {
+  const holder: { stack?: unknown } = {};
+  (Error as Traces).captureStackTrace?.(holder, caller);
+  return holder.stack === 1;
+}
