@@ -58,8 +58,10 @@ export async function callFunction(plan: TransactionPlan, open: OpenTransaction)
     return value;
   } catch (error) {
     const cause = await gate.abandon();
-    // In MySQL a rollback does not restore the settings. If this fails too, the connection is broken.
-    if (db.dialect === "mysql") await restoreSettings(db, tx, settings).catch(() => undefined);
+    // The function could not release what it had committed, such as a role or the locks of LOCK TABLES.
+    if (gate.hasEndedEarly) db.discard?.(tx);
+    // In MySQL a rollback does not restore the settings.
+    if (db.dialect === "mysql") await restoreSettings(db, tx, settings).catch(() => db.discard?.(tx));
     // Any other error is likely to be a consequence, such as "current transaction is aborted".
     const isDeliberate =
       terminalErrorOf(error) !== undefined || isPauseError(error) || isRetryableError(error);

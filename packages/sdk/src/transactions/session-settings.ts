@@ -3,6 +3,7 @@
  * need the pool's role, and the connection must return to the pool without the tenant's settings.
  */
 import { firstRow, type DatabaseAdapter } from "./database.ts";
+import type { Driver } from "./drivers/driver.ts";
 
 export const TABLE = "holdfast_transactions";
 
@@ -69,15 +70,17 @@ export async function readSettings(db: Adapter, tx: unknown, isFirst = false): P
  * triggers of PostgreSQL must run with the settings that the function left.
  */
 export async function restoreSettings(
-  db: Adapter,
+  db: Driver,
   tx: unknown,
   { before, defaults }: { readonly before: Settings; readonly defaults: Settings },
 ): Promise<string | undefined> {
   const current = await readSettings(db, tx);
   if (db.dialect === "mysql") {
     if (current.role !== before.role) await db.query(`SET ROLE ${mysqlRoles(before.role)}`, tx);
-    if (current.path !== before.path && before.path !== null)
-      await db.query(`USE ${quoteName(db, before.path)}`, tx);
+    if (current.path === before.path) return undefined;
+    // MySQL cannot return to a session without a database.
+    if (before.path === null) db.discard?.(tx);
+    else await db.query(`USE ${quoteName(db, before.path)}`, tx);
     return undefined;
   }
   // Setting the session's user also resets its role.

@@ -59,6 +59,11 @@ export class StatementGate {
     return this.#isFinished;
   }
 
+  /** True if a statement has ended the transaction without an error, as COMMIT does. */
+  get hasEndedEarly(): boolean {
+    return this.#endedEarly !== undefined;
+  }
+
   /** The error of the most recent statement that failed, whether or not the function handled it. */
   get lastError(): unknown {
     return this.#failed.at(-1)?.error;

@@ -271,6 +271,65 @@ for (const kind of [POSTGRES, MARIADB])
       );
     });
 
+    for (const [index, [form, use]] of Object.entries({
+      "a prepared USE": async (tx, sql) => (await tx.prepare(sql)).execute([]),
+      "PREPARE and EXECUTE": (tx, sql) =>
+        tx.query("PREPARE s FROM ?", [sql]).then(() => tx.query("EXECUTE s")),
+      "a stream": (tx, sql) => once(tx.connection.query(sql), "end"),
+      "USE after a line comment": (tx, sql) => tx.query(`-- tenant\n  ${sql}`),
+    }).entries())
+      it(`follows ${form} into another tenant's database`, async (t) => {
+        const { db, run, ledger, outcome } = await open(t);
+        const [{ home }] = await run("SELECT DATABASE() AS home");
+        const tenant = `tenant${index}`;
+        await server.administer(`GRANT ALL ON ${tenant}.* TO ${home}@'127.0.0.1'`);
+        await run(`CREATE DATABASE ${tenant}`);
+        await run(`CREATE TABLE ${tenant}.ledger (cents int)`);
+        await db.execute(INSERT);
+        const work = async (tx) => {
+          await use(tx, `USE ${tenant}`);
+          await once(tx.connection.execute(INSERT), "end");
+          await tx.execute(INSERT);
+        };
+        await outcome((ctx) => transaction(ctx, db, "work", work, ONCE));
+        assert.deepEqual([await ledger(), (await run(`SELECT 1 FROM ${tenant}.ledger`)).length], [[9], 2]);
+      });
+
+    it("sends no query of its own after the word USE in a value or an index hint", async (t) => {
+      const { db, outcome } = await open(t);
+      const work = async (tx) => {
+        await tx.query("INSERT INTO ledger SELECT LENGTH('in use') FROM (SELECT 1) one");
+        await tx.query("UPDATE ledger\nUSE INDEX () SET cents = 1");
+        return (await tx.execute("SELECT ROW_COUNT() AS count"))[0][0].count;
+      };
+      assert.equal(await outcome((ctx) => transaction(ctx, db, "work", work, ONCE)), 1);
+    });
+
+    it("closes the connection after LOCK TABLES has ended the transaction", async (t) => {
+      const { db, run, outcome } = await open(t);
+      const [{ home }] = await run("SELECT DATABASE() AS home");
+      await server.administer(`GRANT LOCK TABLES ON ${home}.* TO ${home}@'127.0.0.1'`);
+      // The session reads its privileges again.
+      await run(`USE ${home}`);
+      const before = await run("SELECT CONNECTION_ID() AS id");
+      const work = async (tx) => {
+        await tx.query("LOCK TABLES ledger WRITE");
+        await tx.query(INSERT);
+        await tx.query("UNLOCK TABLES");
+      };
+      await outcome((ctx) => transaction(ctx, db, "work", work, ONCE));
+      assert.notDeepEqual(await run("SELECT CONNECTION_ID() AS id"), before);
+    });
+
+    it("closes the connection after USE if the pool has no database", async (t) => {
+      const { url, outcome } = await open(t);
+      const { db, end } = await openPool(new URL("/", url).href, 1);
+      t.after(end);
+      const work = async (tx) => void (await tx.query("USE information_schema"));
+      await outcome((ctx) => transaction(ctx, db, "work", work, { readOnly: true }));
+      assert.deepEqual((await db.query("SELECT DATABASE() AS name"))[0], [{ name: null }]);
+    });
+
     it("commits after SET ROLE, and leaves the session as it was", async (t) => {
       const { db, run, ledger, outcome } = await open(t);
       const [{ home }] = await run("SELECT DATABASE() AS home");

@@ -9,6 +9,8 @@ export interface Driver<Tx = unknown> extends DatabaseAdapter<Tx> {
   guard(tx: Tx, gate: StatementGate): Tx;
   /** Returns false if the statement with this outcome has ended the transaction. */
   isOpenAfter(outcome: StatementOutcome, tx: Tx): boolean | Promise<boolean>;
+  /** Closes the connection at the end of the transaction instead of reusing it. An application's adapter cannot do that. */
+  discard?(tx: Tx): void;
 }
 
 export type Method = (...args: unknown[]) => unknown;

@@ -11,6 +11,7 @@ import {
   type Driver,
   type Method,
 } from "./driver.ts";
+import { StatementCacheKeys } from "./mysql-statement-cache.ts";
 import { keepConnection, pooled } from "./pooled.ts";
 
 export type MysqlConnection = {
@@ -46,57 +47,51 @@ async function rowsOf(sql: string, connection: MysqlConnection): Promise<readonl
   return (await connection.query({ sql, rowsAsArray: false, nestTables: false, typeCast: true }))[0];
 }
 
-/** For each transaction that may have sent USE: a comment that names its current database. */
-const databaseComments = new WeakMap<StatementGate, string>();
-
-/**
- * A prepared statement stays bound to the database in which it was prepared, and mysql2 caches it by its text. So after USE, a comment
- * gives each database its own text. `send` receives the first argument for the driver's method.
- */
-async function inDatabase(
-  { connection, gate }: { readonly connection: MysqlConnection; readonly gate: StatementGate },
-  name: string,
-  query: unknown,
-  send: (query: unknown) => unknown,
-): Promise<unknown> {
-  const sql = String(sqlOf(query));
-  const comment = name === "query" ? undefined : databaseComments.get(gate);
-  const withText = (text: string): unknown =>
-    typeof query === "string" ? text : { ...(query as object), sql: text };
-  const result = await send(comment === undefined ? query : withText(comment + sql));
-  if (/\buse\b/i.test(sql)) {
+function guard(connection: MysqlConnection, gate: StatementGate): MysqlConnection {
+  const keys = new StatementCacheKeys(async () => {
     const [row] = await rowsOf("SELECT HEX(DATABASE()) AS name", connection);
-    databaseComments.set(gate, `/* ${(row as { readonly name: string }).name} */ `);
-  }
-  return result;
+    return (row as { readonly name: string }).name;
+  });
+  return guardPromises(connection, gate, keys);
 }
 
-function guard(connection: MysqlConnection, gate: StatementGate): MysqlConnection {
+function guardPromises(
+  connection: MysqlConnection,
+  gate: StatementGate,
+  keys: StatementCacheKeys,
+): MysqlConnection {
+  const kept = (given: unknown[]): unknown[] => (gate.isIdle ? given : given.map(copyOf));
   const queued =
-    (target: object, name: string): Method =>
+    (name: string): Method =>
     (...given) => {
-      const args = gate.isIdle ? given : given.map(copyOf);
-      if (target !== connection) return gate.run(() => invoke(target, name, args));
-      const send = (query: unknown): unknown => invoke(target, name, [query, ...args.slice(1)]);
-      return gate.run(() => inDatabase({ connection, gate }, name, args[0], send), sqlOf(args[0]));
+      const [query, ...rest] = kept(given);
+      const send = (keyed: unknown): unknown => invoke(connection, name, [keyed, ...rest]);
+      return gate.run(() => keys.send(name, query, send), sqlOf(query));
     };
   const prepare = async (...args: unknown[]): Promise<object> => {
-    const statement = (await queued(connection, "prepare")(...args)) as object;
-    const close = (): unknown => invoke(statement, "close", []);
-    return guarded(statement, gate, { execute: queued(statement, "execute"), close });
+    const sql = sqlOf(args[0]);
+    const statement = (await queued("prepare")(...args)) as object;
+    const execute: Method = (...given) => {
+      const values = kept(given);
+      return gate.run(() => {
+        keys.noteSending(sql);
+        return invoke(statement, "execute", values);
+      });
+    };
+    return guarded(statement, gate, { execute, close: () => invoke(statement, "close", []) });
   };
   return guarded(connection, gate, {
     ...controlMethods(gate),
-    query: queued(connection, "query"),
-    execute: queued(connection, "execute"),
+    query: queued("query"),
+    execute: queued("execute"),
     prepare,
     get connection() {
-      return guardCallbacks(connection, gate);
+      return guardCallbacks(connection, gate, keys);
     },
   });
 }
 
-function guardCallbacks(promised: MysqlConnection, gate: StatementGate): object {
+function guardCallbacks(promised: MysqlConnection, gate: StatementGate, keys: StatementCacheKeys): object {
   const { connection } = promised;
   const statement =
     (name: string): Method =>
@@ -109,19 +104,19 @@ function guardCallbacks(promised: MysqlConnection, gate: StatementGate): object 
           withCallback((done) => invoke(connection, name, [query, ...rest.slice(1), done]));
         return reportTo(
           last as Method,
-          gate.run(() => inDatabase({ connection: promised, gate }, name, rest[0], send), sql),
+          gate.run(() => keys.send(name, rest[0], send), sql),
         );
       }
       // A stream has to be returned synchronously, so it cannot be queued.
       gate.requireAllowed(sql);
       gate.noteStream();
-      return invoke(connection, name, args);
+      return invoke(connection, name, [keys.argumentFor(name, args[0]), ...args.slice(1)]);
     };
   return guarded(connection, gate, {
     ...controlMethods(gate),
     query: statement("query"),
     execute: statement("execute"),
-    promise: () => guard(promised, gate),
+    promise: () => guardPromises(promised, gate, keys),
   });
 }
 

@@ -1,5 +1,6 @@
 /** Runs transactions on connections of a pool. */
-import type { DatabaseAdapter, TransactionMode } from "../database.ts";
+import type { TransactionMode } from "../database.ts";
+import type { Driver } from "./driver.ts";
 
 export type Pool<Connection> = {
   take(): Promise<Connection>;
@@ -11,8 +12,12 @@ export type Pool<Connection> = {
   commit(connection: Connection, mode: TransactionMode): Promise<unknown>;
 };
 
-export function pooled<Connection>(pool: Pool<Connection>): Omit<DatabaseAdapter<Connection>, "dialect"> {
+export function pooled<Connection>(
+  pool: Pool<Connection>,
+): Pick<Driver<Connection>, "query" | "transaction" | "discard"> {
+  const discarded = new Set<Connection>();
   return {
+    discard: (connection) => void discarded.add(connection),
     query: (text, tx) => pool.query(text, tx),
     async transaction(work, mode) {
       const connection = await pool.take();
@@ -35,7 +40,7 @@ export function pooled<Connection>(pool: Pool<Connection>): Omit<DatabaseAdapter
         throw error;
       } finally {
         mode.signal.removeEventListener("abort", close);
-        giveBack(false);
+        giveBack(discarded.delete(connection));
       }
     },
   };
