@@ -71,7 +71,7 @@ export class Calendar {
     return found;
   }
 
-  /** The number of those times. Of expressions it counts whole hours, and gives up after `hoursMax` hours that have times. */
+  /** Counts those times. For a cron expression it counts hour by hour, and stops after `hoursMax` hours that have occurrences. */
   count(after: number, until: number, hoursMax: number): { count: number; isMore: boolean } {
     const last = Math.min(until, this.#end);
     let first = this.next(after) ?? NEVER;

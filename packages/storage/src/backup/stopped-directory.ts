@@ -1,4 +1,4 @@
-/** Makes a backup of a data directory that no server has open: its files as they are, so that a store of any format stays what it is. */
+/** Makes a backup of a data directory that no server has open: its files as they are, so that a store of an older format is not migrated. */
 
 import { createReadStream, existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -23,7 +23,7 @@ export class DirectoryDamagedError extends Error {
 export async function backUpStopped(directory: string, version: string): Promise<PackedBackup> {
   const log = join(directory, "log");
   if (!existsSync(log)) throw new Error(`There is no Holdfast data in ${directory}: it has no log/`);
-  // The inspection takes the lock itself, and reads everything even if a server holds it.
+  // Fail early if a server is running: the inspection would read the whole directory first.
   await (await lockDirectory(directory)).release();
   const { store, log: inspected, problems } = await inspectDataDirectory(directory);
   if (store.damage.length > 0 || inspected === undefined || inspected.corruption !== undefined)
