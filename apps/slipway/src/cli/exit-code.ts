@@ -5,7 +5,7 @@ export const ExitCode = {
   failed: 1,
   /** The command line is not valid. Nothing was done. */
   usage: 2,
-  /** The deployment was cancelled, a newer one has taken its place, or a roll back holds it. */
+  /** The deployment, rollback or promotion was cancelled, or a later request has taken effect instead. */
   overtaken: 3,
   /** No Slipway runs there. */
   notRunning: 4,

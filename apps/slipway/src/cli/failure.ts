@@ -36,7 +36,8 @@ export async function explainFailure(error: unknown, context: CommandContext): P
   if (error instanceof SlipwayError) {
     const lines = error.lines.map((line) => `  | ${line}`);
     say(error.message, error.code, [...lines, ...(error.hint === undefined ? [] : [error.hint])]);
-    return ExitCode.failed;
+    const isOvertaken = error.code === "cancelled_by_user" || error.code === "superseded_by_newer";
+    return isOvertaken ? ExitCode.overtaken : ExitCode.failed;
   }
   if (error instanceof BackupError || error instanceof DatabaseError) {
     const [message = "", ...lines] = error.message.split("\n");

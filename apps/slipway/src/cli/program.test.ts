@@ -143,7 +143,7 @@ describe("the command line", () => {
     assert.doesNotMatch(await deploy("store", { project: "another" }), /goes on/);
   });
 
-  it("says what a switch waits for, and how to end that", async () => {
+  it("rolls back while a replacement is stuck, and cancels a rollback that is stuck", async () => {
     await using rig = await CommandRig.open();
     const { world } = rig.api;
     const [region] = world.machine.regions;
@@ -153,18 +153,17 @@ describe("the command line", () => {
     const third = await world.begin();
     region.slow.add(third);
     await world.advance("1s");
-    const switches = (): number =>
-      [...world.engine.engine.tables.invocations.all()].filter(
-        ([, { target }]) => target.handler === "activate",
-      ).length;
-    const before = switches();
-    const running = rig.run("rollback");
-    await until(() => switches() > before, "the roll back");
-    await world.deployments.cancel(third, "ada");
-    const { code, output, errors } = await running;
+    const { code, output, errors } = await rig.run("rollback");
     assert.match(errors, new RegExp(`waits until ${third} is live.* slipway cancel ${third}`));
     assert.match(output, new RegExp(`^${first} is live`));
     assert.equal(code, 0);
+
+    region.slow.add(second);
+    const stuck = rig.run("rollback", "--to", second);
+    await until(() => region.running.includes(second), "the start of the rollback");
+    assert.equal((await rig.run("cancel", "shop")).output.trim(), `The rollback to ${second} was cancelled.`);
+    assert.equal((await stuck).code, 3);
+    assert.equal((await world.production()).live, first);
   });
 
   it("switches, stops, deletes and restores", async () => {

@@ -50,8 +50,8 @@ export async function findPlace(
 }
 
 /**
- * Names the deployment that a switch has to wait for, and the command that cancels it. An environment makes one switch at a time, so a
- * migration that hangs holds up the next one.
+ * Names the deployment that is replacing a version that keeps files, and the command that cancels it. A switch has to wait until its
+ * release command and its instances have stopped.
  */
 export async function sayWhatComesFirst(context: CommandContext, target: Target): Promise<void> {
   const { client, caller, options } = context;
@@ -62,7 +62,7 @@ export async function sayWhatComesFirst(context: CommandContext, target: Target)
   const awaited = project?.environments.find(({ name }) => name === place?.environment)?.awaited;
   if (awaited === undefined) return;
   caller.printError(
-    `This waits until ${awaited} is live or has failed. To end that: ${context.command(`cancel ${awaited}`)}`,
+    `This waits until ${awaited} is live or has stopped. To stop it now: ${context.command(`cancel ${awaited}`)}`,
   );
 }
 

@@ -1,10 +1,19 @@
 import { TerminalError } from "@holdfast/sdk";
 
 import { decideActivation, type ActivationKind, type Decision } from "../model/activation.ts";
-import { UNDER_WAY } from "../model/deployment-status.ts";
+import { isFinal, UNDER_WAY } from "../model/deployment-status.ts";
 import { recordDeed } from "./audit.ts";
 import type { Change, Reader } from "./database.ts";
 import { appendEvent } from "./event-log.ts";
+import {
+  endRequests,
+  findRequest,
+  isLater,
+  overruleEarlier,
+  pendingRequests,
+  supersedeEarlier,
+  type RequestRow,
+} from "./requests.ts";
 import { transition } from "./transition.ts";
 
 export interface ActivationRequest {
@@ -14,8 +23,22 @@ export interface ActivationRequest {
   readonly deployment: string;
   readonly actor: string;
   readonly reason?: string;
-  /** With "rollback": what was live when the user asked for it. */
+  /** See `ActivationFacts`. */
   readonly seen?: string;
+  /**
+   * It has a row in the table `request`. Restarts that no user asked for have none, nor do requests that an earlier version of Slipway
+   * accepted. They come before all others, and do not resume after they have yielded.
+   */
+  readonly isRecorded?: boolean;
+}
+
+export interface Standing {
+  /** "behind": it has to yield to a later request. "over": it will not switch traffic. */
+  readonly state: "first" | "behind" | "over";
+  /** With "behind". */
+  readonly later?: RequestRow;
+  /** With "first": when it will be behind, unless something changes. */
+  readonly recheckAt?: number;
 }
 
 export interface Activation {
@@ -54,12 +77,90 @@ export async function foresee(
     target: await numbered(reader, request.deployment),
     live: row.liveId === null ? undefined : await numbered(reader, row.liveId),
     heldUpTo: row.heldUpTo ?? undefined,
+    overruledUpTo: row.overruledUpTo,
   });
+}
+
+/** Whether a request may continue. */
+export async function standingOf(
+  reader: Reader,
+  environment: string,
+  request: ActivationRequest,
+  now: number,
+): Promise<Standing> {
+  const pending = await pendingRequests(reader, environment);
+  const own = pending.find(({ id }) => id === request.id);
+  if (request.isRecorded === true && own === undefined) return { state: "over" };
+  if (await isObsolete(reader, environment, request)) return { state: "over" };
+  const others = pending.filter((row) => own === undefined || isLater(row, own));
+  // A restart does not change which version is live, so it only yields to requests that need the exclusive handler.
+  const times = others.map((row) =>
+    row.isQueued === 1 ? now : request.kind === "wake" ? Infinity : (row.claimsAt ?? Infinity),
+  );
+  const later = others[times.findLastIndex((time) => time <= now)];
+  if (later !== undefined) return { state: "behind", later };
+  const recheckAt = Math.min(...times);
+  return recheckAt === Infinity ? { state: "first" } : { state: "first", recheckAt };
+}
+
+async function isObsolete(reader: Reader, environment: string, request: ActivationRequest): Promise<boolean> {
+  const row = await reader
+    .selectFrom("deployment")
+    .innerJoin("environment", "environment.id", "deployment.environmentId")
+    .select(["deployment.status", "environment.isStopped"])
+    .where("deployment.id", "=", request.deployment)
+    .executeTakeFirst();
+  if (row === undefined || isFinal(row.status)) return true;
+  // Only a user starts what a user has stopped.
+  if (request.kind === "wake" && request.isRecorded !== true && row.isStopped === 1) return true;
+  const decision = await foresee(reader, environment, request);
+  if (request.kind === "deploy") return decision !== "switch" || !UNDER_WAY.includes(row.status);
+  return decision === "superseded" || (decision === "unchanged" && request.kind !== "wake");
+}
+
+export function interrupted(): TerminalError {
+  return new TerminalError("Interrupted by a later request or a cancellation.", {
+    code: "interrupted",
+    status: 409,
+  });
+}
+
+/**
+ * Returns the result of a request that is "over". A deployment gets its last status.
+ *
+ * @throws TerminalError if the request was cancelled or its deployment has ended.
+ */
+export async function conclude(
+  change: Change,
+  environment: string,
+  request: ActivationRequest,
+  at: number,
+): Promise<Activation> {
+  const { id, kind, deployment } = request;
+  if ((await findRequest(change, id))?.endedAs === "cancelled") {
+    const message = `The request to start ${deployment} was cancelled.`;
+    throw new TerminalError(message, { code: "cancelled_by_user", status: 409 });
+  }
+  const { liveId, routeVersion } = await environmentRow(change, environment);
+  const result = { to: deployment, routeVersion, ...(liveId === null ? {} : { from: liveId }) };
+  if (liveId === deployment) return { ...result, outcome: "unchanged" };
+  if (kind !== "deploy") return { outcome: "superseded", to: liveId ?? deployment, routeVersion };
+  const isSuperseded = (await foresee(change, environment, request)) === "superseded";
+  const isConcluded = await transition(
+    change,
+    isSuperseded && liveId !== null
+      ? { deployment, from: UNDER_WAY, to: "superseded", at, supersededBy: liveId }
+      : { deployment, from: ["queued", "building", "deploying", "verifying"], to: "stopped", at },
+  );
+  if (isConcluded) return { ...result, outcome: isSuperseded ? "superseded" : "held" };
+  throw new TerminalError(`${deployment} has already ended.`, { code: "ended", status: 409 });
 }
 
 /**
  * Leads the visitors of an environment to a deployment that runs: pointer, route, status and record in one transaction. This is the
  * point of no return. Nothing that comes after it may fail a deployment.
+ *
+ * @throws TerminalError "interrupted", unless the request is first.
  */
 export async function activate(
   change: Change,
@@ -75,21 +176,12 @@ export async function activate(
     return { outcome: outcome as Decision, to, routeVersion, ...(fromId === null ? {} : { from: fromId }) };
   }
 
+  if ((await standingOf(change, environment, request, at)).state !== "first") throw interrupted();
   const outcome = await foresee(change, environment, request);
   const row = await environmentRow(change, environment);
   const { routeVersion } = row;
   const result = { to: deployment, routeVersion, ...(row.liveId === null ? {} : { from: row.liveId }) };
-  if (outcome === "unchanged" && kind !== "wake") return { ...result, outcome };
-  if (outcome === "superseded") {
-    const by = row.liveId === null ? {} : { supersededBy: row.liveId };
-    await transition(change, { deployment, from: UNDER_WAY, to: "superseded", at, ...by });
-    return { ...result, outcome };
-  }
   const isReady = await transition(change, { deployment, from: ["verifying"], to: "ready", at });
-  if (outcome === "held") {
-    if (!isReady) await transition(change, { deployment, from: ["queued", "building"], to: "stopped", at });
-    return { ...result, outcome };
-  }
   if (!isReady) return { ...result, outcome: "not running" };
 
   await change
@@ -103,7 +195,13 @@ export async function activate(
     })
     .where("id", "=", environment)
     .execute();
-  if (outcome !== "unchanged") await noteHold(change, environment, request, row.latestNumber, at);
+  const position = (await findRequest(change, id)) ?? { afterNumber: row.latestNumber, sequence: 0 };
+  await endRequests(change, [{ id }], "succeeded");
+  if (outcome !== "unchanged") {
+    const endEarlier = kind === "promote" && outcome === "switch" ? overruleEarlier : supersedeEarlier;
+    if (request.isRecorded === true) await endEarlier(change, environment, position);
+    await noteHold(change, environment, request, position.afterNumber, at);
+  }
   if (outcome !== "unchanged") await record(change, environment, request, { ...result, outcome }, at);
   await appendEvent(change, {
     at,
@@ -138,17 +236,17 @@ export async function stopUnvisited(
   return isStopped ? "stopped" : "not running";
 }
 
-/** A roll back holds what is under way at this moment; everything else ends the hold. */
+/** A rollback holds the deployments that were accepted before it. Any other switch ends the hold. */
 async function noteHold(
   change: Change,
   environment: string,
   { kind, actor, reason }: ActivationRequest,
-  latestNumber: number,
+  heldUpTo: number,
   at: number,
 ): Promise<void> {
   const hold =
     kind === "rollback"
-      ? { heldUpTo: latestNumber, heldBy: actor, heldReason: reason ?? null, heldAt: at }
+      ? { heldUpTo, heldBy: actor, heldReason: reason ?? null, heldAt: at }
       : { heldUpTo: null, heldBy: null, heldReason: null, heldAt: null };
   await change.updateTable("environment").set(hold).where("id", "=", environment).execute();
 }

@@ -126,6 +126,30 @@ const handingOver: Migration = {
   },
 };
 
+const requests: Migration = {
+  async up({ schema }: Kysely<unknown>): Promise<void> {
+    await schema.alterTable("environment").addColumn("overruled_up_to", "integer", zero).execute();
+    await schema
+      .createTable("request")
+      .addColumn("id", ID, key)
+      .addColumn("environment_id", ID, required)
+      .addColumn("kind", "varchar(20)", required)
+      .addColumn("deployment_id", ID)
+      .addColumn("after_number", "integer", required)
+      .addColumn("sequence", "integer", required)
+      .addColumn("actor", NAME, required)
+      .addColumn("reason", LONG_TEXT)
+      .addColumn("accepted_at", TIME, required)
+      .addColumn("claims_at", TIME)
+      .addColumn("is_queued", FLAG, zero)
+      .addColumn("wants_release", FLAG, zero)
+      .addColumn("releasing_since", TIME)
+      .addColumn("ended_as", "varchar(20)")
+      .addColumn("invocation_id", ID)
+      .execute();
+  },
+};
+
 export const migrations: Readonly<Record<string, Migration>> = {
   "0001-first": first,
   "0002-planned-removal": plannedRemoval,
@@ -137,6 +161,7 @@ export const migrations: Readonly<Record<string, Migration>> = {
   "0008-earlier-branches": earlierBranches,
   "0009-preview-variables": previewVariables,
   "0010-handing-over": handingOver,
+  "0011-requests": requests,
 };
 
 async function createProjects({ schema }: Kysely<unknown>): Promise<void> {

@@ -24,6 +24,7 @@ export interface Tables {
   readonly previewVariable: VariableTable;
   readonly domain: DomainTable;
   readonly deployment: DeploymentTable;
+  readonly request: RequestTable;
   readonly step: StepTable;
   readonly activation: ActivationTable;
   readonly deletion: DeletionTable;
@@ -71,6 +72,8 @@ export interface EnvironmentTable {
   heldBy: string | null;
   heldReason: string | null;
   heldAt: Time | null;
+  /** Deployments up to this number were accepted before a promotion or a stop, and do not go live automatically. */
+  overruledUpTo: Generated<number>;
   readonly createdAt: Time;
 }
 
@@ -124,6 +127,33 @@ export interface DeploymentTable {
   /** When it is to be deleted, unless it is live again before. Without it, its age decides: `operations/retention.ts`. */
   removeAt: Generated<Time | null>;
   /** The workflow that brings it on its way, until that is known to have ended. */
+  invocationId: string | null;
+}
+
+/** A request in flight: see `requests.ts`. Its workflow deletes the row, so the row can briefly outlive its environment. */
+export interface RequestTable {
+  /** For a deployment, the deployment's id. */
+  readonly id: string;
+  readonly environmentId: string;
+  readonly kind: ActivationKind | "stop" | "remove";
+  /** The deployment that is to be live. */
+  readonly deploymentId: string | null;
+  /** Its position: the number of the newest deployment when it was accepted, then `sequence`, which is 0 for that deployment itself. */
+  readonly afterNumber: number;
+  readonly sequence: number;
+  readonly actor: string;
+  readonly reason: string | null;
+  readonly acceptedAt: Time;
+  /** Earlier requests yield to it from this time on. */
+  claimsAt: Time | null;
+  /** It is waiting for the environment's exclusive handler, or running in it. Earlier requests yield. */
+  isQueued: Generated<Flag>;
+  /** It is waiting to run its release command. */
+  wantsRelease: Generated<Flag>;
+  /** Set while its release command may be running. At most one request of an environment has it. */
+  releasingSince: Time | null;
+  endedAs: "succeeded" | "failed" | "cancelled" | "superseded" | null;
+  /** Null for a deployment, whose own row names its workflow. */
   invocationId: string | null;
 }
 

@@ -17,7 +17,9 @@ export interface ActivationFacts {
    * later means it.
    */
   readonly heldUpTo: number | undefined;
-  /** With "rollback": what was live when the user asked for it. */
+  /** The same after a promotion or a stop. */
+  readonly overruledUpTo?: number;
+  /** Only in rollbacks that an earlier version of Slipway accepted: what was live at that time. */
   readonly seen: string | undefined;
 }
 
@@ -33,26 +35,27 @@ export type Decision =
   | "unchanged"
   /** It is live already; it just is no longer held. */
   | "confirm"
-  /** The environment was rolled back while this deployment was under way: it has to be promoted. */
+  /** A rollback, promotion or stop was requested after this deployment: it has to be promoted. */
   | "held"
-  /** Something newer is live: a slow deployment must not take its place. */
+  /** A later request has taken effect, and this one must not override it. */
   | "superseded";
 
-export function decideActivation({ kind, target, live, heldUpTo, seen }: ActivationFacts): Decision {
+export function decideActivation(facts: ActivationFacts): Decision {
+  const { kind, target, live, heldUpTo, overruledUpTo = 0, seen } = facts;
   const isLive = live?.id === target.id;
   switch (kind) {
     case "deploy":
       if (isLive) return "unchanged";
       if (heldUpTo !== undefined && target.number <= heldUpTo) return "held";
-      return live !== undefined && live.number > target.number ? "superseded" : "switch";
+      if (live !== undefined && live.number > target.number) return "superseded";
+      return target.number <= overruledUpTo ? "held" : "switch";
     case "promote":
       if (!isLive) return "switch";
       return heldUpTo === undefined ? "unchanged" : "confirm";
     case "rollback":
-      // Of two hundred clicks on the same button, the first one switches. The others saw something else live.
-      return isLive || live?.id !== seen ? "unchanged" : "switch";
+      return isLive || (seen !== undefined && live?.id !== seen) ? "unchanged" : "switch";
     case "wake":
-      return "unchanged";
+      return isLive ? "unchanged" : "superseded";
   }
 }
 

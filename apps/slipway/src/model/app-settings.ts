@@ -32,6 +32,8 @@ export interface AppSettings {
   readonly keepsFiles: boolean | undefined;
   /** Between SIGTERM and the kill, ms. Default: half a minute. */
   readonly graceMs?: number;
+  /** How long the release command may run before a later request stops it, ms. Default: 15 seconds. */
+  readonly releaseGraceMs?: number;
   /** Limits of each container. Default: none. */
   readonly memoryBytes?: number;
   readonly cpus?: number;
@@ -186,6 +188,7 @@ const APP_SETTINGS = {
     },
     expected: 'a duration of at most an hour with its unit, such as "2m"',
   },
+  releaseGrace: duration,
   memory: { read: readMemory, expected: 'a size of at least 16 MB with its unit, such as "512MB" or "2GB"' },
   cpus: {
     read: (value) =>
@@ -241,6 +244,7 @@ export function parseSettings(content: string | undefined): SettingsFile {
     drain,
     keepsFiles,
     grace,
+    releaseGrace,
     memory,
     cpus,
     port,
@@ -260,6 +264,7 @@ export function parseSettings(content: string | undefined): SettingsFile {
     drainMs: drain ?? DEFAULT_SETTINGS.drainMs,
     keepsFiles,
     ...(grace === undefined ? {} : { graceMs: grace }),
+    ...(releaseGrace === undefined ? {} : { releaseGraceMs: releaseGrace }),
     ...(memory === undefined ? {} : { memoryBytes: memory }),
     ...(cpus === undefined ? {} : { cpus }),
     ...(port === undefined ? {} : { port }),

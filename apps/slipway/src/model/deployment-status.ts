@@ -25,8 +25,9 @@ const NEXT: Readonly<Record<DeploymentStatus, readonly DeploymentStatus[]>> = {
   queued: ["building", "deploying", "stopped", "superseded", "cancelled", "failed"],
   building: ["deploying", "stopped", "superseded", "cancelled", "failed"],
   // What was live before goes back to where it came from when it cannot be started again.
-  deploying: ["verifying", "stopped", "superseded", "cancelled", "failed"],
-  verifying: ["ready", "stopped", "superseded", "cancelled", "failed"],
+  // Back to building: it has yielded to a later request, and starts again if that one fails.
+  deploying: ["verifying", "building", "stopped", "superseded", "cancelled", "failed"],
+  verifying: ["ready", "building", "stopped", "superseded", "cancelled", "failed"],
   ready: ["stopped"],
   stopped: ["deploying"],
   failed: [],

@@ -25,7 +25,8 @@ it("what can be done with a deployment follows from where it stands", () => {
     [{ ...LIVE, hasEarlier: false, status: "stopped" }, ["wake", "redeploy"]],
     [{ ...replaced, status: "stopped" }, ["promote", "redeploy"]],
     // Somebody starts it at this moment: a second click on the same button is no error.
-    [{ ...replaced, status: "deploying" }, ["promote", "redeploy"]],
+    [{ ...replaced, status: "deploying" }, ["cancel", "promote", "redeploy"]],
+    [{ ...replaced, status: "stopped", isRequested: true }, ["cancel", "promote", "redeploy"]],
   ];
   for (const [facts, actions] of cases)
     assert.deepEqual(possibleActions(facts), actions, JSON.stringify(facts));

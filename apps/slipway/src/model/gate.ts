@@ -14,6 +14,8 @@ export interface GateFacts {
   /** There is an earlier one that can be live again. */
   readonly hasEarlier: boolean;
   readonly isProjectDeleted: boolean;
+  /** A rollback, promotion or restart to it is in flight. */
+  readonly isRequested?: boolean;
 }
 
 /** Why the action is impossible. Undefined if it is possible. */
@@ -22,8 +24,8 @@ export function obstacle(action: DeploymentAction, facts: GateFacts): string | u
   if (facts.isProjectDeleted) return "its project is to be deleted: restore the project first";
   switch (action) {
     case "cancel":
-      if (!UNDER_WAY.includes(status)) return `it is ${status}: there is nothing to cancel`;
-      return facts.wasLive ? "it was live before, and is being started again: stop it instead" : undefined;
+      if (facts.isRequested === true || UNDER_WAY.includes(status)) return undefined;
+      return `it is ${status}: there is nothing to cancel`;
     case "promote":
       if (isLive) return facts.isHeld ? undefined : "it is live already";
       return canStart(facts) ? undefined : notStartable(status);
@@ -56,8 +58,10 @@ export function possibleActions(facts: GateFacts): readonly DeploymentAction[] {
 }
 
 /** Also while somebody starts it again: who asks for the same then gets the same. */
-function canStart({ status, wasLive }: GateFacts): boolean {
-  return status === "ready" || status === "stopped" || (wasLive && UNDER_WAY.includes(status));
+function canStart({ status, wasLive, isRequested = false }: GateFacts): boolean {
+  return (
+    status === "ready" || status === "stopped" || ((wasLive || isRequested) && UNDER_WAY.includes(status))
+  );
 }
 
 function notStartable(status: DeploymentStatus): string {

@@ -23,9 +23,10 @@ export async function beginAgainAfterUpdate(core: Core, invocationId: string): P
   const restart = { kind: "restart", id, newId, fromCommand: 0, deployment: undefined } as const;
   const outcome = await engine.propose(restart);
   if (!outcome.ok) throw new Error(`${target.service} ${target.key} cannot begin again: ${outcome.code}`);
-  await core.database.change((change) =>
-    change.updateTable("deployment").set({ invocationId: newId }).where("invocationId", "=", id).execute(),
-  );
+  await core.database.change(async (change) => {
+    for (const table of ["deployment", "request"] as const)
+      await change.updateTable(table).set({ invocationId: newId }).where("invocationId", "=", id).execute();
+  });
   return true;
 }
 

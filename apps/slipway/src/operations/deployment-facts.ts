@@ -1,4 +1,5 @@
 import type { Reader } from "../database/database.ts";
+import { requestsToStart } from "../database/requests.ts";
 import { wayBack } from "../model/activation.ts";
 import { UNDER_WAY } from "../model/deployment-status.ts";
 import type { GateFacts } from "../model/gate.ts";
@@ -27,6 +28,7 @@ export async function factsOf(
     isLive,
     isHeld: row.heldUpTo !== null,
     hasEarlier: isLive && (await previousOf(reader, row.environmentId)) !== undefined,
+    isRequested: (await requestsToStart(reader, deployment)).length > 0,
     isProjectDeleted: row.deletionId !== null,
   };
 }

@@ -4,6 +4,7 @@ import { recordDeed } from "../database/audit.ts";
 import type { Change } from "../database/database.ts";
 import { appendEvent } from "../database/event-log.ts";
 import { linksFor } from "../database/links.ts";
+import { endRequests, requestsToStart } from "../database/requests.ts";
 import { transition, type DeploymentFailure } from "../database/transition.ts";
 import { variablesOf } from "../database/variables-of.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
@@ -167,7 +168,7 @@ export class Deployments {
     }
   }
 
-  /** Cancels a deployment that is under way. Whatever runs of it ends. */
+  /** Cancels a deployment in flight, or the rollback, promotion or restart that is starting it. Instances that were starting stop. */
   async cancel(id: string, actor: string): Promise<void> {
     const { database, clock, desired, engine } = this.#core;
     const message = `${actor} cancelled it.`;
@@ -179,10 +180,19 @@ export class Deployments {
         .where("id", "=", id)
         .executeTakeFirst();
       if (found === undefined) throw new RefusedError("not_found", `There is no deployment ${id}.`);
-      const wanted = { deployment: id, from: UNDER_WAY, to: "cancelled", at: clock.now(), failure } as const;
+      const at = clock.now();
+      const requests = await requestsToStart(change, id);
+      if (requests.length > 0 || (found.liveAt !== null && UNDER_WAY.includes(found.status))) {
+        await endRequests(change, requests, "cancelled");
+        await transition(change, { deployment: id, from: ["deploying", "verifying"], to: "stopped", at });
+        await recordDeed(change, { at, actor, action: "cancel", target: id });
+        return { invocationId: null };
+      }
+      await endRequests(change, [{ id }], "cancelled");
+      const wanted = { deployment: id, from: UNDER_WAY, to: "cancelled", at, failure } as const;
       if (found.liveAt === null && (await transition(change, wanted))) {
         const isDeed = found.status !== "cancelled";
-        if (isDeed) await recordDeed(change, { at: wanted.at, actor, action: "cancel", target: id });
+        if (isDeed) await recordDeed(change, { at, actor, action: "cancel", target: id });
         return found;
       }
       const why = isFinal(found.status) ? `it has ${found.status} already` : `it is ${found.status}`;

@@ -1,20 +1,20 @@
 import { randomUUID } from "node:crypto";
 
-import { stopUnvisited, type Activation, type ActivationRequest } from "../database/activate.ts";
+import { stopUnvisited, type Activation } from "../database/activate.ts";
 import { nameOfEnvironment, recordDeed } from "../database/audit.ts";
 import type { Reader } from "../database/database.ts";
 import { appendEvent } from "../database/event-log.ts";
+import { acceptRequest, overruleEarlier, type NewRequest } from "../database/requests.ts";
 import { obstacle, type DeploymentAction } from "../model/gate.ts";
 import { PRODUCTION } from "../model/production.ts";
 import { RefusedError, type Core } from "./core.ts";
 import { factsOf, previousOf } from "./deployment-facts.ts";
+import { submitRequest } from "./requests.ts";
 import { endAbandoned } from "./watch.ts";
 
 export interface Intent {
   readonly actor: string;
   readonly reason?: string;
-  /** The same id is the same switch, however often it is asked for. */
-  readonly id?: string;
 }
 
 /** Leads the visitors of environments to other deployments, stops them and starts them again. */
@@ -27,11 +27,8 @@ export class Environments {
 
   /** Leads the environment of a deployment to it. What had stopped is started first. */
   async promote(deployment: string, intent: Intent): Promise<Activation> {
-    const { environmentId, isLive, isHeld, status } = await this.#require("promote", deployment, [
-      "it is live already",
-    ]);
-    if (isLive && !isHeld && status === "ready") return { outcome: "unchanged", to: deployment };
-    return this.#activate(environmentId, { ...request(intent), kind: "promote", deployment });
+    const { environmentId } = await this.#require("promote", deployment, ["it is live already"]);
+    return this.#activate(environmentId, "promote", deployment, intent);
   }
 
   /**
@@ -55,7 +52,7 @@ export class Environments {
     const made =
       deployment === undefined
         ? undefined
-        : await this.#activate(environmentId, { ...request(intent), kind: "rollback", deployment, seen });
+        : await this.#activate(environmentId, "rollback", deployment, { ...intent, seen });
     if (made !== undefined && made.outcome !== "unchanged") return made;
     const now = (await liveOf(database.read, environmentId)) ?? live;
     if (made === undefined && now === seen)
@@ -65,13 +62,13 @@ export class Environments {
 
   /** Stops what is live. Visitors are told so. */
   async stop(environmentId: string, actor: string): Promise<void> {
-    const { engine, services } = this.#core;
-    await engine.call(services.environment.stop, environmentId, { actor });
+    const invocationId = await this.#submit({ environmentId, kind: "stop", deploymentId: null, actor });
+    await this.#core.engine.handle(invocationId).attach();
   }
 
   /** Ends an environment other than production, and deletes everything of it. The engine carries that out, also after a crash. */
   async removePreview(environmentId: string, actor: string): Promise<{ hasEnded(): Promise<boolean> }> {
-    const { database, engine, services } = this.#core;
+    const { database, engine } = this.#core;
     const row = await database.read
       .selectFrom("environment")
       .select("name")
@@ -81,7 +78,7 @@ export class Environments {
       throw new RefusedError("conflict", "Production ends with its project: delete that, or stop it.");
     // The removal waits until the end of each workflow is noted, which `Watch` does only every ten seconds.
     await endAbandoned(this.#core);
-    const { invocationId } = await engine.send(services.environment.remove, environmentId, actor);
+    const invocationId = await this.#submit({ environmentId, kind: "remove", deploymentId: null, actor });
     return {
       hasEnded: async () => {
         await endAbandoned(this.#core);
@@ -150,7 +147,7 @@ export class Environments {
   async wake(environmentId: string, intent: Intent): Promise<Activation> {
     const live = await liveOf(this.#core.database.read, environmentId);
     if (live === undefined) throw new RefusedError("conflict", "Nothing is live here.");
-    return this.#activate(environmentId, { ...request(intent), kind: "wake", deployment: live });
+    return this.#activate(environmentId, "wake", live, intent);
   }
 
   /** Somebody visits a live deployment that has stopped. However many come at once, it is started once. */
@@ -183,14 +180,47 @@ export class Environments {
     return facts;
   }
 
-  #activate(environment: string, wanted: ActivationRequest): Promise<Activation> {
-    const { engine, services } = this.#core;
-    return engine.call(services.environment.activate, environment, wanted);
+  async #submit(wanted: Omit<NewRequest, "id">): Promise<string> {
+    const { database, clock } = this.#core;
+    const id = await database.change((change) =>
+      acceptRequest(change, { ...wanted, id: randomUUID() }, clock.now()),
+    );
+    return submitRequest(this.#core, id);
   }
-}
 
-function request({ id, actor, reason }: Intent): Pick<ActivationRequest, "id" | "actor" | "reason"> {
-  return { id: id ?? randomUUID(), actor, ...(reason === undefined ? {} : { reason }) };
+  /** Accepts the request, which fixes its position, and waits for its result. */
+  async #activate(
+    environmentId: string,
+    kind: "promote" | "rollback" | "wake",
+    deployment: string,
+    { actor, reason, seen }: Intent & { readonly seen?: string },
+  ): Promise<Activation> {
+    const { database, clock, engine } = this.#core;
+    const own = randomUUID();
+    const id = await database.change(async (change) => {
+      const row = await change
+        .selectFrom("environment")
+        .leftJoin("deployment", "deployment.id", "environment.liveId")
+        .select(["liveId", "heldUpTo", "latestNumber", "isStopped", "deployment.status"])
+        .where("environment.id", "=", environmentId)
+        .executeTakeFirstOrThrow();
+      if (seen !== undefined && row.liveId !== seen) return undefined;
+      const isLive = row.liveId === deployment;
+      if (kind === "wake" && isLive && row.status === "ready" && row.isStopped === 0) return undefined;
+      if (isLive && (kind === "rollback" || (kind === "promote" && row.heldUpTo === null))) {
+        // There is nothing to switch, but earlier requests must not switch away afterwards.
+        await overruleEarlier(change, environmentId, { afterNumber: row.latestNumber, sequence: Infinity });
+        return undefined;
+      }
+      const wanted = { id: own, environmentId, kind, deploymentId: deployment, actor };
+      return acceptRequest(change, { ...wanted, ...(reason !== undefined && { reason }) }, clock.now());
+    });
+    const unchanged = { outcome: "unchanged", to: deployment } as const;
+    if (id === undefined) return unchanged;
+    const made = await engine.handle<Activation | null>(await submitRequest(this.#core, id)).attach();
+    // Of identical concurrent requests, only the first reports the switch.
+    return made === null || (id !== own && made.outcome !== "superseded") ? unchanged : made;
+  }
 }
 
 async function liveOf(reader: Reader, environmentId: string): Promise<string | undefined> {

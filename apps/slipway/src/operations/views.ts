@@ -16,6 +16,7 @@ import { branchesOf, type Branch } from "./branches.ts";
 import type { Core } from "./core.ts";
 import { factsOf, historyOf } from "./deployment-facts.ts";
 import { findPlace, type Place } from "./places.ts";
+import { pendingViews, waitsFor, type RequestView } from "./request-views.ts";
 import { troubleOf, type WorkflowTrouble } from "./workflow-trouble.ts";
 
 export interface ProjectView {
@@ -49,6 +50,8 @@ export interface EnvironmentView {
   readonly isStopped: boolean;
   /** The deployment that its visitors wait for. What is live has ended for it, because both use the same files. */
   readonly awaited?: string;
+  /** Rollbacks, promotions and restarts in flight, oldest first. */
+  readonly requests?: readonly RequestView[];
   /** Set after a roll back: deployments up to this number do not go live by themselves. */
   readonly held?: {
     readonly upTo: number;
@@ -125,6 +128,8 @@ export interface DeploymentDetail extends DeploymentView {
    */
   readonly earlierProject?: string;
   readonly trouble?: WorkflowTrouble;
+  /** The other request that it is waiting for, and why. */
+  readonly waitsFor?: RequestView & { readonly for: "result" | "release" };
 }
 
 export interface StepView {
@@ -201,6 +206,7 @@ export class Views {
         ]),
       )
       .execute();
+    const requests = await pendingViews(database.read);
     return rows.map((row) => {
       const live = deployments.find(({ id }) => id === row.liveId);
       const latest = deployments.find(
@@ -219,6 +225,7 @@ export class Views {
         ...(notes.length === 0 ? {} : { notes }),
         ...given("live", row.liveId),
         ...given("awaited", row.replacingId),
+        ...given("requests", requests.get(row.id) ?? null),
         ...given("liveSince", live?.liveAt ?? null),
         ...(latest === undefined ? {} : { latest: this.#view(latest) }),
         ...(upTo === null ? {} : { held }),
@@ -306,6 +313,7 @@ export class Views {
       ...(againstLive === undefined ? {} : { againstLive }),
       ...(earlierProject === undefined ? {} : { earlierProject }),
       ...(trouble === undefined ? {} : { trouble }),
+      ...given("waitsFor", (await waitsFor(this.#core, row.environmentId, id)) ?? null),
     };
   }
 

@@ -1,3 +1,4 @@
+import { deleteRequest, pendingRequests, requestsToStart } from "../database/requests.ts";
 import { isFinal, UNDER_WAY } from "../model/deployment-status.ts";
 import { parsePlan } from "../model/plan.ts";
 import { PRODUCTION } from "../model/production.ts";
@@ -5,6 +6,7 @@ import { giveUp } from "../workflows/give-up.ts";
 import { commandsOf } from "../workflows/regions.ts";
 import type { Core } from "./core.ts";
 import { Deployments } from "./deployments.ts";
+import { recoverRequests } from "./requests.ts";
 import { deleteOld } from "./retention.ts";
 
 const INTERVAL_MS = 10_000;
@@ -41,6 +43,7 @@ export class Watch {
   async look(): Promise<void> {
     await this.#beginForgotten();
     await endAbandoned(this.#core);
+    await recoverRequests(this.#core);
     await this.#settleInterrupted();
     await this.#deleteOverdue();
     await this.#stopIdle();
@@ -63,7 +66,9 @@ export class Watch {
       .where("invocationId", "is", null)
       .where("createdAt", "<", clock.now() - INTERVAL_MS)
       .execute();
-    for (const { id } of rows) await new Deployments(this.#core).begin(id);
+    for (const { id } of rows)
+      if ((await requestsToStart(database.read, id)).length === 0)
+        await new Deployments(this.#core).begin(id);
   }
 
   /** The call waits until nobody else works on the environment, and is sent once for each of its states. */
@@ -116,7 +121,8 @@ export class Watch {
       .where("deployment.status", "=", "ready")
       .execute();
     for (const { id, label, plan, liveAt, live } of rows) {
-      if (commandsOf(regions, live).length > 0) continue;
+      if (commandsOf(regions, live).length > 0 || (await pendingRequests(database.read, id)).length > 0)
+        continue;
       const idleMs = parsePlan(plan)?.settings.idleStopMs ?? Number.POSITIVE_INFINITY;
       const latest = Math.max(liveAt ?? 0, edge.lastVisit(`${label}.${baseDomain}`) ?? 0);
       if (clock.now() - latest < idleMs) continue;
@@ -142,12 +148,18 @@ export async function endAbandoned(core: Core): Promise<void> {
       if (isFinal(status) && isUnaware) await engine.handle(invocationId ?? "").cancel();
       continue;
     }
-    if (liveAt === null && UNDER_WAY.includes(status)) {
+    // A promotion may be starting a deployment that was held.
+    if (
+      liveAt === null &&
+      UNDER_WAY.includes(status) &&
+      (await requestsToStart(database.read, id)).length === 0
+    ) {
       const message = "Its workflow was ended from outside, for example by an operator.";
       await giveUp(core, id, { code: "engine_killed", message });
     }
-    await database.change((change) =>
-      change.updateTable("deployment").set({ invocationId: null }).where("id", "=", id).execute(),
-    );
+    await database.change(async (change) => {
+      await change.updateTable("deployment").set({ invocationId: null }).where("id", "=", id).execute();
+      await deleteRequest(change, id, core.clock.now());
+    });
   }
 }

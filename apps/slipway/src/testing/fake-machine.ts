@@ -49,6 +49,12 @@ export class FakeRegion implements Region {
   readonly history: (readonly string[])[] = [];
   /** Release commands that fail. */
   readonly failingReleases = new Set<string>();
+  /** Deployments whose release commands run until they are aborted or removed from this set. */
+  readonly hangingReleases = new Set<string>();
+  /** Deployments whose release commands are running. */
+  readonly releasing = new Set<string>();
+  /** The highest number of release commands that ran concurrently. */
+  concurrentReleasesMax = 0;
   /** Commands that run until the test ends them. */
   readonly commands = new Set<{
     readonly deployment: string;
@@ -92,7 +98,7 @@ export class FakeRegion implements Region {
     this.changed();
   }
 
-  /** After changing `slow` or `broken`. */
+  /** After changing `slow`, `broken` or `hangingReleases`. */
   changed(): void {
     for (const look of this.#waiting) look();
   }
@@ -134,10 +140,24 @@ export class FakeRegion implements Region {
     return () => undefined;
   }
 
-  runOnce({ deployment }: InstanceSpec, command: string): Promise<void> {
+  async runOnce({ deployment }: InstanceSpec, command: string, signal: AbortSignal): Promise<void> {
     this.releases.push(`${deployment}: ${command}`);
-    if (!this.failingReleases.has(command)) return Promise.resolve();
-    return Promise.reject(new TerminalError(`${command} failed`, { code: "release_failed" }));
+    this.releasing.add(deployment);
+    this.concurrentReleasesMax = Math.max(this.concurrentReleasesMax, this.releasing.size);
+    await new Promise<void>((resolve) => {
+      const look = (): void => {
+        if (this.hangingReleases.has(deployment) && !signal.aborted) return;
+        this.#waiting.delete(look);
+        resolve();
+      };
+      this.#waiting.add(look);
+      signal.addEventListener("abort", look, { once: true });
+      look();
+    });
+    this.releasing.delete(deployment);
+    signal.throwIfAborted();
+    if (this.failingReleases.has(command))
+      throw new TerminalError(`${command} failed`, { code: "release_failed" });
   }
 
   startCommand(deployment: string): Promise<RunningCommand | undefined> {
@@ -316,10 +336,11 @@ export interface FakeMachine extends Machine {
   readonly found: Map<string, Tree>;
 }
 
-/** `now` is the time of the engine. */
+/** `now` is the time of the engine, and `after` sets a timer on its clock. */
 export async function fakeMachine(
   now: () => number,
   dialect: Dialect = sqliteDialect(":memory:"),
+  after: (ms: number, wake: () => void) => () => void = () => () => undefined,
 ): Promise<FakeMachine> {
   const removed: string[] = [];
   const found = new Map<string, Tree>();
@@ -343,7 +364,17 @@ export async function fakeMachine(
     certificates: new FakeCertificates(),
     baseDomain,
     desired: new DesiredState({ database, secrets, regions, edge, baseDomain, onWarning }),
-    clock: { now, sleep: () => Promise.reject(new Error("nobody sleeps here")) },
+    clock: {
+      now,
+      sleep: (ms, signal) =>
+        new Promise((resolve, reject) => {
+          const clear = after(ms, resolve);
+          signal?.addEventListener("abort", () => {
+            clear();
+            reject(signal.reason as Error);
+          });
+        }),
+    },
     builder: new FakeBuilder(),
     images: {
       canRun: false,

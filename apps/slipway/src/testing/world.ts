@@ -31,9 +31,13 @@ export class World implements AsyncDisposable {
   static async open(dialect?: Dialect): Promise<World> {
     let now = (): number => 0;
     const statements = { count: 0 };
-    const machine = await fakeMachine(() => now(), dialect && counting(dialect, statements));
+    const machine = await fakeMachine(
+      () => now(),
+      dialect && counting(dialect, statements),
+      (ms, wake) => engine.clock.after(ms, wake),
+    );
     const services = defineServices(machine);
-    const engine = await createTestEngine({ services: servablesOf(services) });
+    const engine: TestEngine = await createTestEngine({ services: servablesOf(services) });
     now = () => engine.clock.now();
     const world = new World(machine, services, engine);
     if (dialect !== undefined) world.#statements = statements;

@@ -53,7 +53,9 @@ export function endReport(detail: DeploymentDetail, facts: EndFacts, style: Styl
   }
   if (status === "ready" || status === "stopped") {
     const why =
-      liveAt === undefined ? "its environment was rolled back meanwhile" : "something newer is live";
+      liveAt === undefined
+        ? "its environment was rolled back, promoted or stopped meanwhile"
+        : "something newer is live";
     return `${green("✓")} ${bold(id)} is built, and not live: ${why}.\n    to make it live   ${command(`promote ${id}`)}`;
   }
   const { message, lines, hint } = failure ?? { message: "", lines: [], hint: "" };

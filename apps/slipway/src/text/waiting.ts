@@ -1,9 +1,12 @@
+import type { RequestView } from "../operations/request-views.ts";
 import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
 import { formatWhen } from "./elapsed.ts";
 
 /** Why a deployment does not go on at this moment, in one sentence. Undefined if it has ended. */
 export function waitingReason(detail: DeploymentDetail, now: number): string | undefined {
   const { status, trouble, queuePlace, liveAt, environment } = detail;
+  const forRequest = waitForRequest(detail);
+  if (forRequest !== undefined) return forRequest;
   const forImage = waitForImage(detail);
   if (forImage !== undefined) return forImage;
   if (trouble !== undefined) {
@@ -37,6 +40,26 @@ export function waitingReason(detail: DeploymentDetail, now: number): string | u
     case "superseded":
       return undefined;
   }
+}
+
+/** "rollback to shop-1a2b3c4d". */
+export function requestText({ kind, deployment = "" }: RequestView): string {
+  return {
+    deploy: `deployment ${deployment}`,
+    rollback: `rollback to ${deployment}`,
+    promote: `promotion of ${deployment}`,
+    wake: `restart of ${deployment}`,
+    stop: "stop of the environment",
+    remove: "removal of the environment",
+  }[kind];
+}
+
+/** Undefined unless another request keeps the deployment from starting. */
+export function waitForRequest({ waitsFor }: DeploymentDetail): string | undefined {
+  if (waitsFor === undefined) return undefined;
+  return waitsFor.for === "release"
+    ? `waits for the release command of ${waitsFor.deployment} to finish or be stopped`
+    : `waits for a later request (${requestText(waitsFor)}), and resumes if that fails`;
 }
 
 /** Undefined unless it does. A registry or the container engine may be gone, which is no failure of Slipway. */

@@ -1,7 +1,10 @@
-import { reasonOf } from "@holdfast/protocol";
-import { TerminalError, type Context, type RetryOptions } from "@holdfast/sdk";
+import { once } from "node:events";
 
-import type { Reader } from "../database/database.ts";
+import { reasonOf } from "@holdfast/protocol";
+import { TerminalError, type Context, type RetryOptions, type StepContext } from "@holdfast/sdk";
+
+import type { Change, Reader } from "../database/database.ts";
+import { earlierStarts, findRequest, suspendStart, updateRequest } from "../database/requests.ts";
 import { transition } from "../database/transition.ts";
 import { RUNNING } from "../model/deployment-status.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
@@ -9,7 +12,9 @@ import type { Address, Region } from "../model/interfaces/region.ts";
 import { clusterTermsOf, ownCommand, parsePlan, termsOf, type Plan } from "../model/plan.ts";
 import { readVariables } from "./desired-state.ts";
 import { shownStep, type Machine } from "./machine.ts";
-import { regionNamed } from "./regions.ts";
+import { isInterruption, requireFirst, standing, whileFirst, type Claim } from "./precedence.ts";
+import { regionNamed, untilAbandonedStopped } from "./regions.ts";
+import { inReleaseTurn, type RunCommand } from "./release-turn.ts";
 import { STORE_RETRY, storeFailure, waitingForStore } from "./store-patience.ts";
 
 const VISIT_RETRY: RetryOptions = { attempts: 5, initial: "100ms", max: "1s" };
@@ -20,6 +25,8 @@ export const UNPACK_RETRY: RetryOptions = { attempts: PULL_ATTEMPTS_MAX, max: "1
 /** For the request alone. As a limit of the step, it would also count the wait for a database that is away. */
 const VISIT_MS = 60_000;
 const STATUS_SERVER_ERROR = 500;
+/** A start that takes longer may lack room that an earlier start is using, such as a cluster's quota. Earlier starts then yield. */
+const CONCURRENT_START_MS = 30_000;
 
 interface Facts {
   readonly plan: Plan;
@@ -31,37 +38,60 @@ interface Facts {
 
 /**
  * Starts a deployment, and resolves when it is healthy and its front page answers. Nobody but Slipway has visited it by then. The
- * caller gives it up if this fails.
+ * caller calls `standDown` if this fails or is interrupted.
  */
-export async function bringUp(ctx: Context, machine: Machine, deployment: string): Promise<void> {
-  const facts = await ctx.run(`look at ${deployment}`, () => factsOf(machine, deployment));
+export async function bringUp(ctx: Context, machine: Machine, claim: Claim): Promise<void> {
+  const { deployment } = claim.request;
+  const facts = await ctx.run(`look at ${deployment}`, () => factsOf(machine, claim));
   const { plan } = facts;
-  if (facts.isFirstTime && plan.release !== undefined) await release(ctx, machine, deployment, facts);
+  if (facts.isFirstTime && plan.release !== undefined) {
+    await inReleaseTurn(ctx, machine, claim, plan.settings.releaseGraceMs, (run) =>
+      release(ctx, machine, deployment, facts, run),
+    );
+  }
   const describe = (): string => plan.regions.join(", ");
-  await shownStep(ctx, machine, { deployment, name: "start", retry: UNPACK_RETRY, describe }, ({ attempt }) =>
-    start(machine, deployment, attempt),
+  await shownStep(ctx, machine, { deployment, name: "start", retry: UNPACK_RETRY, describe }, (step) =>
+    start(machine, claim, step),
   );
-  await untilHealthy(ctx, machine, deployment, plan);
-  await visit(ctx, machine, deployment, facts.host);
+  await untilHealthy(ctx, machine, claim, plan);
+  await visit(ctx, machine, claim, facts.host);
 }
 
-async function factsOf({ database, baseDomain, instancesMax }: Machine, deployment: string): Promise<Facts> {
+async function factsOf({ database, baseDomain, instancesMax }: Machine, { request }: Claim): Promise<Facts> {
+  const { deployment } = request;
   const row = await database.read
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")
-    .select(["deployment.plan", "deployment.status", "environment.label", "environment.id"])
+    .select(["deployment.plan", "deployment.liveAt", "environment.label", "environment.id"])
     .where("deployment.id", "=", deployment)
     .executeTakeFirst();
   const plan = parsePlan(row?.plan ?? null);
   if (row === undefined || plan === undefined) throw gone(deployment);
-  const isFirstTime = row.status === "queued" || row.status === "building";
+  const released = await database.read
+    .selectFrom("step")
+    .select("attempt")
+    .where("deploymentId", "=", deployment)
+    .where("name", "=", "release")
+    .where("status", "=", "done")
+    .executeTakeFirst();
+  const isFirstTime = row.liveAt === null && released === undefined;
   // `start` looks, too. But what a release command changes stays changed, so it should not run for nothing.
-  if (isFirstTime && plan.release !== undefined) await assertRoom(database.read, deployment, instancesMax);
+  if (isFirstTime && plan.release !== undefined) {
+    const yielding = (await earlierStarts(database.read, request.id)).map((each) => each.deployment);
+    const lack = await lackOfRoom(database.read, deployment, instancesMax, yielding);
+    if (lack !== undefined) throw lack;
+  }
   return { plan, host: `${row.label}.${baseDomain}`, environment: row.id, isFirstTime };
 }
 
 /** Runs, for example, the migrations of a new version. If it fails, the version before goes on. */
-function release(ctx: Context, machine: Machine, deployment: string, facts: Facts): Promise<void> {
+function release(
+  ctx: Context,
+  machine: Machine,
+  deployment: string,
+  facts: Facts,
+  run: RunCommand,
+): Promise<void> {
   const { plan, host, environment } = facts;
   const { release: command = "", artifact, start: startCommand, folder } = plan;
   return shownStep(
@@ -74,30 +104,32 @@ function release(ctx: Context, machine: Machine, deployment: string, facts: Fact
       retry: { attempts: 1 },
       describe: () => ownCommand(command),
     },
-    async ({ signal }) => {
-      const row = await machine.database.read
-        .selectFrom("deployment")
-        .innerJoin("environment", "environment.id", "deployment.environmentId")
-        .innerJoin("project", "project.id", "environment.projectId")
-        .select(["deployment.variables", "project.name as project", "environment.name as environment"])
-        .where("deployment.id", "=", deployment)
-        .executeTakeFirstOrThrow();
-      await unpack(machine, deployment, PULL_ATTEMPTS_MAX);
-      const region = regionNamed(machine.regions, plan.regions[0] ?? "");
-      if (region.takes === "images") await machine.desired.apply(); // So that it keeps the outcome until it is recorded here.
-      const own = readVariables(machine.secrets, row.variables, environment);
-      // It may compile something, such as the migration itself.
-      await machine.caches.use((caches) => {
-        const variables = plan.image === undefined ? { ...caches, ...own } : own;
-        const spec = { deployment, host, artifact, start: startCommand, variables, files: environment };
-        const place = { ...(folder === undefined ? {} : { folder }), ...imageOf(plan) };
-        return region.runOnce(
-          { ...spec, ...place, ...termsOf(plan), ...clusterTermsOf(plan, row) },
-          command,
-          signal,
-        );
-      });
-    },
+    (step) =>
+      run(step.signal, async (signal) => {
+        const row = await machine.database.read
+          .selectFrom("deployment")
+          .innerJoin("environment", "environment.id", "deployment.environmentId")
+          .innerJoin("project", "project.id", "environment.projectId")
+          .select(["deployment.variables", "project.name as project", "environment.name as environment"])
+          .where("deployment.id", "=", deployment)
+          .executeTakeFirstOrThrow();
+        await Promise.race([unpack(machine, deployment, PULL_ATTEMPTS_MAX), once(signal, "abort")]);
+        signal.throwIfAborted();
+        const region = regionNamed(machine.regions, plan.regions[0] ?? "");
+        if (region.takes === "images") await machine.desired.apply(); // So that it keeps the outcome until it is recorded here.
+        const own = readVariables(machine.secrets, row.variables, environment);
+        // It may compile something, such as the migration itself.
+        await machine.caches.use((caches) => {
+          const variables = plan.image === undefined ? { ...caches, ...own } : own;
+          const spec = { deployment, host, artifact, start: startCommand, variables, files: environment };
+          const place = { ...(folder === undefined ? {} : { folder }), ...imageOf(plan) };
+          return region.runOnce(
+            { ...spec, ...place, ...termsOf(plan), ...clusterTermsOf(plan, row) },
+            command,
+            signal,
+          );
+        });
+      }),
   );
 }
 
@@ -148,11 +180,17 @@ async function prepare({ database, regions }: Machine, deployment: string, attem
 }
 
 /** From here on its instances are wanted, if there is room for them. */
-async function start(machine: Machine, deployment: string, attempt: number): Promise<void> {
-  const { database, clock, desired, instancesMax } = machine;
-  await unpack(machine, deployment, attempt); // Before, because the time to become healthy is limited.
+async function start(machine: Machine, claim: Claim, { attempt, signal }: StepContext): Promise<void> {
+  const { database, clock, desired } = machine;
+  const { deployment } = claim.request;
+  // Before, because the time to become healthy is limited.
+  await whileFirst(machine, claim, signal, async () => {
+    await unpack(machine, deployment, attempt);
+    await untilAbandonedStopped(machine, claim.environment, deployment);
+  });
   await database.change(async (change) => {
-    await assertRoom(change, deployment, instancesMax);
+    requireFirst(await standing(machine, claim, change));
+    await claimRoom(change, machine, claim);
     const { status } = await change
       .selectFrom("deployment")
       .select("status")
@@ -170,13 +208,34 @@ async function start(machine: Machine, deployment: string, attempt: number): Pro
   await desired.apply();
 }
 
-/** In the same transaction as the start: of two that fit only alone, one is refused. */
-async function assertRoom(reader: Reader, deployment: string, instancesMax: number): Promise<void> {
+/** Runs in the transaction of the start, so that two deployments cannot take the same room. Earlier starts in the environment yield theirs. */
+async function claimRoom(
+  change: Change,
+  { clock, instancesMax }: Machine,
+  { request }: Claim,
+): Promise<void> {
+  const { id, kind, deployment } = request;
+  const now = clock.now();
+  const isFull = (await lackOfRoom(change, deployment, instancesMax)) !== undefined;
+  if (isFull) for (const earlier of await earlierStarts(change, id)) await suspendStart(change, earlier, now);
+  const lack = isFull ? await lackOfRoom(change, deployment, instancesMax) : undefined;
+  if (lack !== undefined) throw lack;
+  if (kind !== "deploy") return;
+  const claimsAt = (await findRequest(change, id))?.claimsAt ?? now + CONCURRENT_START_MS;
+  await updateRequest(change, id, { claimsAt: isFull ? now : claimsAt });
+}
+
+async function lackOfRoom(
+  reader: Reader,
+  deployment: string,
+  instancesMax: number,
+  ignored: readonly string[] = [],
+): Promise<TerminalError | undefined> {
   const others = await reader
     .selectFrom("deployment")
     .select(({ fn }) => fn.sum<number | null>("instances").as("sum"))
     .where("status", "in", RUNNING)
-    .where("id", "!=", deployment)
+    .where("id", "not in", [deployment, ...ignored])
     .executeTakeFirstOrThrow();
   const { instances } = await reader
     .selectFrom("deployment")
@@ -184,15 +243,16 @@ async function assertRoom(reader: Reader, deployment: string, instancesMax: numb
     .where("id", "=", deployment)
     .executeTakeFirstOrThrow();
   const running = Number(others.sum ?? 0);
-  if (running + instances <= instancesMax) return;
-  throw new TerminalError(
+  if (running + instances <= instancesMax) return undefined;
+  return new TerminalError(
     `${deployment} needs ${instances} instances. ${running} run already, and ${instancesMax} are allowed on this machine.`,
     { code: "quota_exceeded", status: 409 },
   );
 }
 
 /** All regions at once. With "all but one", one of them may come later: its region goes on trying. */
-async function untilHealthy(ctx: Context, machine: Machine, deployment: string, plan: Plan): Promise<void> {
+async function untilHealthy(ctx: Context, machine: Machine, claim: Claim, plan: Plan): Promise<void> {
+  const { deployment } = claim.request;
   const failuresMax = plan.settings.ready === "all but one" && plan.regions.length > 1 ? 1 : 0;
   let failures = 0;
   const waits = plan.regions.map(async (name) => {
@@ -202,15 +262,14 @@ async function untilHealthy(ctx: Context, machine: Machine, deployment: string, 
         (other) => other === name || isServedIn(regionNamed(machine.regions, other), deployment),
       );
     try {
-      await shownStep(
-        ctx,
-        machine,
-        { deployment, name: `healthy ${name}`, describe: addressText },
-        ({ signal }) => regionNamed(machine.regions, name).whenHealthy(deployment, signal, isDispensable),
+      await shownStep(ctx, machine, { deployment, name: `healthy ${name}`, describe: addressText }, (step) =>
+        whileFirst(machine, claim, step.signal, (signal) =>
+          regionNamed(machine.regions, name).whenHealthy(deployment, signal, isDispensable),
+        ),
       );
     } catch (error) {
       failures += 1;
-      if (failures > failuresMax || !(error instanceof TerminalError)) throw error;
+      if (failures > failuresMax || isInterruption(error) || !(error instanceof TerminalError)) throw error;
     }
   });
   await Promise.all(waits);
@@ -225,7 +284,8 @@ function addressText({ host, port }: Address): string {
 }
 
 /** Asks for the front page as a visitor does: through the edge, by the host name, but before the host name leads there. */
-function visit(ctx: Context, machine: Machine, deployment: string, host: string): Promise<number> {
+function visit(ctx: Context, machine: Machine, claim: Claim, host: string): Promise<number> {
+  const { deployment } = claim.request;
   const { clock, database, edge } = machine;
   return shownStep(
     ctx,
@@ -236,25 +296,26 @@ function visit(ctx: Context, machine: Machine, deployment: string, host: string)
       retry: VISIT_RETRY,
       describe: (status) => `http://${host} answers ${status}`,
     },
-    async ({ signal, attempt }) => {
-      const isFine = await database.change((change) =>
-        transition(change, { deployment, from: ["deploying"], to: "verifying", at: clock.now() }),
-      );
-      if (!isFine && !(await isReady(machine, deployment))) throw gone(deployment);
-      const limit = AbortSignal.timeout(VISIT_MS);
-      const { status } = await edge
-        .visit(host, AbortSignal.any([signal, limit]), deployment)
-        .catch((error: unknown) => {
-          throw limit.aborted
-            ? new Error(`The front page of ${deployment} has not answered within a minute.`)
-            : error;
-        });
-      if (status < STATUS_SERVER_ERROR) return status;
-      const message = `The front page of ${deployment} answers ${status}, so nobody was sent there.`;
-      if (attempt === VISIT_RETRY.attempts)
-        throw new TerminalError(message, { code: "smoke_failed", status: 422 });
-      throw new Error(message);
-    },
+    ({ signal: cancelled, attempt }) =>
+      whileFirst(machine, claim, cancelled, async (signal) => {
+        const isFine = await database.change((change) =>
+          transition(change, { deployment, from: ["deploying"], to: "verifying", at: clock.now() }),
+        );
+        if (!isFine && !(await isReady(machine, deployment))) throw gone(deployment);
+        const limit = AbortSignal.timeout(VISIT_MS);
+        const { status } = await edge
+          .visit(host, AbortSignal.any([signal, limit]), deployment)
+          .catch((error: unknown) => {
+            throw limit.aborted
+              ? new Error(`The front page of ${deployment} has not answered within a minute.`)
+              : error;
+          });
+        if (status < STATUS_SERVER_ERROR) return status;
+        const message = `The front page of ${deployment} answers ${status}, so nobody was sent there.`;
+        if (attempt === VISIT_RETRY.attempts)
+          throw new TerminalError(message, { code: "smoke_failed", status: 422 });
+        throw new Error(message);
+      }),
   );
 }
 

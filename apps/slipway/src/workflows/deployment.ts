@@ -12,14 +12,13 @@ import { shownFiles, type Tree } from "../model/interfaces/tree-store.ts";
 import { parsePlan } from "../model/plan.ts";
 import { PRODUCTION } from "../model/production.ts";
 import { adoptImage } from "./adopt-image.ts";
-import { bringUp, fetchArtifact, unpack, UNPACK_RETRY } from "./bring-up.ts";
+import { fetchArtifact, unpack, UNPACK_RETRY } from "./bring-up.ts";
 import { advance, notePlan } from "./deployment-rows.ts";
 import { readVariables } from "./desired-state.ts";
 import { failureOf, giveUp } from "./give-up.ts";
 import { refuseLeavingFiles } from "./leaving-files.ts";
 import { shownStep, type Machine } from "./machine.ts";
-import { environmentActivate } from "./references.ts";
-import { hasToEndFirst } from "./regions.ts";
+import { carryOut, finishRequest } from "./request.ts";
 import { STORE_RETRY, waitingForStore } from "./store-patience.ts";
 
 export interface DeployRequest {
@@ -31,7 +30,7 @@ export interface DeployResult {
   /** Host name of its environment. */
   readonly host: string;
   readonly artifact: string;
-  /** "held": it is ready, and has to be promoted, because its environment was rolled back meanwhile. */
+  /** "held": it is ready, and has to be promoted, because a rollback, promotion or stop was requested after it. */
   readonly outcome: "live" | "held";
   /** The deployment that was live before. */
   readonly previous?: string;
@@ -57,11 +56,12 @@ export function defineDeployment(machine: Machine) {
     "deployment",
     { input: deployRequest, key: ({ deployment }) => deployment, promises: { uploaded: uploadedTree } },
     async (ctx, { deployment }): Promise<DeployResult> => {
+      let entered: string | undefined;
       try {
         const source = await ctx.run("look for the source", () => holdSource(machine, deployment));
         if (source === false) await awaitSource(ctx, machine, deployment);
         await (source === "image" ? adoptImage : build)(ctx, machine, deployment);
-        const { environment, host, artifact, isBeside, hasImage, hasBucket } = await ctx.run("look", () =>
+        const { environment, host, artifact, hasImage, hasBucket } = await ctx.run("look", () =>
           placeOf(machine, deployment),
         );
         // Before the environment is asked: while a registry or the store is gone, that stays free for a roll back.
@@ -76,21 +76,22 @@ export function defineDeployment(machine: Machine) {
             },
           );
         } else if (hasBucket) await fetchArtifact(ctx, machine, deployment, artifact);
-        // Beside the live version, so that a slow start keeps nobody from switching. Versions that keep files start one after another.
-        if (isBeside) await bringUp(ctx, machine, deployment);
+        entered = environment;
         const request: ActivationRequest = {
           id: deployment,
           kind: "deploy",
           deployment,
           actor: "deployment",
         };
-        const { outcome, from } = await ctx.call(environmentActivate, environment, request);
+        const { outcome, from } = await carryOut(ctx, machine, environment, request);
         if (outcome === "superseded") throw superseded(deployment);
         const previous = from === undefined || from === deployment ? {} : { previous: from };
         return { deployment, host, artifact, outcome: outcome === "held" ? "held" : "live", ...previous };
       } catch (error) {
         await ctx.run("give up", () => giveUp(machine, deployment, failureOf(error)));
         throw error;
+      } finally {
+        if (entered !== undefined) await finishRequest(ctx, machine, entered, deployment);
       }
     },
   );
@@ -202,15 +203,14 @@ function describeBuild({ artifact, image, isCached, warnings }: Built): string {
   return warnings === undefined ? built : `${built}. ${warnings.join(" ")}`;
 }
 
-/** Where it goes, and whether it can start while the live version runs. Earlier journals lack what calls for a pull or a fetch. */
-async function placeOf({ database, regions, baseDomain, hasBucket }: Machine, deployment: string) {
+/** Where it goes. Earlier journals lack what calls for a pull or a fetch. */
+async function placeOf({ database, baseDomain, hasBucket }: Machine, deployment: string) {
   const row = await database.read
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")
-    .select(["environment.id", "environment.label", "environment.liveId", "deployment.plan"])
+    .select(["environment.id", "environment.label", "deployment.plan"])
     .where("deployment.id", "=", deployment)
     .executeTakeFirstOrThrow();
-  const { liveId } = row;
   const plan = parsePlan(row.plan);
   return {
     environment: row.id,
@@ -218,7 +218,6 @@ async function placeOf({ database, regions, baseDomain, hasBucket }: Machine, de
     artifact: plan?.artifact ?? "",
     hasImage: plan?.image !== undefined,
     hasBucket,
-    isBeside: liveId === null || !(await hasToEndFirst(regions, liveId, plan)),
   };
 }
 

@@ -75,7 +75,22 @@ export class DesiredState {
     const rows = await read
       .selectFrom("deployment")
       .select("id")
-      .where("status", "in", ["queued", "building"])
+      .where((where) =>
+        where.or([
+          where("status", "in", ["queued", "building"]),
+          // A deployment that was held runs its release command when it is promoted.
+          where(
+            "id",
+            "in",
+            where
+              .selectFrom("request")
+              .select("deploymentId")
+              .where("releasingSince", "is not", null)
+              .where("kind", "!=", "deploy")
+              .where("endedAs", "is", null),
+          ),
+        ]),
+      )
       .execute();
     return rows.map(({ id }) => id);
   }

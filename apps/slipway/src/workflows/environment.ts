@@ -1,17 +1,18 @@
 import { CancelledError, object, TerminalError, type Duration, type ObjectContext } from "@holdfast/sdk";
 
-import { activate, foresee, type Activation, type ActivationRequest } from "../database/activate.ts";
+import { activate, interrupted, type Activation, type ActivationRequest } from "../database/activate.ts";
 import { nameOfEnvironment, recordDeed } from "../database/audit.ts";
+import { findRequest, overruleEarlier, requestsToStart } from "../database/requests.ts";
 import { transition } from "../database/transition.ts";
-import type { Decision } from "../model/activation.ts";
 import { RUNNING, type DeploymentStatus } from "../model/deployment-status.ts";
 import { bringUp, unpack, UNPACK_RETRY } from "./bring-up.ts";
-import { failureOf, giveUp } from "./give-up.ts";
+import { giveUp } from "./give-up.ts";
 import { storedPlan, windDown } from "./long-requests.ts";
 import { shownStep, type Machine } from "./machine.ts";
+import { isInterruption, requireFirst, standDown, standing, whileFirst, type Claim } from "./precedence.ts";
 import { deleteDeployment, deletePreview, endPreview, isWorkedOn } from "./preview.ts";
-import { retirementStop } from "./references.ts";
-import { hasToEndFirst, lacksCapacity } from "./regions.ts";
+import { retirementStop, type StoppedBy } from "./references.ts";
+import { hasToEndFirst, lacksCapacity, untilAbandonedStopped, untilStopped } from "./regions.ts";
 
 /** How long the last requests of a version may take while visitors wait for the next one. Long ones have had their time before. */
 const DRAIN_WHILE_HELD = "2s";
@@ -26,11 +27,8 @@ const CUT_OFF = { code: "engine_killed", message: "Its start was cut off." } as 
 
 const UP: readonly DeploymentStatus[] = ["verifying", "ready"];
 
-export type StoppedBy = "idle" | { readonly actor: string };
-
 /** An environment before a switch. */
 interface View {
-  readonly decision: Decision;
   /** The deployment runs, has been visited, and has enough instances for the traffic. */
   readonly isUp: boolean;
   /** The version that is live and keeps files: it has to end before the next one starts. */
@@ -44,24 +42,24 @@ interface View {
 
 /**
  * An environment of a project. Its handlers run one at a time, so no two switches of its visitors ever interleave, however many are
- * asked for at once.
+ * asked for at once. Every long step in them is interrupted when a later request needs the environment.
  */
 export function defineEnvironment(machine: Machine) {
   return object("environment", {
     /** Leads the environment's visitors to a deployment, which is started for that if it does not run. */
     activate: async (ctx, request: ActivationRequest): Promise<Activation> => {
+      const claim = { environment: ctx.key, request, isExclusive: true };
       for (let starts = 0; ; starts++) {
-        const view = await ctx.run("look", () => look(machine, ctx.key, request));
-        if (view.decision === "unchanged" && request.kind !== "wake")
-          return { outcome: "unchanged", to: request.deployment };
-        const isStart = view.decision === "switch" || request.kind === "wake";
-        if (isStart && (!view.isUp || view.ending !== undefined)) await replace(ctx, machine, request, view);
-        const activation = await switchVisitors(ctx, machine, request);
+        const view = await ctx.run("look", () => look(machine, claim));
+        if (!view.isUp || view.ending !== undefined) await replace(ctx, machine, claim, view);
+        const activation = await switchVisitors(ctx, machine, request).catch((error: unknown) =>
+          abandon(ctx, machine, claim, view, error),
+        );
         if (activation.outcome !== "not running") {
           await retire(ctx, machine, request, activation);
           return activation;
         }
-        if (starts === STARTS_MAX) throw unstable(request.deployment);
+        if (starts === STARTS_MAX) return abandon(ctx, machine, claim, view, unstable(request.deployment));
       }
     },
 
@@ -98,24 +96,34 @@ export function defineEnvironment(machine: Machine) {
   });
 }
 
-async function look(machine: Machine, environment: string, request: ActivationRequest): Promise<View> {
+async function look(machine: Machine, claim: Claim): Promise<View> {
   const { database, regions } = machine;
-  const decision = await foresee(database.read, environment, request);
+  const { environment, request } = claim;
+  const found = await standing(machine, claim);
+  if (found.state !== "first" && request.kind !== "wake") await standDown(machine, claim, interrupted());
+  requireFirst(found);
   const rows = await database.read
     .selectFrom("deployment")
-    .innerJoin("environment", "environment.id", "deployment.environmentId")
-    .select(["deployment.id", "deployment.status", "environment.liveId"])
-    .where("environment.id", "=", environment)
-    .where("deployment.status", "in", RUNNING)
+    .select(["id", "status"])
+    .where("environmentId", "=", environment)
+    .where("status", "in", RUNNING)
     .execute();
-  const target = rows.find(({ id }) => id === request.deployment);
-  const live = rows.find(({ id, liveId }) => id === liveId);
-  const isUp = target !== undefined && UP.includes(target.status) && !lacksCapacity(regions, target.id);
-  if (live === undefined || live.id === request.deployment) return { decision, isUp };
+  const { liveId, replacingId, isHandingOver } = await database.read
+    .selectFrom("environment")
+    .select(["liveId", "replacingId", "isHandingOver"])
+    .where("id", "=", environment)
+    .executeTakeFirstOrThrow();
+  const isUp =
+    rows.some(({ id, status }) => id === request.deployment && UP.includes(status)) &&
+    !lacksCapacity(regions, request.deployment);
+  if (liveId === null || liveId === request.deployment) return { isUp };
+  // An earlier request has begun to stop the live version, and has yielded. This one takes over from there.
+  const isBegun = replacingId !== null || isHandingOver === 1;
   const plan = await storedPlan(machine, request.deployment);
-  if (!(await hasToEndFirst(regions, live.id, plan))) return { decision, isUp };
-  const lingering = rows.filter(({ id, status }) => status === "ready" && id !== live.id).map(({ id }) => id);
-  return { decision, isUp, ending: live.id, lingering };
+  const isRunning = rows.some(({ id }) => id === liveId);
+  if (!isBegun && !(isRunning && (await hasToEndFirst(regions, liveId, plan)))) return { isUp };
+  const lingering = rows.filter(({ id, status }) => status === "ready" && id !== liveId).map(({ id }) => id);
+  return { isUp, ending: liveId, lingering };
 }
 
 function switchVisitors(
@@ -142,46 +150,63 @@ function describeSwitch({ outcome, from, to }: Activation): string {
  * Starts the deployment. If the live one keeps files, it ends first, after its long requests. If the new one then fails, the live one
  * is started again with its files, before this fails.
  */
-async function replace(
-  ctx: ObjectContext,
-  machine: Machine,
-  { deployment }: ActivationRequest,
-  { ending, lingering }: View,
-): Promise<void> {
+async function replace(ctx: ObjectContext, machine: Machine, claim: Claim, view: View): Promise<void> {
+  const { deployment } = claim.request;
+  const { ending, lingering } = view;
   try {
     if (ending !== undefined) {
       // While the live one still has its visitors.
-      await shownStep(ctx, machine, { deployment, name: "unpack", retry: UNPACK_RETRY }, ({ attempt }) =>
-        unpack(machine, deployment, attempt),
+      await shownStep(
+        ctx,
+        machine,
+        { deployment, name: "unpack", retry: UNPACK_RETRY },
+        ({ attempt, signal }) =>
+          whileFirst(machine, claim, signal, async () => {
+            await unpack(machine, deployment, attempt);
+            await untilAbandonedStopped(machine, ctx.key, deployment);
+          }),
       );
       if (lingering !== undefined) {
+        const handOver = { environment: ctx.key, next: deployment, live: ending, lingering };
         await shownStep(ctx, machine, { deployment, name: "long requests", describe: String }, (step) =>
-          windDown(machine, { environment: ctx.key, next: deployment, live: ending, lingering }, step),
+          whileFirst(machine, claim, step.signal, (signal) =>
+            windDown(machine, handOver, { signal, idempotencyKey: step.idempotencyKey }),
+          ),
         );
       }
-      await end(ctx, machine, deployment, ending, lingering ?? []);
+      await end(ctx, machine, claim, ending, lingering ?? []);
     }
-    await bringUp(ctx, machine, deployment);
+    await bringUp(ctx, machine, claim);
   } catch (error) {
-    await ctx.run(`give up ${deployment}`, async () => {
-      await giveUp(machine, deployment, failureOf(error));
-      if (ending !== undefined) await untilStopped(machine, deployment);
-    });
-    if (ending !== undefined) await revive(ctx, machine, ending);
-    throw error;
+    await abandon(ctx, machine, claim, view, error);
   }
+}
+
+/** Stops what the request has started, starts the live version again if that was stopped for it, and throws `error`. */
+async function abandon(
+  ctx: ObjectContext,
+  machine: Machine,
+  claim: Claim,
+  { ending }: View,
+  error: unknown,
+): Promise<never> {
+  await ctx.run(`give up ${claim.request.deployment}`, () => standDown(machine, claim, error));
+  if (ending !== undefined) await revive(ctx, machine, ending);
+  throw error;
 }
 
 /** Ends the live version for the next one. From the first step on, the next one is not wanted before this one is gone. */
 async function end(
   ctx: ObjectContext,
   machine: Machine,
-  next: string,
+  claim: Claim,
   ending: string,
   lingering: readonly string[],
 ): Promise<void> {
   const { database, desired } = machine;
+  const next = claim.request.deployment;
   await ctx.run("hold visitors", async () => {
+    requireFirst(await standing(machine, claim));
     await database.change((change) =>
       change
         .updateTable("environment")
@@ -196,10 +221,12 @@ async function end(
     ctx,
     machine,
     { deployment: next, name: "end", describe: () => `${ending}, whose visitors wait` },
-    async () => {
+    async ({ signal }) => {
       const all = [...lingering.filter((deployment) => deployment !== next), ending];
       for (const deployment of all) await stopReady(machine, deployment);
-      for (const deployment of all) await untilStopped(machine, deployment);
+      await whileFirst(machine, claim, signal, () =>
+        Promise.all(all.map((each) => untilStopped(machine, each))),
+      );
     },
   );
 }
@@ -228,6 +255,14 @@ async function closeEnvironment(
 ): Promise<string | null> {
   const live = await database.change(async (change) => {
     if (by !== "idle") {
+      const request = await findRequest(change, by.request ?? "");
+      if (by.request !== undefined && request?.endedAs !== null) return undefined;
+      if (request !== undefined) await overruleEarlier(change, environment, request);
+      await change
+        .updateTable("environment")
+        .set({ replacingId: null, isHandingOver: 0 })
+        .where("id", "=", environment)
+        .execute();
       const { numUpdatedRows } = await change
         .updateTable("environment")
         .set((row) => ({ isStopped: 1, routeVersion: row("routeVersion", "+", 1) }))
@@ -256,13 +291,22 @@ async function stopReady({ database, desired, clock }: Machine, deployment: stri
   await desired.apply();
 }
 
-/** What is live has to run again. If it cannot, its visitors are told so, and the next one tries to start it once more. */
+/**
+ * Starts the live version again. If it cannot start, its clients get an error page, and the next request tries once more. If another
+ * request needs the environment, traffic stays held and that request takes over.
+ */
 async function revive(ctx: ObjectContext, machine: Machine, live: string): Promise<void> {
   const { database, desired, clock } = machine;
+  const request = { id: `revive:${live}`, kind: "wake", deployment: live, actor: "slipway" } as const;
+  const claim = { environment: ctx.key, request, isExclusive: true };
   try {
-    await bringUp(ctx, machine, live);
+    await bringUp(ctx, machine, claim);
   } catch (error) {
-    await ctx.run(`give up ${live}`, () => giveUp(machine, live, failureOf(error)));
+    const isTakenOver = await ctx.run(`give up ${live}`, async () => {
+      await standDown(machine, claim, error);
+      return isInterruption(error) && (await standing(machine, claim)).state !== "over";
+    });
+    if (isTakenOver) return;
   }
   await ctx.run("let visitors in", async () => {
     await database.change(async (change) => {
@@ -277,7 +321,7 @@ async function revive(ctx: ObjectContext, machine: Machine, live: string): Promi
   });
 }
 
-/** Runs alone in its environment: whatever is half-way now has nobody who works on it. */
+/** Runs in the exclusive handler, so a start that no request is waiting for has been abandoned. */
 async function interruptedIn({ database }: Machine, environment: string) {
   const row = await database.read
     .selectFrom("environment")
@@ -291,12 +335,11 @@ async function interruptedIn({ database }: Machine, environment: string) {
     .where("liveAt", "is not", null)
     .where("status", "in", ["deploying", "verifying"])
     .execute();
+  const abandoned: string[] = [];
+  for (const { id } of halfway)
+    if ((await requestsToStart(database.read, id)).length === 0) abandoned.push(id);
   const isHeld = row !== undefined && (row.replacingId !== null || row.isHandingOver === 1);
-  return { live: isHeld ? row.liveId : null, halfway: halfway.map(({ id }) => id) };
-}
-
-async function untilStopped({ regions }: Machine, deployment: string): Promise<void> {
-  await Promise.all(regions.map((region) => region.whenStopped(deployment)));
+  return { live: isHeld ? row.liveId : null, halfway: abandoned };
 }
 
 /** Stops the replaced version after its last requests. */
@@ -304,9 +347,9 @@ async function retire(
   ctx: ObjectContext,
   machine: Machine,
   { id }: ActivationRequest,
-  { outcome, from, to }: Activation,
+  { outcome, from }: Activation,
 ): Promise<void> {
-  const replaced = outcome === "held" ? to : outcome === "switch" ? from : undefined;
+  const replaced = outcome === "switch" ? from : undefined;
   if (replaced === undefined) return;
   const delay = await ctx.run("keep warm", () => keepWarmMs(machine, replaced));
   // The switch is its id, not the deployment: that may come back, and be replaced again.

@@ -46,7 +46,7 @@ export async function awaitRequests(
 export async function windDown(
   machine: Machine,
   { environment, next, live, lingering }: HandOver,
-  { signal: cancelled, idempotencyKey }: StepContext,
+  { signal: cancelled, idempotencyKey }: Pick<StepContext, "signal" | "idempotencyKey">,
 ): Promise<string> {
   // People see these as steps. In the workflow they are one, because one limit holds for all of it.
   const shown = (name: string, work: () => Promise<void>, describe: () => string): Promise<void> =>

@@ -1,6 +1,7 @@
 /** The end of a preview, in steps that can be repeated. */
 
 import { appendEvent } from "../database/event-log.ts";
+import { endRequests, pendingRequests } from "../database/requests.ts";
 import { transition } from "../database/transition.ts";
 import { UNDER_WAY } from "../model/deployment-status.ts";
 import type { Machine } from "./machine.ts";
@@ -25,6 +26,7 @@ export async function endPreview({ database, desired, clock }: Machine, environm
       }))
       .where("id", "=", environment)
       .execute();
+    await endRequests(change, await pendingRequests(change, environment), "cancelled");
     const failure = { code: "cancelled_by_user", message: `${actor} has removed its environment.` } as const;
     for (const { id: deployment, status, liveAt } of rows) {
       if (status === "ready" || (liveAt !== null && UNDER_WAY.includes(status)))

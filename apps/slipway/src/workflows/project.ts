@@ -3,6 +3,7 @@ import { object, type ObjectContext } from "@holdfast/sdk";
 import { recordDeed } from "../database/audit.ts";
 import type { Change } from "../database/database.ts";
 import { appendEvent } from "../database/event-log.ts";
+import { endRequests } from "../database/requests.ts";
 import { transition } from "../database/transition.ts";
 import { RUNNING, UNDER_WAY } from "../model/deployment-status.ts";
 import type { Machine } from "./machine.ts";
@@ -145,6 +146,13 @@ async function grow(change: Change, projectId: string): Promise<void> {
 }
 
 async function stopAll(change: Change, projectId: string, at: number): Promise<void> {
+  const requests = await change
+    .selectFrom("request")
+    .innerJoin("environment", "environment.id", "request.environmentId")
+    .select("request.id")
+    .where("environment.projectId", "=", projectId)
+    .execute();
+  await endRequests(change, requests, "cancelled");
   const running = await change
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")

@@ -2,13 +2,23 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { World } from "../testing/world.ts";
-import { environmentActivate, projectPurge, retirementStop } from "./references.ts";
+import {
+  environmentActivate,
+  environmentRemove,
+  environmentSettle,
+  environmentStop,
+  projectPurge,
+  retirementStop,
+} from "./references.ts";
 
 it("references name the handlers that are defined", async () => {
   await using world = await World.open();
   const { environment, project, retirement } = world.core.services;
   for (const [reference, { service, handler, kind }] of [
     [environmentActivate, environment.activate],
+    [environmentStop, environment.stop],
+    [environmentRemove, environment.remove],
+    [environmentSettle, environment.settle],
     [projectPurge, project.purge],
     [retirementStop, retirement.stop],
   ] as const) {

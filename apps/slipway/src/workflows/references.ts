@@ -13,6 +13,9 @@ export interface Retirement {
   readonly activation: string;
 }
 
+/** `request` is the id of the request's row. Stops that an earlier version of Slipway accepted have none. */
+export type StoppedBy = "idle" | { readonly actor: string; readonly request?: string };
+
 function reference<Args extends readonly unknown[], Output>(
   service: string,
   handler: string,
@@ -29,5 +32,19 @@ export const environmentActivate = reference<[key: string, input: ActivationRequ
   "activate",
   "exclusive",
 );
+
+export const environmentStop = reference<[key: string, by: StoppedBy], void>(
+  "environment",
+  "stop",
+  "exclusive",
+);
+
+export const environmentRemove = reference<[key: string, actor: string], void>(
+  "environment",
+  "remove",
+  "exclusive",
+);
+
+export const environmentSettle = reference<[key: string], void>("environment", "settle", "exclusive");
 
 export const projectPurge = reference<[key: string, deletion: string], void>("project", "purge", "exclusive");

@@ -1,5 +1,6 @@
 import type { Region } from "../model/interfaces/region.ts";
 import type { Plan } from "../model/plan.ts";
+import type { Machine } from "./machine.ts";
 
 export function regionNamed(regions: readonly Region[], name: string): Region {
   const region = regions.find((each) => each.name === name);
@@ -31,4 +32,23 @@ export async function hasToEndFirst(
   const local = regions.filter(({ takes }) => takes !== "images"); // What a pod writes is lost anyway.
   if (commandsOf(local, live).length > 0) return true;
   return (await Promise.all(regions.map((region) => region.keepsFiles(live)))).includes(true);
+}
+
+export async function untilStopped({ regions }: Machine, deployment: string): Promise<void> {
+  await Promise.all(regions.map((region) => region.whenStopped(deployment)));
+}
+
+/** A replacement that failed or yielded may still be writing the environment's files. `next` must not start before it has stopped. */
+export async function untilAbandonedStopped(
+  machine: Machine,
+  environment: string,
+  next: string,
+): Promise<void> {
+  const row = await machine.database.read
+    .selectFrom("environment")
+    .select("replacingId")
+    .where("id", "=", environment)
+    .executeTakeFirst();
+  const abandoned = row?.replacingId ?? next;
+  if (abandoned !== next) await untilStopped(machine, abandoned);
 }

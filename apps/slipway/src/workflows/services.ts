@@ -4,12 +4,14 @@ import { defineDeployment } from "./deployment.ts";
 import { defineEnvironment } from "./environment.ts";
 import type { Machine } from "./machine.ts";
 import { defineProject } from "./project.ts";
+import { defineRequest } from "./request.ts";
 import { defineRetirement } from "./retirement.ts";
 
 export interface Services {
   readonly deployment: ReturnType<typeof defineDeployment>;
   readonly environment: ReturnType<typeof defineEnvironment>;
   readonly project: ReturnType<typeof defineProject>;
+  readonly request: ReturnType<typeof defineRequest>;
   readonly retirement: ReturnType<typeof defineRetirement>;
 }
 
@@ -19,10 +21,17 @@ export function defineServices(machine: Machine): Services {
     deployment: defineDeployment(machine),
     environment: defineEnvironment(machine),
     project: defineProject(machine),
+    request: defineRequest(machine),
     retirement: defineRetirement(machine),
   };
 }
 
-export function servablesOf({ deployment, environment, project, retirement }: Services): readonly Servable[] {
-  return [deployment, environment, project, retirement];
+export function servablesOf({
+  deployment,
+  environment,
+  project,
+  request,
+  retirement,
+}: Services): readonly Servable[] {
+  return [deployment, environment, project, request, retirement];
 }

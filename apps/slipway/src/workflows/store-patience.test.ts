@@ -55,7 +55,8 @@ it("a deployment that is built waits for the store, and keeps nobody from a roll
   assert.equal((await world.production()).live, first);
   region.prepare = prepare;
   await world.advance("2m");
-  assert.equal(await world.statusOf(third), "ready");
+  // It is ready to be promoted, but does not override the later promotion.
+  assert.deepEqual([await world.statusOf(third), (await world.production()).live], ["stopped", first]);
 
   region.prepare = () => Promise.reject(AWAY);
   const fourth = await world.begin();

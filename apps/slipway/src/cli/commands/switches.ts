@@ -2,9 +2,12 @@ import type { Command } from "commander";
 
 import type { Activation } from "../../database/activate.ts";
 import { UNDER_WAY } from "../../model/deployment-status.ts";
+import type { RequestView } from "../../operations/request-views.ts";
 import { UsageError } from "../../platform/config.ts";
 import { environmentFlag } from "../../text/deployment-report.ts";
+import { requestText } from "../../text/waiting.ts";
 import type { CommandContext } from "../command-context.ts";
+import { ExitCode } from "../exit-code.ts";
 import type { Runner } from "../runner.ts";
 import { findPlace, findTarget, sayWhatComesFirst } from "../target.ts";
 import { answerBegun, watchDeployment } from "../watch-deployment.ts";
@@ -33,19 +36,23 @@ export function addSwitches(program: Command, run: Runner): void {
       run(async (context, deployment: string, { reason }: ReasonOptions) => {
         await sayWhatComesFirst(context, { kind: "deployment", id: deployment });
         const made = await context.client.promote(deployment, reason === undefined ? {} : { reason });
-        answerSwitch(context, made);
+        return answerSwitch(context, made);
       }),
     );
   addRollback(program, run);
   program
     .command("cancel")
-    .argument("[deployment]", "default: the one that is under way")
-    .description("End a deployment that is under way. What is live goes on.")
+    .argument("[deployment]", "or a project; default: the only request in flight")
+    .summary("cancel a deployment, rollback, promotion or restart")
+    .description(
+      "Cancel a deployment in flight, or the rollback, promotion or restart that is starting it. The live version keeps its traffic.",
+    )
     .action(
       run(async (context, word: string | undefined) => {
-        const deployment = word ?? (await onlyOpen(context));
+        const { deployment, request } = await toCancel(context, word);
         await context.client.cancel(deployment);
-        context.answer({ deployment, status: "cancelled" }, () => `${deployment} was cancelled.`);
+        const text = request === undefined ? deployment : `The ${requestText(request)}`;
+        context.answer({ deployment, status: "cancelled" }, () => `${text} was cancelled.`);
       }),
     );
   program
@@ -74,7 +81,7 @@ function addRollback(program: Command, run: Runner): void {
     .argument("[project]", "default: the only one there is")
     .summary("go back to the version before")
     .description(
-      "Lead visitors back to the deployment that was live before. What is deployed later goes live as usual.",
+      "Switch traffic back to the previous deployment. A deployment that begins after this command goes live as usual.",
     )
     .option(...ENV)
     .option("--to <deployment>", "a certain earlier one")
@@ -94,7 +101,7 @@ function addRollback(program: Command, run: Runner): void {
             ...(to === undefined ? {} : { to }),
             ...(reason === undefined ? {} : { reason }),
           });
-          answerSwitch(context, made);
+          return answerSwitch(context, made);
         },
       ),
     );
@@ -135,24 +142,46 @@ function addStopAndWake(program: Command, run: Runner): void {
           target.kind === "deployment"
             ? await context.client.wakeDeployment(target.id)
             : await context.client.wake(target.place);
+        if (made.outcome === "superseded") return answerSwitch(context, made);
         context.answer(made, () => `${made.to} runs.`);
+        return ExitCode.ok;
       }),
     );
 }
 
-function answerSwitch(context: CommandContext, made: Activation): void {
+function answerSwitch(context: CommandContext, made: Activation): ExitCode {
   const { outcome, from, to } = made;
   const instead = from === undefined ? "" : `, in place of ${from}`;
   const text: Readonly<Record<string, string>> = {
     switch: `${to} is live${instead}.`,
+    superseded: `A later request has taken effect instead. The live version is ${to}.`,
     confirm: `${to} is live, and newer deployments go live again.`,
   };
   context.answer(made, () => text[outcome] ?? `Nothing was changed: ${to} was live already.`);
+  return outcome === "superseded" ? ExitCode.overtaken : ExitCode.ok;
 }
 
-async function onlyOpen({ client }: CommandContext): Promise<string> {
-  const [first, second, ...more] = await client.deployments({ status: UNDER_WAY });
-  if (first === undefined) throw new UsageError("No deployment is under way.");
-  if (second === undefined) return first.id;
-  throw new UsageError(`Which one? There are: ${[first, second, ...more].map(({ id }) => id).join(", ")}.`);
+/** `word` is a deployment or a project. For a project, or without `word`, exactly one deployment has to be starting. */
+async function toCancel(
+  { client }: CommandContext,
+  word: string | undefined,
+): Promise<{ readonly deployment: string; readonly request: RequestView | undefined }> {
+  const projects = await client.projects();
+  const project = projects.find(({ name }) => name === word);
+  const requests = (project === undefined ? projects : [project])
+    .flatMap(({ environments }) => environments)
+    .flatMap((environment) => environment.requests ?? []);
+  const found = (deployment: string) => ({
+    deployment,
+    request: requests.findLast((each) => each.deployment === deployment),
+  });
+  if (word !== undefined && project === undefined) return found(word);
+  const open = await client.deployments({ status: UNDER_WAY, ...(project && { project: project.name }) });
+  const ids = [
+    ...new Set([...open.map(({ id }) => id), ...requests.flatMap(({ deployment }) => deployment ?? [])]),
+  ];
+  const [only] = ids;
+  if (only === undefined) throw new UsageError("No deployment is under way.");
+  if (ids.length === 1) return found(only);
+  throw new UsageError(`Which one? There are: ${ids.join(", ")}.`);
 }

@@ -152,7 +152,7 @@ function actionRoutes({ deployments, environments }: Product): readonly Route[] 
     route({
       method: "POST",
       path: "/v1/deployments/{deployment}/cancel",
-      summary: "Ends a deployment that is under way.",
+      summary: "Cancels a deployment in flight, or the rollback, promotion or restart that is starting it.",
       role: "deploy",
       handle: ({ params, actor }) => deployments.cancel(params.deployment, actor),
     }),

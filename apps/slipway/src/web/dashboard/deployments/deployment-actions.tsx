@@ -20,7 +20,7 @@ type Offer = {
 const OFFERS: Readonly<Record<DeploymentAction, Offer>> = {
   cancel: {
     name: "Cancel",
-    does: () => "Ends it. What is live stays as it is.",
+    does: () => "Cancels the request that is starting it. The live version does not change.",
     words: "Cancelling it",
   },
   promote: {
@@ -58,6 +58,8 @@ export function DeploymentActions({ deployment }: { readonly deployment: Deploym
   const { id, project, environment, actions, isLive } = deployment;
   const own = useDeed(`deployment ${id}`);
   const place = useDeed(`environment ${project} ${environment}`);
+  // Separate, because the request to cancel may be the one that this page is waiting for.
+  const cancellation = useDeed(`cancel ${id}`);
   const [asked, setAsked] = useState<"promote" | "rollback">();
   const isOff = isBusy(own.deed) || isBusy(place.deed);
 
@@ -76,7 +78,7 @@ export function DeploymentActions({ deployment }: { readonly deployment: Deploym
         },
         () => made !== undefined && goTo(["deployments", made]),
       );
-    } else own.perform(words, (api) => carryOut(api, action, id));
+    } else (action === "cancel" ? cancellation : own).perform(words, (api) => carryOut(api, action, id));
   };
   return (
     <>
@@ -85,7 +87,10 @@ export function DeploymentActions({ deployment }: { readonly deployment: Deploym
           const { name, does } = OFFERS[action];
           return (
             <li key={action}>
-              <button disabled={isOff} onClick={() => begin(action)}>
+              <button
+                disabled={action === "cancel" ? isBusy(cancellation.deed) : isOff}
+                onClick={() => begin(action)}
+              >
                 {name}
               </button>
               <span>{does(deployment)}</span>
@@ -93,7 +98,7 @@ export function DeploymentActions({ deployment }: { readonly deployment: Deploym
           );
         })}
       </ul>
-      <Doing deed={own.deed ?? place.deed} />
+      <Doing deed={cancellation.deed ?? own.deed ?? place.deed} />
       {asked !== undefined && (
         <SwitchQuestion
           project={project}

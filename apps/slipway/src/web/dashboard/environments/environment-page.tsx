@@ -16,6 +16,7 @@ import { Domains } from "./domains.tsx";
 import { EnvironmentActions } from "./environment-actions.tsx";
 import { Held } from "./held.tsx";
 import { History } from "./history.tsx";
+import { Requests } from "./requests.tsx";
 import { Variables } from "./variables.tsx";
 
 const TABS: ReadonlyArray<readonly [name: string, key: string]> = [
@@ -69,6 +70,7 @@ export function EnvironmentPage({ project, environment, tab = "" }: EnvironmentP
       </p>
       {found.deletion === undefined && <Trouble environment={place} />}
       <DeletionNotice project={found} />
+      <Requests environment={place} />
       <Held project={project} environment={place} />
       {found.deletion === undefined && <EnvironmentActions project={project} environment={place} />}
       <Environments project={found} shown={environment} />

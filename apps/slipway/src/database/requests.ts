@@ -1,0 +1,192 @@
+/**
+ * The requests in flight for an environment, and their order.
+ *
+ * A request's position is fixed by the transaction that accepts it. An earlier request yields to a later one: it stops what it has
+ * started, and waits. If the later request succeeds, the earlier one ends. If it fails or is cancelled, the earlier one resumes.
+ */
+
+import type { Selectable, Updateable } from "kysely";
+
+import { RUNNING } from "../model/deployment-status.ts";
+import type { Change, Reader } from "./database.ts";
+import { appendEvent } from "./event-log.ts";
+import type { RequestTable } from "./tables.ts";
+import { transition } from "./transition.ts";
+
+export type RequestRow = Selectable<RequestTable>;
+type Position = Pick<RequestRow, "afterNumber" | "sequence">;
+
+export type NewRequest = Pick<RequestRow, "id" | "environmentId" | "kind" | "deploymentId" | "actor"> & {
+  readonly reason?: string;
+};
+
+export function isLater(one: Position, other: Position): boolean {
+  return (one.afterNumber - other.afterNumber || one.sequence - other.sequence) > 0;
+}
+
+/** Includes requests that have ended but whose workflows are still cleaning up. Oldest first. */
+export function requestsOf(reader: Reader, environment: string): Promise<readonly RequestRow[]> {
+  return reader
+    .selectFrom("request")
+    .selectAll()
+    .where("environmentId", "=", environment)
+    .orderBy("afterNumber")
+    .orderBy("sequence")
+    .execute();
+}
+
+export async function pendingRequests(reader: Reader, environment: string): Promise<readonly RequestRow[]> {
+  return (await requestsOf(reader, environment)).filter(({ endedAs }) => endedAs === null);
+}
+
+export function findRequest(reader: Reader, id: string): Promise<RequestRow | undefined> {
+  return reader.selectFrom("request").selectAll().where("id", "=", id).executeTakeFirst();
+}
+
+/** The promotions, rollbacks and restarts in flight that would start the deployment. */
+export function requestsToStart(reader: Reader, deployment: string): Promise<readonly RequestRow[]> {
+  return reader
+    .selectFrom("request")
+    .selectAll()
+    .where("deploymentId", "=", deployment)
+    .where("kind", "!=", "deploy")
+    .where("endedAs", "is", null)
+    .execute();
+}
+
+/**
+ * Records an operator's request after all requests and deployments so far, and returns its id. A repetition of the newest request is not
+ * recorded: the result is that request's id.
+ */
+export async function acceptRequest(change: Change, wanted: NewRequest, at: number): Promise<string> {
+  const { environmentId, kind, deploymentId } = wanted;
+  const { latestNumber: afterNumber } = await change
+    .selectFrom("environment")
+    .select("latestNumber")
+    .where("id", "=", environmentId)
+    .executeTakeFirstOrThrow();
+  const newest = (await pendingRequests(change, environmentId)).at(-1);
+  if (newest?.kind === kind && newest.deploymentId === deploymentId && newest.afterNumber === afterNumber)
+    return newest.id;
+  await change
+    .insertInto("request")
+    .values({
+      ...wanted,
+      afterNumber,
+      sequence: (newest?.sequence ?? 0) + 1,
+      acceptedAt: at,
+      claimsAt: kind === "wake" ? null : at,
+      isQueued: kind === "stop" || kind === "remove" ? 1 : 0,
+    })
+    .execute();
+  await announce(change, environmentId, at);
+  return wanted.id;
+}
+
+/** Records a deployment that is ready to start. Its position is its number, which it got when it was accepted. */
+export async function enterDeployment(change: Change, id: string): Promise<void> {
+  if ((await findRequest(change, id)) !== undefined) return;
+  const row = await change
+    .selectFrom("deployment")
+    .select(["environmentId", "actor", "number as afterNumber", "createdAt as acceptedAt"])
+    .where("id", "=", id)
+    .executeTakeFirst();
+  if (row === undefined) return;
+  const request = { ...row, id, kind: "deploy", deploymentId: id, sequence: 0 } as const;
+  await change.insertInto("request").values(request).execute();
+}
+
+export async function updateRequest(
+  change: Change,
+  id: string,
+  values: Updateable<RequestTable>,
+): Promise<void> {
+  await change.updateTable("request").set(values).where("id", "=", id).execute();
+}
+
+/** Their workflows notice this, clean up, and delete the rows. */
+export async function endRequests(
+  change: Change,
+  requests: readonly Pick<RequestRow, "id">[],
+  endedAs: NonNullable<RequestRow["endedAs"]>,
+): Promise<void> {
+  const ids = requests.map(({ id }) => id);
+  if (ids.length === 0) return;
+  await change
+    .updateTable("request")
+    .set({ endedAs })
+    .where("id", "in", ids)
+    .where("endedAs", "is", null)
+    .execute();
+}
+
+export async function deleteRequest(change: Change, id: string, at: number): Promise<void> {
+  const row = await findRequest(change, id);
+  if (row === undefined) return;
+  await change.deleteFrom("request").where("id", "=", id).execute();
+  if (row.kind !== "deploy") await announce(change, row.environmentId, at);
+}
+
+/** Ends the operators' requests before `position`. Earlier deployments find out from their numbers: see `decideActivation`. */
+export async function supersedeEarlier(
+  change: Change,
+  environment: string,
+  position: Position,
+): Promise<void> {
+  const pending = await pendingRequests(change, environment);
+  const earlier = pending.filter(
+    (row) => row.kind !== "deploy" && row.kind !== "remove" && isLater(position, row),
+  );
+  await endRequests(change, earlier, "superseded");
+}
+
+/** After a promotion or a stop: nothing that was accepted before `position` goes live automatically. */
+export async function overruleEarlier(
+  change: Change,
+  environment: string,
+  position: Position,
+): Promise<void> {
+  await supersedeEarlier(change, environment, position);
+  await change
+    .updateTable("environment")
+    .set({ overruledUpTo: position.afterNumber })
+    .where("id", "=", environment)
+    .execute();
+}
+
+/** Stops the instances that a request is starting, so that it can start them again later. */
+export async function suspendStart(
+  change: Change,
+  { kind, deployment }: { readonly kind: RequestRow["kind"]; readonly deployment: string },
+  at: number,
+): Promise<void> {
+  const to = kind === "deploy" ? "building" : "stopped";
+  await transition(change, { deployment, from: ["deploying", "verifying"], to, at });
+}
+
+/** The starts of other deployments that requests before `id` have in progress. */
+export async function earlierStarts(reader: Reader, id: string) {
+  const own = await findRequest(reader, id);
+  if (own === undefined) return [];
+  const rows = await reader
+    .selectFrom("request")
+    .innerJoin("deployment", "deployment.id", "request.deploymentId")
+    .select(["request.kind", "request.afterNumber", "request.sequence", "deployment.id as deployment"])
+    .where("request.environmentId", "=", own.environmentId)
+    .where("request.kind", "!=", "wake")
+    .where("deployment.status", "in", RUNNING)
+    .where("deployment.status", "!=", "ready")
+    .execute();
+  return rows.filter((row) => isLater(own, row) && row.deployment !== own.deploymentId);
+}
+
+/** Pages that show the environment reload on this event. */
+async function announce(change: Change, environmentId: string, at: number): Promise<void> {
+  const row = await change
+    .selectFrom("environment")
+    .select("projectId")
+    .where("id", "=", environmentId)
+    .executeTakeFirst();
+  if (row === undefined) return;
+  await appendEvent(change, { at, ...row, environmentId, kind: "environment", detail: { requests: true } });
+}

@@ -1,0 +1,55 @@
+/** Requests in flight, as the API reports them. */
+
+import { standingOf } from "../database/activate.ts";
+import type { Reader } from "../database/database.ts";
+import { requestsOf, type RequestRow } from "../database/requests.ts";
+import { releaseAhead } from "../workflows/release-turn.ts";
+import type { Core } from "./core.ts";
+
+export interface RequestView {
+  readonly kind: RequestRow["kind"];
+  /** The deployment that it starts. Cancelling this deployment cancels the request. A stop and a removal have none. */
+  readonly deployment?: string;
+  readonly actor: string;
+  readonly acceptedAt: number;
+}
+
+/** The rollbacks, promotions and restarts in flight, by environment, oldest first. */
+export async function pendingViews(reader: Reader): Promise<ReadonlyMap<string, readonly RequestView[]>> {
+  const rows = await reader
+    .selectFrom("request")
+    .selectAll()
+    .where("kind", "in", ["rollback", "promote", "wake"])
+    .where("endedAs", "is", null)
+    .orderBy("afterNumber")
+    .orderBy("sequence")
+    .execute();
+  const groups = Map.groupBy(rows, ({ environmentId }) => environmentId);
+  return new Map([...groups].map(([environment, own]) => [environment, own.map(viewOf)]));
+}
+
+/** The request that keeps a deployment from starting: a later one, or one whose release command runs first. */
+export async function waitsFor(
+  { database, clock }: Core,
+  environment: string,
+  deployment: string,
+): Promise<(RequestView & { readonly for: "result" | "release" }) | undefined> {
+  const requests = await requestsOf(database.read, environment);
+  const own = requests.findLast((row) => row.deploymentId === deployment && row.endedAs === null);
+  if (own === undefined || own.kind === "stop" || own.kind === "remove" || own.releasingSince !== null)
+    return undefined;
+  const request = { id: own.id, kind: own.kind, deployment, actor: own.actor, isRecorded: true };
+  const { later } = await standingOf(database.read, environment, request, clock.now());
+  if (later !== undefined) return { ...viewOf(later), for: "result" };
+  const ahead =
+    own.wantsRelease === 1
+      ? releaseAhead(requests, own.id)
+      : own.isQueued === 1
+        ? requests.find((row) => row.releasingSince !== null && row.isQueued === 1)
+        : undefined;
+  return ahead && { ...viewOf(ahead), for: "release" };
+}
+
+function viewOf({ kind, deploymentId, actor, acceptedAt }: RequestRow): RequestView {
+  return { kind, ...(deploymentId !== null && { deployment: deploymentId }), actor, acceptedAt };
+}

@@ -1,0 +1,45 @@
+import { deleteRequest, findRequest, updateRequest } from "../database/requests.ts";
+import { giveUp } from "../workflows/give-up.ts";
+import type { Core } from "./core.ts";
+
+/**
+ * Starts the workflow of an accepted request, and returns its invocation.
+ *
+ * Crash argument: the row comes first, and `recoverRequests` submits a row that has no workflow. The request's id is the workflow's key,
+ * so submitting twice is harmless.
+ */
+export async function submitRequest({ engine, services, database }: Core, id: string): Promise<string> {
+  const { invocationId } = await engine.workflow(services.request, id).submit({ id });
+  await database.change((change) => updateRequest(change, id, { invocationId }));
+  return invocationId;
+}
+
+/** Submits requests that a crash left without a workflow, and deletes those whose workflows were killed. Earlier requests wait for both. */
+export async function recoverRequests(core: Core): Promise<void> {
+  const { database, engine, clock } = core;
+  const rows = await database.read
+    .selectFrom("request")
+    .leftJoin("deployment", "deployment.id", "request.id")
+    .select(["request.id", "request.kind", "request.deploymentId", "request.invocationId", "request.endedAs"])
+    .select("deployment.invocationId as ofDeployment")
+    .execute();
+  for (const { id, kind, deploymentId, invocationId, ofDeployment, endedAs } of rows) {
+    const workflow = kind === "deploy" ? ofDeployment : invocationId;
+    if (workflow === null) {
+      if (kind !== "deploy") await submitRequest(core, id);
+      continue;
+    }
+    const invocation = engine.engine.tables.invocations.get(workflow);
+    if (invocation !== undefined && invocation.result === undefined) continue;
+    const isLeft = await database.change(async (change) => {
+      const row = await findRequest(change, id);
+      await deleteRequest(change, id, clock.now());
+      return row !== undefined;
+    });
+    if (isLeft && endedAs === null && deploymentId !== null && kind !== "deploy")
+      await giveUp(core, deploymentId, {
+        code: "engine_killed",
+        message: "The workflow that was starting it was killed.",
+      });
+  }
+}

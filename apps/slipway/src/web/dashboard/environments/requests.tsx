@@ -1,0 +1,40 @@
+/** The rollbacks, promotions and restarts in flight, each with a button that cancels it. */
+import { linkTo, Name } from "@holdfast/console";
+import type { JSX } from "preact";
+
+import type { RequestView } from "../../../operations/request-views.ts";
+import type { EnvironmentView } from "../../../operations/views.ts";
+import { requestText } from "../../../text/waiting.ts";
+import { useDeed } from "../frame/session.ts";
+import { Doing, isBusy } from "../parts/doing.tsx";
+import { At } from "../parts/times.tsx";
+
+export function Requests({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
+  return (
+    <>
+      {environment.requests?.map((request) => (
+        <Request key={`${request.deployment} ${request.acceptedAt}`} request={request} />
+      ))}
+    </>
+  );
+}
+
+function Request({ request }: { readonly request: RequestView }): JSX.Element {
+  const { deployment = "", actor, acceptedAt } = request;
+  const { deed, perform } = useDeed(`cancel ${deployment}`);
+  return (
+    <section class="notice" aria-label="Request in flight">
+      <p>
+        The <a href={linkTo(["deployments", deployment])}>{requestText(request)}</a> is in flight. Requested
+        by <Name>{actor}</Name>, <At time={acceptedAt} />.
+      </p>
+      <button
+        disabled={isBusy(deed)}
+        onClick={() => perform("Cancelling it", (api) => api.cancel(deployment))}
+      >
+        Cancel request
+      </button>
+      <Doing deed={deed} />
+    </section>
+  );
+}

@@ -1,0 +1,119 @@
+/** Makes the steps of a request wait for later requests and yield to them. `database/requests.ts` has the rules. */
+
+import { TerminalError } from "@holdfast/sdk";
+
+import { interrupted, standingOf, type ActivationRequest, type Standing } from "../database/activate.ts";
+import type { Reader } from "../database/database.ts";
+import { findRequest, isLater, requestsToStart, suspendStart, updateRequest } from "../database/requests.ts";
+import { failureOf, giveUp } from "./give-up.ts";
+import type { Machine } from "./machine.ts";
+
+/** A request, as its steps see it. */
+export interface Claim {
+  readonly environment: string;
+  readonly request: ActivationRequest;
+  /** The steps run in the environment's exclusive handler, so no other request can switch meanwhile. */
+  readonly isExclusive: boolean;
+}
+
+export interface Condition {
+  readonly isMet: boolean;
+  /** When the condition can change without a change in the database, ms since the epoch. */
+  readonly recheckAt?: number | undefined;
+}
+
+export function standing(machine: Machine, claim: Claim, reader: Reader = machine.database.read) {
+  return standingOf(reader, claim.environment, claim.request, machine.clock.now());
+}
+
+/** @throws TerminalError "interrupted", unless the request may continue. */
+export function requireFirst({ state }: Standing): void {
+  if (state !== "first") throw interrupted();
+}
+
+/** Resolves when the condition is met. It is checked after every change in the database. */
+export async function until(
+  { database, clock }: Machine,
+  signal: AbortSignal,
+  check: () => Promise<Condition>,
+): Promise<void> {
+  for (;;) {
+    signal.throwIfAborted();
+    const changed = new AbortController();
+    const wake = (): void => changed.abort();
+    const woken = new Promise((resolve) => changed.signal.addEventListener("abort", resolve));
+    const stopListening = database.onChange(wake);
+    signal.addEventListener("abort", wake);
+    try {
+      const { isMet, recheckAt } = await check();
+      if (isMet) return;
+      if (recheckAt !== undefined && !changed.signal.aborted)
+        clock.sleep(Math.max(0, recheckAt - clock.now()), changed.signal).then(wake, () => undefined);
+      await woken;
+    } finally {
+      stopListening();
+      signal.removeEventListener("abort", wake);
+    }
+  }
+}
+
+/**
+ * Runs `work` until the request has to yield or has ended. Then it aborts the signal of `work`, and does not wait for it.
+ *
+ * Crash argument: the reason to yield is a row, so a step that runs again after a crash finds it before it does anything.
+ *
+ * @throws TerminalError "interrupted".
+ */
+export async function whileFirst<Result>(
+  machine: Machine,
+  claim: Claim,
+  signal: AbortSignal,
+  work: (signal: AbortSignal) => Promise<Result>,
+): Promise<Result> {
+  requireFirst(await standing(machine, claim));
+  const done = new AbortController();
+  const both = AbortSignal.any([signal, done.signal]);
+  const overtaken = until(machine, both, async () => {
+    const { state, recheckAt } = await standing(machine, claim);
+    return { isMet: state !== "first", recheckAt };
+  });
+  try {
+    return await Promise.race([overtaken.then(() => Promise.reject(interrupted())), work(both)]);
+  } catch (error) {
+    // A later request may have stopped the instances, which the region can report first.
+    if (!signal.aborted) requireFirst(await standing(machine, claim));
+    throw error;
+  } finally {
+    done.abort();
+  }
+}
+
+export function isInterruption(error: unknown): boolean {
+  return error instanceof TerminalError && error.code === "interrupted";
+}
+
+/** Stops what a request has started. After an interruption the request can resume. After any other error it has failed. */
+export async function standDown(
+  machine: Machine,
+  { environment, request }: Claim,
+  error: unknown,
+): Promise<void> {
+  const { database, desired, clock } = machine;
+  const { id, deployment } = request;
+  if (!isInterruption(error)) await giveUp(machine, deployment, failureOf(error));
+  await database.change(async (change) => {
+    const own = await findRequest(change, id);
+    const failed = !isInterruption(error) && own?.endedAs === null ? ({ endedAs: "failed" } as const) : {};
+    await updateRequest(change, id, { isQueued: 0, wantsRelease: 0, releasingSince: null, ...failed });
+    const others = await requestsToStart(change, deployment);
+    const isTakenOver = own !== undefined && others.some((row) => row.kind !== "wake" && isLater(row, own));
+    // A replacement is never taken over, because the live version may start again in between.
+    const place = await change
+      .selectFrom("environment")
+      .select("replacingId")
+      .where("id", "=", environment)
+      .executeTakeFirst();
+    if (!isTakenOver || place?.replacingId === deployment) await suspendStart(change, request, clock.now());
+  });
+  await desired.apply();
+}

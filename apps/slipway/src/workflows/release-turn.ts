@@ -1,0 +1,145 @@
+/** The release commands of an environment run one at a time, and a command that hangs does not block a later request. */
+
+import { TerminalError, type Context } from "@holdfast/sdk";
+
+import type { Reader } from "../database/database.ts";
+import { findRequest, isLater, requestsOf, updateRequest, type RequestRow } from "../database/requests.ts";
+import { transition } from "../database/transition.ts";
+import { UNDER_WAY } from "../model/deployment-status.ts";
+import type { Machine } from "./machine.ts";
+import { until, whileFirst, type Claim, type Condition } from "./precedence.ts";
+
+/** How long a release command may run before a later request stops it, unless `releaseGrace` is set. */
+const RELEASE_GRACE_MS = 15_000;
+
+/** Runs the command, and aborts its signal when it has to make way. Settles only after the command has ended. */
+export type RunCommand = (
+  signal: AbortSignal,
+  command: (signal: AbortSignal) => Promise<void>,
+) => Promise<void>;
+
+/**
+ * Calls `step` when no other release command of the environment is running. If `step` fails, the caller gives up the turn with `standDown`.
+ *
+ * Crash argument: the turn is a column of the request, so it survives a crash, as a command in a cluster does.
+ */
+export async function inReleaseTurn(
+  ctx: Context,
+  machine: Machine,
+  claim: Claim,
+  graceMs: number | undefined,
+  step: (run: RunCommand) => Promise<void>,
+): Promise<void> {
+  await ctx.run("wait for other release commands", ({ signal }) =>
+    whileFirst(machine, claim, signal, (inner) => takeTurn(machine, claim, inner)),
+  );
+  let running: Promise<unknown> = Promise.resolve();
+  try {
+    await step((signal, command) => {
+      const ended = runStoppably(machine, claim, graceMs ?? RELEASE_GRACE_MS, signal, command);
+      running = ended.catch(() => undefined);
+      return ended;
+    });
+  } catch (error) {
+    // A cancelled step throws before its function has returned.
+    await ctx.run("wait for the release command to stop", async () => void (await running));
+    throw error;
+  }
+  await ctx.run("end release turn", () =>
+    machine.database.change((change) => updateRequest(change, claim.request.id, { releasingSince: null })),
+  );
+}
+
+async function takeTurn(machine: Machine, claim: Claim, signal: AbortSignal): Promise<void> {
+  const { database, clock } = machine;
+  const { id } = claim.request;
+  const isFree = async (reader: Reader): Promise<boolean> =>
+    releaseAhead(await requestsOf(reader, claim.environment), id) === undefined;
+  await database.change((change) => updateRequest(change, id, { wantsRelease: 1 }));
+  for (let isTaken = false; !isTaken;) {
+    await until(machine, signal, async () => ({ isMet: await isFree(database.read) }));
+    isTaken = await database.change(async (change) => {
+      signal.throwIfAborted();
+      if (!(await isFree(change))) return false;
+      await updateRequest(change, id, { wantsRelease: 0, releasingSince: clock.now() });
+      return true;
+    });
+  }
+}
+
+/** The request whose release command runs before that of the request `id`. Of those that wait, the newest goes first. */
+export function releaseAhead(requests: readonly RequestRow[], id: string): RequestRow | undefined {
+  const own = requests.find((row) => row.id === id);
+  if (own === undefined || own.releasingSince !== null) return undefined;
+  return (
+    requests.find((row) => row.releasingSince !== null) ??
+    requests.find((row) => row.wantsRelease === 1 && row.endedAs === null && isLater(row, own))
+  );
+}
+
+async function runStoppably(
+  machine: Machine,
+  claim: Claim,
+  graceMs: number,
+  signal: AbortSignal,
+  command: (signal: AbortSignal) => Promise<void>,
+): Promise<void> {
+  const stop = new AbortController();
+  const both = AbortSignal.any([signal, stop.signal]);
+  let reason: TerminalError | undefined;
+  const check = async (): Promise<Condition> => {
+    const found = await reasonToStop(machine, claim, graceMs);
+    if (!(found instanceof TerminalError)) return { isMet: false, recheckAt: found };
+    reason = found;
+    stop.abort(found);
+    return { isMet: true };
+  };
+  try {
+    await check();
+    both.throwIfAborted();
+    until(machine, both, check).catch(() => undefined);
+    await command(both);
+  } catch (error) {
+    if (reason === undefined || signal.aborted) throw error;
+    const { deployment } = claim.request;
+    const failure = { code: "superseded_by_newer", message: reason.message } as const;
+    const wanted = {
+      deployment,
+      from: UNDER_WAY,
+      to: "superseded",
+      at: machine.clock.now(),
+      failure,
+    } as const;
+    await machine.database.change((change) => transition(change, wanted));
+    throw reason;
+  } finally {
+    stop.abort();
+  }
+}
+
+/** Returns the error if the command has to stop now, or the time at which it will have to. */
+async function reasonToStop(
+  { database, clock }: Machine,
+  { environment, request, isExclusive }: Claim,
+  graceMs: number,
+): Promise<TerminalError | number | undefined> {
+  const own = await findRequest(database.read, request.id);
+  if (own === undefined && request.isRecorded !== true) return undefined;
+  if (own === undefined || own.endedAs === "cancelled") {
+    const message = `The release command of ${request.deployment} was cancelled.`;
+    return new TerminalError(message, { code: "cancelled_by_user", status: 409 });
+  }
+  const isBlocked = (row: RequestRow): boolean =>
+    row.wantsRelease === 1 || (isExclusive && (row.isQueued === 1 || row.claimsAt !== null));
+  const later = (await requestsOf(database.read, environment)).find(
+    (row) => row.endedAs === null && isLater(row, own) && isBlocked(row),
+  );
+  if (later === undefined) return undefined;
+  const deadline = (own.releasingSince ?? 0) + graceMs;
+  if (clock.now() < deadline) return deadline;
+  return new TerminalError(
+    `The release command of ${request.deployment} was stopped for a later request (${later.kind} by ${later.actor}), because it ran ` +
+      `longer than "releaseGrace" (${graceMs / 1_000} s). Changes that it had already made remain.`,
+    { code: "superseded_by_newer", status: 409 },
+  );
+}

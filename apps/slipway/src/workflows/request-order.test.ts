@@ -1,0 +1,167 @@
+// Random deployments, promotions and rollbacks, with stuck starts, hanging release commands, cancellations and crashes.
+
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { createRandom } from "@holdfast/simulator/random";
+
+import { World } from "../testing/world.ts";
+
+const SEED = process.env["HOLDFAST_SEED"] ?? "request-order";
+const ROUNDS = 6;
+const EVENTS = 9;
+const ADA = { actor: "ada" };
+
+/** Checks one run against a model that is only a list: the targets of the requests that can still succeed, oldest first. */
+class Run {
+  readonly #world: World;
+  readonly #random: ReturnType<typeof createRandom>;
+  readonly #trace: string[] = [];
+  readonly #wereLive = new Set<string>();
+  #stuck: string[] = [];
+  #live = "";
+
+  constructor(world: World, seed: string) {
+    this.#world = world;
+    this.#random = createRandom(seed);
+  }
+
+  async play(): Promise<void> {
+    const world = this.#world;
+    const [region] = world.machine.regions;
+    for (let count = 0; count < 3; count++) this.#succeed(await world.deploy());
+    for (let count = 0; count < EVENTS; count++) {
+      const event = this.#random.pick([
+        "deploy",
+        "deploy",
+        "switch",
+        "switch",
+        "cancel",
+        "fail",
+        "crash",
+      ] as const);
+      if (event === "deploy") await this.#deploy();
+      else if (event === "switch") await this.#switch();
+      else if (event === "crash") await this.#crash();
+      else await this.#endOne(event);
+      // Sometimes the process dies while the request is at one of its first steps.
+      if (this.#random.pick([true, false, false])) await this.#crash();
+      await this.#check();
+    }
+    // Now every start can finish, so the newest request that is left wins.
+    region.slow.clear();
+    region.hangingReleases.clear();
+    region.changed();
+    this.#trace.push("unblock");
+    this.#succeed(this.#stuck.at(-1) ?? this.#live);
+    await this.#check();
+    const { requests, awaited } = await world.production();
+    assert.deepEqual(
+      [region.running, requests, awaited],
+      [[this.#live], undefined, undefined],
+      this.#history,
+    );
+    assert.equal(region.concurrentReleasesMax, 1, this.#history);
+  }
+
+  get #history(): string {
+    return this.#trace.join("\n");
+  }
+
+  #succeed(deployment: string): void {
+    this.#live = deployment;
+    this.#wereLive.add(deployment);
+    this.#stuck = [];
+  }
+
+  async #deploy(): Promise<void> {
+    const [region] = this.#world.machine.regions;
+    const fate = this.#random.pick(["healthy", "stuck", "stuck", "hanging", "broken"] as const);
+    const id = await this.#world.begin();
+    this.#trace.push(`deploy ${id}: ${fate}`);
+    if (fate === "stuck") region.slow.add(id);
+    if (fate === "hanging") region.hangingReleases.add(id);
+    if (fate === "broken") region.broken.set(id, "it crashes");
+    // Its release command ends the one that hangs.
+    this.#stuck = this.#stuck.filter((each) => !region.hangingReleases.has(each));
+    if (fate === "healthy") this.#succeed(id);
+    else if (fate !== "broken") this.#stuck.push(id);
+  }
+
+  async #switch(): Promise<void> {
+    const world = this.#world;
+    const [region] = world.machine.regions;
+    const to = this.#random.pick([...this.#wereLive].filter((id) => id !== this.#live));
+    const isStuck = this.#stuck.includes(to) || this.#random.pick([true, false]);
+    const kind = this.#random.pick(["promote", "rollback"] as const);
+    this.#trace.push(`${kind} ${to}: ${isStuck ? "stuck" : "healthy"}`);
+    region.broken.delete(to);
+    if (isStuck) region.slow.add(to);
+    else region.slow.delete(to);
+    const { id } = await world.production();
+    const accepted = Promise.withResolvers<void>();
+    const stopListening = world.machine.database.onChange(accepted.resolve);
+    const { environments } = world;
+    (kind === "promote" ? environments.promote(to, ADA) : environments.rollBack(id, { ...ADA, to })).catch(
+      () => undefined,
+    );
+    await accepted.promise;
+    stopListening();
+    if (world.machine.builder.settings.keepsFiles === true)
+      this.#stuck = this.#stuck.filter((each) => !region.hangingReleases.has(each));
+    if (isStuck) this.#stuck.push(to);
+    else this.#succeed(to);
+  }
+
+  async #endOne(how: "cancel" | "fail"): Promise<void> {
+    if (this.#stuck.length === 0) return;
+    const [region] = this.#world.machine.regions;
+    const id = this.#random.pick(this.#stuck);
+    this.#trace.push(`${how} ${id}`);
+    // A start that has yielded fails only when it resumes.
+    if (how === "cancel" || this.#stuck.at(-1) !== id || region.hangingReleases.has(id))
+      await this.#world.deployments.cancel(id, "ada");
+    else region.broken.set(id, "it crashes");
+    if (region.broken.has(id) && this.#stuck.filter((each) => each === id).length > 1)
+      await this.#world.deployments.cancel(id, "ada");
+    region.changed();
+    this.#stuck = this.#stuck.filter((each) => each !== id);
+  }
+
+  async #crash(): Promise<void> {
+    const turns = this.#random.pick([0, 1, 2, 3, 5, 8, 13, 21, 34]);
+    this.#trace.push(`crash after ${turns} event-loop ticks`);
+    for (let turn = 0; turn < turns; turn++) await new Promise((resolve) => setImmediate(resolve));
+    await this.#world.restart();
+  }
+
+  /** A request that can succeed is live by now, whatever is stuck before it. */
+  async #check(): Promise<void> {
+    const world = this.#world;
+    await world.look();
+    await world.advance("20s");
+    assert.equal((await world.production()).live, this.#live, this.#history);
+  }
+}
+
+describe(
+  "the newest request that can succeed goes live, and waits for no stuck one",
+  { concurrency: true },
+  () => {
+    for (let round = 0; round < ROUNDS; round++) {
+      const keepsFiles = round % 2 === 1;
+      it(`with the seed ${SEED}, round ${round}`, async () => {
+        await using world = await World.open();
+        world.machine.builder.settings = { keepsFiles };
+        world.machine.builder.release = "migrate";
+        await new Run(world, `${SEED}-${round}`).play();
+        const { history } = world.machine.regions[0];
+        if (keepsFiles)
+          assert.ok(
+            history.every(({ length }) => length <= 1),
+            "two versions used the files concurrently",
+          );
+      });
+    }
+  },
+);

@@ -1,0 +1,154 @@
+import { workflow, type Context } from "@holdfast/sdk";
+import { z } from "zod";
+
+import { conclude, type Activation, type ActivationRequest } from "../database/activate.ts";
+import { deleteRequest, enterDeployment, findRequest, updateRequest } from "../database/requests.ts";
+import { bringUp, unpack, UNPACK_RETRY } from "./bring-up.ts";
+import { storedPlan } from "./long-requests.ts";
+import { shownStep, type Machine } from "./machine.ts";
+import { isInterruption, standDown, standing, until, whileFirst, type Claim } from "./precedence.ts";
+import { environmentActivate, environmentRemove, environmentSettle, environmentStop } from "./references.ts";
+import { hasToEndFirst } from "./regions.ts";
+
+const input = z.object({ id: z.string() });
+
+/** Carries out a promotion, rollback, restart, stop or removal that `acceptRequest` has recorded. */
+export function defineRequest(machine: Machine) {
+  return workflow(
+    "request",
+    { input, key: ({ id }) => id },
+    async (ctx, { id }): Promise<Activation | null> => {
+      const row = await ctx.run("read", async () => (await findRequest(machine.database.read, id)) ?? null);
+      if (row === null) return null;
+      const { environmentId: environment, kind, deploymentId, actor, reason } = row;
+      try {
+        if (kind === "stop") await ctx.call(environmentStop, environment, { actor, request: id });
+        else if (kind === "remove") await ctx.call(environmentRemove, environment, actor);
+        else {
+          const request = {
+            id,
+            kind,
+            deployment: deploymentId ?? "",
+            actor,
+            ...(reason !== null && { reason }),
+          };
+          return await carryOut(ctx, machine, environment, request);
+        }
+        return null;
+      } finally {
+        await finishRequest(ctx, machine, environment, id);
+      }
+    },
+  );
+}
+
+/**
+ * Starts a deployment and switches traffic to it, unless a later request succeeds first. The caller calls `finishRequest` afterwards.
+ *
+ * The start runs outside the environment's exclusive handler, unless the live version has to stop for it.
+ */
+export async function carryOut(
+  ctx: Context,
+  machine: Machine,
+  environment: string,
+  wanted: ActivationRequest,
+): Promise<Activation> {
+  const { database, desired, clock } = machine;
+  const request = { ...wanted, isRecorded: true };
+  const claim = { environment, request, isExclusive: false };
+  for (;;) {
+    const next = await ctx.run("wait for later requests", ({ signal }) => awaitTurn(machine, claim, signal));
+    if (next === "conclude") {
+      return ctx.run("conclude", async () => {
+        const result = await database.change((change) => conclude(change, environment, request, clock.now()));
+        await desired.apply();
+        return result;
+      });
+    }
+    try {
+      await prepareSwitch(ctx, machine, claim, next);
+      return await ctx.call(environmentActivate, environment, request);
+    } catch (error) {
+      if (!isInterruption(error)) throw error;
+    }
+  }
+}
+
+type Preparation = "start" | "fetch" | "none";
+
+async function awaitTurn(
+  machine: Machine,
+  claim: Claim,
+  signal: AbortSignal,
+): Promise<Preparation | "conclude"> {
+  const { database, regions } = machine;
+  const { id, kind, deployment } = claim.request;
+  await database.change(async (change) => {
+    if (kind === "deploy") await enterDeployment(change, deployment);
+    await updateRequest(change, id, { isQueued: 0 });
+  });
+  await until(machine, signal, async () => ({ isMet: (await standing(machine, claim)).state !== "behind" }));
+  if ((await standing(machine, claim)).state === "over") return "conclude";
+  const { status, liveId, liveStatus, replacingId } = await database.read
+    .selectFrom("deployment")
+    .innerJoin("environment", "environment.id", "deployment.environmentId")
+    .leftJoin("deployment as live", "live.id", "environment.liveId")
+    .select([
+      "deployment.status",
+      "environment.liveId",
+      "environment.replacingId",
+      "live.status as liveStatus",
+    ])
+    .where("deployment.id", "=", deployment)
+    .executeTakeFirstOrThrow();
+  if (status === "ready") return "none";
+  const plan = await storedPlan(machine, deployment);
+  // A cluster does not know whether a stopped version keeps files.
+  const isUnknown = replacingId !== null || (kind !== "deploy" && liveStatus !== "ready");
+  if (liveId === null || !(isUnknown || (await hasToEndFirst(regions, liveId, plan)))) return "start";
+  return kind === "deploy" || plan?.image === undefined ? "none" : "fetch";
+}
+
+async function prepareSwitch(ctx: Context, machine: Machine, claim: Claim, what: Preparation): Promise<void> {
+  const { id, deployment } = claim.request;
+  try {
+    if (what === "start") await bringUp(ctx, machine, claim);
+    if (what === "fetch") {
+      // Retries in the exclusive handler would delay later requests by their backoff.
+      await shownStep(
+        ctx,
+        machine,
+        { deployment, name: "pull", retry: UNPACK_RETRY },
+        ({ attempt, signal }) =>
+          whileFirst(machine, claim, signal, () => unpack(machine, deployment, attempt)),
+      );
+    }
+    await ctx.run("queue", () =>
+      machine.database.change((change) => updateRequest(change, id, { isQueued: 1 })),
+    );
+  } catch (error) {
+    await ctx.run("stand down", () => standDown(machine, claim, error));
+    throw error;
+  }
+}
+
+/** Deletes the request's row. If an earlier request stopped the live version and then yielded to this one, starts that version again. */
+export async function finishRequest(
+  ctx: Context,
+  { database, clock }: Machine,
+  environment: string,
+  id: string,
+): Promise<void> {
+  const isHeld = await ctx.run("finish", () =>
+    database.change(async (change) => {
+      await deleteRequest(change, id, clock.now());
+      const row = await change
+        .selectFrom("environment")
+        .select(["replacingId", "isHandingOver"])
+        .where("id", "=", environment)
+        .executeTakeFirst();
+      return row !== undefined && (row.replacingId !== null || row.isHandingOver === 1);
+    }),
+  );
+  if (isHeld) await ctx.send(environmentSettle, environment);
+}
