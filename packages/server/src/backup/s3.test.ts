@@ -123,3 +123,11 @@ test("an object is read whole after the store has sent it and closed the connect
   await bucket.remove("another"); // By its answer, the end of the first connection has arrived.
   assert.deepEqual(await buffer(contents), object);
 });
+
+test("deleting a missing object succeeds on a store that responds with 404", async (t) => {
+  const { bucket } = await lockedBucket(t, {
+    DELETE: [refusal(404, "NoSuchKey"), refusal(404, "NoSuchBucket")],
+  });
+  await bucket.remove("key");
+  await assert.rejects(bucket.remove("key"), { code: "NoSuchBucket" });
+});

@@ -198,8 +198,13 @@ export class S3Bucket {
     }
   }
 
+  /** Succeeds if the object does not exist. S3 responds with 204 in that case, and Google Cloud Storage with 404. */
   async remove(key: string): Promise<void> {
-    await this.#send({ method: "DELETE", key });
+    try {
+      await this.#send({ method: "DELETE", key });
+    } catch (error) {
+      if (!(error instanceof S3Error) || error.code !== "NoSuchKey") throw error;
+    }
   }
 
   /** Repeats what may succeed the next time: a failed connection, a store that is busy. */
