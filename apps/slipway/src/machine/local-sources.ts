@@ -15,6 +15,8 @@ import { findSource } from "./build/source.ts";
 import type { Repositories } from "./repositories.ts";
 import { unpackFrom } from "./store/archive-file.ts";
 import { piecesOf } from "./store/folder-blobs.ts";
+import { diskFull, isDiskFull } from "./store/free-space.ts";
+import { SourceBudget } from "./store/source-budget.ts";
 
 const BYTES_PER_KB = 1024;
 const SUFFIX_BYTES = 4;
@@ -160,8 +162,10 @@ function sizeOf(tree: Tree): string {
 /** It has the right digest, so it was packed like this. */
 async function unpackSource(file: string, folder: string): Promise<void> {
   try {
-    await unpackFrom(piecesOf(file), folder);
+    await unpackFrom(piecesOf(file), folder, new SourceBudget(folder));
   } catch (error) {
+    if (error instanceof TerminalError) throw error;
+    if (isDiskFull(error)) throw diskFull(`The disk with ${folder} is full.`);
     throw new TerminalError(`The source cannot be unpacked: ${reasonOf(error)}`, {
       code: "source_invalid",
       status: 422,

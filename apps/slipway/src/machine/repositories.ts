@@ -7,7 +7,10 @@ import { reasonOf } from "@holdfast/protocol";
 import { TerminalError } from "@holdfast/sdk";
 
 import { skimText } from "./build/text-files.ts";
-import { runGit } from "./run-git.ts";
+import { readGitLines, runGit, type GitOptions } from "./run-git.ts";
+import { requireFreeSpace } from "./store/free-space.ts";
+import { SourceBudget } from "./store/source-budget.ts";
+import { PIECE_BYTES } from "./store/tar-writer.ts";
 
 /** Followed by a commit that is there with its whole history. */
 const RECEIVED = "refs/received/";
@@ -17,6 +20,8 @@ const MODE_PRIVATE = 0o700;
 /** Of one push, and of a repository. What is deployed is stored elsewhere, so a larger repository is begun anew. */
 const PUSH_MB_MAX = 512;
 const REPOSITORY_KB_MAX = 2 * 1024 * 1024;
+const SUBJECT_BYTES_MAX = 4096;
+const SUBMODULES_SHOWN = 100;
 const LFS = /^[^#].*\bfilter=lfs\b/m;
 
 /** Git's id for "there is none". */
@@ -91,9 +96,11 @@ export class Repositories {
     const limit = `--max-input-size=${PUSH_MB_MAX * 1024 * 1024}`;
     try {
       const args = ["index-pack", "--stdin", "--fix-thin", limit, `${incoming}.pack`];
-      await this.#git(project, args, pack).catch((error: unknown) => {
-        throw new PackError(reasonOf(error));
-      });
+      await this.#git(project, args, { input: whileSpaceLasts(pack, this.#directory) }).catch(
+        (error: unknown) => {
+          throw new PackError(reasonOf(error));
+        },
+      );
       // Git sees a pack when its index is there.
       for (const end of [".pack", ".idx"])
         await rename(incoming + end, join(this.pathOf(project), "objects", "pack", name + end));
@@ -109,7 +116,11 @@ export class Repositories {
   async admit(project: string, object: string, isShallow: boolean) {
     const reach = isShallow ? ["--no-walk", object] : [object, "--not", "--all"];
     const text = await this.#git(project, ["rev-list", "--objects", "--quiet", ...reach, "--"])
-      .then(() => this.#git(project, ["log", "--no-walk", "--format=%H %s", `${object}^{commit}`, "--"]))
+      .then(() =>
+        this.#git(project, ["log", "--no-walk", "--format=%H %s", `${object}^{commit}`, "--"], {
+          outputBytesMax: SUBJECT_BYTES_MAX,
+        }),
+      )
       .catch(() => "");
     const [, commit, message = ""] = /^(\w+) (.*)/.exec(text) ?? [];
     if (commit === undefined) return undefined;
@@ -138,8 +149,8 @@ export class Repositories {
     await this.#git(project, ["gc", "--auto", "--quiet"]);
   }
 
-  #git(project: string, args: readonly string[], input?: AsyncIterable<Uint8Array>): Promise<string> {
-    return runGit(args, { environment: { GIT_DIR: this.pathOf(project) }, input });
+  #git(project: string, args: readonly string[], options: GitOptions = {}): Promise<string> {
+    return runGit(args, { ...options, environment: { GIT_DIR: this.pathOf(project) } });
   }
 
   /** Writes the files of a commit into a new folder. Returns what the user may not expect, in whole sentences. */
@@ -149,11 +160,8 @@ export class Repositories {
     await mkdir(folder, { recursive: true, mode: MODE_PRIVATE });
     const environment = { GIT_INDEX_FILE: `${folder}.index`, GIT_DIR: path, GIT_WORK_TREE: folder };
     try {
+      const submodules = await measure(path, commit, new SourceBudget(folder));
       await runGit(["read-tree", "-m", "-u", commit], { environment });
-      const submodules = (await runGit(["ls-files", "--stage"], { environment }))
-        .split("\n")
-        .filter((line) => line.startsWith("160000 "))
-        .map((line) => line.split("\t")[1]);
       const attributes = skimText(join(folder, ".gitattributes"));
       return [
         ...(submodules.length === 0
@@ -175,6 +183,43 @@ export class Repositories {
       if (!projects.includes(name.replace(/\.git$/, "")))
         await rm(join(this.#directory, name), { recursive: true, force: true });
   }
+}
+
+/**
+ * Checks the files of a commit against the budget without writing them, and returns the paths of its submodules. A push of a few
+ * hundred bytes can describe billions of files, because trees can share subtrees.
+ */
+async function measure(repository: string, commit: string, budget: SourceBudget): Promise<readonly string[]> {
+  const submodules: string[] = [];
+  await readGitLines(
+    ["ls-tree", "-r", "-t", "--long", commit],
+    { environment: { GIT_DIR: repository } },
+    (line) => {
+      const [, type, size, path = ""] = /^\d+ (\w+) \w+ +(\S+)\t(.*)/.exec(line) ?? [];
+      budget.count(1, (Number(size) || 0) + path.length);
+      if (type === "commit" && submodules.length < SUBMODULES_SHOWN) submodules.push(path);
+    },
+  );
+  await budget.requireSpace();
+  return submodules;
+}
+
+/** Fails when the disk fills up, but only at the end of the pack: a client reads the response after it has sent everything. */
+async function* whileSpaceLasts(
+  pack: AsyncIterable<Uint8Array>,
+  directory: string,
+): AsyncGenerator<Uint8Array> {
+  let failure: Error | undefined;
+  let bytes = 0;
+  for await (const piece of pack) {
+    if (failure !== undefined) continue;
+    yield piece;
+    bytes += piece.length;
+    if (bytes < PIECE_BYTES) continue;
+    await requireFreeSpace(directory, bytes).catch((error: Error) => (failure = error));
+    bytes = 0;
+  }
+  if (failure !== undefined) throw failure;
 }
 
 async function sizeKb(path: string): Promise<number> {

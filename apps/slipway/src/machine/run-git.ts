@@ -1,4 +1,5 @@
 import { spawn, type ChildProcessWithoutNullStreams } from "node:child_process";
+import { createInterface } from "node:readline";
 import type { Writable } from "node:stream";
 
 /** Settings of the machine and its users must not change what a push does, and hooks are not run. */
@@ -11,7 +12,11 @@ const SETTINGS = [
   "protocol.allow=never",
 ];
 
+const ERROR_BYTES_MAX = 16 * 1024;
+
 export interface GitOptions {
+  /** Output beyond this size is discarded. */
+  readonly outputBytesMax?: number;
   readonly environment?: Readonly<Record<string, string>>;
   readonly input?: AsyncIterable<Uint8Array> | undefined;
 }
@@ -43,11 +48,31 @@ function startGit(args: readonly string[], options: GitOptions): ChildProcessWit
 /** Runs Git to its end. Resolves with what it prints. */
 export async function runGit(args: readonly string[], options: GitOptions = {}): Promise<string> {
   const git = startGit(args, options);
-  const output = collect(git.stdout);
-  const errors = collect(git.stderr);
+  const output = collect(git.stdout, options.outputBytesMax);
+  const errors = collect(git.stderr, ERROR_BYTES_MAX);
   const [code] = await Promise.all([endOf(git), feed(git.stdin, options.input ?? [])]);
   if (code === 0) return output;
   throw new Error(`git ${args.find((arg) => !arg.startsWith("-"))} failed: ${(await errors).trim()}`);
+}
+
+/** Calls `onLine` for each line that Git prints. If `onLine` throws, Git is killed. */
+export async function readGitLines(
+  args: readonly string[],
+  options: Pick<GitOptions, "environment">,
+  onLine: (line: string) => void,
+): Promise<void> {
+  const git = startGit(args, options);
+  const errors = collect(git.stderr, ERROR_BYTES_MAX);
+  const read = async (): Promise<void> => {
+    for await (const line of createInterface({ input: git.stdout })) onLine(line);
+  };
+  try {
+    const [code] = await Promise.all([endOf(git), read()]);
+    if (code !== 0) throw new Error(`git ${args[0]} failed: ${(await errors).trim()}`);
+  } finally {
+    git.kill("SIGKILL");
+    git.stdout.destroy();
+  }
 }
 
 /** Reads the input to its end, also when Git has refused it: a client listens only after it has sent everything. */
@@ -70,8 +95,15 @@ function endOf(git: ChildProcessWithoutNullStreams): Promise<number | null> {
   });
 }
 
-async function collect(stream: AsyncIterable<Uint8Array>): Promise<string> {
+async function collect(
+  stream: AsyncIterable<Uint8Array>,
+  bytesMax = Number.POSITIVE_INFINITY,
+): Promise<string> {
   const pieces: Uint8Array[] = [];
-  for await (const piece of stream) pieces.push(piece);
+  let bytes = 0;
+  for await (const piece of stream) {
+    if (bytes < bytesMax) pieces.push(piece.subarray(0, bytesMax - bytes));
+    bytes += piece.length;
+  }
   return Buffer.concat(pieces).toString("utf8");
 }

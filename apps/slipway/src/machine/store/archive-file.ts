@@ -12,6 +12,7 @@ import { pipeline } from "node:stream/promises";
 import { constants, createZstdCompress, createZstdDecompress } from "node:zlib";
 
 import { requireFreeSpace } from "./free-space.ts";
+import type { SourceBudget } from "./source-budget.ts";
 import { readerOf } from "./tar-header.ts";
 import { unpackTree } from "./tar-reader.ts";
 import { packTree, PIECE_BYTES, tooLarge, TREE_BYTES_MAX, type PackOptions } from "./tar-writer.ts";
@@ -61,12 +62,16 @@ export async function packInto(target: string, directory: string, options: PackO
   return { hex: hash.digest("hex"), files, bytes };
 }
 
-/** Unpacks a packed tree into `directory`, which exists and is empty. Returns the digest of what it has read. */
-export async function unpackFrom(packed: AsyncIterable<Uint8Array>, directory: string): Promise<string> {
+/** Unpacks a packed tree into `directory`, which exists and is empty. Returns the digest of what it has read. See `unpackTree`. */
+export async function unpackFrom(
+  packed: AsyncIterable<Uint8Array>,
+  directory: string,
+  budget?: SourceBudget,
+): Promise<string> {
   const hash = createHash(ALGORITHM);
   const pieces = tarOf(packed, hash);
   try {
-    await unpackTree(readerOf(pieces), directory);
+    await unpackTree(readerOf(pieces), directory, budget);
     for await (const _ of pieces); // The end of the archive is part of its digest.
   } finally {
     await pieces.return();
@@ -97,8 +102,12 @@ async function* tarOf(packed: AsyncIterable<Uint8Array>, hash: Hash): AsyncGener
   const isCompressed = COMPRESSED.equals(start.subarray(0, COMPRESSED.length));
   const content = isCompressed ? input.pipe(createZstdDecompress({ chunkSize: PIECE_BYTES })) : input;
   input.on("error", (error) => content.destroy(error));
+  let bytes = 0;
   try {
     for await (const piece of content as AsyncIterable<Uint8Array>) {
+      // Headers and data after the last entry count too, as they do in `packInto`.
+      bytes += piece.length;
+      if (bytes > TREE_BYTES_MAX) throw tooLarge("The unpacked source is too large");
       hash.update(piece);
       yield piece;
     }

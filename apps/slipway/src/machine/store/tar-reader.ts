@@ -1,36 +1,76 @@
 /** Unpacks what `tar-writer.ts` packed, and nothing that would land outside of the directory it is unpacked into. */
 
-import { chmodSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
-import { join, posix } from "node:path";
+import { dirname, join, posix, sep } from "node:path";
+import { setImmediate } from "node:timers/promises";
 
+import { requireFreeSpace } from "./free-space.ts";
+import type { SourceBudget } from "./source-budget.ts";
 import { padded, readHeader, type ReadBytes } from "./tar-header.ts";
-import { PIECE_BYTES } from "./tar-writer.ts";
+import { OWNER_READS, OWNER_USES_FOLDER, PERMISSIONS, PIECE_BYTES } from "./tar-writer.ts";
+
+/** PATH_MAX of Linux. */
+const PATH_BYTES_MAX = 4096;
+/** The longest run of synchronous writes before the event loop gets a turn, ms. */
+const SLICE_MS = 10;
 
 /**
  * Writes the packed tree into `directory`, which exists and is empty. Small files are written synchronously, see `tar-writer.ts`.
+ * An archive from a deployer needs a `budget`.
  *
- * Links come last: so no file can be written through one that leads out of the directory.
+ * Links are created last, and only in folders that existed before the first link. Therefore no write follows a link.
  */
-export async function unpackTree(read: ReadBytes, directory: string): Promise<void> {
-  const links: { readonly path: string; readonly target: string }[] = [];
+export async function unpackTree(read: ReadBytes, directory: string, budget?: SourceBudget): Promise<void> {
+  const links: { readonly name: string; readonly path: string; readonly target: string }[] = [];
   const folders: { readonly path: string; readonly mode: number }[] = [];
-  for (;;) {
-    const entry = await readHeader(read);
-    if (entry === undefined) break;
-    const { type, mode, size } = entry;
-    const path = join(directory, inside(entry.path.toString()));
-    const target = entry.target.toString();
-    if (type === "0") await writeContent(read, path, { mode, size });
+  const pace = pacer();
+  for (let entry = await readHeader(read); entry !== undefined; entry = await readHeader(read)) {
+    if (Math.max(entry.path.length, entry.target.length) > PATH_BYTES_MAX)
+      throw new Error(`An archive holds a path of more than ${PATH_BYTES_MAX} bytes.`);
+    const { type, size } = entry;
+    const name = inside(entry.path.toString());
+    const path = join(directory, name);
+    const mode = entry.mode & PERMISSIONS;
+    budget?.count(1, size);
+    await budget?.requireSpace();
+    if (type === "0") await writeContent(read, path, { mode: mode | OWNER_READS, size }, budget);
     else if (type === "5") {
-      // Parents come before their children, so every folder is there when something goes into it.
-      mkdirSync(path, { recursive: true });
-      folders.push({ path, mode });
-    } else if (type === "2") links.push({ path, target });
+      const first = mkdirSync(path, { recursive: true }) ?? path;
+      // Parents that the archive does not list count as entries too.
+      budget?.count(Math.max(0, depthOf(path) - depthOf(first)), 0);
+      folders.push({ path, mode: mode | OWNER_USES_FOLDER });
+    } else if (type === "2") links.push({ name, path, target: entry.target.toString() });
     else throw new Error(`An archive holds an entry of type "${type}", which Slipway does not write.`);
+    await pace();
   }
-  for (const { path, target } of links) symlinkSync(target, path);
-  for (const { path, mode } of folders) if (mode !== usualFolderMode) chmodSync(path, mode);
+  for (const { name, path } of links) {
+    if (!existsSync(dirname(path)))
+      throw new Error(`An archive holds the link "${name}", whose parent is not a folder of the archive.`);
+    await pace();
+  }
+  for (const { path, target } of links) {
+    symlinkSync(target, path);
+    await pace();
+  }
+  for (const { path, mode } of folders) {
+    if (mode !== usualFolderMode) chmodSync(path, mode);
+    await pace();
+  }
+}
+
+/** Returns a function that yields to the event loop once per time slice. */
+function pacer(): () => Promise<void> {
+  let since = performance.now();
+  return async () => {
+    if (performance.now() - since < SLICE_MS) return;
+    await setImmediate();
+    since = performance.now();
+  };
+}
+
+function depthOf(path: string): number {
+  return path.split(sep).filter((part) => part !== "").length;
 }
 
 /** What folders get without asking for it, and almost all have. */
@@ -41,7 +81,12 @@ interface FileFacts {
   readonly size: number;
 }
 
-async function writeContent(read: ReadBytes, path: string, { mode, size }: FileFacts): Promise<void> {
+async function writeContent(
+  read: ReadBytes,
+  path: string,
+  { mode, size }: FileFacts,
+  budget?: SourceBudget,
+): Promise<void> {
   if (size <= PIECE_BYTES) {
     const content = (await read(padded(size))).subarray(0, size);
     writeFileSync(path, content, { mode, flag: "wx" });
@@ -49,6 +94,7 @@ async function writeContent(read: ReadBytes, path: string, { mode, size }: FileF
     await using file = await open(path, "wx", mode);
     for (let left = size; left > 0; left -= PIECE_BYTES) {
       const bytes = Math.min(left, PIECE_BYTES);
+      if (budget !== undefined) await requireFreeSpace(path, bytes);
       await file.writeFile((await read(padded(bytes))).subarray(0, bytes));
     }
   }

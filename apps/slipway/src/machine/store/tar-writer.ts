@@ -4,7 +4,7 @@
  */
 
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
-import { lstat, open, readdir, readlink } from "node:fs/promises";
+import { lstat, open, readdir, readlink, realpath } from "node:fs/promises";
 import { isAbsolute, join, posix, relative, resolve } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
@@ -16,10 +16,10 @@ export const TREE_BYTES_MAX = 2 * 1024 * 1024 * 1024;
 /** Larger files are read and written in pieces of this size. */
 export const PIECE_BYTES = 1024 * 1024;
 const MODE_LINK = 0o755;
-const PERMISSIONS = 0o777;
+export const PERMISSIONS = 0o777;
 /** Whoever owns a folder has to be able to unpack into it and to delete it. */
-const OWNER_USES_FOLDER = 0o700;
-const OWNER_READS = 0o400;
+export const OWNER_USES_FOLDER = 0o700;
+export const OWNER_READS = 0o400;
 /** What a name that is not UTF-8 has after decoding. */
 const UNDECODED = "\uFFFD";
 
@@ -122,13 +122,23 @@ async function linkTarget(root: string, path: string, linksOut: "refuse" | "keep
   const target = await readlink(join(root, path));
   const folder = resolve(root, posix.dirname(path));
   const goal = resolve(folder, target);
-  const fromRoot = relative(resolve(root), goal);
-  const isInside = fromRoot !== ".." && !/^\.\.[\\/]/.test(fromRoot) && !isAbsolute(fromRoot);
+  const isInside = isWithin(root, goal) && (linksOut === "keep" || !(await leavesByLinks(root, path)));
   if (isInside) return withSlashes(isAbsolute(target) ? relative(folder, goal) || "." : target);
   if (linksOut === "keep") return withSlashes(target);
   throw invalid(
     `The link ${path} leads out of the application, to ${target}. Replace it by a copy, or deploy a workspace that contains both.`,
   );
+}
+
+function isWithin(root: string, path: string): boolean {
+  const fromRoot = relative(resolve(root), path);
+  return fromRoot !== ".." && !/^\.\.[\\/]/.test(fromRoot) && !isAbsolute(fromRoot);
+}
+
+/** Detects a target that only appears to be inside: with `a/up -> ..`, the target `a/up/..` is the parent of the root. */
+async function leavesByLinks(root: string, path: string): Promise<boolean> {
+  const goal = await realpath(join(root, path)).catch(() => undefined);
+  return goal !== undefined && !isWithin(await realpath(root), goal);
 }
 
 function withSlashes(path: string): string {

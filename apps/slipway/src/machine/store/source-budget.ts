@@ -1,0 +1,52 @@
+import { TerminalError } from "@holdfast/sdk";
+
+import { requireFreeSpace } from "./free-space.ts";
+import { PIECE_BYTES, tooLarge, TREE_BYTES_MAX } from "./tar-writer.ts";
+
+/** Files, folders and links. */
+export const SOURCE_ENTRIES_MAX = 500_000;
+/** Disk space that an entry takes in addition to its content: one block of a typical file system. */
+const ENTRY_DISK_BYTES = 4096;
+
+/** Enforces the limits on a deployer's source before its files are written to `directory`. */
+export class SourceBudget {
+  readonly #directory: string;
+  #entries = 0;
+  #bytes = 0;
+  /** Estimated disk space of what was counted since the last check of the disk. */
+  #uncheckedBytes = 0;
+
+  constructor(directory: string) {
+    this.#directory = directory;
+  }
+
+  /**
+   * Counts entries and the size of their content.
+   *
+   * @throws TerminalError "upload_too_large".
+   */
+  count(entries: number, bytes: number): void {
+    this.#entries += entries;
+    this.#bytes += bytes;
+    this.#uncheckedBytes += bytes + entries * ENTRY_DISK_BYTES;
+    if (this.#bytes > TREE_BYTES_MAX) throw tooLarge("The unpacked source is too large");
+    if (this.#entries <= SOURCE_ENTRIES_MAX) return;
+    const limit = SOURCE_ENTRIES_MAX.toLocaleString("en-US");
+    throw new TerminalError(
+      `The source has more than ${limit} files, folders and links. Remove generated files from it.`,
+      { code: "upload_too_large", status: 413 },
+    );
+  }
+
+  /**
+   * Call between counting and writing. Checks the disk once per megabyte, so it notices concurrent writers.
+   *
+   * @throws TerminalError "disk_full".
+   */
+  async requireSpace(): Promise<void> {
+    const bytes = this.#uncheckedBytes;
+    if (bytes < PIECE_BYTES) return;
+    this.#uncheckedBytes = 0;
+    await requireFreeSpace(this.#directory, bytes);
+  }
+}
