@@ -3,7 +3,7 @@ import { TerminalError } from "@holdfast/sdk";
 import { findNodeAtLocation, parse, parseTree } from "jsonc-parser";
 
 import { readPatch, type PatchDocument } from "./cluster-patch.ts";
-import { jsonFault } from "./json-fault.ts";
+import { jsonFault, jsonLimitFault } from "./json-fault.ts";
 import { lineAt } from "./user-text.ts";
 import { WORKER_NAME } from "./workers.ts";
 
@@ -306,6 +306,8 @@ function readMemory(value: unknown): number | undefined {
 }
 
 function parseObject(content: string): object {
+  const exceeded = jsonLimitFault(content);
+  if (exceeded !== undefined) throw invalid(`it exceeds a limit. ${exceeded}`);
   const fault = jsonFault(content, { allowTrailingComma: true });
   if (fault !== undefined) throw invalid(`it is not valid JSON: ${fault}`);
   const value: unknown = parse(content);

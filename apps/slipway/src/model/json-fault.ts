@@ -1,6 +1,10 @@
-import { type ParseError, type ParseOptions, parse, printParseErrorCode } from "jsonc-parser";
+import { createScanner, type ParseError, type ParseOptions, parse, printParseErrorCode } from "jsonc-parser";
 
 import { lineAt } from "./user-text.ts";
+
+const DEPTH_MAX = 100;
+const VALUES_MAX = 50_000;
+const CLOSERS: Readonly<Record<string, string>> = { "[": "]", "{": "}" };
 
 /** What people write where JSON wants something else, by how the faulty piece begins. */
 const CAUSES = [
@@ -12,8 +16,31 @@ const CAUSES = [
   [/^"[^"\n]*\\[^"\\/bfnrt]/, "A backslash has to be written twice"],
 ] as const;
 
+/**
+ * Describes the limit that a JSON text exceeds, as a sentence. Call it before parsing: parsers and `JSON.stringify` recurse, and
+ * validation takes time for every value. The text may have comments and syntax errors.
+ */
+export function jsonLimitFault(text: string): string | undefined {
+  const scanner = createScanner(text, true);
+  const open: string[] = [];
+  // A value takes at most four tokens: a key, a colon, the value and a comma. This also bounds text that is not JSON.
+  for (let tokens = 0; scanner.getPosition() < text.length; tokens++) {
+    scanner.scan();
+    const first = text.charAt(scanner.getTokenOffset());
+    const closer = CLOSERS[first];
+    if (closer !== undefined) open.push(closer);
+    else if (first === open.at(-1)) open.pop();
+    if (open.length > DEPTH_MAX) return `The JSON is nested more than ${DEPTH_MAX} levels deep.`;
+    if (tokens > 4 * VALUES_MAX)
+      return `The JSON has more than ${VALUES_MAX.toLocaleString("en-US")} values.`;
+  }
+  return undefined;
+}
+
 /** Says where and why a text is not JSON, and quotes none of it, because it may have secrets. Undefined if it is JSON. */
 export function jsonFault(text: string, options: ParseOptions): string | undefined {
+  const exceeded = jsonLimitFault(text);
+  if (exceeded !== undefined) return exceeded;
   const errors: ParseError[] = [];
   parse(text, errors, options);
   const [first] = errors;

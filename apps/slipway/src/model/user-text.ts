@@ -1,5 +1,7 @@
 /** Makes text of the bytes that people bring, whichever editor or shell has saved them. */
 
+import { isUtf8 } from "node:buffer";
+
 export interface UserText {
   /** Without a byte-order mark. Line ends are as they were. */
   readonly text: string;
@@ -8,11 +10,11 @@ export interface UserText {
 }
 
 const LINE_FEED = 0x0a;
-const UTF_8 = new TextDecoder("utf-8", { fatal: true });
+const UTF_8 = new TextDecoder("utf-8");
 /** Bytes 0x80 to 0x9F, in which Windows-1252 differs from Latin-1. Not every Node's `TextDecoder` knows that. */
 const WINDOWS_1252 = "€\x81‚ƒ„…†‡ˆ‰Š‹Œ\x8DŽ\x8F\x90‘’“”•–—˜™š›œ\x9DžŸ";
 /** A line in UTF-16 among others, with one character for each byte. PowerShell's `>>` adds such lines, whatever the file is in. */
-const ADDED_LINE = /(?:\xFF\xFE)?(?=[^\0]\0[^\0]\0)(?:..)*?\n\0/gs;
+const ADDED_LINE = /(?:\xFF\xFE)?(?=[^\0]\0[^\0]\0)(?:..)*?(?:(\n\0)|.?$)/gs;
 
 /** Takes UTF-8 and UTF-16, with a byte-order mark or without. Each line that is neither is taken for Windows-1252. */
 export function decodeText(bytes: Uint8Array): UserText {
@@ -80,7 +82,9 @@ function endOfUtf16(bytes: Uint8Array): number {
 
 function withAddedLinesInUtf8(bytes: Uint8Array): Uint8Array {
   const all = Buffer.from(bytes).toString("latin1");
-  const recoded = all.replaceAll(ADDED_LINE, (line, at: number) => {
+  const recoded = all.replaceAll(ADDED_LINE, (line, end: string | undefined, at: number) => {
+    // The pattern also matches an unterminated rest. Otherwise the search would scan that rest again from every position.
+    if (end === undefined) return line;
     const text = new TextDecoder("utf-16le").decode(Buffer.from(line, "latin1"));
     // Whoever adds a line means one of its own, also where the last one had no end.
     const isBehindEnd = /\n\0?$/.test(all.slice(Math.max(0, at - 2), at));
@@ -90,11 +94,7 @@ function withAddedLinesInUtf8(bytes: Uint8Array): Uint8Array {
 }
 
 function asUtf8(bytes: Uint8Array): string | undefined {
-  try {
-    return UTF_8.decode(bytes);
-  } catch {
-    return undefined;
-  }
+  return isUtf8(bytes) ? UTF_8.decode(bytes) : undefined;
 }
 
 function windowsCharacter(byte: number): string {

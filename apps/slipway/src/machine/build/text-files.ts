@@ -14,10 +14,15 @@ const READ_BY_TOOLS = [
   "go.mod",
 ];
 
+/** These files are decoded and parsed synchronously, so their size is limited. */
+const TEXT_MB_MAX = 8;
+const LOCK_FILE_MB_MAX = 64;
+const LOCK_FILE = /(^|[/\\])(package-lock\.json|pnpm-lock\.yaml|yarn\.lock)$/;
+
 /**
  * Undefined if there is no such file.
  *
- * @throws TerminalError "build_detect_failed" if lines of it would be misread.
+ * @throws TerminalError "build_detect_failed" if it is too large, or if lines of it would be misread.
  */
 export function readText(path: string): string | undefined {
   const text = decodeFile(path);
@@ -34,13 +39,25 @@ export function readLines(path: string, onPassedOver: (warning: string) => void)
   return text?.split("\n").map((line) => (line.includes("\0") ? "" : line)) ?? [];
 }
 
-/** For a file in which only some words of ASCII are looked for, and which is never refused. Empty if there is none. */
+/** For a file in which only some words of ASCII are looked for, and which is never refused. Empty if it is missing or too large. */
 export function skimText(path: string): string {
-  return decodeFile(path)?.replaceAll("\0", "") ?? "";
+  return isTooLarge(path) ? "" : (decodeFile(path)?.replaceAll("\0", "") ?? "");
 }
 
 function decodeFile(path: string): string | undefined {
-  return isFile(path) ? plainLines(decodeText(readFileSync(path)).text) : undefined;
+  if (!isTooLarge(path)) return isFile(path) ? plainLines(decodeText(readFileSync(path)).text) : undefined;
+  throw new TerminalError(`${basename(path)} is larger than the limit of ${megabytesMaxOf(path)} MB.`, {
+    code: "build_detect_failed",
+    status: 422,
+  });
+}
+
+function isTooLarge(path: string): boolean {
+  return isFile(path) && statSync(path).size > megabytesMaxOf(path) * 1024 * 1024;
+}
+
+function megabytesMaxOf(path: string): number {
+  return LOCK_FILE.test(path) ? LOCK_FILE_MB_MAX : TEXT_MB_MAX;
 }
 
 /** Writes the files that tools would misread again as plain UTF-8, in a build's own copy of the source. Returns their names. */
@@ -48,7 +65,7 @@ export function recodeForTools(directory: string): readonly string[] {
   const recoded: string[] = [];
   for (const name of globSync(READ_BY_TOOLS, { cwd: directory })) {
     const path = join(directory, name);
-    const text = decodeFile(path);
+    const text = isTooLarge(path) ? undefined : decodeFile(path);
     // Its tool may get along with what cannot be read here.
     if (text === undefined || text.includes("\0")) continue;
     // Every tool takes the line ends of Windows.

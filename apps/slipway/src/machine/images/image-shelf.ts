@@ -78,13 +78,22 @@ export class ImageShelf implements ImageReader, ImageWriter {
   }
 
   /** The first part that is missing, or has another size than the manifest says. All others stay for an hour. */
-  async lacking(manifest: Manifest): Promise<string | undefined> {
+  lacking(manifest: Manifest): Promise<string | undefined> {
+    return this.#lacking(manifest, new Set());
+  }
+
+  /** `checked` holds the parts already found, so a part that is listed repeatedly costs one lookup. */
+  async #lacking(manifest: Manifest, checked: Set<string>): Promise<string | undefined> {
+    const isIndex = manifest.config === undefined;
     for (const { digest, size } of manifest.parts) {
+      const part = `${isIndex ? "manifest" : "blob"} ${digest} ${size}`;
+      if (checked.has(part)) continue;
+      checked.add(part);
       if ((await this.sizeOf(digest)) !== size) return digest;
-      if (manifest.config !== undefined) continue;
+      if (!isIndex) continue;
       const inner = await this.manifest(digest);
       // An index in an index could make this walk as long as its sender likes.
-      const missing = inner?.config === undefined ? digest : await this.lacking(inner);
+      const missing = inner?.config === undefined ? digest : await this.#lacking(inner, checked);
       if (missing !== undefined) return missing;
     }
     return undefined;

@@ -6,6 +6,7 @@ import { TerminalError } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { DIGEST } from "../../model/image-name.ts";
+import { jsonLimitFault } from "../../model/json-fault.ts";
 
 /** Of a manifest, an index or an image's configuration. They are read into memory. */
 export const DOCUMENT_BYTES_MAX = 4 * 1024 * 1024;
@@ -68,10 +69,12 @@ export function parseManifest(bytes: Uint8Array): Manifest | undefined {
   return { bytes, digest: digestOf(bytes), mediaType: data.mediaType, config: data.config, parts };
 }
 
-/** Undefined if it is no JSON. */
+/** Undefined if the bytes are not JSON, or exceed the limits of `jsonLimitFault`. */
 export function jsonIn(bytes: Uint8Array): unknown {
+  const text = new TextDecoder().decode(bytes);
+  if (jsonLimitFault(text) !== undefined) return undefined;
   try {
-    return JSON.parse(new TextDecoder().decode(bytes));
+    return JSON.parse(text);
   } catch {
     return undefined;
   }

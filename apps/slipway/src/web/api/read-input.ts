@@ -1,5 +1,6 @@
 import type { z } from "zod";
 
+import { jsonLimitFault } from "../../model/json-fault.ts";
 import { ApiError } from "./problem.ts";
 import type { Route } from "./route.ts";
 
@@ -33,6 +34,8 @@ export function check<Value>(schema: z.ZodType<Value>, value: unknown): Value {
 export async function readJson(request: Request): Promise<unknown> {
   const text = await readText(request);
   if (text.trim() === "") return {};
+  const exceeded = jsonLimitFault(text);
+  if (exceeded !== undefined) throw new ApiError(400, "invalid", exceeded);
   try {
     return JSON.parse(text) as unknown;
   } catch {

@@ -10,6 +10,7 @@ import { isDiskFull } from "../../machine/store/free-space.ts";
 import { hostLabel } from "../../model/host-label.ts";
 import { DIGEST, LATEST, TAG } from "../../model/image-name.ts";
 import { StoreUnavailableError, type BlobRange } from "../../model/interfaces/blobs.ts";
+import { jsonLimitFault } from "../../model/json-fault.ts";
 import { PRODUCTION } from "../../model/production.ts";
 import { RefusedError } from "../../operations/core.ts";
 import { requireContainers, type Deployments } from "../../operations/deployments.ts";
@@ -142,7 +143,8 @@ export class RegistryServer {
       throw new RegistryError(
         400,
         "MANIFEST_INVALID",
-        "This is no manifest or index of OCI, or of Docker since 1.10.",
+        jsonLimitFault(Buffer.from(bytes).toString()) ??
+          "This is no manifest or index of OCI, or of Docker since 1.10.",
       );
     const isTag = TAG.test(item);
     if (!isTag && checkedDigest(item) !== manifest.digest)
