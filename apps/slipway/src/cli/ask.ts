@@ -2,6 +2,7 @@ import { createInterface } from "node:readline/promises";
 
 import { decodeText, plainLines } from "../model/user-text.ts";
 import { UsageError } from "../platform/config.ts";
+import { printable } from "../text/printable.ts";
 import type { Caller } from "./caller.ts";
 
 /** Asks a question that is answered with yes or no. Where nobody can answer, `flag` has to have said yes. */
@@ -10,7 +11,7 @@ export async function confirm(caller: Caller, question: string, flag = "--yes"):
     throw new UsageError(`${question}\nThere is no terminal on which to ask. To say yes, add ${flag}.`);
   const lines = createInterface({ input: caller.input, output: process.stdout });
   try {
-    return /^y(es)?$/i.test((await lines.question(`${question} [y/N] `)).trim());
+    return /^y(es)?$/i.test((await lines.question(`${printable(question)} [y/N] `)).trim());
   } finally {
     lines.close();
   }

@@ -1,6 +1,7 @@
 import type { Writable } from "node:stream";
 
 import { userFolder, type Environment } from "../platform/config.ts";
+import { printable } from "../text/printable.ts";
 import { openTerminal, type Terminal } from "./terminal.ts";
 
 /** Who called a command, and what it may use of the process. */
@@ -27,6 +28,6 @@ export function callerOf(process: NodeJS.Process): Caller {
     terminal: openTerminal({ input, output }, environment),
     input,
     outputs: { stdout: output, stderr },
-    printError: (text) => void stderr.write(`${text}\n`),
+    printError: (text) => void stderr.write(`${printable(text)}\n`),
   };
 }

@@ -1,6 +1,7 @@
 import { ReadStream } from "node:tty";
 
 import type { Environment } from "../platform/config.ts";
+import { printable } from "../text/printable.ts";
 import type { Screen } from "../text/progress-view.ts";
 import { styleOf, type Style } from "../text/style.ts";
 
@@ -28,7 +29,7 @@ export function openTerminal(
       get columns() {
         return output.columns || COLUMNS;
       },
-      write: (text) => void output.write(text),
+      write: (text) => void output.write(printable(text)),
     },
     style: styleOf(isTerminal && (environment["NO_COLOR"] ?? "") === ""),
     keys: isTerminal && input instanceof ReadStream ? input : undefined,

@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 
 import type { DeploymentDetail, StepView } from "../operations/views.ts";
 import { formatElapsed } from "./elapsed.ts";
+import { printable } from "./printable.ts";
 import { ProgressView } from "./progress-view.ts";
 import { styleOf } from "./style.ts";
 
@@ -46,7 +47,7 @@ describe("the view of a deployment", () => {
         .every((line) => line.length < 20),
     );
     view.show(detail([{ ...BUILD, status: "done", endedAt: 2_000 }]));
-    const drawnOver = written().split("\u001B[1A\u001B[J").at(-2) ?? "";
+    const drawnOver = printable(written()).split("\u001B[1A\u001B[J").at(-2) ?? "";
     assert.match(drawnOver, /^ {2}✓ build +1\.00 s\n/);
     view.close();
   });

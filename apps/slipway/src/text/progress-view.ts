@@ -8,6 +8,7 @@ import { shownLine } from "@holdfast/protocol";
 import { openSteps } from "../operations/follow.ts";
 import type { DeploymentDetail, StepView } from "../operations/views.ts";
 import { formatElapsed } from "./elapsed.ts";
+import { controlSequence } from "./printable.ts";
 import type { Style } from "./style.ts";
 import { waitingReason } from "./waiting.ts";
 
@@ -185,7 +186,7 @@ export class ProgressView {
     // A line that wraps would take two, and erasing would leave one of them. The last column may wrap as well.
     for (const line of lines)
       screen.write(
-        `${style.cyan(`  ${FRAMES[this.#frame]} ${line}`.slice(0, Math.max(1, screen.columns - 1)))}\n`,
+        `${style.cyan(`  ${FRAMES[this.#frame]} ${shownLine(line)}`.slice(0, Math.max(1, screen.columns - 1)))}\n`,
       );
     this.#drawn += lines.length;
   }
@@ -199,7 +200,8 @@ export class ProgressView {
   }
 
   #erase(): void {
-    if (this.#drawn > 0) this.#options.screen.write(`\u001B[${this.#drawn}A\u001B[J`);
+    if (this.#drawn > 0)
+      this.#options.screen.write(controlSequence(`${this.#drawn}A`) + controlSequence("J"));
     this.#drawn = 0;
   }
 }

@@ -1,4 +1,6 @@
-/** Colours, or nothing where they would only be noise. */
+import { controlSequence } from "./printable.ts";
+
+/** Colours, or nothing where they would only be noise. Styled text must pass through `printable`. */
 export interface Style {
   readonly bold: (text: string) => string;
   readonly dim: (text: string) => string;
@@ -9,6 +11,6 @@ export interface Style {
 
 export function styleOf(hasColours: boolean): Style {
   const code = (number: number) => (text: string) =>
-    hasColours && text !== "" ? `\u001B[${number}m${text}\u001B[0m` : text;
+    hasColours && text !== "" ? controlSequence(`${number}m`) + text + controlSequence("0m") : text;
   return { bold: code(1), dim: code(2), green: code(32), red: code(31), cyan: code(36) };
 }

@@ -10,6 +10,7 @@ import type { Environments } from "../../operations/environments.ts";
 import { follow, pause } from "../../operations/follow.ts";
 import type { Logs } from "../../operations/logs.ts";
 import type { DeploymentDetail, DeploymentView, Views } from "../../operations/views.ts";
+import { printable } from "../../text/printable.ts";
 import { ProgressView } from "../../text/progress-view.ts";
 import { deploymentTitle, endReport } from "../../text/report.ts";
 import { styleOf } from "../../text/style.ts";
@@ -202,7 +203,7 @@ export class PushDeployments implements PushTarget {
   async #show(begun: Pick<DeploymentView, "id" | "number" | "source">, say: (text: string) => void) {
     const { views, signal, urlOf } = this.#parts;
     const style = styleOf(false);
-    const screen = { isTerminal: false, columns: COLUMNS, write: say };
+    const screen = { isTerminal: false, columns: COLUMNS, write: (text: string) => say(printable(text)) };
     const view = new ProgressView({ screen, style, now: () => Date.now() });
     view.print(deploymentTitle(begun, "deploying", style));
     const stopOutput = new AbortController();

@@ -1,0 +1,16 @@
+/** Keeps control sequences in deployers' text, such as commit messages and error messages, away from terminals. */
+
+import { shownLines } from "@holdfast/protocol";
+
+/** Stands for the escape character in Slipway's own sequences. It is random and never printed, so no input can contain it. */
+const OWN_ESCAPE = `<${crypto.getRandomValues(new BigUint64Array(2)).join("-")}>`;
+
+/** A control sequence that `printable` lets through. `parameters` is what follows "ESC [", such as "1m". */
+export function controlSequence(parameters: string): string {
+  return `${OWN_ESCAPE}[${parameters}`;
+}
+
+/** Escapes every control character except line feeds, tabs and those of `controlSequence`. Valid JSON keeps its value. */
+export function printable(text: string): string {
+  return text.replaceAll(/[^\t]+/g, shownLines).replaceAll(OWN_ESCAPE, "\u001B");
+}
