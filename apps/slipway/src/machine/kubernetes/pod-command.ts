@@ -3,6 +3,7 @@
 import { randomBytes } from "node:crypto";
 import { PassThrough, Writable, type Duplex } from "node:stream";
 import { finished } from "node:stream/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { reasonOf } from "@holdfast/protocol";
 
@@ -19,6 +20,8 @@ const CLOSE = 255;
 /** As a shell reports them. */
 const NOT_STARTED = 127;
 const TERMINATED = 143;
+const ATTACH_ATTEMPTS = 4;
+const ATTACH_PAUSE_MS = 1_000;
 
 export interface CommandPod {
   readonly namespace: Namespace;
@@ -36,6 +39,7 @@ export function podCommand(pod: CommandPod): RunningCommand {
   const output = new PassThrough({ objectMode: true, highWaterMark: 16 });
   const ignored = new AbortController();
   const say = (text: string): void => {
+    if (output.writableEnded) return;
     output.write({ kind: "stderr", data: Buffer.from(`${text}.\n`) } satisfies CommandOutput);
   };
   const exited = run(pod, { input, output, say }, ignored.signal)
@@ -61,7 +65,7 @@ export function podCommand(pod: CommandPod): RunningCommand {
 }
 
 async function run(
-  { namespace, name, until, isWanted }: CommandPod,
+  { namespace, name, until, isWanted, dismiss }: CommandPod,
   {
     input,
     output,
@@ -75,12 +79,22 @@ async function run(
   const ended = until((pod) => endOf(pod) !== undefined);
   ended.catch(() => undefined); // It is awaited below.
   const path = namespace.pathOf("Pod", name);
-  const attached = namespace.api
-    .upgrade(`${path}/attach`, { query: { container: CONTAINER, stdin: true } }, PROTOCOL)
-    .then(
-      (socket) => (input.pipe(inputTo(socket)), socket),
-      () => void input.resume(), // It has ended already.
+  const attached = attach(namespace, path, ended);
+  let isInputLost = false;
+  void attached.then((socket) => {
+    if (!(socket instanceof Error))
+      return void (socket === undefined ? input.resume() : input.pipe(inputTo(socket)));
+    say(
+      `Warning: the command cannot receive input or the end of input: ${socket.message}. ` +
+        "A proxy in front of the API server must forward WebSocket connections",
     );
+    // A command that needs no input can still succeed.
+    input.once("data", () => {
+      isInputLost = true;
+      say("The command was stopped because its input could not be delivered");
+      dismiss();
+    });
+  });
   try {
     const log = await namespace.api.stream(`${path}/log`, {
       query: { container: CONTAINER, follow: true },
@@ -94,7 +108,9 @@ async function run(
   } catch (error) {
     if (!signal.aborted) say(`Its output may be incomplete: ${reasonOf(error)}`);
   }
-  const last = await ended.finally(() => void attached.then((socket) => socket?.destroy()));
+  const detach = (socket: Duplex | Error | undefined) => socket instanceof Error || socket?.destroy();
+  const last = await ended.finally(() => void attached.then(detach));
+  if (isInputLost) return TERMINATED;
   const end = endOf(last);
   const interruption = last && isWanted() ? interruptionOf(last) : undefined;
   if (last !== undefined && interruption !== undefined && !hasFinishedBefore(last, interruption)) {
@@ -104,6 +120,25 @@ async function run(
   if (end?.reason === "OOMKilled" || end?.reason === "StartError")
     say(`The command failed: ${exitReason(end)}`);
   return end?.reason === "StartError" ? NOT_STARTED : (end?.exitCode ?? TERMINATED);
+}
+
+/** Resolves with undefined if the command exits first, and with the last error if it is still running after all attempts. */
+async function attach(
+  namespace: Namespace,
+  path: string,
+  ended: Promise<unknown>,
+): Promise<Duplex | Error | undefined> {
+  const call = { query: { container: CONTAINER, stdin: true } };
+  const exit = Promise.allSettled([ended]).then(() => true);
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await namespace.api.upgrade(`${path}/attach`, call, PROTOCOL);
+    } catch (error) {
+      // Attaching also fails if the command has just exited. The pod's status reports that a little later.
+      if (await Promise.race([exit, sleep(ATTACH_PAUSE_MS, false)])) return undefined;
+      if (attempt === ATTACH_ATTEMPTS) return new Error(reasonOf(error));
+    }
+  }
 }
 
 function inputTo(socket: Duplex): Writable {
