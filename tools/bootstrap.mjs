@@ -42,6 +42,9 @@ const entry = Object.hasOwn(ENTRIES, verb ?? "") ? ENTRIES[verb] : undefined;
 if (entry === undefined)
   fail(`usage: node tools/bootstrap.mjs ${Object.keys(ENTRIES).join("|")} [arguments]`);
 
+// Every user of this machine can read the command line of a process. Slipway's main.ts has the same rule.
+if (/:\/\/[^:]*:.*@|\0--token|\0env\0(.*\0)?set\0/s.test(process.argv.join("\0"))) process.title = "slipway";
+
 await install();
 run(findNode(), [join(root, entry), ...args]);
 

@@ -10,13 +10,13 @@ if (process.send !== undefined) {
   process.once("disconnect", crash).channel?.unref();
 }
 
+// Every user of this machine can read the command line of a process. The launcher has the same rule.
+if (/:\/\/[^:]*:.*@|\0--token|\0env\0(.*\0)?set\0/s.test(process.argv.join("\0"))) process.title = "slipway";
+
 // `npm start` has done this already. The line is for programs that start this file directly, and comes before what it speeds up.
 enableCompileCache();
 const { callerOf } = await import("./cli/caller.ts");
 const { runCommandLine } = await import("./cli/program.ts");
-
-// Every user of this machine can read the command line of a process.
-if (process.argv.some((word) => /(mysql|mariadb):\/\/[^:]*:.*@/is.test(word))) process.title = "slipway";
 
 /** Time for writing the last output, ms. */
 const EXIT_MS = 500;

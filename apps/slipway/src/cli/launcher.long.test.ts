@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
@@ -19,3 +20,21 @@ test("kill -9 of the launcher ends Slipway, and leaves the data directory to the
   await launcher.ended; // Not before Slipway, which has the same output open.
   await data.start("serve").says(/visitors on port/);
 });
+
+test(
+  "the process list shows no secret of the command line",
+  { skip: process.platform !== "linux" },
+  async () => {
+    await using data = new TestData();
+    const ports = ["--edge-port", "0", "--control-port", "0"];
+    const args = [LAUNCHER, "serve", "--data", data.directory, ...ports, "--token=hunter2"];
+    const launcher = new Child({ command: process.execPath, args, environment: { TMPDIR: data.temporary } });
+    await launcher.says(/visitors on port/);
+    const lines = [launcher.pid, readRunFacts(data.directory).pid].map((pid) =>
+      readFileSync(`/proc/${pid}/cmdline`, "utf8"),
+    );
+    launcher.signal("SIGTERM");
+    await launcher.ended;
+    assert.doesNotMatch(lines.join(), /hunter2/);
+  },
+);
