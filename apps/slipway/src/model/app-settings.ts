@@ -2,8 +2,9 @@ import { closestName, parseDuration } from "@holdfast/protocol";
 import { TerminalError } from "@holdfast/sdk";
 import { findNodeAtLocation, parse, parseTree } from "jsonc-parser";
 
-import { readPatch, type PatchDocument } from "./cluster-patch.ts";
+import type { PatchDocument } from "./cluster-patch.ts";
 import { jsonFault, jsonLimitFault } from "./json-fault.ts";
+import { readPatch } from "./patch/read-patch.ts";
 import { lineAt } from "./user-text.ts";
 import { WORKER_NAME } from "./workers.ts";
 

@@ -1,9 +1,9 @@
 import { TerminalError } from "@holdfast/sdk";
 
 import { DEFAULT_SETTINGS, type AppSettings } from "./app-settings.ts";
-import { requireProcesses } from "./cluster-patch.ts";
 import type { Built, ImageConfig } from "./interfaces/builder.ts";
 import type { InstanceSpec, Region } from "./interfaces/region.ts";
+import { resolvePatch } from "./patch/resolve-patch.ts";
 import { labelsOf, type Worker } from "./workers.ts";
 
 /** What the build has made of a source: all that is needed to run it, now or in a year. */
@@ -20,6 +20,8 @@ export interface Plan {
   /** They run in the first of its regions, while it is live. */
   readonly workers?: readonly Worker[];
   readonly settings: AppSettings;
+  /** Set, even if empty, when `settings.kubernetes` is the result of `resolvePatch`. Plans of earlier releases lack it. */
+  readonly patchWarnings?: readonly string[];
   /** Names of the regions that it runs in. */
   readonly regions: readonly string[];
 }
@@ -27,9 +29,9 @@ export interface Plan {
 /** `regions`: those that exist. The first one that can run it is for whoever asks for none. */
 export function planOf(built: Built, all: readonly Pick<Region, "name" | "takes">[]): Plan {
   const regions = all.map(({ name }) => name);
-  const { artifact, image, imageConfig, settings, start, folder, release, workers } = built;
+  const { artifact, image, imageConfig, start, folder, release } = built;
   const able = all.find(({ takes }) => takes !== (image === undefined ? "images" : "folders"));
-  const wanted = settings.regions ?? (able === undefined ? regions.slice(0, 1) : [able.name]);
+  const wanted = built.settings.regions ?? (able === undefined ? regions.slice(0, 1) : [able.name]);
   const unknown = wanted.find((name) => !regions.includes(name));
   if (unknown !== undefined) {
     throw new TerminalError(`There is no region "${unknown}". There are: ${regions.join(", ")}.`, {
@@ -39,7 +41,7 @@ export function planOf(built: Built, all: readonly Pick<Region, "name" | "takes"
   }
   const cluster = all.find(({ name, takes }) => takes === "images" && wanted.includes(name));
   if (image === undefined && cluster !== undefined) throw needsImage(cluster.name);
-  requireProcesses(settings.kubernetes ?? [], ["web", ...(workers ?? []).map(({ name }) => name)]);
+  const { settings, workers, warnings: patchWarnings } = resolvePatch(built, cluster !== undefined);
   return {
     artifact: artifact.digest,
     start,
@@ -50,6 +52,7 @@ export function planOf(built: Built, all: readonly Pick<Region, "name" | "takes"
     ...(folder === undefined ? {} : { folder }),
     ...(release === undefined ? {} : { release }),
     ...(workers === undefined ? {} : { workers }),
+    ...(settings.kubernetes === undefined ? {} : { patchWarnings }),
   };
 }
 
@@ -62,11 +65,12 @@ export function needsImage(region: string): TerminalError {
 
 /** What a cluster needs to know of it. */
 export function clusterTermsOf(
-  { image, imageConfig, settings: { kubernetes: patch } }: Plan,
+  { image, imageConfig, patchWarnings, settings: { kubernetes: patch } }: Plan,
   { project, environment }: { readonly project: string; readonly environment: string },
 ): Pick<InstanceSpec, "cluster"> {
   if (image === undefined) return {};
-  return { cluster: { ...imageConfig, place: `${project}/${environment}`, ...(patch && { patch }) } };
+  const patched = patch && { patch, ...(patchWarnings === undefined && { hasLegacyPatch: true }) };
+  return { cluster: { ...imageConfig, place: `${project}/${environment}`, ...patched } };
 }
 
 /** What every program of it is given and held to. */

@@ -13,6 +13,7 @@ import { parsePlan } from "../model/plan.ts";
 import { PRODUCTION } from "../model/production.ts";
 import { adoptImage } from "./adopt-image.ts";
 import { fetchArtifact, unpack, UNPACK_RETRY } from "./bring-up.ts";
+import { check, needsCheck } from "./check-version.ts";
 import { advance, notePlan } from "./deployment-rows.ts";
 import { readVariables } from "./desired-state.ts";
 import { failureOf, giveUp } from "./give-up.ts";
@@ -61,7 +62,7 @@ export function defineDeployment(machine: Machine) {
         const source = await ctx.run("look for the source", () => holdSource(machine, deployment));
         if (source === false) await awaitSource(ctx, machine, deployment);
         await (source === "image" ? adoptImage : build)(ctx, machine, deployment);
-        const { environment, host, artifact, hasImage, hasBucket } = await ctx.run("look", () =>
+        const { environment, host, artifact, hasImage, hasBucket, isChecked } = await ctx.run("look", () =>
           placeOf(machine, deployment),
         );
         // Before the environment is asked: while a registry or the store is gone, that stays free for a roll back.
@@ -76,6 +77,7 @@ export function defineDeployment(machine: Machine) {
             },
           );
         } else if (hasBucket) await fetchArtifact(ctx, machine, deployment, artifact);
+        if (isChecked) await check(ctx, machine, deployment);
         entered = environment;
         const request: ActivationRequest = {
           id: deployment,
@@ -203,8 +205,8 @@ function describeBuild({ artifact, image, isCached, warnings }: Built): string {
   return warnings === undefined ? built : `${built}. ${warnings.join(" ")}`;
 }
 
-/** Where it goes. Earlier journals lack what calls for a pull or a fetch. */
-async function placeOf({ database, baseDomain, hasBucket }: Machine, deployment: string) {
+/** Where it goes. Earlier journals lack what calls for a pull, a fetch or a check. */
+async function placeOf({ database, regions, baseDomain, hasBucket }: Machine, deployment: string) {
   const row = await database.read
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")
@@ -218,6 +220,7 @@ async function placeOf({ database, baseDomain, hasBucket }: Machine, deployment:
     artifact: plan?.artifact ?? "",
     hasImage: plan?.image !== undefined,
     hasBucket,
+    isChecked: needsCheck(regions, plan),
   };
 }
 

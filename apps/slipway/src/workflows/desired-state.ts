@@ -5,7 +5,7 @@ import { RUNNING } from "../model/deployment-status.ts";
 import type { Edge, EdgeRoute } from "../model/interfaces/edge.ts";
 import type { InstanceSpec, Region } from "../model/interfaces/region.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";
-import { clusterTermsOf, parsePlan, termsOf } from "../model/plan.ts";
+import { clusterTermsOf, parsePlan, termsOf, type Plan } from "../model/plan.ts";
 
 /** All of the same moment have the same version. */
 type Route = Omit<EdgeRoute, "version">;
@@ -108,7 +108,7 @@ export class DesiredState {
 
   /** The programs that have to run, and their regions. Of all deployments of an environment, only the live one has workers. */
   async #wanted(): Promise<readonly { readonly where: readonly string[]; readonly spec: InstanceSpec }[]> {
-    const { database, secrets, baseDomain, onWarning } = this.#parts;
+    const { database, onWarning } = this.#parts;
     const rows = await database.read
       .selectFrom("deployment")
       .innerJoin("environment", "environment.id", "deployment.environmentId")
@@ -129,27 +129,12 @@ export class DesiredState {
       const plan = parsePlan(row.plan);
       if (isTooEarly || plan === undefined) return [];
       try {
-        const variables = readVariables(secrets, row.variables, row.environmentId);
-        const { artifact, image, start, folder, settings, regions: where } = plan;
-        const spec = {
-          deployment: row.id,
-          host: `${row.label}.${baseDomain}`,
-          artifact,
-          start,
-          count: settings.instances,
-          variables,
-          files: row.environmentId,
-          ...termsOf(plan),
-          ...clusterTermsOf(plan, row),
-          ...(image === undefined ? {} : { image }),
-          ...(folder === undefined ? {} : { folder }),
-          ...(settings.health === undefined ? {} : { health: settings.health }),
-          ...(settings.protocol === "h2c" ? { protocol: settings.protocol } : {}),
-        };
+        const spec = webSpecOf(this.#parts, row, plan);
+        const where = plan.regions;
         const isWorking = row.liveId === row.id && row.status === "ready" && row.isHandingOver === 0;
-        const workers = (isWorking ? (plan.workers ?? []) : []).map((each) => ({
+        const workers = (isWorking ? workerSpecsOf(spec, plan) : []).map((each) => ({
           where: where.slice(0, 1),
-          spec: { ...spec, worker: each.name, start: each.start, count: each.count },
+          spec: each,
         }));
         return [{ where, spec }, ...workers];
       } catch (error) {
@@ -184,6 +169,37 @@ export class DesiredState {
     }
     return routes;
   }
+}
+
+type SpecRow = Readonly<
+  Record<"id" | "variables" | "environmentId" | "label" | "project" | "environment", string>
+>;
+
+export function webSpecOf(
+  { secrets, baseDomain }: Pick<DesiredStateParts, "secrets" | "baseDomain">,
+  row: SpecRow,
+  plan: Plan,
+): InstanceSpec {
+  const { artifact, image, start, folder, settings } = plan;
+  return {
+    deployment: row.id,
+    host: `${row.label}.${baseDomain}`,
+    artifact,
+    start,
+    count: settings.instances,
+    variables: readVariables(secrets, row.variables, row.environmentId),
+    files: row.environmentId,
+    ...termsOf(plan),
+    ...clusterTermsOf(plan, row),
+    ...(image === undefined ? {} : { image }),
+    ...(folder === undefined ? {} : { folder }),
+    ...(settings.health === undefined ? {} : { health: settings.health }),
+    ...(settings.protocol === "h2c" ? { protocol: settings.protocol } : {}),
+  };
+}
+
+export function workerSpecsOf(web: InstanceSpec, { workers = [] }: Plan): readonly InstanceSpec[] {
+  return workers.map(({ name, start, count }) => ({ ...web, worker: name, start, count }));
 }
 
 function stateOf(row: {

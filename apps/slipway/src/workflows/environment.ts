@@ -6,6 +6,7 @@ import { findRequest, overruleEarlier, requestsToStart } from "../database/reque
 import { transition } from "../database/transition.ts";
 import { RUNNING, type DeploymentStatus } from "../model/deployment-status.ts";
 import { bringUp, unpack, UNPACK_RETRY } from "./bring-up.ts";
+import { checkVersion } from "./check-version.ts";
 import { giveUp } from "./give-up.ts";
 import { storedPlan, windDown } from "./long-requests.ts";
 import { shownStep, type Machine } from "./machine.ts";
@@ -161,8 +162,9 @@ async function replace(ctx: ObjectContext, machine: Machine, claim: Claim, view:
         machine,
         { deployment, name: "unpack", retry: UNPACK_RETRY },
         ({ attempt, signal }) =>
-          whileFirst(machine, claim, signal, async () => {
+          whileFirst(machine, claim, signal, async (whileWanted) => {
             await unpack(machine, deployment, attempt);
+            await checkVersion(machine, deployment, whileWanted);
             await untilAbandonedStopped(machine, ctx.key, deployment);
           }),
       );

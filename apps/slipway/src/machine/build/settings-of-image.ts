@@ -1,31 +1,36 @@
+import { statSync } from "node:fs";
 import { join } from "node:path";
 
-import { parseAllDocuments } from "yaml";
-
 import { SETTINGS_FILE, settingsIn } from "../../model/app-settings.ts";
-import { invalidPatch, PATCH_FILE, readPatch } from "../../model/cluster-patch.ts";
+import { invalidPatch, PATCH_FILE } from "../../model/cluster-patch.ts";
+import { readPatch } from "../../model/patch/read-patch.ts";
+import { parsePatchYaml } from "./patch-yaml.ts";
 import { readText } from "./text-files.ts";
 
+const PATCH_KB_MAX = 1_024;
+
 /**
- * What the slipway.json of a directory says, with the documents of the patch beside it as "kubernetes".
+ * The settings in the slipway.json of a directory, with the documents of the patch next to it as "kubernetes".
  *
  * @throws TerminalError "settings_invalid".
  */
 export function settingsOfImage(directory: string): Readonly<Record<string, unknown>> {
   const settings = settingsIn(readText(join(directory, SETTINGS_FILE)));
-  const yaml = readText(join(directory, PATCH_FILE));
+  const path = join(directory, PATCH_FILE);
+  if (sizeOf(path) > PATCH_KB_MAX * 1_024)
+    throw invalidPatch([`the file is larger than ${PATCH_KB_MAX} KB. Shorten it.`]);
+  const yaml = readText(path);
   if (yaml === undefined) return settings;
   if (settings["kubernetes"] !== undefined)
-    throw invalidPatch(`${SETTINGS_FILE} has "kubernetes" as well. Keep one of them`);
-  const documents = parseAllDocuments(yaml, { merge: true }).map((document): unknown => {
-    const [error] = document.errors;
-    if (error !== undefined)
-      throw invalidPatch(`line ${error.linePos?.[0].line} is not valid YAML (${error.code})`);
-    try {
-      return JSON.parse(JSON.stringify(document.toJS())) as unknown;
-    } catch {
-      throw invalidPatch("it has an alias that is unknown, or that never ends");
-    }
-  });
-  return { ...settings, kubernetes: readPatch(documents.filter((document) => document !== null)) };
+    throw invalidPatch([`${SETTINGS_FILE} also has the setting "kubernetes". Keep only one of them.`]);
+  return { ...settings, kubernetes: readPatch(parsePatchYaml(yaml)) };
+}
+
+/** Zero where `readText` finds no file, such as for a circular link. */
+function sizeOf(path: string): number {
+  try {
+    return statSync(path).size;
+  } catch {
+    return 0;
+  }
 }

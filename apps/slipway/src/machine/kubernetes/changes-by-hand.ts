@@ -38,7 +38,7 @@ export function changesByHand(wanted: WantedObject, there: ClusterObject): reado
 }
 
 /** Values are not compared, since the cluster spells many anew. It also leaves out those that are empty. */
-function missingIn(there: unknown, wanted: unknown, path: string): readonly string[] {
+export function missingIn(there: unknown, wanted: unknown, path: string): readonly string[] {
   if (isEmpty(wanted)) return [];
   if (there === undefined) return [path];
   if (isFields(wanted) && isFields(there))

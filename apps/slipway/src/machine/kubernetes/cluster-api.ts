@@ -13,6 +13,7 @@ import { FIELD_MANAGER, type ClusterObject } from "./kinds.ts";
 /** How long the API server may say nothing when an answer is due, ms. */
 const SILENCE_MS = 20_000;
 const MESSAGE_LETTERS = 600;
+const DETAILS_LETTERS = 4_000;
 const PAGE_ITEMS = 500;
 /** A request waits this long at most for a `Retry-After`, ms. During a longer pause it fails, so that users see the reason. */
 const RETRY_WAIT_MS_MAX = 10_000;
@@ -23,6 +24,8 @@ const ATTEMPTS_MAX = 4;
 export class ApiError extends Error {
   override readonly name = "ApiError";
   readonly status: number;
+  /** The message with a higher limit on its length, for lists of validation errors. */
+  readonly details: string;
   /** Set if the API server asks for a pause before the next request. */
   readonly retryAfterMs: number | undefined;
 
@@ -34,6 +37,10 @@ export class ApiError extends Error {
         .replace(/[. ]+$/, ""),
     );
     this.status = status;
+    this.details = message
+      .replaceAll(/\s+/g, " ")
+      .slice(0, DETAILS_LETTERS)
+      .replace(/[. ]+$/, "");
     this.retryAfterMs = retryAfterMs;
   }
 }
@@ -51,6 +58,8 @@ export interface Call {
   /** Zero: no limit. */
   readonly silenceMs?: number;
   readonly signal?: AbortSignal;
+  /** Gets the text of each Warning header of the response. */
+  readonly onWarning?: (text: string) => void;
 }
 
 export interface ObjectList {
@@ -160,6 +169,10 @@ export class ClusterApi {
       },
     );
     const { statusCode: status = 0 } = answer.response;
+    for (const [, quoted = ""] of (answer.response.headers.warning ?? "").matchAll(
+      /\d{3} \S+ "((?:[^"\\]|\\.)*)"/g,
+    ))
+      call.onWarning?.(quoted.replaceAll(/\\(.)/g, "$1").replace(/[. ]+$/, ""));
     if (status < 300) return answer;
     const said = await text(answer.response).catch(() => "");
     const message = messageIn(said) ?? `the API server answers ${status}`;

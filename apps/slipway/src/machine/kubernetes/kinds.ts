@@ -1,6 +1,8 @@
 /** The kinds of objects that Slipway keeps in a namespace, and the fields of them that it reads. */
 
-export type Fields = Readonly<Record<string, unknown>>;
+import { APP_CONTAINER, type Fields } from "../../model/cluster-patch.ts";
+
+export { APP_CONTAINER as CONTAINER, isFields, type Fields } from "../../model/cluster-patch.ts";
 
 /** The group and the name of each in paths. Objects are applied in this order. */
 export const KINDS = {
@@ -24,8 +26,6 @@ export const GRANTED_KINDS = {
 export type GrantedKind = keyof typeof GRANTED_KINDS;
 
 export const FIELD_MANAGER = "slipway";
-/** Name of the application's container in each pod. */
-export const CONTAINER = "app";
 
 export const LABELS = {
   /** The Slipway and its region. Nothing without it is changed or deleted. */
@@ -134,9 +134,5 @@ export function conditionOf(object: ClusterObject | undefined, type: string): Co
 }
 
 export function containerOf(pod: ClusterObject | undefined): ContainerStatus | undefined {
-  return pod?.status?.containerStatuses?.find(({ name }) => name === CONTAINER);
-}
-
-export function isFields(value: unknown): value is Fields {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
+  return pod?.status?.containerStatuses?.find(({ name }) => name === APP_CONTAINER);
 }

@@ -6,6 +6,8 @@ import { TerminalError } from "@holdfast/sdk";
 import type { Images } from "../../model/interfaces/images.ts";
 import type {
   Address,
+  CheckRequest,
+  CheckResult,
   DesiredInstances,
   Instance,
   InstanceSpec,
@@ -13,6 +15,7 @@ import type {
   RunningCommand,
   VersionSpec,
 } from "../../model/interfaces/region.ts";
+import { referencesOf } from "../../model/patch/references.ts";
 import { needsImage } from "../../model/plan.ts";
 import { workerLabel, workerLog } from "../../model/workers.ts";
 import { lastWords } from "../region/last-words.ts";
@@ -21,12 +24,12 @@ import { AccessSource } from "./access.ts";
 import { Capacity } from "./capacity.ts";
 import { ClusterApi } from "./cluster-api.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
+import { dryRun } from "./dry-run.ts";
 import { failureOfJob } from "./interruptions.ts";
 import { annotationOf, containerOf, labelOf, type ClusterObject } from "./kinds.ts";
 import { MemoryFile } from "./memory.ts";
 import { hasEnded, Namespace } from "./namespace.ts";
 import { ownerOf, programOf, versionOf, type Program, type Site } from "./objects.ts";
-import { referencesOf } from "./patch.ts";
 import { podCommand } from "./pod-command.ts";
 import { addressOf, isOfVersion, PodInstances, statusOf, viewOf } from "./pod-instances.ts";
 import { PodLogs } from "./pod-logs.ts";
@@ -83,6 +86,8 @@ export class KubernetesRegion implements Region {
   readonly #waiters = new Set<() => void>();
   /** Release commands and those of `slipway run`, with the ends of the latter. */
   readonly #commands = new Map<Program, Promise<unknown> | undefined>();
+  /** What the dry run of each deployment waits for. */
+  readonly #checkNotes = new Map<string, string>();
   #desired: DesiredInstances | undefined = undefined;
   /** The web processes and workers of `#desired`. */
   #programs: readonly Program[] = [];
@@ -216,6 +221,7 @@ export class KubernetesRegion implements Region {
     for (const deployment of this.#reconciler.placed)
       if (away !== undefined && !notes.has(deployment))
         add(deployment, `its removal waits for the cluster: ${away}`);
+    for (const [deployment, note] of this.#checkNotes) add(deployment, note);
     for (const [change, deployment] of this.#reconciler.changes) add(deployment, change);
     return notes;
   }
@@ -310,6 +316,28 @@ export class KubernetesRegion implements Region {
   /** Each node gets the image when it gets a pod. */
   prepare({ image }: VersionSpec): Promise<void> {
     return image === undefined ? Promise.reject(needsImage(this.name)) : Promise.resolve();
+  }
+
+  async check(request: CheckRequest, signal: AbortSignal): Promise<CheckResult> {
+    const { deployment } = request.web;
+    const { images, onWarning, rolloutTimeout = ROLLOUT_S } = this.#options;
+    try {
+      return await dryRun(request, {
+        namespace: this.#namespace,
+        site: this.#site,
+        images,
+        rolloutMs: 1_000 * rolloutTimeout,
+        dispensableMs: DISPENSABLE_MS,
+        signal: AbortSignal.any([signal, this.#closing.signal]),
+        onWait: (note) => {
+          this.#checkNotes.set(deployment, note);
+          this.#look();
+        },
+        onWarning,
+      });
+    } finally {
+      if (this.#checkNotes.delete(deployment)) this.#look();
+    }
   }
 
   /** Most volumes are for one node at a time, and most programs want their files for themselves. */

@@ -6,7 +6,7 @@ import { after, before, describe, it } from "node:test";
 
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { readPatch } from "../../model/cluster-patch.ts";
+import { readPatch } from "../../model/patch/read-patch.ts";
 import { registryMissing } from "../../testing/docker-registry.ts";
 import { regionContract } from "../region/region.contract.ts";
 import { get } from "../region/testing/region-rig.ts";

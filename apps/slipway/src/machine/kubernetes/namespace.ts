@@ -1,4 +1,4 @@
-import type { ClusterApi } from "./cluster-api.ts";
+import { hasStatus, type ClusterApi } from "./cluster-api.ts";
 import {
   ALL_KINDS,
   labelOf,
@@ -58,6 +58,22 @@ export class Namespace {
 
   pathOf(kind: Kind | GrantedKind, name?: string): string {
     return pathOf(this.name, kind, name);
+  }
+
+  /** If the request fails because the namespace does not exist, creates the namespace and repeats the request. */
+  async creatingIfMissing<Result>(
+    send: () => Promise<Result>,
+    onCreated: (message: string) => void,
+  ): Promise<Result> {
+    try {
+      return await send();
+    } catch (error) {
+      if (!hasStatus(error, 404)) throw error;
+      const body = { apiVersion: "v1", kind: "Namespace", metadata: { name: this.name } };
+      await this.api.call("/api/v1/namespaces", { method: "POST", body }).catch(() => Promise.reject(error));
+      onCreated(`the namespace ${this.name} was not there, so Slipway has made it.`);
+      return send();
+    }
   }
 
   get(kind: Kind, name: string): ClusterObject | undefined {

@@ -6,17 +6,19 @@ import { describe, it } from "node:test";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { parseSettings } from "../../model/app-settings.ts";
-import { PATCH_FILE, readPatch } from "../../model/cluster-patch.ts";
+import { PATCH_FILE } from "../../model/cluster-patch.ts";
+import { readPatch } from "../../model/patch/read-patch.ts";
+import { referencesOf } from "../../model/patch/references.ts";
 import { planOf } from "../../model/plan.ts";
 import { settingsOfImage } from "../build/settings-of-image.ts";
+import { isGranted } from "./grants.ts";
 import { objectsOf, programOf } from "./objects.ts";
-import { isGranted, referencesOf } from "./patch.ts";
 
 const SITE = { region: "eu", identity: "secret", graceMs: 30_000 };
 const PULL = { reference: "registry.example/shop@sha256:" + "0".repeat(64) };
 const SPEC = { deployment: "shop-1", host: "shop.localhost", artifact: "", image: PULL.reference, start: "" };
 const APPARMOR = "container.apparmor.security.beta.kubernetes.io/app";
-const PAGE = join(import.meta.dirname, "../../../../../docs/slipway/kubernetes.md");
+const PAGE = join(import.meta.dirname, "../../../../../docs/slipway/kubernetes-manifests.md");
 
 const made = (spec, role = "web", pull = PULL) =>
   Object.fromEntries(
@@ -106,8 +108,9 @@ describe("a patch", () => {
       { name: "app", livenessProbe },
       { name: "proxy", securityContext: { capabilities: { drop: null } } },
     ];
-    const [app, proxy] = made({ cluster: { patch: readPatch(ofPods({ containers })) } }, "release").Job.spec
-      .template.spec.containers;
+    const pod = made({ cluster: { patch: readPatch(ofPods({ containers })) } }, "release").Job.spec.template
+      .spec;
+    const [[app], [proxy]] = [pod.containers, pod.initContainers];
     assert.equal(app.livenessProbe, undefined);
     assert.deepEqual(proxy.securityContext, {
       allowPrivilegeEscalation: false,
@@ -118,9 +121,12 @@ describe("a patch", () => {
   it("is refused with the field that would give it the node, or objects of others", () => {
     const inApp = (fields) => ofPods({ containers: [{ name: "app", ...fields }] });
     for (const [patch, message] of [
-      [ofPods({ hostNetwork: true }), /spec\.template\.spec\.hostNetwork is no field/],
-      [ofPods({ serviceAccount: "admin" }), /serviceAccount is no field/],
-      [ofPods({ volumes: [{ name: "a", hostPath: { path: "/" } }] }), /volumes\[0\]\.hostPath is no/],
+      [ofPods({ hostNetwork: true }), /spec\.template\.spec\.hostNetwork is not allowed/],
+      [ofPods({ nodeName: "a" }), /nodeName is not allowed/],
+      [
+        ofPods({ volumes: [{ name: "a", hostPath: { path: "/" } }] }),
+        /volumes\[0\]\.hostPath is not allowed/,
+      ],
       [ofPods({ securityContext: { runAsUser: 0 } }), /would be root/],
       [ofPods({ securityContext: null }), /securityContext/],
       [ofPods({ automountServiceAccountToken: null }), /automount/],
@@ -128,18 +134,17 @@ describe("a patch", () => {
       [inApp({ securityContext: { capabilities: { add: ["SYS_ADMIN"] } } }), /rights on the node/],
       [inApp({ ports: [{ containerPort: 1, hostPort: 1 }] }), /hostPort/],
       [inApp({ livenessProbe: { httpGet: { host: "other.example" } } }), /another host/],
-      [inApp({ image: "other" }), /may not change the image/],
       [
         [{ kind: "Deployment", metadata: { labels: { "slipway/owner": "x" } } }],
         /do not begin with "slipway\/"/,
       ],
-      [[{ kind: "PodDisruptionBudget", spec: { selector: {} } }], /selector is no field/],
-      [[{ kind: "Job", metadata: { name: "release" } }], /metadata\.name is no field/],
+      [[{ kind: "Deployment", sharedWith: [] }], /sharedWith is not allowed/],
+      [[{ kind: "Job", metadata: { name: "release" } }], /metadata\.name is not allowed/],
       [
         [{ kind: "Job", spec: { template: { metadata: { annotations: { [APPARMOR]: "unconfined" } } } } }],
         /AppArmor/,
       ],
-      [[{ kind: "RoleBinding" }], /kind: has to be one of Deployment, /],
+      [[{ kind: "RoleBinding" }], /kind: must be one of Deployment, /],
     ])
       assert.throws(() => readPatch(patch), { code: "settings_invalid", message });
     assert.throws(() => patchIn("kind: Job\n\tpassword: hunter2"), {
@@ -157,7 +162,7 @@ describe("a patch", () => {
     for (const name of ["web", "mail"]) assert.deepEqual(planWith(name).regions, ["eu"]);
     assert.throws(() => planWith("shop"), {
       code: "settings_invalid",
-      message: /in document 2, .*: web, mail\.$/,
+      message: /Deployment shop: .* \(web, mail\)/,
     });
   });
 

@@ -2,12 +2,12 @@
 
 import { createHmac } from "node:crypto";
 
-import type { PatchDocument } from "../../model/cluster-patch.ts";
+import { APP_PORT, documentsFor, type PatchDocument } from "../../model/cluster-patch.ts";
 import { containerCommand } from "../../model/command-words.ts";
 import { storedImageName } from "../../model/image-name.ts";
 import type { Pull } from "../../model/interfaces/images.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
-import { podUserOf, withStopHook } from "./image-in-pod.ts";
+import { podUserOf } from "./image-in-pod.ts";
 import {
   ANNOTATIONS,
   CONTAINER,
@@ -15,10 +15,9 @@ import {
   KINDS,
   LABELS,
   type ClusterObject,
-  type Fields,
   type Kind,
 } from "./kinds.ts";
-import { documentsFor, merge } from "./patch.ts";
+import { mergeFor, patchedTemplate, patchesOfPod } from "./pod-patch.ts";
 import { withStopDelay } from "./stop-delay.ts";
 
 /** After this time on a node that is gone, a pod is replaced. Kubernetes would wait five minutes. */
@@ -90,8 +89,8 @@ export function objectsOf(site: Site, program: Program, pull: Pull): readonly Wa
     ...workloadOf(site, program, template),
   ];
   return all.map((object) => {
-    const annotations = { [ANNOTATIONS.digest]: digestOf(site, object) };
-    return merge(object, { metadata: { annotations } }) as WantedObject;
+    const annotations = { ...object.metadata.annotations, [ANNOTATIONS.digest]: digestOf(site, object) };
+    return { ...object, metadata: { ...object.metadata, annotations } };
   });
 }
 
@@ -179,40 +178,7 @@ function templateOf(site: Site, program: Program, pull: Pull, secrets: ReturnTyp
       })),
     }),
   };
-  const patched = patchesOfPod(program).reduce(
-    (template, each) => merge(template, isLasting ? each.spec?.template : forOneRun(each)) as typeof template,
-    { metadata: { labels, annotations }, spec: pod },
-  );
-  return { ...patched, spec: withoutRights(withStopHook(patched.spec, spec.cluster)) };
-}
-
-/** For every container, also those that a patch has added. */
-function withoutRights(pod: Fields): Fields {
-  const securityContext = { allowPrivilegeEscalation: false, capabilities: { drop: ["ALL"] } };
-  const lists = ["containers", "initContainers"].flatMap((field) => {
-    const containers = pod[field] as readonly unknown[] | undefined;
-    return containers === undefined
-      ? []
-      : [[field, containers.map((each) => merge(each, { securityContext }))] as const];
-  });
-  return { ...pod, ...Object.fromEntries(lists) };
-}
-
-/** Commands need what the application needs, such as its service account. So they get the patch that is for all processes. */
-function patchesOfPod({ role, spec }: Program): readonly PatchDocument[] {
-  const patch = spec.cluster?.patch ?? [];
-  if (role === "web" || role === "worker") return documentsFor(patch, "Deployment", spec.worker ?? "web");
-  return [...documentsFor(patch, "Deployment", undefined), ...documentsFor(patch, "Job", undefined)];
-}
-
-/** A command does not listen, so the application's probes would kill it. */
-function forOneRun({ spec }: PatchDocument): unknown {
-  const containers = spec?.template?.spec?.containers?.map((each) =>
-    Object.fromEntries(
-      Object.entries(each).filter(([field]) => each.name !== CONTAINER || !field.endsWith("Probe")),
-    ),
-  );
-  return containers ? { ...spec?.template, spec: { ...spec?.template?.spec, containers } } : spec?.template;
+  return patchedTemplate(program, { metadata: { labels, annotations }, spec: pod }, portOf(spec));
 }
 
 function containerOf({ region }: Site, { role, spec }: Program): object {
@@ -236,7 +202,7 @@ function containerOf({ region }: Site, { role, spec }: Program): object {
     ...(Object.keys(limits).length > 0 && { resources: { limits } }),
     terminationMessagePolicy: "FallbackToLogsOnError",
     ...(role === "web" && {
-      ports: [{ name: "web", containerPort: port }],
+      ports: [{ name: APP_PORT, containerPort: port }],
       readinessProbe: { ...question, periodSeconds: 2, timeoutSeconds: 2 },
     }),
     ...(role === "run" && { stdin: true, stdinOnce: true }),
@@ -260,7 +226,7 @@ function workloadOf(
   const patched = (kind: PatchDocument["kind"], content: object): WantedObject =>
     documents(kind).reduce(
       (object, each) =>
-        merge(object, {
+        mergeFor(program)(object, {
           metadata: { ...each.metadata, name },
           spec: { ...each.spec, template: undefined },
         }) as WantedObject,

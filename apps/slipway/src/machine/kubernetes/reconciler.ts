@@ -1,23 +1,14 @@
 import { reasonOf } from "@holdfast/protocol";
 
-import { PATCH_FILE } from "../../model/cluster-patch.ts";
 import type { Images, Pull } from "../../model/interfaces/images.ts";
 import type { Size } from "./capacity.ts";
 import { changesByHand } from "./changes-by-hand.ts";
 import { ApiError, hasStatus } from "./cluster-api.ts";
-import {
-  ALL_KINDS,
-  annotationOf,
-  ANNOTATIONS,
-  FIELD_MANAGER,
-  labelOf,
-  type ClusterObject,
-  type Kind,
-} from "./kinds.ts";
+import { missingGrants } from "./grants.ts";
+import { ALL_KINDS, annotationOf, FIELD_MANAGER, labelOf, type ClusterObject, type Kind } from "./kinds.ts";
 import type { Memory } from "./memory.ts";
 import type { Namespace } from "./namespace.ts";
 import { objectsOf, type Program, type Site, type WantedObject } from "./objects.ts";
-import { granteesOf, isGranted, referencesOf } from "./patch.ts";
 import type { Obstacle } from "./reasons.ts";
 import { resizing, sized } from "./scaling.ts";
 
@@ -224,16 +215,12 @@ export class Reconciler {
       const body = { ...template, metadata: { ...template.metadata, name: metadata.name } };
       await namespace.api.call(namespace.pathOf("Pod"), { method: "POST", query: { dryRun: "All" }, body });
     }
-    await send().catch(async (error: unknown) => {
-      if (hasStatus(error, 409) && there !== undefined) return; // `changesByHand` names it.
-      if (!hasStatus(error, 404)) throw error;
-      const body = { apiVersion: "v1", kind: "Namespace", metadata: { name: namespace.name } };
-      await namespace.api
-        .call("/api/v1/namespaces", { method: "POST", body })
-        .catch(() => Promise.reject(error));
-      onWarning(`${site.region}: the namespace ${namespace.name} was not there, so Slipway has made it.`);
-      await send();
-    });
+    await namespace
+      .creatingIfMissing(send, (message) => onWarning(`${site.region}: ${message}`))
+      .catch((error: unknown) => {
+        // `changesByHand` reports a conflict.
+        if (!hasStatus(error, 409) || there === undefined) throw error;
+      });
     if (there === undefined && this.#applied.get(key)?.wasThere === true)
       onWarning(
         `${site.region}: somebody has deleted the ${key}. Slipway has made it again, because it has to run.`,
@@ -245,23 +232,8 @@ export class Reconciler {
   }
 
   async #requireGrants({ spec }: Program): Promise<void> {
-    const { namespace } = this.#options;
-    const { patch = [], place = "" } = spec.cluster ?? {};
-    for (const { kind, name } of referencesOf(patch)) {
-      const object = /^[a-z0-9][a-z0-9.-]*$/.test(name)
-        ? await namespace.api
-            .call<ClusterObject>(namespace.pathOf(kind, name))
-            .catch((error: unknown) => (hasStatus(error, 404) ? undefined : Promise.reject(error)))
-        : undefined;
-      const grant = object && annotationOf(object, "grant");
-      if (isGranted(grant, place)) continue;
-      // Those who have it keep it, and the project's previews do not get it.
-      const wider = [...granteesOf(grant), place].join(",");
-      const command = `kubectl -n ${namespace.name} annotate --overwrite ${kind.toLowerCase()} ${name} ${ANNOTATIONS.grant}=${wider}`;
-      throw new NotGranted(
-        `${PATCH_FILE} names the ${kind} ${name}, which is missing or not meant for ${place}. The cluster's administrator allows it with: ${command}`,
-      );
-    }
+    const missing = await missingGrants(this.#options.namespace, spec);
+    if (missing.length > 0) throw new NotGranted(missing.map(({ reason }) => reason).join("\n"));
   }
 
   async #sweep(

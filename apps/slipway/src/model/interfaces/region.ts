@@ -43,6 +43,8 @@ export interface InstanceSpec {
     /** Names of project and environment: "shop/production". */
     readonly place: string;
     readonly patch?: readonly PatchDocument[];
+    /** An earlier release of Slipway deployed the version. Its objects are merged as they were then, so that no pod restarts. */
+    readonly hasLegacyPatch?: boolean;
   };
 }
 
@@ -63,6 +65,24 @@ export interface DesiredInstances {
 }
 
 /** "unready": a pod runs, but its kubelet reports it as not ready. */
+/** The programs that a version would run in a region. */
+export interface CheckRequest {
+  readonly web: InstanceSpec;
+  readonly workers: readonly InstanceSpec[];
+  /** The release command, if it is due. */
+  readonly release?: string | undefined;
+  /** The live version stops first, which frees its share of a quota. */
+  readonly replacesLive: boolean;
+  /** Whether the deployment can continue without a verdict from this region. */
+  readonly isDispensable: () => boolean;
+}
+
+/** Each entry is a sentence without its final period. */
+export interface CheckResult {
+  readonly problems: readonly string[];
+  readonly warnings: readonly string[];
+}
+
 export type InstanceStatus = "starting" | "healthy" | "unready" | "restarting" | "stopping";
 
 /** An instance that a region is running. */
@@ -178,6 +198,8 @@ export interface Region {
    *   Another error while a registry or the container engine does not answer.
    */
   prepare(version: VersionSpec): Promise<void>;
+  /** Finds out, without starting anything, whether the region would accept a version. Waits while the region is unreachable. */
+  check?(request: CheckRequest, signal: AbortSignal): Promise<CheckResult>;
   /** Whether the deployment has written files that have to be there after the next deployment. */
   keepsFiles(deployment: string): Promise<boolean>;
   /** Those of them that are in the folder that it runs in, as paths of files and folders. No container would see them. */

@@ -1,0 +1,199 @@
+/** Submits the objects of a version to the API server as a dry run, which stores nothing. It needs only the right to create them. */
+
+import { randomUUID } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { reasonOf } from "@holdfast/protocol";
+
+import { without } from "../../model/cluster-patch.ts";
+import type { Images } from "../../model/interfaces/images.ts";
+import type { CheckRequest, CheckResult } from "../../model/interfaces/region.ts";
+import { missingIn } from "./changes-by-hand.ts";
+import { ApiError, hasStatus } from "./cluster-api.ts";
+import { missingGrants } from "./grants.ts";
+import { KINDS, type ClusterObject } from "./kinds.ts";
+import type { Namespace } from "./namespace.ts";
+import { objectsOf, programOf, type Program, type Site, type WantedObject } from "./objects.ts";
+
+const RETRY_MS = 2_000;
+/** Admission has rejected the object. Other responses with status 403 are about Slipway's rights or the namespace. */
+const REJECTED = /denied the request|denied request|is forbidden(?!.*being terminated)/;
+/** The cluster sets up the default account and the quota's status shortly after the namespace. */
+const NOT_SET_UP = /serviceaccount "default" not found|status unknown for quota/;
+const QUOTA = /exceeded quota/;
+const NO_DRY_RUN = /does not support dry run/;
+
+export interface DryRunOptions {
+  readonly namespace: Namespace;
+  readonly site: Site;
+  readonly images: Images;
+  /** How long a quota may block the pods. */
+  readonly rolloutMs: number;
+  /** How long a deployment that can do without the region waits for it. */
+  readonly dispensableMs: number;
+  readonly signal: AbortSignal;
+  /** Called with the reason for each wait. */
+  readonly onWait: (note: string) => void;
+  readonly onWarning: (message: string) => void;
+}
+
+/** Maps each message to the objects that it is about, because the programs of a version share most of their patch. */
+type Messages = Map<string, string[]>;
+
+interface Findings {
+  readonly problems: Messages;
+  readonly warnings: Messages;
+  /** Rejections that may end without a change to the version. */
+  readonly delays: Messages;
+}
+
+/** See `Region.check`. */
+export async function dryRun(request: CheckRequest, options: DryRunOptions): Promise<CheckResult> {
+  const { site, images, signal, onWait } = options;
+  const { web, workers, release, isDispensable } = request;
+  const programs = [
+    programOf(site, web, "web"),
+    ...workers.map((spec) => programOf(site, spec, "worker")),
+    ...(release === undefined ? [] : [programOf(site, { ...web, start: release }, "release", release)]),
+  ];
+  const pull = await images.pullOf(web.image ?? "");
+  const wanted = new Map(programs.map((program) => [program, objectsOf(site, program, pull)]));
+  const begun = Date.now();
+  for (let delayedMs = 0; ; await sleep(RETRY_MS, undefined, { signal })) {
+    const outcome = await attempt(wanted, request, options).catch((error: unknown) => reasonOf(error));
+    signal.throwIfAborted();
+    if (typeof outcome === "string") {
+      if (Date.now() - begun > options.dispensableMs && isDispensable())
+        return { problems: [], warnings: [`The dry run was skipped: ${outcome}`] };
+      onWait(`waits for the cluster: ${outcome}`);
+      continue;
+    }
+    const [problems, warnings, delays] = [
+      linesOf(outcome.problems),
+      linesOf(outcome.warnings),
+      linesOf(outcome.delays),
+    ];
+    if (problems.length > 0) return { problems: [...problems, ...delays], warnings };
+    if (delays.length === 0) return { problems, warnings };
+    if (delayedMs >= options.dispensableMs && isDispensable())
+      return { problems, warnings: [...warnings, ...delays] };
+    if (delayedMs >= options.rolloutMs) return { problems: delays, warnings };
+    delayedMs += RETRY_MS;
+    onWait(`waits: ${delays.join("; ")}`);
+  }
+}
+
+/** Throws if the cluster gives no verdict. */
+async function attempt(
+  wanted: ReadonlyMap<Program, readonly WantedObject[]>,
+  { web, replacesLive }: CheckRequest,
+  options: DryRunOptions,
+): Promise<Findings> {
+  const findings: Findings = { problems: new Map(), warnings: new Map(), delays: new Map() };
+  const missing = await missingGrants(options.namespace, web);
+  for (const { reason } of missing) findings.problems.set(reason, []);
+  const lacksAccount = missing.some(({ kind }) => kind === "ServiceAccount");
+  const submitted = new Set<string>();
+  for (const [{ role, spec }, objects] of wanted) {
+    const owner = role === "release" ? "the release command" : (spec.worker ?? "web");
+    for (const object of objects) {
+      const key = `${object.kind} ${object.metadata.name}`;
+      if (submitted.has(key)) continue;
+      submitted.add(key);
+      const report = reporter(findings, object, owner, role === "web" && !replacesLive);
+      const verdict = await submit(object, options);
+      report(object.kind, verdict);
+      // The pods of an invalid object would repeat its errors. The pods of an existing object have been admitted.
+      if (object.spec?.["template"] === undefined || verdict.isSettled) continue;
+      const pod = await submit(podOf(object, lacksAccount), options);
+      // Pod Security reports the same violation as a warning for a template, and as an error for a pod.
+      report("pods", { ...pod, warnings: verdict.warnings.length > 0 ? [] : pod.warnings });
+    }
+  }
+  return findings;
+}
+
+/** `needsRoom`: the pods must fit into the quota now. Other pods may get the room of the pods that they replace. */
+function reporter(findings: Findings, { metadata }: WantedObject, owner: string, needsRoom: boolean) {
+  return (kind: string, { errors, warnings }: Verdict): void => {
+    const add = (messages: Messages, message: string): void => {
+      const general = message
+        .replace(/^\S+ "[^"]*" is (invalid|forbidden): /, "")
+        .replaceAll(metadata.name, "…");
+      messages.set(general, [...(messages.get(general) ?? []), `${kind} of ${owner}`]);
+    };
+    for (const warning of warnings) add(findings.warnings, warning);
+    for (const error of errors) {
+      if (NOT_SET_UP.test(error)) add(findings.delays, error);
+      else if (QUOTA.test(error)) add(needsRoom ? findings.delays : findings.warnings, error);
+      else add(findings.problems, error);
+    }
+  };
+}
+
+function linesOf(messages: Messages): readonly string[] {
+  return [...messages].map(([message, objects]) =>
+    objects.length === 0 ? message : `${objects.join(", ")}: ${message}`,
+  );
+}
+
+/** A missing service account is reported already, and would hide the verdicts of later admission plugins. */
+function podOf({ kind, metadata: { name }, spec }: WantedObject, lacksAccount: boolean): WantedObject {
+  const template = spec?.["template"] as Required<ClusterObject>;
+  // Some policies reject pods without a controller.
+  const controller = kind === "Job" ? kind : "ReplicaSet";
+  const owner = { apiVersion: KINDS[kind][0], kind: controller, name, uid: randomUUID(), controller: true };
+  const metadata = { ...template.metadata, name, ownerReferences: [owner] };
+  const pod = without(template.spec, lacksAccount ? ["serviceAccountName"] : []);
+  return { apiVersion: KINDS.Pod[0], kind: "Pod", metadata, spec: pod } as WantedObject;
+}
+
+interface Verdict {
+  readonly errors: readonly string[];
+  readonly warnings: readonly string[];
+  /** The object is invalid, or exists already. */
+  readonly isSettled: boolean;
+}
+
+async function submit(
+  object: WantedObject,
+  options: DryRunOptions,
+  fieldValidation = "Strict",
+): Promise<Verdict> {
+  const { namespace, site, signal, onWarning } = options;
+  const warnings: string[] = [];
+  const query = { dryRun: "All", fieldValidation };
+  const call = {
+    method: "POST",
+    query,
+    body: object,
+    signal,
+    onWarning: (text: string) => warnings.push(text),
+  } as const;
+  try {
+    const stored = await namespace.creatingIfMissing(
+      () => namespace.api.call<ClusterObject>(namespace.pathOf(object.kind), call),
+      (message) => onWarning(`${site.region}: ${message}`),
+    );
+    // The API server silently drops fields whose feature gate is off. Admission may change pods in any way.
+    const dropped =
+      object.kind === "Pod" || fieldValidation !== "Strict"
+        ? []
+        : missingIn(stored.spec, object.spec, "spec");
+    warnings.push(...dropped.map((path) => `the cluster drops ${path}, so it has no effect`));
+    return { errors: [], warnings, isSettled: false };
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    const { details } = error;
+    if (error.status === 409) return { errors: [], warnings, isSettled: true };
+    if (NO_DRY_RUN.test(details)) return { errors: [], warnings: [...warnings, details], isSettled: false };
+    if (REJECTED.test(details)) return { errors: [details], warnings, isSettled: false };
+    if (!hasStatus(error, 400, 413, 422)) throw error;
+    const [, unknown] = /strict decoding error: (.*)/.exec(details) ?? [];
+    if (unknown === undefined || fieldValidation !== "Strict")
+      return { errors: [details], warnings, isSettled: true };
+    // Unknown fields end the request before validation and admission.
+    const rest = await submit(object, options, "Ignore");
+    return { ...rest, errors: [`${unknown}. Check the spelling`, ...rest.errors] };
+  }
+}

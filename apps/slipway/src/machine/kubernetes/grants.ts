@@ -1,0 +1,63 @@
+/** A patch may use an object of the namespace only if the cluster's administrator has granted it to the project. */
+
+import { shellWord } from "@holdfast/protocol";
+
+import { PATCH_FILE } from "../../model/cluster-patch.ts";
+import type { InstanceSpec } from "../../model/interfaces/region.ts";
+import { referencesOf, type Reference } from "../../model/patch/references.ts";
+import { hasStatus } from "./cluster-api.ts";
+import { annotationOf, ANNOTATIONS, type ClusterObject } from "./kinds.ts";
+import type { Namespace } from "./namespace.ts";
+
+/** No other name can exist. In particular, no name looks like an option of kubectl. */
+const OBJECT_NAME = /^[a-z0-9][a-z0-9.-]{0,252}$/;
+
+export interface MissingGrant extends Reference {
+  /** Usually ends with a command, and therefore without a period. */
+  readonly reason: string;
+}
+
+/** `grant` is the annotation of an object: a comma-separated list of projects, environments ("shop/production") or "*". */
+function granteesOf(grant: string | undefined): readonly string[] {
+  return grant?.match(/[^\s,]+/g) ?? [];
+}
+
+export function isGranted(grant: string | undefined, place: string): boolean {
+  const [project] = place.split("/");
+  return granteesOf(grant).some((each) => [place, project, "*"].includes(each));
+}
+
+export async function missingGrants(
+  namespace: Namespace,
+  { cluster }: InstanceSpec,
+): Promise<MissingGrant[]> {
+  const { patch = [], place = "" } = cluster ?? {};
+  const missing: MissingGrant[] = [];
+  for (const { kind, name } of referencesOf(patch)) {
+    if (!OBJECT_NAME.test(name)) {
+      const reason = `${PATCH_FILE} names the ${kind} ${JSON.stringify(name)}. Use a name that consists of lowercase letters, digits, "-" and "."`;
+      missing.push({ kind, name, reason });
+      continue;
+    }
+    const object = await namespace.api
+      .call<ClusterObject>(namespace.pathOf(kind, name))
+      .catch((error: unknown) => (hasStatus(error, 404) ? undefined : Promise.reject(error)));
+    const grant = object && annotationOf(object, "grant");
+    if (isGranted(grant, place)) continue;
+    // Existing grantees keep the grant, and the project's previews do not get it.
+    const wider = `${ANNOTATIONS.grant}=${[...granteesOf(grant), place].join(",")}`;
+    const words = [
+      "kubectl",
+      "-n",
+      namespace.name,
+      "annotate",
+      "--overwrite",
+      kind.toLowerCase(),
+      name,
+      wider,
+    ];
+    const reason = `${PATCH_FILE} names the ${kind} ${name}, which does not exist or is not granted to ${place}. Remove it from the patch, or ask the cluster's administrator to create it if necessary and to run: ${words.map(shellWord).join(" ")}`;
+    missing.push({ kind, name, reason });
+  }
+  return missing;
+}

@@ -1,0 +1,322 @@
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import { parseSettings } from "../../model/app-settings.ts";
+import { PATCH_FILE } from "../../model/cluster-patch.ts";
+import { patchDocument } from "../../model/patch/fields.ts";
+import { clusterTermsOf, planOf, termsOf } from "../../model/plan.ts";
+import { settingsOfImage } from "../build/settings-of-image.ts";
+import { missingGrants } from "./grants.ts";
+import { objectsOf, programOf } from "./objects.ts";
+import { TEAM_MANIFESTS } from "./testing/team-manifests.ts";
+
+const SITE = { region: "eu", identity: "secret", graceMs: 30_000 };
+const IMAGE = "registry.example/shop@sha256:" + "0".repeat(64);
+const PAGE = join(import.meta.dirname, "../../../../../docs/slipway/kubernetes-manifests.md");
+const MAIL = { release: "migrate", workers: [{ name: "mail", start: "mail", count: 1 }] };
+
+const ofPods = (spec, more = {}) => ({ kind: "Deployment", spec: { ...more, template: { spec } } });
+const inApp = (fields) => ofPods({ containers: [{ name: "app", ...fields }] });
+const complete = (name, spec) => ({ ...ofPods(spec, { selector: {} }), metadata: { name } });
+
+function read(yaml) {
+  const folder = new TemporaryDirectory().path;
+  writeFileSync(join(folder, PATCH_FILE), yaml);
+  return settingsOfImage(folder).kubernetes;
+}
+
+function planWith(kubernetes, built = {}) {
+  const { app: settings } = parseSettings(JSON.stringify({ kubernetes }));
+  const all = { artifact: {}, image: IMAGE, imageConfig: { port: 8080 }, start: "", settings, ...built };
+  return planOf(all, [{ name: "eu", takes: "images" }]);
+}
+
+function objects(plan, role = "web") {
+  const own = { web: { start: plan.start }, worker: { worker: "mail", start: "mail" } }[role] ?? {
+    start: "migrate",
+  };
+  const terms = { ...termsOf(plan), ...clusterTermsOf(plan, { project: "shop", environment: "production" }) };
+  const spec = {
+    deployment: "shop-1",
+    host: "shop",
+    image: IMAGE,
+    count: plan.settings.instances,
+    ...terms,
+    ...own,
+  };
+  return Object.fromEntries(
+    objectsOf(SITE, programOf(SITE, spec, role), { reference: IMAGE }).map((each) => [each.kind, each]),
+  );
+}
+
+function podOf(plan, role) {
+  const { Deployment, Job, Pod } = objects(plan, role);
+  return Pod ?? (Deployment ?? Job).spec.template;
+}
+
+const warningsOf = (plan) => plan.patchWarnings.join("\n");
+
+describe("an existing manifest", () => {
+  it("configures the web process, and gives other processes only what is not about the server", () => {
+    const plan = planWith(read(TEAM_MANIFESTS), { ...MAIL, imageConfig: { port: 80 } });
+    assert.partialDeepStrictEqual(objects(plan).Deployment.spec, {
+      replicas: 2,
+      template: { metadata: { labels: { app: "store" } }, spec: { terminationGracePeriodSeconds: 4 } },
+    });
+    const { containers } = podOf(plan).spec;
+    assert.deepEqual(
+      containers.map(({ name, image, ports }) => [name, image, ports]),
+      [["app", IMAGE, [{ name: "http", containerPort: 8080, protocol: "TCP" }]]],
+    );
+    assert.equal(
+      objects(plan).HorizontalPodAutoscaler.spec.metrics[0].resource.target.averageUtilization,
+      60,
+    );
+    for (const role of ["worker", "release", "run"]) {
+      const { metadata, spec } = podOf(plan, role);
+      const [{ command, args, ports, livenessProbe, lifecycle, env }] = spec.containers;
+      assert.deepEqual(command, [role === "worker" ? "mail" : "migrate"]);
+      assert.deepEqual([args, ports, livenessProbe, lifecycle?.preStop.httpGet].filter(Boolean), []);
+      assert.deepEqual([env.at(-1).name, spec.serviceAccountName], ["GREETING", "store"]);
+      assert.ok(role === "worker" ? metadata.labels.app === undefined : spec.readinessGates.length === 1);
+    }
+    for (const warning of [
+      /declares port 8080, but the image exposes port 80/,
+      /replaces its name/,
+      /not apply Service store/,
+    ])
+      assert.match(warningsOf(plan), warning);
+  });
+
+  it("may be a list from kubectl get, and does not keep the data of a Secret", () => {
+    const app = { name: "server", image: "old", terminationMessagePolicy: "File", resources: {} };
+    const pod = {
+      containers: [app],
+      initContainers: [{ name: "seed", image: "old" }],
+      restartPolicy: "Always",
+      serviceAccount: "shop",
+    };
+    const deployment = { ...complete("shop", pod), status: { replicas: 1 } };
+    Object.assign(deployment.metadata, {
+      uid: "1",
+      annotations: { "deployment.kubernetes.io/revision": "7" },
+    });
+    const secret = { apiVersion: "v1", kind: "Secret", metadata: { name: "a" }, data: { key: "hunter2" } };
+    const patch = read(JSON.stringify({ apiVersion: "v1", kind: "List", items: [deployment, secret] }));
+    assert.doesNotMatch(JSON.stringify(patch), /hunter2/);
+    assert.doesNotMatch(JSON.stringify(objects(planWith(patch))), /revision"|"uid"|"old"/);
+    assert.equal(podOf(planWith(patch)).spec.serviceAccountName, "shop");
+  });
+
+  it("maps several Deployments to processes by their names", () => {
+    const named = (name) =>
+      complete(name, { containers: [{ name: "main", image: "old", workingDir: `/${name}` }] });
+    const patch = [named("shop-mail"), named("shop")];
+    const folders = ["web", "worker", "release"].map(
+      (role) => podOf(planWith(patch, MAIL), role).spec.containers[0].workingDir,
+    );
+    assert.deepEqual(folders, ["/shop", "/shop-mail", "/shop"]);
+    assert.throws(() => planWith(patch), /2 problems:\n- Deployment shop-mail: .*"processes"/);
+  });
+
+  it("is rejected with all problems, and with the grants that it will need", () => {
+    const containers = [
+      { name: "a", image: "a", ports: [{ containerPort: 1, hostPort: 1 }] },
+      { name: "b", image: "b", envFrom: [{ secretRef: { name: "bank" } }] },
+    ];
+    const message =
+      /4 problems:.*Rename that container.*hostPort is not.*hostNetwork is not.*document 2: kind.*Secret bank/s;
+    assert.throws(
+      () => planWith([complete("shop", { containers, hostNetwork: true }), { kind: "Deploymnet" }]),
+      { message },
+    );
+  });
+});
+
+describe("a partial patch", () => {
+  it("keeps a sidecar with a warning, and lets it end with a command", () => {
+    const plan = planWith([ofPods({ containers: [{ name: "shop", image: "registry.example/shop:1" }] })]);
+    assert.equal(podOf(plan).spec.containers.length, 2);
+    assert.match(warningsOf(plan), /"shop" runs as a sidecar.*rename it to "app"/);
+    assert.equal(podOf(plan, "release").spec.initContainers[0].restartPolicy, "Always");
+  });
+
+  it("keeps the image's port with a warning, and resolves port names", () => {
+    const probes = {
+      livenessProbe: { tcpSocket: { port: "web" } },
+      startupProbe: { tcpSocket: { port: "none" } },
+    };
+    const [app] = podOf(planWith([inApp({ ...probes, ports: [{ name: "http", containerPort: 8080 }] })])).spec
+      .containers;
+    assert.deepEqual([app.livenessProbe.tcpSocket.port, app.startupProbe.tcpSocket.port], [8080, 8080]);
+    const other = planWith([inApp({ ports: [{ name: "web", containerPort: 9090 }] })]);
+    assert.deepEqual(podOf(other).spec.containers[0].ports, [
+      { containerPort: 8080 },
+      { name: "web", containerPort: 9090 },
+    ]);
+    assert.match(warningsOf(other), /declares port 9090, but Slipway sends traffic to port 8080/);
+  });
+
+  it("merges lists by the keys of Kubernetes", () => {
+    const forever = { key: "node.kubernetes.io/unreachable", operator: "Exists" };
+    const valueFrom = { fieldRef: { fieldPath: "spec.nodeName" } };
+    const twice = (extra) =>
+      ofPods({
+        imagePullSecrets: [{ name: "a" }],
+        hostAliases: [{ ip: "10.0.0.1", hostnames: [extra] }],
+        topologySpreadConstraints: [
+          { topologyKey: "zone", whenUnsatisfiable: "DoNotSchedule", maxSkew: extra.length },
+        ],
+        tolerations: [forever],
+        containers: [
+          {
+            name: "app",
+            env: [{ name: "REGION", valueFrom }],
+            ports: [{ containerPort: 8080, protocol: "UDP" }],
+          },
+        ],
+      });
+    const { spec } = podOf(planWith([twice("a"), twice("bb")]));
+    assert.deepEqual([spec.imagePullSecrets.length, spec.containers[0].ports.length], [1, 2]);
+    assert.deepEqual(spec.hostAliases, [{ ip: "10.0.0.1", hostnames: ["a", "bb"] }]);
+    assert.deepEqual(
+      spec.topologySpreadConstraints.map(({ maxSkew }) => maxSkew),
+      [2],
+    );
+    assert.deepEqual(spec.tolerations.slice(1), [forever]);
+    assert.deepEqual(spec.containers[0].env[1], { name: "REGION", valueFrom });
+  });
+
+  it("runs no container as root", () => {
+    const securityContext = { runAsNonRoot: false };
+    const extra = (name) => [{ name, image: "tools", securityContext }];
+    for (const user of ["", "1000", "node"])
+      for (const role of ["web", "release", "run"]) {
+        const patch = [ofPods({ securityContext, containers: extra("a"), initContainers: extra("b") })];
+        const { spec } = podOf(planWith(patch, { imageConfig: { user } }), role);
+        for (const each of [...spec.containers, ...spec.initContainers].filter(
+          ({ name }) => name !== "app" || user !== "node",
+        ))
+          assert.equal({ ...spec.securityContext, ...each.securityContext }.runAsNonRoot, true);
+      }
+  });
+
+  it("yields the same Deployment as before for a version that an earlier release deployed", () => {
+    const patch = [
+      inApp({
+        command: ["serve"],
+        livenessProbe: { tcpSocket: { port: 1 } },
+        securityContext: { capabilities: { drop: ["ALL"] } },
+      }),
+      ofPods({ containers: [{ name: "proxy", image: "proxy", securityContext: { runAsNonRoot: false } }] }),
+    ];
+    const plan = {
+      image: IMAGE,
+      imageConfig: { port: 8080 },
+      start: "",
+      settings: { instances: 1, kubernetes: patch },
+    };
+    const digests = ["web", "worker"].map(
+      (role) => objects(plan, role).Deployment.metadata.annotations["slipway/digest"],
+    );
+    assert.deepEqual(digests, ["95870b1eb11ea652", "5eeb5be8e59720e0"]);
+  });
+
+  it("puts no unquoted text into the command for the administrator", async () => {
+    const metadata = { annotations: { "slipway/for": "a;b" } };
+    const namespace = { name: "apps", pathOf: () => "", api: { call: async () => ({ metadata }) } };
+    const patch = [ofPods({ imagePullSecrets: [{ name: "a$(b)" }, { name: "--all" }, { name: "ok" }] })];
+    const missing = await missingGrants(namespace, { cluster: { patch, place: "shop/test" } });
+    assert.deepEqual(
+      missing.map(({ reason }) => /kubectl .*/.exec(reason)?.[0]),
+      [undefined, undefined, "kubectl -n apps annotate --overwrite secret ok 'slipway/for=a;b,shop/test'"],
+    );
+  });
+});
+
+describe("the patch file", () => {
+  it("is bounded", () => {
+    const levels = Array.from({ length: 30 }, (_, n) => `a${n + 1}: &a${n + 1} { <<: [*a${n}, *a${n}] }`);
+    for (const [yaml, message] of [
+      ["#".repeat(2 ** 20 + 1), /larger than/],
+      [`[${"1,".repeat(100_000)}]`, /YAML tokens/],
+      ["[".repeat(50_000), /levels deep/],
+      ["- ".repeat(50_000), /levels deep/],
+      [`[&a 1${", *a".repeat(501)}]`, /500 aliases/],
+      [["a0: &a0 { b: c }", ...levels].join("\n"), /expand to too much/],
+      ["a: &a [*a]", /BAD_ALIAS/],
+      ["kind: Job\nkind: Job", /line 2 .*DUPLICATE_KEY/],
+    ])
+      assert.throws(() => read(yaml), { code: "settings_invalid", message });
+  });
+
+  it("has octal file modes, as for kubectl", () => {
+    const [{ spec }] = read(
+      "kind: Job\nspec: { template: { spec: { volumes: [{ secret: { secretName: a, defaultMode: 0440 } }] } } }",
+    );
+    assert.equal(spec.template.spec.volumes[0].secret.defaultMode, 0o440);
+  });
+});
+
+describe("the table of accepted fields", () => {
+  const shapeOf = (schema) => schema.shape ?? shapeOf(schema.element ?? schema.unwrap());
+  const specs = Object.fromEntries(
+    patchDocument.options.map(({ shape }) => [shape.kind.value, shapeOf(shape.spec)]),
+  );
+  const template = shapeOf(specs.Deployment.template);
+  const pod = shapeOf(template.spec);
+  const shapes = { ...specs, metadata: shapeOf(template.metadata), pod, container: shapeOf(pod.containers) };
+  const accepted = Object.entries(shapes).flatMap(([place, shape]) =>
+    Object.keys(shape).flatMap((field) => (field === "template" ? [] : [[place, field]])),
+  );
+
+  it("lists exactly the fields that a patch may set", () => {
+    const rows = readFileSync(PAGE, "utf8")
+      .split("## Accepted fields")[1]
+      .matchAll(/^\| (\w+) \| (`.*?) \|/gm);
+    const listed = [...rows].flatMap(([, place, fields]) =>
+      fields.match(/\w+/g).map((field) => `${place} ${field}`),
+    );
+    assert.deepEqual(listed.toSorted(), accepted.map((each) => each.join(" ")).toSorted());
+  });
+
+  it("has only fields that reach the objects", () => {
+    const mark = "marked";
+    const samples = [
+      mark,
+      17,
+      true,
+      { [mark]: mark },
+      [{ name: mark }],
+      [{ prefix: mark }],
+      { stopSignal: mark },
+      { runAsUser: 17 },
+    ];
+    const documentWith = (place, fields) =>
+      ({
+        metadata: { kind: "Deployment", spec: { template: { metadata: fields } } },
+        pod: ofPods({
+          ...fields,
+          ...(fields.containers && { containers: [{ image: "a", ...fields.containers[0] }] }),
+        }),
+        container:
+          "image" in fields || "name" in fields
+            ? ofPods({ containers: [{ name: "b", image: "b", ...fields }] })
+            : inApp(fields),
+        HorizontalPodAutoscaler: { kind: place, spec: { maxReplicas: 2, ...fields } },
+      })[place] ?? { kind: place, spec: fields };
+    for (const [place, field] of accepted) {
+      const value = samples.find((each) => shapes[place][field].safeParse(each).success);
+      const plan = planWith([documentWith(place, { [field]: value })]);
+      const { metadata, spec } = podOf(plan);
+      const inPod = { metadata, pod: spec, container: spec.containers.at(-1) }[place];
+      const holder = inPod ?? objects(plan, place === "Job" ? "release" : "web")[place].spec;
+      assert.notEqual(value, undefined, `${place} ${field}`);
+      assert.partialDeepStrictEqual({ [field]: holder[field] }, { [field]: value });
+    }
+  });
+});

@@ -1,0 +1,147 @@
+/** Applies the patch to the pod template of one program, and then removes the privileges that no pod may have. */
+
+import {
+  APP_IMAGE,
+  APP_PORT,
+  documentsFor,
+  fieldsAt,
+  itemsOf,
+  NON_ROOT_ID,
+  PROBES,
+  SERVER_FIELDS,
+  without,
+  type PatchDocument,
+} from "../../model/cluster-patch.ts";
+import type { InstanceSpec } from "../../model/interfaces/region.ts";
+import { mapFields } from "../../model/patch/translate.ts";
+import { withStopHook } from "./image-in-pod.ts";
+import { CONTAINER, type Fields } from "./kinds.ts";
+import { legacyMerge, merge, type Merge } from "./patch.ts";
+
+/** Nothing sets this condition. The pod is never ready, so no Service that selects its labels sends it traffic. */
+const NEVER_READY = { conditionType: "slipway/serves-traffic" };
+
+interface Program {
+  readonly role: "web" | "worker" | "release" | "run";
+  readonly spec: InstanceSpec;
+}
+
+export interface PodTemplate {
+  readonly metadata: Fields;
+  readonly spec: Fields;
+}
+
+/** Commands need what the application needs, such as its service account. So they get the documents for all processes. */
+export function patchesOfPod({ role, spec }: Program): readonly PatchDocument[] {
+  const patch = spec.cluster?.patch ?? [];
+  if (role === "web" || role === "worker") return documentsFor(patch, "Deployment", spec.worker ?? "web");
+  return [...documentsFor(patch, "Deployment", undefined), ...documentsFor(patch, "Job", undefined)];
+}
+
+/** The pods of commands are always new, so they get the current rules. */
+export function mergeFor({ role, spec }: Program): Merge {
+  return spec.cluster?.hasLegacyPatch === true && (role === "web" || role === "worker") ? legacyMerge : merge;
+}
+
+/** `port` is the one that gets the traffic. */
+export function patchedTemplate(program: Program, base: PodTemplate, port: number): PodTemplate {
+  const documents = patchesOfPod(program);
+  const finish = (pod: Fields): Fields =>
+    withoutRights(withStopHook(pod, program.spec.cluster), mergeFor(program));
+  if (mergeFor(program) === legacyMerge) {
+    const merged = documents.reduce((all, { spec }) => legacyMerge(all, spec?.template) as PodTemplate, base);
+    return { ...merged, spec: finish(merged.spec) };
+  }
+  if (documents.length === 0) return { ...base, spec: finish(base.spec) };
+  const scoped = documents.map((each) => scopedTo(program, each));
+  const merged = scoped.reduce((all, { spec }) => merge(all, spec?.template) as PodTemplate, base);
+  const image = itemsOf(base.spec["containers"])[0]?.["image"];
+  const pod = mapContainers(finish(withoutRoot(merged.spec, base.spec)), (each) =>
+    each["image"] === APP_IMAGE ? { ...each, image } : each,
+  );
+  if (program.role === "web") return { ...merged, spec: mapApp(pod, (app) => withPortResolved(app, port)) };
+  return { ...merged, spec: program.role === "worker" ? pod : forCommand(pod, documents) };
+}
+
+/** Omits what a shared document says about the server. A sidecar's probes may depend on the server, too. */
+function scopedTo({ role, spec }: Program, document: PatchDocument): PatchDocument {
+  const { template } = document.spec ?? {};
+  const isOwn = role === "web" || (role === "worker" && document.metadata?.name === spec.worker);
+  if (isOwn || template?.spec?.containers === undefined) return document;
+  const isJob = document.kind === "Job";
+  const ofJob = role === "run" ? [...PROBES, "command", "args"] : PROBES;
+  const containers = template.spec.containers.map((each) => {
+    if (each.name === CONTAINER) return without(each, isJob ? ofJob : SERVER_FIELDS);
+    return isJob ? each : without(each, PROBES);
+  });
+  return { ...document, spec: { template: { ...template, spec: { ...template.spec, containers } } } };
+}
+
+/** The application's sidecars become native sidecars: the kubelet starts them before the command, and stops them after it. */
+function forCommand(pod: Fields, documents: readonly PatchDocument[]): Fields {
+  const lasting = new Set<unknown>(
+    documents
+      .flatMap(({ kind, spec }) => (kind === "Deployment" ? (spec?.template?.spec?.containers ?? []) : []))
+      .map(({ name }) => name)
+      .filter((name) => name !== CONTAINER),
+  );
+  const all = itemsOf(pod["containers"]);
+  const sidecars = all
+    .filter(({ name }) => lasting.has(name))
+    .map((each) => ({ ...each, restartPolicy: "Always" }));
+  const hasLabels = documents.some(({ spec }) => spec?.template?.metadata?.labels !== undefined);
+  return {
+    ...pod,
+    containers: all.filter(({ name }) => !lasting.has(name)),
+    ...(sidecars.length > 0 && { initContainers: [...itemsOf(pod["initContainers"]), ...sidecars] }),
+    ...(hasLabels && { readinessGates: [NEVER_READY] }),
+  };
+}
+
+/** Keeps `APP_PORT` working after the patch has renamed the application's port, and keeps port names unique. */
+function withPortResolved(app: Fields, port: number): Fields {
+  const ports = itemsOf(app["ports"]);
+  const named = ports.filter(({ name }) => name === APP_PORT);
+  if (named.length > 1)
+    return { ...app, ports: ports.map((each) => (each === named[0] ? without(each, ["name"]) : each)) };
+  if (named.length === 1) return app;
+  return mapFields(app, (fields) => (fields["port"] === APP_PORT ? { ...fields, port } : fields)) as Fields;
+}
+
+/**
+ * Every container gets either a user ID or `runAsNonRoot`, with which the kubelet checks the image's user. The only exception is the
+ * deployed image with a user name, which the kubelet cannot check.
+ */
+function withoutRoot(pod: Fields, base: Fields): Fields {
+  const shared = fieldsAt(pod, "securityContext");
+  const isChecked = fieldsAt(base, "securityContext")["runAsNonRoot"] === true;
+  return mapContainers(pod, (container) => {
+    const own = fieldsAt(container, "securityContext");
+    const { runAsUser, runAsNonRoot } = { ...shared, ...own };
+    if (runAsNonRoot === true) return container;
+    const isApp = container["name"] === CONTAINER || container["image"] === APP_IMAGE;
+    if (isApp && runAsUser === undefined)
+      return isChecked ? { ...container, securityContext: { ...own, runAsNonRoot: true } } : container;
+    return {
+      ...container,
+      securityContext: { ...own, runAsUser: runAsUser ?? NON_ROOT_ID, runAsNonRoot: true },
+    };
+  });
+}
+
+/** For every container, including those that a patch has added. */
+function withoutRights(pod: Fields, mergeWith: Merge): Fields {
+  const securityContext = { allowPrivilegeEscalation: false, capabilities: { drop: ["ALL"] } };
+  return mapContainers(pod, (each) => mergeWith(each, { securityContext }) as Fields);
+}
+
+function mapContainers(pod: Fields, change: (container: Fields) => Fields): Fields {
+  const lists = ["containers", "initContainers"]
+    .filter((field) => pod[field] !== undefined)
+    .map((field) => [field, itemsOf(pod[field]).map(change)] as const);
+  return { ...pod, ...Object.fromEntries(lists) };
+}
+
+function mapApp(pod: Fields, change: (app: Fields) => Fields): Fields {
+  return mapContainers(pod, (each) => (each["name"] === CONTAINER ? change(each) : each));
+}

@@ -1,0 +1,115 @@
+/** Decides which process each document of a patch is for. */
+
+import { fieldsAt, invalidPatch, without, type Fields, type PatchDocument } from "../cluster-patch.ts";
+import { notesOf, type ReadDocument, type ReadPatch } from "./read-patch.ts";
+import { isCompleteDeployment, withAppRenamed } from "./translate.ts";
+
+/**
+ * Returns the documents with the names of processes in place of their own names.
+ *
+ * @throws TerminalError "settings_invalid" if a document is for no process. Ignoring it would drop a limit or a node selector.
+ */
+export function assignProcesses(read: ReadPatch, workers: readonly string[]): readonly ReadDocument[] {
+  const processes = ["web", ...workers];
+  const deployments = read.documents.filter(({ document }) => document.kind === "Deployment");
+  const complete = deployments.filter(({ source }) => isCompleteDeployment(source));
+  const byName = processesByName(deployments, processes);
+  const processOf = (name: unknown): string | undefined =>
+    processes.find((each) => each === name) ?? byName.get(name);
+  const problems: string[] = [];
+  const assigned = read.documents.flatMap((each): readonly ReadDocument[] => {
+    const target = targetOf(each, complete);
+    const process =
+      processOf(target ?? "web") ?? (deployments.length + workers.length === 0 ? "web" : undefined);
+    if (process === undefined || (process === "web" && each.document.spec?.replicas === 0)) {
+      problems.push(
+        process === undefined
+          ? `${each.label}: Slipway cannot tell which process this document is for. Name it after one of the processes (${processes.join(", ")}), add a worker with its name under "processes" in slipway.json, or remove it.`
+          : `${each.label}: spec.replicas must be at least 1 for the web process.`,
+      );
+      return [];
+    }
+    const isServer = process === "web" && complete.includes(each);
+    if (target === undefined && !isServer) return [each];
+    const owner = complete.find(({ document }) => document.metadata?.name === target);
+    const renamed = withAppRenamed(each.document, owner?.appName) as PatchDocument;
+    const document = { ...renamed, metadata: { ...renamed.metadata, name: process } };
+    const isRenamed = document.kind === "Deployment" && target !== undefined && target !== process;
+    const warnings = isRenamed
+      ? [`Slipway uses it for the process "${process}" and replaces its name.`, ...each.warnings]
+      : each.warnings;
+    if (!isServer) return [{ ...each, document, warnings }];
+    const own = complete.map((other) => processOf(other.document.metadata?.name));
+    const sharedWith = ["release", ...workers.filter((worker) => !own.includes(worker))];
+    return splitLabels({ ...each, document: { ...document, sharedWith }, warnings }, read.skipped);
+  });
+  if (problems.length > 0) throw invalidPatch(problems, notesOf(read.documents));
+  return assigned;
+}
+
+/** "shop-mail" is for the worker "mail". If exactly one other name remains, it is for the web process. */
+function processesByName(
+  deployments: readonly ReadDocument[],
+  processes: readonly string[],
+): ReadonlyMap<unknown, string> {
+  const longestFirst = processes.toSorted((one, other) => other.length - one.length);
+  const byName = new Map<unknown, string>();
+  const remaining = new Set<string>();
+  const taken = new Set<string>();
+  const complete = deployments.filter(({ source }) => isCompleteDeployment(source));
+  for (const { document, source } of deployments) {
+    const name = document.metadata?.name;
+    if (name === undefined) continue;
+    const process = longestFirst.find((each) => `-${name}`.endsWith(`-${each}`));
+    const isComplete = isCompleteDeployment(source);
+    if (process !== undefined && !(isComplete && taken.has(process))) {
+      byName.set(name, process);
+      if (isComplete) taken.add(process);
+    }
+    // In a partial document, an unknown name may be a misspelled worker.
+    else if (isComplete || (processes.length === 1 && complete.length === 0)) remaining.add(name);
+  }
+  if (remaining.size === 1 && !taken.has("web")) byName.set([...remaining][0], "web");
+  return byName;
+}
+
+/** The name of the Deployment or process that a document is about. */
+function targetOf({ source, document }: ReadDocument, complete: readonly ReadDocument[]): unknown {
+  const { scaleTargetRef, selector } = fieldsAt(source, "spec");
+  if (document.kind === "HorizontalPodAutoscaler" && scaleTargetRef !== undefined)
+    return fieldsAt(scaleTargetRef)["name"];
+  if (document.kind !== "PodDisruptionBudget" || selector === undefined) return document.metadata?.name;
+  const selected = complete.filter((each) => selects(fieldsAt(selector, "matchLabels"), each.document));
+  return (selected.length === 1 ? selected[0]?.document : document)?.metadata?.name;
+}
+
+export function selects(selector: Fields, document: PatchDocument): boolean {
+  const labels = fieldsAt(document, "spec", "template", "metadata", "labels");
+  return Object.entries(selector).every(([name, value]) => labels[name] === value);
+}
+
+/** Moves the labels that select the server into a document that workers do not get. */
+function splitLabels(server: ReadDocument, skipped: readonly Fields[]): readonly ReadDocument[] {
+  const { document, source } = server;
+  const { template = {} } = document.spec ?? {};
+  const { labels = {} } = template.metadata ?? {};
+  const selectors = [
+    fieldsAt(source, "spec", "selector", "matchLabels"),
+    ...skipped.map((each) => fieldsAt(each, "spec", "selector")).filter((each) => selects(each, document)),
+  ];
+  const names = [...new Set(selectors.flatMap(Object.keys))].filter((name) => name in labels);
+  if (names.length === 0 || document.sharedWith?.length === 1) return [server];
+  const metadata = { ...template.metadata, labels: without(labels, names) };
+  const shared = { ...document, spec: { ...document.spec, template: { ...template, metadata } } };
+  const selecting: PatchDocument = {
+    kind: "Deployment",
+    metadata: { name: "web" },
+    spec: { template: { metadata: { labels } } },
+    sharedWith: ["release"],
+  };
+  const warning = `Workers do not get the labels ${names.join(", ")}, so that no Service sends them traffic.`;
+  return [
+    { ...server, document: shared, warnings: [...server.warnings, warning] },
+    { ...server, document: selecting, warnings: [] },
+  ];
+}

@@ -1,0 +1,153 @@
+/** Validates the documents of a patch. Nothing here depends on the image or on the cluster, so it runs before the build. */
+
+import { closestName } from "@holdfast/protocol";
+
+import {
+  fieldsAt,
+  invalidPatch,
+  isFields,
+  itemsOf,
+  type Fields,
+  type PatchDocument,
+} from "../cluster-patch.ts";
+import { fieldProblems, PATCH_KINDS } from "./fields.ts";
+import { referencesOf } from "./references.ts";
+import { appContainerOf, isCompleteDeployment, translate, type Findings } from "./translate.ts";
+
+/** Of the documents as JSON. */
+const CHARACTERS_MAX = 100_000;
+export const DEPTH_MAX = 50;
+const DOCUMENTS_MAX = 500;
+const OTHER_WORKLOADS = new Set(["StatefulSet", "DaemonSet", "ReplicaSet", "Rollout", "DeploymentConfig"]);
+
+/** A document that Slipway applies. */
+export interface ReadDocument {
+  /** Identifies the document in messages. */
+  readonly label: string;
+  readonly source: Fields;
+  /** Its `metadata.name` is still the one in the source. */
+  readonly document: PatchDocument;
+  /** The original name of the application's container. */
+  readonly appName: unknown;
+  readonly warnings: readonly string[];
+}
+
+export interface ReadPatch {
+  readonly documents: readonly ReadDocument[];
+  /** Objects that Slipway does not apply. */
+  readonly skipped: readonly Fields[];
+}
+
+/**
+ * Returns the value to store for the setting "kubernetes". Objects that Slipway does not apply lose their content, so that the data
+ * of a Secret is not stored.
+ *
+ * @throws TerminalError "settings_invalid" that lists all problems.
+ */
+export function readPatch(value: unknown): readonly PatchDocument[] {
+  const sources = sourcesOf(value);
+  readSources(sources);
+  return sources as readonly PatchDocument[];
+}
+
+/** Throws as `readPatch` does. */
+export function readDocuments(value: unknown): ReadPatch {
+  return readSources(sourcesOf(value));
+}
+
+function sourcesOf(value: unknown): readonly unknown[] {
+  if (!Array.isArray(value)) throw invalidPatch(["the patch must be a list of documents."]);
+  if (isDeeperThan(value, DEPTH_MAX))
+    throw invalidPatch([`the patch is nested more than ${DEPTH_MAX} levels deep.`]);
+  const all = value.flatMap((each: unknown) => {
+    const { kind, items } = fieldsAt(each);
+    return typeof kind === "string" && kind.endsWith("List") && Array.isArray(items)
+      ? (items as unknown[])
+      : [each];
+  });
+  if (all.length > DOCUMENTS_MAX)
+    throw invalidPatch([`the patch has more than ${DOCUMENTS_MAX} documents. Keep only the application's.`]);
+  const sources = all.map((each: unknown) => (isSkipped(each) ? outlineOf(each) : each));
+  if (JSON.stringify(sources).length > CHARACTERS_MAX)
+    throw invalidPatch([`the patch has more than ${CHARACTERS_MAX} characters as JSON. Shorten it.`]);
+  return sources;
+}
+
+function isDeeperThan(value: unknown, levels: number): boolean {
+  if (typeof value !== "object" || value === null) return false;
+  return levels === 0 || Object.values(value).some((each) => isDeeperThan(each, levels - 1));
+}
+
+/** A complete object of another kind, or a Job of its own. A misspelled kind is a problem instead. */
+function isSkipped(value: unknown): value is Fields {
+  const { apiVersion, kind, metadata } = fieldsAt(value);
+  if (typeof apiVersion !== "string" || typeof kind !== "string") return false;
+  if (typeof fieldsAt(metadata)["name"] !== "string") return false;
+  const long = PATCH_KINDS.filter((each) => each !== "Job");
+  return kind === "Job" || OTHER_WORKLOADS.has(kind) || closestName(kind.slice(0, 63), long) === undefined;
+}
+
+function outlineOf({ apiVersion, kind, metadata, spec }: Fields): Fields {
+  const { selector = {}, ports = [] } = fieldsAt(spec);
+  const head = { apiVersion, kind, metadata: { name: fieldsAt(metadata)["name"] } };
+  return kind === "Service" ? { ...head, spec: { selector, ports } } : head;
+}
+
+function readSources(sources: readonly unknown[]): ReadPatch {
+  const sidecars = new Set(
+    sources
+      .flatMap((each) => itemsOf(fieldsAt(each, "spec", "template", "spec")["containers"]))
+      .filter(({ image }) => image !== undefined)
+      .map(({ name }) => name),
+  );
+  const hasDeployment = sources.some((each) => fieldsAt(each)["kind"] === "Deployment");
+  const problems: string[] = [];
+  const documents: ReadDocument[] = [];
+  for (const [index, source] of sources.entries()) {
+    const label = labelOf(source, index);
+    const findings: Findings = { problems: [], warnings: [] };
+    if (!isFields(source)) findings.problems.push("the document must be an object with a kind.");
+    else if (!isSkipped(source)) {
+      const document = translate(source, sidecars, findings) as unknown as PatchDocument;
+      findings.problems.push(...fieldProblems(document));
+      const appName = appContainerOf(source, sidecars)?.["name"];
+      documents.push({ label, source, document, appName, warnings: findings.warnings });
+    } else if (!hasDeployment && OTHER_WORKLOADS.has(String(source["kind"])))
+      findings.problems.push(
+        "Slipway runs applications as Deployments. Convert this object to a Deployment.",
+      );
+    problems.push(...findings.problems.map((problem) => `${label}: ${problem}`));
+  }
+  if (problems.length > 0) throw invalidPatch(problems, notesOf(documents));
+  return { documents, skipped: sources.filter(isSkipped) };
+}
+
+function labelOf(source: unknown, index: number): string {
+  const { kind, metadata } = fieldsAt(source);
+  const { name } = fieldsAt(metadata);
+  return typeof kind === "string" && typeof name === "string"
+    ? titleOf({ kind, name })
+    : `document ${index + 1}`;
+}
+
+/** For messages. Text that is not a plain name is quoted. */
+export function titleOf({ kind, name }: Readonly<Partial<Record<"kind" | "name", unknown>>>): string {
+  return [kind, name]
+    .map((word) => (typeof word === "string" && /^[\w.-]+$/.test(word) ? word : JSON.stringify(word)))
+    .join(" ");
+}
+
+/** Requirements that only later checks can verify. With these, a single round of corrections is enough. */
+export function notesOf(documents: readonly ReadDocument[]): readonly string[] {
+  const references = referencesOf(documents.map(({ document }) => document)).map(titleOf);
+  const notes: string[] = [];
+  if (documents.filter(({ source }) => isCompleteDeployment(source)).length > 1)
+    notes.push(
+      'Also check that each Deployment except the server has the name of a worker under "processes" in slipway.json.',
+    );
+  if (references.length > 0)
+    notes.push(
+      `Also check that these objects exist in the region's namespace, and that their annotation slipway/for includes this project: ${references.join(", ")}.`,
+    );
+  return notes;
+}

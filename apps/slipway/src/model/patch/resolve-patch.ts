@@ -1,0 +1,72 @@
+/** Combines a patch with what the build has found. The result is stored in the plan, so a version never changes afterwards. */
+
+import { documentsFor, PATCH_FILE, without, type PatchDocument } from "../cluster-patch.ts";
+import type { Built } from "../interfaces/builder.ts";
+import { choosePort, resolvePortNames } from "./ports.ts";
+import { assignProcesses } from "./processes.ts";
+import { readDocuments } from "./read-patch.ts";
+import { documentWarnings, skippedWarnings } from "./warnings.ts";
+
+const WARNINGS_MAX = 50;
+
+export interface ResolvedPatch extends Pick<Built, "settings" | "workers"> {
+  /** Complete sentences. */
+  readonly warnings: readonly string[];
+}
+
+/** @throws TerminalError "settings_invalid" that lists all problems. */
+export function resolvePatch(built: Built, hasCluster: boolean): ResolvedPatch {
+  const { settings, workers = [] } = built;
+  if (settings.kubernetes === undefined) return { ...built, warnings: [] };
+  const read = readDocuments(settings.kubernetes);
+  const assigned = assignProcesses(
+    read,
+    workers.map(({ name }) => name),
+  );
+  const documents = assigned.map((each) => resolvePortNames(each, assigned));
+  const patch = documents.map(({ document }) => document);
+  const kubernetes = patch.map((each) =>
+    each.spec ? { ...each, spec: without(each.spec, ["replicas"]) } : each,
+  );
+  if (!hasCluster) {
+    const unused = `${PATCH_FILE} has no effect, because no region of this deployment is in a cluster.`;
+    return { ...built, settings: { ...settings, kubernetes }, warnings: patch.length > 0 ? [unused] : [] };
+  }
+  const ports = choosePort(documents, read.skipped, {
+    setting: settings.port,
+    image: built.imageConfig?.port,
+  });
+  const warnings = [
+    ...ports.warnings,
+    ...documents.flatMap((each) =>
+      [...each.warnings, ...documentWarnings(each, patch, built)].map(
+        (warning) => `${each.label}: ${warning}`,
+      ),
+    ),
+    ...skippedWarnings(read.skipped),
+  ];
+  const countOf = (process: string, configured: number): number => {
+    const count = replicasOf(patch, process) ?? configured;
+    if (count !== configured)
+      warnings.push(
+        `spec.replicas changes "instances" of the process "${process}" from ${configured} to ${count}.`,
+      );
+    return count;
+  };
+  const instances = countOf("web", settings.instances);
+  const counted = workers.map((worker) => ({ ...worker, count: countOf(worker.name, worker.count) }));
+  const omitted = warnings.length - WARNINGS_MAX;
+  if (omitted > 0) warnings.splice(WARNINGS_MAX, omitted, `${omitted} more warnings are not shown.`);
+  return {
+    settings: { ...settings, kubernetes, instances, ...(ports.port !== undefined && { port: ports.port }) },
+    ...(built.workers !== undefined && { workers: counted }),
+    warnings: warnings.map((warning) => `${PATCH_FILE}: ${warning}`),
+  };
+}
+
+/** The count in a shared document is the server's. */
+function replicasOf(patch: readonly PatchDocument[], process: string): number | undefined {
+  return documentsFor(patch, "Deployment", process)
+    .filter(({ metadata }) => (metadata?.name ?? "web") === process)
+    .findLast(({ spec }) => spec?.replicas !== undefined)?.spec?.replicas;
+}

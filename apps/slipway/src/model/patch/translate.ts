@@ -1,0 +1,220 @@
+/** Translates one Kubernetes object, as kubectl would accept it, into a document of the patch. The input is not validated yet. */
+
+import {
+  APP_CONTAINER,
+  APP_IMAGE,
+  fieldsAt,
+  isFields,
+  itemsOf,
+  NON_ROOT_ID,
+  without,
+  type Fields,
+} from "../cluster-patch.ts";
+
+/** Collects complete sentences about one document. */
+export interface Findings {
+  readonly problems: string[];
+  readonly warnings: string[];
+}
+
+const DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container";
+/** Written by the API server. They describe the original object. */
+const RECORDED = "uid resourceVersion generation creationTimestamp managedFields selfLink".split(" ");
+const RECORDED_ANNOTATION =
+  /^(deployment\.kubernetes\.io\/|kubectl\.kubernetes\.io\/last-applied-configuration$|meta\.helm\.sh\/)/;
+const REPLACED_IN_SPEC = ["selector", "strategy", "revisionHistoryLimit", "progressDeadlineSeconds"];
+/** Values that Slipway's pods have anyway. Its `terminationMessagePolicy` includes the behavior of "File". */
+const IMPLIED: Readonly<Record<"spec" | "pod" | "container", Readonly<Record<string, readonly unknown[]>>>> =
+  {
+    spec: { paused: [false] },
+    pod: { restartPolicy: ["Always"], hostNetwork: [false], hostPID: [false], hostIPC: [false] },
+    container: { terminationMessagePolicy: ["File", "FallbackToLogsOnError"], stdin: [false], tty: [false] },
+  };
+
+/** Kubernetes requires a selector in every Deployment, and a patch has no use for one. */
+export function isCompleteDeployment(document: Fields): boolean {
+  return document["kind"] === "Deployment" && fieldsAt(document, "spec")["selector"] !== undefined;
+}
+
+/** The last path segment of an image name, without tag and digest. */
+export function imageBaseName(image: unknown): string | undefined {
+  return typeof image === "string" ? image.split("@")[0]?.split("/").at(-1)?.split(":")[0] : undefined;
+}
+
+/** `sidecars`: the names of containers that have an image in any document. */
+export function translate(given: Fields, sidecars: ReadonlySet<unknown>, findings: Findings): Fields {
+  // In a patch, null removes a field. In a complete object, it means that the field is not set.
+  const source = isCompleteDeployment(given) ? (mapFields(given, withoutNulls) as Fields) : given;
+  const document = without(source, ["status"]);
+  const { kind, metadata, spec } = document;
+  if (fieldsAt(metadata)["namespace"] !== undefined)
+    findings.warnings.push("metadata.namespace is ignored. Each region has its own namespace.");
+  const head = isFields(metadata) ? { ...document, metadata: metadataOf(metadata, ["namespace"]) } : document;
+  if (!isFields(spec)) return head;
+  if (kind === "HorizontalPodAutoscaler") return { ...head, spec: autoscalerSpec(spec) };
+  if (kind === "PodDisruptionBudget") return { ...head, spec: without(spec, ["selector"]) };
+  const template = translateTemplate(source, sidecars, findings);
+  const own = kind === "Deployment" ? deploymentSpec(spec, findings) : spec;
+  return { ...head, spec: { ...own, ...(template !== undefined && { template }) } };
+}
+
+function metadataOf(metadata: Fields, dropped: readonly string[]): Fields {
+  const { annotations } = metadata;
+  const kept = without(metadata, [...RECORDED, ...dropped]);
+  if (!isFields(annotations)) return kept;
+  const recorded = Object.keys(annotations).filter((name) => RECORDED_ANNOTATION.test(name));
+  return { ...kept, annotations: without(annotations, recorded) };
+}
+
+function deploymentSpec(spec: Fields, { warnings }: Findings): Fields {
+  const replaced = REPLACED_IN_SPEC.filter((name) => spec[name] !== undefined).map((name) => `spec.${name}`);
+  if (replaced.length > 0)
+    warnings.push(`Slipway replaces ${replaced.join(", ")}, because each version gets its own Deployment.`);
+  if (fieldsAt(spec, "strategy")["type"] === "Recreate")
+    warnings.push(
+      'The strategy Recreate has no effect. To stop the live version before the next one starts, set "keepsFiles": true in slipway.json.',
+    );
+  return withoutImplied(without(spec, REPLACED_IN_SPEC), IMPLIED.spec);
+}
+
+/** Also converts autoscaling/v1. */
+function autoscalerSpec(spec: Fields): Fields {
+  const { scaleTargetRef: _, targetCPUUtilizationPercentage: averageUtilization, ...others } = spec;
+  if (averageUtilization === undefined) return others;
+  const resource = { name: "cpu", target: { type: "Utilization", averageUtilization } };
+  return { ...others, metrics: [{ type: "Resource", resource }] };
+}
+
+function translateTemplate(document: Fields, sidecars: ReadonlySet<unknown>, findings: Findings): unknown {
+  const { template } = fieldsAt(document, "spec");
+  if (!isFields(template)) return template;
+  const { metadata, spec } = template;
+  const app = appContainerOf(document, sidecars, findings);
+  const translated = {
+    ...template,
+    ...(isFields(metadata) && { metadata: metadataOf(metadata, ["name", "namespace"]) }),
+    ...(isFields(spec) && { spec: translatePod(spec, app, isCompleteDeployment(document), findings) }),
+  };
+  return withAppRenamed(translated, app?.["name"]);
+}
+
+/** Updates the fields that refer to the application's container by its original name. */
+export function withAppRenamed(value: unknown, name: unknown): unknown {
+  if (name === undefined || name === APP_CONTAINER) return value;
+  const holders = { resourceFieldRef: "containerName", containerResource: "container" };
+  return mapFields(value, (fields, holder) => {
+    const key = Object.entries({ ...holders, annotations: DEFAULT_CONTAINER }).find(
+      ([at]) => at === holder,
+    )?.[1];
+    return key !== undefined && fields[key] === name ? { ...fields, [key]: APP_CONTAINER } : fields;
+  });
+}
+
+/** Undefined if the document has only sidecars. */
+export function appContainerOf(
+  document: Fields,
+  sidecars: ReadonlySet<unknown>,
+  findings?: Findings,
+): Fields | undefined {
+  const template = fieldsAt(document, "spec", "template");
+  const containers = itemsOf(fieldsAt(template, "spec")["containers"]);
+  const named = containers.find(({ name }) => name === APP_CONTAINER);
+  if (named !== undefined || containers.length === 0) return named;
+  const sole = (matches: (container: Fields) => boolean): Fields | undefined => {
+    const found = containers.filter(matches);
+    return found.length === 1 ? found[0] : undefined;
+  };
+  // A container that has no image anywhere cannot be a sidecar.
+  if (!isCompleteDeployment(document))
+    return sole(({ name }) => typeof name === "string" && !sidecars.has(name));
+  const title = fieldsAt(document, "metadata")["name"];
+  const isTitle = (name: unknown): boolean =>
+    typeof name === "string" && typeof title === "string" && `-${title}`.endsWith(`-${name}`);
+  const app =
+    sole(() => true) ??
+    sole(({ name }) => name === fieldsAt(template, "metadata", "annotations")[DEFAULT_CONTAINER]) ??
+    sole(({ name, image }) => isTitle(name) || isTitle(imageBaseName(image)));
+  if (app === undefined)
+    findings?.problems.push(
+      `Slipway cannot tell which container is the application. Rename that container to "${APP_CONTAINER}". The others run as sidecars.`,
+    );
+  return app;
+}
+
+function translatePod(
+  given: Fields,
+  app: Fields | undefined,
+  isComplete: boolean,
+  findings: Findings,
+): Fields {
+  const { serviceAccount, ...others } = withoutImplied(given, IMPLIED.pod);
+  const account = others["serviceAccountName"] ?? serviceAccount;
+  // Every pod without a name uses this account. Naming it would require a grant.
+  const isDefault = isComplete && (account === "default" || account === "");
+  const pod = {
+    ...without(others, ["serviceAccountName"]),
+    ...(account !== undefined && !isDefault && { serviceAccountName: account }),
+  };
+  const translateContainer = (container: unknown): unknown => {
+    if (!isFields(container)) return container;
+    const kept = withoutImplied(container, IMPLIED.container);
+    if (container === app) return asApp(kept, findings);
+    return isComplete ? asSidecar(kept, app, given, findings) : kept;
+  };
+  const lists = ["containers", "initContainers"].flatMap((field) => {
+    const list = given[field];
+    return Array.isArray(list) ? [[field, list.map(translateContainer)] as const] : [];
+  });
+  return { ...pod, ...Object.fromEntries(lists) };
+}
+
+function asApp({ name, image, ...others }: Fields, { warnings }: Findings): Fields {
+  const changes = [
+    ...(name === APP_CONTAINER ? [] : [`renames it to "${APP_CONTAINER}"`]),
+    ...(image === undefined ? [] : ["replaces its image with the deployed image"]),
+  ];
+  if (changes.length > 0)
+    warnings.push(
+      `The container ${JSON.stringify(name)} is the application. Slipway ${changes.join(" and ")}.`,
+    );
+  return { name: APP_CONTAINER, ...others };
+}
+
+function asSidecar(container: Fields, app: Fields | undefined, pod: Fields, { warnings }: Findings): Fields {
+  const { name, image, securityContext = {} } = container;
+  const subject = `The container ${JSON.stringify(name)}`;
+  if (image !== undefined && image === app?.["image"]) {
+    warnings.push(`${subject} has the application's image, so it also runs the deployed image.`);
+    return { ...container, image: APP_IMAGE };
+  }
+  const { runAsUser, runAsNonRoot } = { ...fieldsAt(pod, "securityContext"), ...fieldsAt(securityContext) };
+  if (runAsUser !== undefined || runAsNonRoot === true || !isFields(securityContext)) return container;
+  // Its image may run as root, and the kubelet would then not start it.
+  warnings.push(
+    `${subject} runs as user ${NON_ROOT_ID}. To use another user, set its securityContext.runAsUser.`,
+  );
+  return { ...container, securityContext: { ...securityContext, runAsUser: NON_ROOT_ID } };
+}
+
+function withoutImplied(fields: Fields, implied: Readonly<Record<string, readonly unknown[]>>): Fields {
+  return without(
+    fields,
+    Object.keys(implied).filter((name) => implied[name]?.includes(fields[name])),
+  );
+}
+
+function withoutNulls(fields: Fields): Fields {
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== null));
+}
+
+/** Applies `change` to every object in a value, innermost first. `holder` is the name of the field that holds the object. */
+export function mapFields(
+  value: unknown,
+  change: (fields: Fields, holder: string) => Fields,
+  holder = "",
+): unknown {
+  if (Array.isArray(value)) return value.map((item) => mapFields(item, change, holder));
+  if (!isFields(value)) return value;
+  const entries = Object.entries(value).map(([name, each]) => [name, mapFields(each, change, name)]);
+  return change(Object.fromEntries(entries) as Fields, holder);
+}

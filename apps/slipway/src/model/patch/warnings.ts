@@ -1,0 +1,152 @@
+/** Warnings about parts of a valid patch that may not do what their author expects. */
+
+import {
+  APP_CONTAINER,
+  APP_IMAGE,
+  appContainersOf,
+  documentsFor,
+  fieldsAt,
+  itemsOf,
+  PROBES,
+  SERVER_FIELDS,
+  type Fields,
+  type PatchDocument,
+} from "../cluster-patch.ts";
+import type { Built } from "../interfaces/builder.ts";
+import { titleOf, type ReadDocument } from "./read-patch.ts";
+import { imageBaseName, isCompleteDeployment } from "./translate.ts";
+
+const SKIPPED_ADVICE: ReadonlyMap<unknown, string> = new Map([
+  ["Service", "Slipway routes traffic to the pods itself. A Service would select every version and preview."],
+  ["Ingress", 'Add its host names with "slipway domain add".'],
+  ["HTTPRoute", 'Add its host names with "slipway domain add".'],
+  ["Job", 'To run a command before each version starts, set "release" in slipway.json.'],
+]);
+
+export function skippedWarnings(skipped: readonly Fields[]): readonly string[] {
+  const advices = Map.groupBy(
+    skipped,
+    ({ kind }) => SKIPPED_ADVICE.get(kind) ?? "Use kubectl to apply objects that the application needs.",
+  );
+  return [...advices].map(([advice, objects]) => {
+    const titles = objects.map(({ kind, metadata }) => titleOf({ kind, name: fieldsAt(metadata)["name"] }));
+    return `Slipway does not apply ${titles.join(", ")}. ${advice}`;
+  });
+}
+
+export function documentWarnings(
+  read: ReadDocument,
+  patch: readonly PatchDocument[],
+  built: Built,
+): string[] {
+  const { document } = read;
+  if (document.kind === "HorizontalPodAutoscaler") return autoscalerWarnings(document, patch, built);
+  const own = document.kind === "Job" ? jobWarnings(document) : sharingWarnings(read, built);
+  const process = document.metadata?.name ?? "web";
+  const start = process === "web" ? built.start : built.workers?.find(({ name }) => name === process)?.start;
+  if (document.kind === "Deployment" && start && fieldsSet(document, ["command"]).length > 0)
+    own.push(`The container's command replaces the start command of the process "${process}".`);
+  return [...own, ...containerWarnings(read, built)];
+}
+
+function fieldsSet(document: PatchDocument, names: readonly string[]): readonly string[] {
+  return names.filter((name) => appContainersOf([document]).some((each) => name in each));
+}
+
+function sidecarsOf({ spec }: PatchDocument): readonly Fields[] {
+  return itemsOf(spec?.template?.spec?.containers).filter(({ name }) => name !== APP_CONTAINER);
+}
+
+/** For a document that also applies to workers and commands. */
+function sharingWarnings({ document, source }: ReadDocument, built: Built): string[] {
+  const { metadata, sharedWith, spec } = document;
+  const workers = (built.workers ?? []).filter(({ name }) => sharedWith?.includes(name) ?? true);
+  if (metadata?.name !== undefined && sharedWith === undefined) return [];
+  const others = [
+    ...(workers.length > 0 ? ["workers"] : []),
+    ...(built.release === undefined ? [] : ["the release command"]),
+  ].join(" and ");
+  const isComplete = isCompleteDeployment(source);
+  const advice = isComplete
+    ? ""
+    : ' Move settings for the server to a document with "metadata: { name: web }".';
+  const warnings: string[] = [];
+  const probed = sidecarsOf(document).some((each) => PROBES.some((probe) => probe in each));
+  const fields = [...fieldsSet(document, SERVER_FIELDS), ...(probed ? ["the probes of sidecars"] : [])];
+  if (fields.length > 0 && others !== "")
+    warnings.push(
+      `Only the web process gets ${fields.join(", ")}. Slipway omits these for ${others}.${advice}`,
+    );
+  const pod = spec?.template?.spec;
+  const extra = [...sidecarsOf(document), ...itemsOf(pod?.initContainers)].map(({ name }) =>
+    JSON.stringify(name),
+  );
+  if (extra.length > 0 && others !== "")
+    warnings.push(`The pods of ${others} also run the containers ${extra.join(", ")}.${advice}`);
+  const labels = Object.keys(spec?.template?.metadata?.labels ?? {});
+  if (labels.length > 0 && workers.length > 0 && !isComplete)
+    warnings.push(
+      `Workers also get the labels ${labels.join(", ")}, so a Service that selects these labels sends traffic to workers.${advice}`,
+    );
+  return warnings;
+}
+
+function jobWarnings(document: PatchDocument): string[] {
+  const [probes, command] = [fieldsSet(document, PROBES), fieldsSet(document, ["command", "args"])];
+  return [
+    ...(probes.length > 0 ? [`Slipway omits ${probes.join(", ")}, because a command does not listen.`] : []),
+    ...(command.length > 0
+      ? [`The release command is changed by ${command.join(" and ")}. "slipway run" is not affected.`]
+      : []),
+  ];
+}
+
+function containerWarnings({ document, source }: ReadDocument, { image: deployed }: Built): string[] {
+  const pod = document.spec?.template?.spec ?? {};
+  const hasApp = appContainersOf([document]).length > 0;
+  const warnings = sidecarsOf(document).flatMap(({ name, image }) => {
+    const isSame = imageBaseName(image) === imageBaseName(deployed);
+    if (image === undefined || image === APP_IMAGE || (hasApp && !isSame)) return [];
+    const swap = isCompleteDeployment(source) ? " and give the other container another name" : "";
+    return [
+      `The container ${JSON.stringify(name)} runs as a sidecar next to the application, with the image that the patch names. If this container is the application, rename it to "${APP_CONTAINER}"${swap}.`,
+    ];
+  });
+  const holders = [pod, ...itemsOf(pod.containers), ...itemsOf(pod.initContainers)];
+  if (holders.some((each) => fieldsAt(each, "securityContext")["runAsNonRoot"] === false))
+    warnings.push(
+      '"runAsNonRoot: false" is ignored, because no container runs as root. To choose a user, set runAsUser.',
+    );
+  return warnings;
+}
+
+/** Kubernetes computes utilization as a share of the request. */
+function autoscalerWarnings(
+  document: PatchDocument,
+  patch: readonly PatchDocument[],
+  built: Built,
+): string[] {
+  const { metrics = [{ resource: { name: "cpu", target: { type: "Utilization" } } }] } = fieldsAt(
+    document,
+    "spec",
+  );
+  const apps = appContainersOf(documentsFor(patch, "Deployment", document.metadata?.name ?? "web"));
+  const resources = [
+    ["cpu", "cpus", built.settings.cpus],
+    ["memory", "memory", built.settings.memoryBytes],
+  ] as const;
+  return resources.flatMap(([name, setting, value]) => {
+    const isUsed = itemsOf(metrics).some(
+      ({ resource }) =>
+        fieldsAt(resource)["name"] === name && fieldsAt(resource, "target")["type"] === "Utilization",
+    );
+    const isRequested = apps.some((app) =>
+      ["requests", "limits"].some((at) => name in fieldsAt(app, "resources", at)),
+    );
+    return isUsed && value === undefined && !isRequested
+      ? [
+          `The autoscaler cannot scale on ${name} without a request. Set "${setting}" in slipway.json, or resources.requests.${name} in the application's container.`,
+        ]
+      : [];
+  });
+}

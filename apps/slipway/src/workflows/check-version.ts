@@ -1,0 +1,94 @@
+/** Asks the regions of a version whether they would run it, before anything happens that cannot be undone. */
+
+import { TerminalError, type Context } from "@holdfast/sdk";
+
+import { withWarnings } from "../model/image-warnings.ts";
+import type { CheckResult, Region } from "../model/interfaces/region.ts";
+import { parsePlan, type Plan } from "../model/plan.ts";
+import { webSpecOf, workerSpecsOf } from "./desired-state.ts";
+import { shownStep, type Machine } from "./machine.ts";
+import { hasToEndFirst, regionNamed } from "./regions.ts";
+
+const MESSAGES_MAX = 50;
+/** For a registry login that is briefly unavailable. Each region waits for its own cluster. */
+const RETRY = { attempts: 10, max: "10s" } as const;
+
+export function needsCheck(regions: readonly Region[], plan: Plan | undefined): boolean {
+  const canCheck = regions.some(
+    (region) => region.check !== undefined && plan?.regions.includes(region.name),
+  );
+  return canCheck || (plan?.patchWarnings ?? []).length > 0;
+}
+
+/** The step of a new deployment that shows the warnings. */
+export async function check(ctx: Context, machine: Machine, deployment: string): Promise<void> {
+  const describe = (warnings: readonly string[]): string => withWarnings("", warnings);
+  await shownStep(ctx, machine, { deployment, name: "check", retry: RETRY, describe }, ({ signal }) =>
+    checkVersion(machine, deployment, signal),
+  );
+}
+
+/**
+ * Returns the warnings of the patch and of the regions as complete sentences. Waits for a region that is unreachable, unless the version can go live without it.
+ *
+ * @throws TerminalError "cluster_refused" that lists the problems of all regions.
+ */
+export async function checkVersion(
+  machine: Machine,
+  deployment: string,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const row = await machine.database.read
+    .selectFrom("deployment")
+    .innerJoin("environment", "environment.id", "deployment.environmentId")
+    .innerJoin("project", "project.id", "environment.projectId")
+    .select(["deployment.id", "deployment.plan", "deployment.variables", "deployment.environmentId"])
+    .select([
+      "deployment.status",
+      "environment.liveId",
+      "environment.label",
+      "project.name as project",
+      "environment.name as environment",
+    ])
+    .where("deployment.id", "=", deployment)
+    .executeTakeFirst();
+  const plan = parsePlan(row?.plan ?? null);
+  if (row === undefined || plan?.image === undefined) return [];
+  const web = webSpecOf(machine, row, plan);
+  const release = row.status === "queued" || row.status === "building" ? plan.release : undefined;
+  const replacesLive = row.liveId !== null && (await hasToEndFirst(machine.regions, row.liveId, plan));
+  const results = new Map<string, CheckResult>();
+  const hasProblems = (): boolean => [...results.values()].some(({ problems }) => problems.length > 0);
+  const isOptional = plan.settings.ready === "all but one" && plan.regions.length > 1;
+  // After a rejection the deployment fails anyway, so no unreachable region is worth waiting for.
+  const isDispensable = (): boolean =>
+    hasProblems() || (isOptional && results.size === plan.regions.length - 1);
+  await Promise.all(
+    plan.regions.map(async (name, index) => {
+      // Only the first region runs workers and the release command.
+      const programs = index === 0 ? { workers: workerSpecsOf(web, plan), release } : { workers: [] };
+      const request = { web, ...programs, replacesLive, isDispensable };
+      const result = await regionNamed(machine.regions, name).check?.(request, signal);
+      results.set(name, result ?? { problems: [], warnings: [] });
+    }),
+  );
+  const linesOf = (field: keyof CheckResult): readonly string[] => {
+    const all = plan.regions.flatMap((name) =>
+      (results.get(name)?.[field] ?? []).map((line) => `${name}: ${line}`),
+    );
+    const omitted = all.length - MESSAGES_MAX;
+    return omitted > 0 ? [...all.slice(0, MESSAGES_MAX), `${omitted} more`] : all;
+  };
+  const warnings = [...(plan.patchWarnings ?? []), ...linesOf("warnings").map((line) => `${line}.`)];
+  if (!hasProblems()) return warnings;
+  // The warnings may also call for changes, which the deployer can then make in the same round.
+  const head = `The cluster rejected ${deployment} in a dry run, so nothing was started or stopped:`;
+  throw new TerminalError(
+    [
+      head,
+      ...linesOf("problems").map((line) => `- ${line}`),
+      ...warnings.map((line) => `Warning: ${line}`),
+    ].join("\n"),
+    { code: "cluster_refused", status: 422 },
+  );
+}
