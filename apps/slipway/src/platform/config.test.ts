@@ -21,6 +21,7 @@ describe("the settings", () => {
     const config = readConfig({ data: "mine" }, { INIT_CWD: "/home/kim" }, "/repo");
     assert.equal(config.dataDirectory, "/home/kim/mine");
     assert.equal(commandFlags(config), ' --data "/home/kim/mine"');
+    assert.equal(commandFlags({ dataDirectory: "/a/$(b)" }), " --data '/a/$(b)'");
     assert.equal(commandFlags(readConfig({}, {}, "/repo")), "");
   });
 

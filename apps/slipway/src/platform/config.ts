@@ -4,7 +4,7 @@ import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 
-import { reasonOf } from "@holdfast/protocol";
+import { reasonOf, shellWord } from "@holdfast/protocol";
 import { parse } from "jsonc-parser";
 
 import { readMysqlAddress, type MysqlAddress } from "../database/mysql/address.ts";
@@ -238,7 +238,9 @@ export function userFolder(environment: Environment, cwd: string): string {
 
 /** Flags with which another command finds the same data directory. */
 export function commandFlags({ dataDirectory }: Pick<Config, "dataDirectory">): string {
-  return dataDirectory === DEFAULT_DATA ? "" : ` --data ${JSON.stringify(dataDirectory)}`;
+  if (dataDirectory === DEFAULT_DATA) return "";
+  // A shell expands these characters inside double quotes.
+  return ` --data ${/[$`!]/.test(dataDirectory) ? shellWord(dataDirectory) : JSON.stringify(dataDirectory)}`;
 }
 
 /** Returns the default for an empty text. Throws `UsageError` if it is not valid. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import type { DeploymentDetail } from "../operations/views.ts";
-import { describeDeployment } from "./deployment-report.ts";
+import { describeDeployment, environmentFlag } from "./deployment-report.ts";
 import { styleOf } from "./style.ts";
 
 const NOW = 100_000;
@@ -48,5 +48,11 @@ describe("the description of a deployment", () => {
     const facts = { words: { program: "slipway", flags: "" }, now: NOW, url: "http://shop.localhost" };
     const text = describeDeployment(detail as unknown as DeploymentDetail, facts, styleOf(false));
     assert.deepEqual(text.match(/✗ pull \S+/g), ["✗ pull (3)", "✗ pull (4)"]);
+  });
+});
+
+describe("a printed command", () => {
+  it("quotes the name of an environment, which may be that of a Git branch", () => {
+    assert.deepEqual(["fix-1", "a$(b);c"].map(environmentFlag), [" --env fix-1", " --env 'a$(b);c'"]);
   });
 });

@@ -1,4 +1,4 @@
-import { shownLine } from "@holdfast/protocol";
+import { shellWord, shownLine } from "@holdfast/protocol";
 
 import type { DeploymentAction } from "../model/gate.ts";
 import { troubleWords } from "../model/instance-trouble.ts";
@@ -133,5 +133,5 @@ function instanceLines(detail: DeploymentDetail, now: number, { dim }: Style): r
 }
 
 export function environmentFlag(environment: string): string {
-  return environment === PRODUCTION ? "" : ` --env ${environment}`;
+  return environment === PRODUCTION ? "" : ` --env ${shellWord(environment)}`;
 }

@@ -1,5 +1,6 @@
 import { spawn } from "node:child_process";
 
+import { shellWord } from "@holdfast/protocol";
 import type { Command } from "commander";
 
 import { shownLine } from "../../machine/build/build-log.ts";
@@ -127,7 +128,7 @@ async function showOne(context: CommandContext, word: string, env: string | unde
   const id = target.kind === "deployment" ? target.id : target.live;
   if (id === undefined) {
     context.caller.printError(
-      `Nothing is live in ${word}. Its deployments: ${context.command(`list ${word}`)}`,
+      `Nothing is live in ${word}. Its deployments: ${context.command(`list ${shellWord(word)}`)}`,
     );
     return ExitCode.failed;
   }

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 
-import { closestName } from "@holdfast/protocol";
+import { closestName, shellWord } from "@holdfast/protocol";
 import type { Command } from "commander";
 
 import { refuseHalfRestored } from "../../platform/backup/marks.ts";
@@ -115,7 +115,7 @@ function lockedText(error: DataLockedError, config: Config, { deploy, program }:
   const flags = commandFlags(config);
   const directory = typeof deploy === "object" ? deploy.directory : "path/to/app";
   const rows = [
-    ["deploy into it", `${program} deploy ${directory}${flags}`],
+    ["deploy into it", `${program} deploy ${shellWord(directory)}${flags}`],
     ["see what it does", `${program} status${flags}`],
     ...(pid === undefined ? [] : [["stop it", `kill ${pid}`]]),
     ["run another beside", `${program} --data another/directory`],
