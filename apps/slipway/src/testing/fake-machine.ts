@@ -37,6 +37,8 @@ export class FakeRegion implements Region {
   readonly slow = new Set<string>();
   /** Deployments that are healthy at the moment, and will not be for long. */
   readonly ending = new Set<string>();
+  /** Deployments that run with fewer instances than the live one. */
+  readonly small = new Set<string>();
   /** Deployments that have written files. */
   readonly keeping = new Set<string>();
   /** What deployments have written into their folders. */
@@ -96,6 +98,10 @@ export class FakeRegion implements Region {
     this.#desired = desired;
     if (this.running.join() !== before) this.history.push(this.running);
     this.changed();
+  }
+
+  lacksCapacity(deployment: string): boolean {
+    return this.small.has(deployment);
   }
 
   /** After changing `slow`, `broken` or `hangingReleases`. */

@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { until } from "@holdfast/testkit";
+
+import { World } from "../testing/world.ts";
+
+it("a rollback waits until a version that is kept warm has scaled up", async () => {
+  await using world = await World.open();
+  const [fra] = world.machine.regions;
+  world.machine.builder.settings = { keepWarmMs: 3_600_000 };
+  const first = await world.deploy();
+  const second = await world.deploy();
+  fra.small.add(first);
+  fra.slow.add(first);
+  let isDone = false;
+  const { id } = await world.production();
+  const rollback = world.environments.rollBack(id, { actor: "ada" }).finally(() => (isDone = true));
+  await until(() => isDone || fra.waiting === 1);
+  assert.equal((await world.production()).live, second);
+  fra.small.clear();
+  fra.slow.clear();
+  fra.changed();
+  await rollback;
+  assert.equal((await world.production()).live, first);
+});
