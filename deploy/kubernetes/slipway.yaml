@@ -36,7 +36,7 @@ rules:
       resources: [secrets, configmaps, serviceaccounts, persistentvolumeclaims],
       verbs: [get],
     }
-  # Optional: to quote the kubelet's reason when a probe fails a deployment.
+  # Optional: to quote the result of a failed probe, and to detect every eviction of a release command.
   - { apiGroups: [""], resources: [events], verbs: [list] }
   # For `slipway logs` and `slipway run`.
   - { apiGroups: [""], resources: [pods/log], verbs: [get] }

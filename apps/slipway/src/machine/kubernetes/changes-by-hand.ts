@@ -17,8 +17,9 @@ export function changesByHand(wanted: WantedObject, there: ClusterObject): reado
       ", ",
     );
     const home = kind === "Secret" ? "its variables" : `slipway.json and ${PATCH_FILE}`;
+    const exception = fields.includes("spec.replicas") ? ", but it inherits the number of replicas" : "";
     return [
-      `${deed} ${shown} of the ${kind} ${metadata.name}. That stays until this version stops; the next one has only what ${home} say`,
+      `${deed} ${shown} of the ${kind} ${metadata.name}. That stays until this version stops; the next one has only what ${home} say${exception}`,
     ];
   };
   const set = (there.metadata.managedFields ?? []).flatMap(({ manager, subresource, fieldsV1 = {} }) =>

@@ -31,9 +31,10 @@ import { MemoryFile } from "./memory.ts";
 import { hasEnded, Namespace } from "./namespace.ts";
 import { ownerOf, programOf, versionOf, type Program, type Site } from "./objects.ts";
 import { podCommand } from "./pod-command.ts";
+import { eventsOf, probeFailuresIn } from "./pod-events.ts";
 import { addressOf, isOfVersion, PodInstances, statusOf, viewOf } from "./pod-instances.ts";
 import { PodLogs } from "./pod-logs.ts";
-import { failingProbeOf, probeEventsOf } from "./probes.ts";
+import { failingProbeOf } from "./probes.ts";
 import { Patience, waitOfCommand, waitOfInstances, type Wait } from "./progress.ts";
 import { exitReason, lastExitOf } from "./reasons.ts";
 import { Reconciler } from "./reconciler.ts";
@@ -162,7 +163,10 @@ export class KubernetesRegion implements Region {
       return reason === undefined && !isLeftOut ? undefined : { ...wait, reason: reason ?? wait.reason };
     }, signal).finally(() => this.#awaited.delete(call));
     if (!("stage" in result)) return result;
-    const events = result.pod === undefined ? [] : await probeEventsOf(this.#namespace, result.pod);
+    const events = probeFailuresIn(
+      await eventsOf(this.#namespace, result.pod),
+      result.lastLines !== undefined,
+    );
     const reported = events.length === 0 ? "" : `. The kubelet reported: ${events.join("; ")}`;
     throw this.#failure(deployment, `${failed}: ${result.reason}${reported}`, result);
   }
@@ -241,7 +245,7 @@ export class KubernetesRegion implements Region {
     this.#commands.set(program, undefined);
     this.#changed();
     try {
-      const outcome = await this.#until(() => {
+      const reported = await this.#until(() => {
         const known = this.#releases.outcomeOf(program.name, this.#reconciler.hasLost(program), Date.now());
         if (known !== undefined) return known;
         const wait = this.#waitOf(program);
@@ -260,6 +264,7 @@ export class KubernetesRegion implements Region {
         this.#logs.isWhole(ended) || this.#namespace.podsOf(program.name).length === 0 || Date.now() > latest;
       if (pod !== undefined && containerOf(pod)?.state?.terminated !== undefined)
         await this.#until(() => isLogDone(pod) || undefined, signal);
+      const outcome = await this.#releases.confirm(program.name, reported);
       if (outcome.kind === "exited" && outcome.exitCode === 0) return;
       const exit = pod && lastExitOf(pod, spec.memoryBytes);
       const reason = outcome.kind === "exited" ? (exit?.reason ?? exitReason(outcome)) : outcome.reason;

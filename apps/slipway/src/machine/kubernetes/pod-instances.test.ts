@@ -164,6 +164,11 @@ describe("the wait for a new pod", () => {
       { app: { ...killed, livenessProbe: HTTP } },
       /exit code 143\. .*livenessProbe/,
     ],
+    [
+      "names a sidecar's liveness probe",
+      { sidecar: { ...killed, livenessProbe: HTTP } },
+      /livenessProbe of its container "proxy"/,
+    ],
   ])
     it(name, () => assert.match(failureOf(containers), expected));
 

@@ -1,15 +1,12 @@
 /** Reads a pod's probes: how much time they allow, and which one is failing. */
 
 import { conditionOf, type ClusterObject, type ContainerStatus } from "./kinds.ts";
-import type { Namespace } from "./namespace.ts";
 
 /** The defaults of Kubernetes. */
 const PERIOD_S = 10;
 const FAILURES = 3;
 /** Exit codes of a program that the kubelet has stopped: a clean shutdown, SIGKILL, SIGTERM. */
 const STOPPED = new Set([0, 137, 143]);
-const EVENTS_MS_MAX = 3_000;
-const EVENT_LETTERS = 300;
 
 interface Probe {
   readonly httpGet?: { readonly path?: string; readonly port: number | string };
@@ -100,24 +97,4 @@ function nameOf(container: Container, name: ProbeName): string {
     (grpc && `gRPC on port ${grpc.port}`) ??
     "a command";
   return `the ${name} of its container "${container.name}" (${target})`;
-}
-
-/** The kubelet's latest report of each kind of failed probe. Empty if Slipway may not list events: that right is optional. */
-export async function probeEventsOf(namespace: Namespace, uid: string): Promise<readonly string[]> {
-  type Event = { readonly message?: string; readonly lastTimestamp?: string };
-  const { items = [] } = await namespace.api
-    .call<{ readonly items?: readonly Event[] }>(`/api/v1/namespaces/${namespace.name}/events`, {
-      query: { fieldSelector: `involvedObject.uid=${uid},reason=Unhealthy` },
-      signal: AbortSignal.timeout(EVENTS_MS_MAX),
-    })
-    .catch(() => ({ items: [] }));
-  const messages = items
-    .toSorted((one, other) => (one.lastTimestamp ?? "").localeCompare(other.lastTimestamp ?? ""))
-    .map(({ message = "" }) =>
-      message
-        .slice(0, EVENT_LETTERS)
-        .replaceAll(/[\s\p{Cc}]+/gu, " ")
-        .replace(/[.: ]+$/, ""),
-    );
-  return [...new Map(messages.map((message) => [message.split(" ")[0], message])).values()];
 }

@@ -39,6 +39,7 @@ export interface Wait extends Obstacle {
   readonly pod?: string | undefined;
   /** Time that the patch adds to the stage's limit, ms. */
   readonly extraMs?: number;
+  /** Set if the application's container has exited. */
   readonly lastLines?: readonly string[];
 }
 
@@ -94,7 +95,9 @@ function waitOfStability(minReadyMs: number): Wait {
 /** Undefined once the application's container has been started. */
 function waitOfStart(pod: ClusterObject): Wait | undefined {
   const obstacle = obstacleOf(pod);
-  if (obstacle?.isInitializing !== true) return obstacle && { ...obstacle, stage: "rollout" };
+  if (obstacle === undefined) return undefined;
+  if (obstacle.isInitializing !== true)
+    return { ...obstacle, stage: "rollout", reason: sentences([obstacle.reason, suspectProbesOf(pod)]) };
   return { ...obstacle, stage: "init", pod: pod.metadata.uid, extraMs: startupAllowanceMs(pod) };
 }
 

@@ -103,3 +103,26 @@ it("a release command on a lost node fails after its grace period", () => {
   assert.equal(outcomeAfter(states, 39), "running");
   assert.match(outcomeAfter(states, 60), /node was lost/);
 });
+
+it("a success is checked against the pod's events, if Slipway may read them", async () => {
+  const namespace = new FakeNamespace();
+  namespace.objects.Pod = [pod(13)];
+  const releases = new Releases(namespace, {});
+  releases.follow(new Map());
+  const confirm = (list) => {
+    namespace.api = { call: list };
+    return releases.confirm("migrate", releases.outcomeOf("migrate", false, 0));
+  };
+  const stopped = (name) => async () => ({
+    items: [
+      { reason: "Evicted", message: "The volume exceeds its limit. " },
+      { reason: "Killing", involvedObject: { fieldPath: `spec.containers{${name}}` } },
+    ],
+  });
+  assert.match(
+    (await confirm(stopped("app"))).reason,
+    /evicted by its node \(The volume exceeds its limit\)/,
+  );
+  assert.equal((await confirm(stopped("proxy"))).exitCode, 0);
+  assert.equal((await confirm(() => Promise.reject(new Error("forbidden")))).exitCode, 0);
+});

@@ -3,10 +3,12 @@
 import { failureOfJob, hasFinishedBefore, interruptionOf, type Interruption } from "./interruptions.ts";
 import { conditionOf, containerOf, labelOf, type ClusterObject } from "./kinds.ts";
 import type { Namespace } from "./namespace.ts";
+import { eventsOf, stopIn } from "./pod-events.ts";
 import { trimmed } from "./reasons.ts";
 
 /** A pod that still runs this long after its grace period is on a node that does not respond, ms. */
 const OVERDUE_MS = 10_000;
+const INCOMPLETE = "so it may have done only part of its work";
 
 export interface ReleaseRecord {
   /** Of the pod. */
@@ -55,8 +57,7 @@ export class Releases {
       containerOf(pod)?.state?.terminated !== undefined ||
       now - Date.parse(pod.metadata.deletionTimestamp ?? "") > OVERDUE_MS;
     if (isJobLost) return interrupted("its Job was deleted, so Slipway cannot tell whether it finished");
-    if (interruption !== undefined && isOver)
-      return interrupted(`${interruption.reason}, so it may have done only part of its work`);
+    if (interruption !== undefined && isOver) return interrupted(`${interruption.reason}, ${INCOMPLETE}`);
     if (pod !== undefined) return undefined;
     // The pod was removed while no Slipway watched. The Job's condition is the only evidence left.
     if (conditionOf(job, "Complete")?.status === "True") return { kind: "exited", exitCode: 0 };
@@ -65,6 +66,13 @@ export class Releases {
       failed &&
       interrupted(`its Job has failed, and its pod was evicted or deleted (${trimmed(failed.message)})`)
     );
+  }
+
+  /** Checks a success against the events of its pod. */
+  async confirm(name: string, outcome: ReleaseOutcome): Promise<ReleaseOutcome> {
+    if (outcome.kind !== "exited" || outcome.exitCode !== 0) return outcome;
+    const stop = stopIn(await eventsOf(this.#namespace, this.#records.get(name)?.uid));
+    return stop === undefined ? outcome : interrupted(`${stop}, ${INCOMPLETE}`);
   }
 
   #record(pod: ClusterObject): void {
@@ -79,7 +87,7 @@ export class Releases {
       this.#records.set(name, { uid, interruption });
     // After a restart, the pods may be listed before the Jobs.
     else if (exitCode !== undefined && this.#namespace.isCurrent) this.#records.set(name, { uid, exitCode });
-    else this.#records.delete(name);
+    else this.#records.set(name, { uid });
   }
 }
 

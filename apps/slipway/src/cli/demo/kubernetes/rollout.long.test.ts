@@ -9,6 +9,7 @@ import { after, before, describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
+import { stopIn } from "../../../machine/kubernetes/pod-events.ts";
 import { startCluster } from "../../../machine/kubernetes/testing/cluster-rig.ts";
 import { get } from "../../../machine/region/testing/region-rig.ts";
 import { nodeMissing } from "../../../machine/servers/kubernetes-node.ts";
@@ -244,9 +245,23 @@ describe("a rollout in a cluster", { skip }, () => {
         { release: MIGRATION },
         { kind: "Job", spec: { activeDeadlineSeconds: 20 } },
       );
-      await evict((await listening(evicted))[0]);
+      const [victim] = await listening(evicted);
+      await evict(victim);
       assert.match(await resultOf(evicted), /^release_failed: .*its pod was evicted/);
+      const events = await kubectl(
+        `get events --field-selector=involvedObject.name=${victim.name} --output=json`,
+      );
+      assert.match(stopIn(JSON.parse(events).items), /stopped its container/);
       assert.match(await resultOf(late), /^release_failed: .*exceeded its deadline/);
+    });
+
+    it("reports an evicted one-off command as failed, although it exits with 0", async () => {
+      const id = await deploy("console", {});
+      const command = stage.slipway("run", "console", "--", ...MIGRATION.split(" "));
+      await evict((await listening(id, 2)).find(({ name }) => name.includes("-run-")));
+      const { code, text: output } = await command;
+      assert.match(output, /The command was interrupted: its pod was evicted/);
+      assert.equal(code, 143);
     });
 
     it("retries or ends the requests at a pod that drops off the network", async (t) => {

@@ -1,0 +1,63 @@
+/** What only a pod's events tell. The right to list events is optional; without it, a pod has none. */
+
+import { CONTAINER } from "./kinds.ts";
+import type { Namespace } from "./namespace.ts";
+
+const LIST_MS_MAX = 3_000;
+const MESSAGE_LETTERS = 300;
+
+export interface PodEvent {
+  readonly reason?: string;
+  readonly message?: string;
+  readonly lastTimestamp?: string | null;
+  readonly involvedObject?: { readonly fieldPath?: string };
+}
+
+export async function eventsOf(
+  { api, name }: Namespace,
+  uid: string | undefined,
+): Promise<readonly PodEvent[]> {
+  if (uid === undefined) return [];
+  const query = { fieldSelector: `involvedObject.uid=${uid}` };
+  const { items = [] } = await api
+    .call<{ readonly items?: readonly PodEvent[] }>(`/api/v1/namespaces/${name}/events`, {
+      query,
+      signal: AbortSignal.timeout(LIST_MS_MAX),
+    })
+    .catch(() => ({ items: [] }));
+  return items.toSorted((one, other) => (one.lastTimestamp ?? "").localeCompare(other.lastTimestamp ?? ""));
+}
+
+/**
+ * The kubelet's latest report of each kind of failed probe. A readiness probe stops no container, so for a program that has exited
+ * its failure is only a symptom.
+ */
+export function probeFailuresIn(events: readonly PodEvent[], hasExited: boolean): readonly string[] {
+  const messages = events.filter(({ reason }) => reason === "Unhealthy").map(messageOf);
+  const byKind = new Map(messages.map((message) => [message.split(" ")[0], message]));
+  if (hasExited) byKind.delete("Readiness");
+  return [...byKind.values()];
+}
+
+/**
+ * Why the kubelet stopped the application's container, if it did. An eviction for exceeding a storage limit leaves no trace in the
+ * status of a pod that then exits with 0.
+ */
+export function stopIn(events: readonly PodEvent[]): string | undefined {
+  const isStopped = events.some(
+    ({ reason, involvedObject }) =>
+      reason === "Killing" && involvedObject?.fieldPath === `spec.containers{${CONTAINER}}`,
+  );
+  if (!isStopped) return undefined;
+  const eviction = events.find(({ reason }) => reason === "Evicted");
+  return eviction
+    ? `its pod was evicted by its node (${messageOf(eviction)})`
+    : "its node stopped its container";
+}
+
+function messageOf({ message = "" }: PodEvent): string {
+  return message
+    .slice(0, MESSAGE_LETTERS)
+    .replaceAll(/[\s\p{Cc}]+/gu, " ")
+    .replace(/[.: ]+$/, "");
+}
