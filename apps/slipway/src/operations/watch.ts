@@ -1,3 +1,4 @@
+import { imagesToKeep } from "../database/images-to-keep.ts";
 import { deleteRequest, pendingRequests, requestsToStart } from "../database/requests.ts";
 import { isFinal, UNDER_WAY } from "../model/deployment-status.ts";
 import { parsePlan } from "../model/plan.ts";
@@ -47,6 +48,9 @@ export class Watch {
     await this.#settleInterrupted();
     await this.#deleteOverdue();
     await this.#stopIdle();
+    // All regions on this machine share one container engine.
+    const local = this.#core.regions.find(({ takes }) => takes !== "images");
+    await local?.pruneImages?.(() => imagesToKeep(this.#core.database.read));
     const now = this.#core.clock.now();
     if (now < this.#nextRetention) return;
     this.#nextRetention = now + RETENTION_INTERVAL_MS;

@@ -8,6 +8,12 @@ import type { Podman } from "../machine/servers/podman.ts";
 
 const SOURCE = join(import.meta.dirname, "step-app", "main.go");
 
+/** Compiles `step-app` to the static program "app" in the folder. */
+export async function buildStepApp(folder: string): Promise<void> {
+  const env = { ...process.env, CGO_ENABLED: "0" };
+  await promisify(execFile)("go", ["build", "-ldflags=-s", "-o", "app", SOURCE], { cwd: folder, env });
+}
+
 /**
  * Makes an image in podman's storage with nothing but `step-app` as /app and a user "shop", and resolves with its name and digest.
  * `lines` are further ones of its Dockerfile, such as "EXPOSE 80". Needs Go.
@@ -19,8 +25,7 @@ export async function stepImage(
 ): Promise<string> {
   const folder = mkdtempSync(join(tmpdir(), "step-image-"));
   try {
-    const env = { ...process.env, CGO_ENABLED: "0" };
-    await promisify(execFile)("go", ["build", "-ldflags=-s", "-o", "app", SOURCE], { cwd: folder, env });
+    await buildStepApp(folder);
     writeFileSync(join(folder, "passwd"), "root:x:0:0::/:/app\nshop:x:1234:4321::/:/app\n");
     const dockerfile = ["FROM scratch", "COPY app /", "COPY passwd /etc/", 'ENTRYPOINT ["/app"]', ...lines];
     writeFileSync(join(folder, "Dockerfile"), dockerfile.join("\n"));

@@ -11,6 +11,7 @@ import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { Address, Region } from "../model/interfaces/region.ts";
 import { clusterTermsOf, ownCommand, parsePlan, termsOf, type Plan } from "../model/plan.ts";
 import { readVariables } from "./desired-state.ts";
+import { warningsAfterStart, warningsBeforeStart } from "./image-warnings.ts";
 import { shownStep, type Machine } from "./machine.ts";
 import { isInterruption, requireFirst, standing, whileFirst, type Claim } from "./precedence.ts";
 import { regionNamed, untilAbandonedStopped } from "./regions.ts";
@@ -54,7 +55,7 @@ export async function bringUp(ctx: Context, machine: Machine, claim: Claim): Pro
     start(machine, claim, step),
   );
   await untilHealthy(ctx, machine, claim, plan);
-  await visit(ctx, machine, claim, facts.host);
+  await visit(ctx, machine, claim, facts);
 }
 
 async function factsOf({ database, baseDomain, instancesMax }: Machine, { request }: Claim): Promise<Facts> {
@@ -284,7 +285,12 @@ function addressText({ host, port }: Address): string {
 }
 
 /** Asks for the front page as a visitor does: through the edge, by the host name, but before the host name leads there. */
-function visit(ctx: Context, machine: Machine, claim: Claim, host: string): Promise<number> {
+function visit(
+  ctx: Context,
+  machine: Machine,
+  claim: Claim,
+  { host, plan, isFirstTime }: Facts,
+): Promise<number> {
   const { deployment } = claim.request;
   const { clock, database, edge } = machine;
   return shownStep(
@@ -295,6 +301,11 @@ function visit(ctx: Context, machine: Machine, claim: Claim, host: string): Prom
       name: "visit",
       retry: VISIT_RETRY,
       describe: (status) => `http://${host} answers ${status}`,
+      // A rollback has no step "pull", which reports the first kind for a new deployment.
+      warn: async () => [
+        ...(isFirstTime ? [] : await warningsBeforeStart(machine, deployment)),
+        ...(await warningsAfterStart(machine, deployment, plan)),
+      ],
     },
     ({ signal: cancelled, attempt }) =>
       whileFirst(machine, claim, cancelled, async (signal) => {

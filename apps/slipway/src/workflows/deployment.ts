@@ -17,6 +17,7 @@ import { check, needsCheck } from "./check-version.ts";
 import { advance, notePlan } from "./deployment-rows.ts";
 import { readVariables } from "./desired-state.ts";
 import { failureOf, giveUp } from "./give-up.ts";
+import { warningsBeforeStart } from "./image-warnings.ts";
 import { refuseLeavingFiles } from "./leaving-files.ts";
 import { shownStep, type Machine } from "./machine.ts";
 import { carryOut, finishRequest } from "./request.ts";
@@ -70,7 +71,12 @@ export function defineDeployment(machine: Machine) {
           await shownStep(
             ctx,
             machine,
-            { deployment, name: "pull", retry: UNPACK_RETRY },
+            {
+              deployment,
+              name: "pull",
+              retry: UNPACK_RETRY,
+              warn: () => warningsBeforeStart(machine, deployment),
+            },
             async ({ attempt }) => {
               await refuseLeavingFiles(machine, deployment);
               await unpack(machine, deployment, attempt);

@@ -1,6 +1,8 @@
+import { reasonOf } from "@holdfast/protocol";
 import type { Context, RunOptions, StepContext } from "@holdfast/sdk";
 
 import type { Database } from "../database/database.ts";
+import { withWarnings } from "../model/image-warnings.ts";
 import type { Builder } from "../model/interfaces/builder.ts";
 import type { Caches } from "../model/interfaces/caches.ts";
 import type { Certificates } from "../model/interfaces/certificates.ts";
@@ -49,6 +51,8 @@ export interface ShownStep<Result> extends Omit<RunOptions<Result>, "timeout"> {
   readonly isOnce?: boolean;
   /** For people. */
   readonly describe?: (result: Result) => string;
+  /** Called after the work has succeeded. The warnings follow the description, and are not part of the result. */
+  readonly warn?: () => Promise<readonly string[]>;
 }
 
 /**
@@ -59,14 +63,22 @@ export interface ShownStep<Result> extends Omit<RunOptions<Result>, "timeout"> {
 export function shownStep<Result>(
   ctx: Context,
   machine: Machine,
-  { deployment, name, isOnce = false, describe, ...options }: ShownStep<Result>,
+  { deployment, name, isOnce = false, describe, warn, ...options }: ShownStep<Result>,
   work: (step: StepContext) => Promise<Result>,
 ): Promise<Result> {
-  const execute = (step: StepContext): Promise<Result> =>
-    machine.recorder.record(
+  const execute = (step: StepContext): Promise<Result> => {
+    let warnings: readonly string[] | undefined;
+    return machine.recorder.record(
       { deployment, name, key: isOnce ? `once:${name}` : step.idempotencyKey },
-      () => work(step),
-      describe,
+      async () => {
+        const result = await work(step);
+        warnings = await warn?.().catch((error: unknown) => [
+          `Slipway could not check for warnings: ${reasonOf(error)}`,
+        ]);
+        return result;
+      },
+      warn === undefined ? describe : (result) => withWarnings(describe?.(result) ?? "", warnings),
     );
+  };
   return ctx.run(name, execute as never, options) as Promise<Result>;
 }

@@ -4,6 +4,9 @@ import { request, type ClientRequest, type IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { text } from "node:stream/consumers";
 
+/** The prefix of podman's own API. */
+export const LIBPOD = "/v4.0.0/libpod";
+
 const SILENCE_MS = 120_000;
 const STATUS_ERROR = 400;
 const STATUS_NOT_FOUND = 404;
@@ -52,12 +55,23 @@ export class ContainerEngine {
   }
 
   /** The whole answer. @throws EngineGone, EngineRefusal */
-  read(method: string, path: string, options: EngineRequest = {}): Promise<string> {
+  async read(method: string, path: string, options: EngineRequest = {}): Promise<string> {
+    return this.#bodyOf(await this.open(method, path, options));
+  }
+
+  /** A successful response, whose body the caller must read or destroy. @throws EngineGone, EngineRefusal */
+  open(method: string, path: string, options: EngineRequest = {}): Promise<IncomingMessage> {
     return new Promise((resolve, reject) => {
       this.#send(method, path, options, reject).once("response", (response) => {
-        this.#bodyOf(response).then(resolve, reject);
+        if ((response.statusCode ?? 0) < STATUS_ERROR) resolve(response);
+        else this.#bodyOf(response).catch(reject);
       });
     });
+  }
+
+  /** @throws EngineGone, EngineRefusal */
+  async isPodman(): Promise<boolean> {
+    return (await this.open("GET", "/_ping")).resume().headers["libpod-api-version"] !== undefined;
   }
 
   /** A connection to the input and the outputs of a container. It ends with the container, or with the engine. */

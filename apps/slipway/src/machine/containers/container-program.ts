@@ -1,19 +1,30 @@
+import { writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import type { Duplex, Readable } from "node:stream";
 import { setTimeout as delay } from "node:timers/promises";
 
 import type { CommandOutput } from "../../model/interfaces/region.ts";
+import { SIGTERM } from "../../model/stop-signal.ts";
+import { unsavedFilesText } from "../../model/unsaved-files-text.ts";
 import { findAllWithin, killLeftovers } from "../process/leftovers.ts";
 import { endOf, within, type ProgramEnd } from "../process/program.ts";
 import { ContainerEngine, EngineGone, EngineRefusal, isMissing } from "./container-engine.ts";
 import type { ContainerRun } from "./container-run.ts";
+import { stopGracefully } from "./graceful-stop.ts";
 import { LinkRelays } from "./link-relays.ts";
 import { outputsIn } from "./output-frames.ts";
+import { UNSAVED_FILE, unsavedFilesOf } from "./unsaved-files.ts";
 
 /** Between attempts to reach the engine, ms. */
 const PAUSE_MS = 500;
 /** How long to wait for the last output of an instance that has ended, ms. */
 const LAST_WORDS_MS = 2_000;
+/** The default of `ContainerRun.engineWaitMs`. */
+const ENGINE_WAIT_MS = 60_000;
+/** A wait for the container's exit is renewed this often, so that an engine that hangs is noticed, ms. */
+const RENEW_MS = 30_000;
 const MEGABYTE = 1024 * 1024;
+const SIGKILL = 9;
 const KILLED = 137;
 /** As Docker and podman call a container that has never run. */
 const NOT_STARTED = ["created", "configured", "initialized"];
@@ -54,7 +65,10 @@ export class ContainerProgram {
   /** Each kills it. */
   readonly #overdue: NodeJS.Timeout[] = [];
   /** What it has been asked last. */
-  #signal: "SIGTERM" | "SIGKILL" | undefined = undefined;
+  #signal: "stop" | "kill" | undefined = undefined;
+  #graceMs = 0;
+  #hasInit = true;
+  #isCutOff = false;
   #id: string | undefined = undefined;
   #isRunning = false;
   /** Whether its processes have been seen. They cannot be where the engine runs in a virtual machine. */
@@ -72,8 +86,11 @@ export class ContainerProgram {
 
   /** Asks it to end, and kills it when it has not within `graceMs`. Doing it again can only shorten that time. */
   end(graceMs: number): void {
-    if (this.#overdue.length === 0) void this.#send("SIGTERM");
-    this.#overdue.push(setTimeout(() => void this.#send("SIGKILL"), graceMs));
+    if (this.#overdue.length === 0) {
+      this.#graceMs = graceMs;
+      void this.#send("stop");
+    }
+    this.#overdue.push(setTimeout(() => void this.#send("kill"), graceMs));
   }
 
   async #live(): Promise<ProgramEnd> {
@@ -82,6 +99,7 @@ export class ContainerProgram {
       const end = await this.#untilEnded();
       // A command's reader may be slow, and has to get everything.
       await (this.#listener.input === undefined ? within(LAST_WORDS_MS, this.#reading) : this.#reading);
+      if (this.#signal === undefined && !this.#isCutOff) await this.#reportUnsavedFiles();
       return end;
     } catch (error) {
       return { code: undefined, reason: `it could not be started: ${(error as Error).message}` };
@@ -90,7 +108,8 @@ export class ContainerProgram {
       this.#relays?.close();
       this.#connection?.destroy();
       // Otherwise its next life removes it, or Slipway does when its folder is gone.
-      if (this.#id !== undefined) await this.#engine.remove(this.#id).catch(() => undefined);
+      if (this.#id !== undefined && !this.#isCutOff)
+        await this.#engine.remove(this.#id).catch(() => undefined);
       for (const timer of this.#overdue) clearTimeout(timer);
     }
   }
@@ -100,6 +119,7 @@ export class ContainerProgram {
     const { definition } = this.#run;
     const variables = (await this.#relays?.open(definition.Env)) ?? definition.Env;
     const create = async (hasInit: boolean): Promise<void> => {
+      this.#hasInit = hasInit;
       const body = { ...definition, Env: variables, HostConfig: { ...definition.HostConfig, Init: hasInit } };
       const path = `/containers/create?name=${this.#run.name}`;
       this.#id = (await this.#engine.call<{ readonly Id: string }>("POST", path, { body })).Id;
@@ -129,31 +149,54 @@ export class ContainerProgram {
 
   async #untilEnded(): Promise<ProgramEnd> {
     const path = `/containers/${this.#id}`;
-    for (let isCutOff = false; ;) {
+    for (let deadline: number | undefined; ;) {
       try {
         this.#isVisible ||= this.#processes().length > 0;
-        const { State: state, NetworkSettings } = await this.#engine.call<Inspected>("GET", `${path}/json`);
+        const { State: state, NetworkSettings } = await this.#engine.call<Inspected>("GET", `${path}/json`, {
+          silenceMs: RENEW_MS,
+        });
+        const wasCutOff = this.#isCutOff;
+        [this.#isCutOff, deadline] = [false, undefined];
         if (!state.Running) return this.#endOf(state);
         this.#relays?.admit(Object.values(NetworkSettings.Networks ?? {}).map(({ IPAddress }) => IPAddress));
-        if (isCutOff) {
+        if (wasCutOff) {
           this.#connection?.destroy();
           await this.#attach();
           this.#listener.onNote("the container engine is back. What was written meanwhile is missing here");
           if (this.#signal !== undefined && !this.#isVisible) void this.#send(this.#signal);
-          isCutOff = false;
         }
         this.#isVisible ||= this.#processes().length > 0;
-        await this.#engine.call("POST", `${path}/wait`, { silenceMs: 0 });
+        const renew = this.#run.needsCode === true ? AbortSignal.timeout(RENEW_MS) : undefined;
+        await this.#engine
+          .call("POST", `${path}/wait`, { silenceMs: 0, ...(renew && { signal: renew }) })
+          .catch((error: unknown) => (renew?.aborted === true ? undefined : Promise.reject(error)));
       } catch (error) {
+        const { message } = error as Error;
         if (isMissing(error)) return { code: undefined, reason: "its container was removed" };
-        if (!isCutOff) this.#listener.onNote((error as Error).message);
-        isCutOff = true;
-        const isAwaited = this.#run.needsCode === true && this.#signal === undefined;
-        if (!isAwaited && this.#isVisible && this.#processes().length === 0)
-          return { code: undefined, reason: `its container ended while ${(error as Error).message}` };
+        if (!this.#isCutOff) this.#listener.onNote(message);
+        this.#isCutOff = true;
+        const { needsCode = false, engineWaitMs = ENGINE_WAIT_MS } = this.#run;
+        if (this.#processes().length === 0) {
+          if (this.#isVisible && (!needsCode || this.#signal !== undefined))
+            return { code: undefined, reason: `its container ended while ${message}` };
+          deadline ??= performance.now() + engineWaitMs;
+          if (needsCode && performance.now() >= deadline)
+            return {
+              code: undefined,
+              reason: `its exit code is unknown, because ${message}. It may have completed`,
+            };
+        }
         await delay(PAUSE_MS);
       }
     }
+  }
+
+  async #reportUnsavedFiles(): Promise<void> {
+    const paths = await unsavedFilesOf(this.#engine, this.#id ?? "");
+    if (paths.length === 0) return;
+    this.#listener.onNote(`the program ${unsavedFilesText(paths)}`);
+    const file = join(dirname(this.#run.home), UNSAVED_FILE);
+    await writeFile(file, JSON.stringify(paths)).catch(() => undefined); // The log has the warning.
   }
 
   #endOf({ Status: status, ExitCode: code, OOMKilled: hadNoMemory }: Inspected["State"]): ProgramEnd {
@@ -174,12 +217,15 @@ export class ContainerProgram {
       : endOf(code, null);
   }
 
-  async #send(signal: "SIGTERM" | "SIGKILL"): Promise<void> {
-    this.#signal = signal;
+  async #send(request: "stop" | "kill"): Promise<void> {
+    this.#signal = request;
     if (!this.#isRunning) return;
+    const { home, definition } = this.#run;
+    const signal = request === "kill" ? SIGKILL : Number(definition.StopSignal ?? SIGTERM);
+    if (request === "stop" && this.#hasInit && (await stopGracefully(home, signal, this.#graceMs))) return;
     const path = `/containers/${this.#id}/kill?signal=${signal}`;
     // An engine that hangs keeps nothing alive.
-    if (signal === "SIGKILL") killLeftovers(this.#run.home);
+    if (request === "kill") killLeftovers(home);
     try {
       await this.#engine.call("POST", path);
     } catch (error) {

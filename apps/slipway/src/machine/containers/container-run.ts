@@ -10,9 +10,13 @@ export interface ContainerRun {
   readonly gateway: string | undefined;
   /** Its exit code decides something. If it ends while the engine is gone, the engine is waited for, which alone knows the code. */
   readonly needsCode?: boolean;
+  /** The limit of that wait, ms. */
+  readonly engineWaitMs?: number;
   /** As the engine takes it to create the container. */
   readonly definition: {
     readonly Env: readonly string[];
+    /** A signal number. Default: SIGTERM. */
+    readonly StopSignal?: string;
     readonly OpenStdin: boolean;
     readonly HostConfig: { readonly Memory?: number };
   };

@@ -14,7 +14,9 @@ import { findAllWithin } from "../process/leftovers.ts";
 import { regionContract } from "../region/region.contract.ts";
 import { get } from "../region/testing/region-rig.ts";
 import { startPodman } from "../servers/podman.ts";
+import { imageContract } from "./image.contract.ts";
 import { openContainerRig, skip } from "./testing/container-rig.ts";
+import { openTestImages } from "./testing/test-images.ts";
 
 const { signal } = new AbortController();
 const MEGABYTE = 1024 * 1024;
@@ -22,13 +24,19 @@ const MEGABYTE = 1024 * 1024;
 describe("a region with containers", { skip, concurrency: 3 }, () => {
   let podman;
   let image;
+  let testImages;
   before(async () => {
     podman = await startPodman();
     image = await stepImage(podman, "localhost/shop");
+    testImages = await openTestImages();
   });
-  after(() => podman?.stop());
+  after(() => {
+    testImages?.close();
+    return podman?.stop();
+  });
 
   regionContract((t, options) => openContainerRig(t, { podman, image }, options));
+  imageContract(() => ({ engine: podman, images: testImages }));
 
   it("runs the image's own command without rights, and holds it to its limits", async (t) => {
     const { region, appOf } = await openContainerRig(t, { podman, image });

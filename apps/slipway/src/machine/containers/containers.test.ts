@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { describe, it } from "node:test";
@@ -65,6 +66,22 @@ describe("containers", { skip: process.platform === "win32" }, () => {
       const run = { socket, name: "migration", home: root, definition: { Env: [], HostConfig: {} } };
       assert.equal((await new ContainerProgram(run, { onOutput() {}, onNote() {} }).exited).code, code);
     }
+  });
+
+  it("stop waiting for the exit code of a command when the engine stays down", async (t) => {
+    const { root, socket } = await open(t, {
+      "/containers/create": { Id: "1" },
+      "/containers/1/start": {},
+      get "/containers/1/json"() {
+        rmSync(socket, { force: true });
+        return { State: { Running: true }, NetworkSettings: {} };
+      },
+    });
+    const definition = { Env: [], HostConfig: {} };
+    const run = { socket, name: "migration", home: root, needsCode: true, engineWaitMs: 1, definition };
+    const { code, reason } = await new ContainerProgram(run, { onOutput() {}, onNote() {} }).exited;
+    assert.equal(code, undefined);
+    assert.match(reason, /exit code is unknown, because the container engine .* does not answer/);
   });
 
   it("need no login for an image that the engine has", async (t) => {

@@ -1,25 +1,31 @@
-import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
-import { mkdir, stat, writeFile } from "node:fs/promises";
-import { dirname, join, posix } from "node:path";
-import { promisify } from "node:util";
+import { rm, writeFile } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { containerCommand } from "../../model/command-words.ts";
+import { commandWords, containerCommand } from "../../model/command-words.ts";
+import { resolveUser, type ImageAccount } from "../../model/image-user.ts";
 import type { Images } from "../../model/interfaces/images.ts";
-import type { InstanceSpec } from "../../model/interfaces/region.ts";
+import type { ImageVersion, InstanceSpec } from "../../model/interfaces/region.ts";
+import { SIGTERM } from "../../model/stop-signal.ts";
 import { exposedPort } from "../images/exposed-port.ts";
+import { jsonIn } from "../images/manifests.ts";
 import { OWNER_VARIABLE } from "../process/leftovers.ts";
+import { EnvironmentFiles } from "../region/environment-files.ts";
+import { readIfThere, VersionFolder } from "../region/version-folder.ts";
 import { COMMAND_HOLDER } from "./command-holder.ts";
-import { ContainerEngine, isMissing } from "./container-engine.ts";
+import { ContainerEngine, EngineGone, isMissing } from "./container-engine.ts";
+import { ContainerHealthcheck, healthcheckWarning, PASSED_FILE } from "./container-healthcheck.ts";
 import type { ContainerRun } from "./container-run.ts";
-import { PulledImages, type ImageConfig, type PulledImage } from "./pulled-images.ts";
-import { ENGINE_FILE, labelsOf, removeStrays } from "./strays.ts";
+import { ImageContents } from "./image-contents.ts";
+import { PulledImages, type PulledImage } from "./pulled-images.ts";
+import { ENGINE_FILE, findContainers, labelsOf, removeStrays } from "./strays.ts";
+import { UNSAVED_FILE, unsavedFilesOf } from "./unsaved-files.ts";
+import { DATA_DIR, VolumeLayout } from "./volume-layout.ts";
+import { mountVolumes, type VolumeRequest } from "./volume-mounts.ts";
 
-/** DATA_DIR in a container. No image has anything there. */
-const DATA_DIR = "/slipway/data";
 /** A file in the folder of an instance that has had a container. */
 const CONTAINER_MARK = "container";
 /** The processor's time is shared out in periods of this length, µs. */
@@ -54,6 +60,8 @@ export interface ContainerWish {
   readonly variables: Readonly<Record<string, string>>;
   readonly hasInput: boolean;
   readonly needsCode?: boolean;
+  /** See `ContainerRun`. */
+  readonly engineWaitMs?: number;
   readonly graceMs: number;
 }
 
@@ -69,12 +77,16 @@ export class Containers {
   readonly #options: ContainersOptions;
   readonly #engine: ContainerEngine;
   readonly #images: PulledImages;
+  /** By the image's id. */
+  readonly #accounts = new Map<string, ImageAccount>();
+  /** The last work on the volumes of each environment. */
+  readonly #mounting = new Map<string, Promise<unknown>>();
   #sweepAgain: NodeJS.Timeout | undefined = undefined;
 
   constructor(options: ContainersOptions) {
     this.#options = options;
     this.#engine = new ContainerEngine(options.socket);
-    this.#images = new PulledImages(this.#engine, options.images);
+    this.#images = new PulledImages(this.#engine, options.images, options.dataDirectory);
   }
 
   /** See `PulledImages.get`. */
@@ -82,46 +94,97 @@ export class Containers {
     await this.#images.get(image);
   }
 
+  /** See `PulledImages.prune`. Does nothing while the engine is down. */
+  async prune(needed: () => Promise<ReadonlySet<string>>): Promise<void> {
+    await this.#images.prune(needed).catch((error: unknown) => {
+      if (!(error instanceof EngineGone)) throw error;
+    });
+  }
+
+  /** See `Region.imageWarnings`. */
+  async warningsOf(version: ImageVersion): Promise<readonly string[]> {
+    const { dataDirectory, network } = this.#options;
+    const image = await this.#images.get(version.image ?? "");
+    await using contents = this.#contentsOf(image, this.#folderOf(version.deployment));
+    const { warnings } = await this.#accountOf(image, contents);
+    const files =
+      version.files === undefined
+        ? undefined
+        : new EnvironmentFiles(join(dataDirectory, "files"), version.files);
+    const layout = files && new VolumeLayout(files.path, Object.keys(image.Config.Volumes ?? {}));
+    return [...warnings, healthcheckWarning(version, network) ?? [], (await layout?.warnings()) ?? []].flat();
+  }
+
+  /** See `Region.unsavedFiles`. */
+  async unsavedFiles(deployment: string): Promise<readonly string[]> {
+    const folder = this.#folderOf(deployment);
+    // One container of each program is enough.
+    const isFirst = (home: string): boolean => dirname(home) === folder && basename(home).endsWith(".0");
+    const ids = await findContainers(this.#engine, this.#options.dataDirectory, isFirst).catch(() => []);
+    const running = await Promise.all(ids.map((id) => unsavedFilesOf(this.#engine, id)));
+    const exited = jsonIn(Buffer.from(readIfThere(join(folder, UNSAVED_FILE)) ?? "")) as string[] | undefined;
+    return [...new Set([...running.flat(), ...(exited ?? [])])];
+  }
+
+  /** Undefined if the instance has none. An image's check is written for its server, so workers have none. */
+  healthcheckOf(spec: InstanceSpec, home: string): ContainerHealthcheck | undefined {
+    const settings = spec.worker === undefined ? spec.imageConfig?.healthcheck : undefined;
+    if (settings === undefined || healthcheckWarning(spec, this.#options.network) !== undefined)
+      return undefined;
+    return new ContainerHealthcheck(this.#engine, settings, {
+      name: containerName(spec.deployment, home),
+      home,
+    });
+  }
+
   /** Gets its image and makes its volumes. Also returns the port that it has to listen on. */
   async define(wish: ContainerWish): Promise<{ readonly run: ContainerRun; readonly port: number }> {
     const { socket, network, dataDirectory } = this.#options;
-    const { spec, commandLine, home, data, hasInput, needsCode = false } = wish;
+    const { spec, commandLine, home, data, hasInput, needsCode = false, engineWaitMs } = wish;
     await writeFile(join(dataDirectory, ENGINE_FILE), socket);
     await writeFile(join(home, CONTAINER_MARK), "");
+    await rm(join(home, PASSED_FILE), { force: true });
     const image = await this.#images.get(spec.image ?? "");
+    await using contents = this.#contentsOf(image, home);
     const gateway = network === "host" ? undefined : await this.#gateway();
     const port =
       gateway === undefined ? wish.port : (spec.port ?? exposedPort(image.Config.ExposedPorts) ?? wish.port);
-    const user = await this.#userOf(image, home);
+    const account = await this.#accountOf(image, contents);
+    const declared = Object.keys(image.Config.Volumes ?? {});
     const variables = {
       HOST: gateway === undefined ? "127.0.0.1" : "0.0.0.0",
       ...(data === undefined ? {} : { DATA_DIR }),
+      ...(image.Config.Env?.some((each) => each.startsWith("HOME=")) ? {} : { HOME: account.home }),
       ...wish.variables,
       PORT: String(port),
       [OWNER_VARIABLE]: home,
     };
     const [program, ...words] = containerCommand(commandLine, spec.imageConfig);
-    if (program === "/bin/sh" && !(await this.#images.hasShell(image, labelsOf(dataDirectory, home))))
-      throw noShell();
+    if (commandWords(commandLine)[0] === "/bin/sh" && !(await contents.has("/bin/sh"))) throw noShell();
     const published = { [`${port}/tcp`]: [{ HostIp: "127.0.0.1", HostPort: String(wish.port) }] };
     const definition = {
       Image: image.Id,
       ...(program === undefined ? {} : { Entrypoint: [program], Cmd: words }),
       Env: Object.entries(variables).map(([name, value]) => `${name}=${value}`),
-      User: user,
+      User: `${account.uid}:${account.gid}`,
       Labels: labelsOf(dataDirectory, home),
       OpenStdin: hasInput,
       StdinOnce: hasInput,
       // For an engine that shuts down, in seconds. Otherwise Slipway sends the signals.
       StopTimeout: Math.ceil(wish.graceMs / 1_000),
-      // Slipway checks its health.
+      StopSignal: String(spec.imageConfig?.stopSignal ?? SIGTERM),
+      // Slipway runs the check itself, because podman needs systemd for it.
       Healthcheck: { Test: ["NONE"] },
       ...(gateway && { ExposedPorts: { [`${port}/tcp`]: {} } }),
       HostConfig: {
         NetworkMode: network,
         // So that it can listen on port 80 without a capability.
         ...(gateway && { PortBindings: published, Sysctls: { "net.ipv4.ip_unprivileged_port_start": "0" } }),
-        Mounts: data === undefined ? [] : await mountVolumes(image.Config, { data, home, user }),
+        Mounts:
+          data === undefined
+            ? []
+            : await this.#mount({ data, version: dirname(home), declared, account, contents }),
+        GroupAdd: account.groups.map(String),
         CapDrop: ["ALL"],
         SecurityOpt: ["no-new-privileges"],
         PidsLimit: PIDS_MAX,
@@ -130,8 +193,11 @@ export class Containers {
         ...(await this.#limitsOf(spec)),
       },
     };
-    const name = `slipway-${spec.deployment}-${createHash("sha256").update(home).digest("hex").slice(0, 12)}`;
-    return { run: { socket, name, home, gateway, needsCode, definition }, port };
+    const name = containerName(spec.deployment, home);
+    return {
+      run: { socket, name, home, gateway, needsCode, ...(engineWaitMs && { engineWaitMs }), definition },
+      port,
+    };
   }
 
   /** An instance has ended for good, and its folder is about to go. A process waits for no engine. */
@@ -150,12 +216,44 @@ export class Containers {
     }
   }
 
-  /** Only root can give files to another user and still back them up. For everybody else, containers run as that user. */
-  async #userOf(image: PulledImage, home: string): Promise<string> {
+  #folderOf(deployment: string): string {
+    return new VersionFolder(join(this.#options.dataDirectory, "apps"), deployment).path;
+  }
+
+  #contentsOf({ Id }: PulledImage, home: string): ImageContents {
+    return new ImageContents(this.#engine, Id, labelsOf(this.#options.dataDirectory, home));
+  }
+
+  /** Only root can give files to another user and still back them up. Otherwise containers run as Slipway's own user. */
+  async #accountOf(
+    { Id, Config: { User = "" } }: PulledImage,
+    contents: ImageContents,
+  ): Promise<ImageAccount> {
+    const account =
+      this.#accounts.get(Id) ??
+      resolveUser(User, User === "" ? { passwd: "", group: "" } : await contents.accountFiles());
+    this.#accounts.set(Id, account);
     const uid = process.getuid?.() ?? 0;
-    if (uid !== 0) return `${uid}:${process.getgid?.() || uid}`;
-    const { dataDirectory } = this.#options;
-    return this.#images.userOf(image, labelsOf(dataDirectory, home));
+    if (uid === 0) return account;
+    const warning = `The image's USER "${User}" is not used, because Slipway does not run as root. The program runs as user ${uid}.`;
+    const warnings = User === "" || account.uid === uid ? account.warnings : [warning];
+    return {
+      ...account,
+      uid,
+      gid: process.getgid?.() || uid,
+      groups: [account.gid, ...account.groups],
+      warnings,
+    };
+  }
+
+  /** The instances of a deployment start concurrently, and share their volumes. */
+  #mount(request: VolumeRequest): Promise<readonly object[]> {
+    const mounts = (this.#mounting.get(request.data) ?? Promise.resolve()).then(() => mountVolumes(request));
+    const settled: Promise<unknown> = Promise.allSettled([mounts]).then(
+      () => this.#mounting.get(request.data) === settled && this.#mounting.delete(request.data),
+    );
+    this.#mounting.set(request.data, settled);
+    return mounts;
   }
 
   async #gateway(): Promise<string> {
@@ -199,30 +297,7 @@ function noShell(): TerminalError {
   });
 }
 
-/** DATA_DIR and each VOLUME are folders among the files of the environment, so they are backed up and deleted with these. */
-async function mountVolumes(
-  { Volumes }: ImageConfig,
-  { data, home, user }: { readonly data: string; readonly home: string; readonly user: string },
-): Promise<readonly object[]> {
-  const folders = new Map<string, string>();
-  for (const path of Object.keys(Volumes ?? {}).map((each) => posix.resolve("/", each)))
-    folders.set(path, join(dirname(data), "volumes", encodeURIComponent(path)));
-  folders.set(DATA_DIR, data);
-  for (const folder of folders.values()) await mkdir(folder, { recursive: true, mode: 0o700 });
-  // The version before may have had another user, and so has what was restored. It is done once for each folder of a
-  // deployment, and again if a version that has failed beside this one has taken the files.
-  const done = join(dirname(home), "volumes-given");
-  const isGiven = existsSync(done) && (await stat(data)).uid === Number.parseInt(user, 10);
-  if (process.getuid?.() === 0 && !isGiven) {
-    // Unlike a walk by paths, chown cannot be led astray by links that a running container makes. "/." is for the administrator's link.
-    await promisify(execFile)("chown", [
-      "-fhR",
-      user,
-      ...[...folders.values()].map((each) => `${each}/.`),
-    ]).catch(
-      () => undefined, // A running version has deleted a file meanwhile.
-    );
-    await writeFile(done, "");
-  }
-  return [...folders].map(([Target, Source]) => ({ Type: "bind", Source, Target }));
+/** The same for every container of an instance. */
+function containerName(deployment: string, home: string): string {
+  return `slipway-${deployment}-${createHash("sha256").update(home).digest("hex").slice(0, 12)}`;
 }

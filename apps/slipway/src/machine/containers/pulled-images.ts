@@ -2,7 +2,8 @@ import { TerminalError } from "@holdfast/sdk";
 
 import { isLoopback, storedImageName } from "../../model/image-name.ts";
 import type { Images, Pull } from "../../model/interfaces/images.ts";
-import { EngineRefusal, isMissing, type ContainerEngine } from "./container-engine.ts";
+import { EngineRefusal, isMissing, LIBPOD, type ContainerEngine } from "./container-engine.ts";
+import { PullRecord } from "./pull-record.ts";
 
 /** A layer may take long, and podman says nothing meanwhile, ms. */
 const PULL_SILENCE_MS = 600_000;
@@ -10,12 +11,10 @@ const REFUSED = /unauthorized|authentication required|denied|invalid username|no
 const UNKNOWN = /manifest unknown|name unknown|not found|no matching manifest|no image found/i;
 const NO_TLS = /HTTP response to HTTPS client/;
 const NO_ROOM = /no space left on device/;
-const TAR_HEADER_BYTES = 512;
-/** The user of a container whose image has none, or root. Images without a shell call it "nonroot". */
-const NOBODY = 65_532;
+const STATUS_CONFLICT = 409;
 
 /** What an image says about how it runs. */
-export interface ImageConfig {
+interface EngineImageConfig {
   readonly User?: string;
   readonly Env?: readonly string[] | null;
   readonly Volumes?: Readonly<Record<string, unknown>> | null;
@@ -24,7 +23,8 @@ export interface ImageConfig {
 
 export interface PulledImage {
   readonly Id: string;
-  readonly Config: ImageConfig;
+  readonly RepoTags?: readonly string[] | null;
+  readonly Config: EngineImageConfig;
 }
 
 /** The images that the engine has, and gets. */
@@ -33,10 +33,13 @@ export class PulledImages {
   readonly #images: Images;
   /** Under way, by image. */
   readonly #pulls = new Map<string, Promise<PulledImage>>();
-  /** By the image's id. */
-  readonly #users = new Map<string, string>();
+  readonly #record: PullRecord;
+  /** Images that were requested since `prune` last read what is needed. Its list may lack them. */
+  #requested = new Set<string>();
+  #removal: Promise<unknown> = Promise.resolve();
 
-  constructor(engine: ContainerEngine, images: Images) {
+  constructor(engine: ContainerEngine, images: Images, dataDirectory: string) {
+    this.#record = new PullRecord(dataDirectory);
     this.#engine = engine;
     this.#images = images;
   }
@@ -47,24 +50,44 @@ export class PulledImages {
    * @throws TerminalError "image_pull_failed" or "disk_full" where another try would not help.
    */
   get(image: string): Promise<PulledImage> {
+    this.#requested.add(image);
     const pull = this.#pulls.get(image) ?? this.#get(image).finally(() => this.#pulls.delete(image));
     this.#pulls.set(image, pull);
     return pull;
   }
 
-  /** The image's user as "UID:GID". Neither is ever root's. */
-  async userOf({ Id: id, Config: { User = "" } }: PulledImage, labels: object): Promise<string> {
-    const known = this.#users.get(id);
-    if (known !== undefined) return known;
-    const [name = "", group = ""] = User.split(":");
-    const lines = /^(\d*|root)$/.test(name) ? [] : (await this.#passwdOf(id, labels)).split("\n");
-    const [, , uid = name, gid = uid] = lines.find((line) => line.startsWith(`${name}:`))?.split(":") ?? [];
-    const user = `${Number(uid) || NOBODY}:${Number(group) || Number(gid) || NOBODY}`;
-    this.#users.set(id, user);
-    return user;
+  /**
+   * Removes the images that this Slipway has pulled and that `needed` does not list. An image that has a tag or a container stays.
+   * A failure leaves the image in the record, so the next call retries it.
+   */
+  async prune(needed: () => Promise<ReadonlySet<string>>): Promise<void> {
+    if (this.#record.entries().length === 0) return;
+    this.#requested = new Set(this.#pulls.keys());
+    const kept = await needed();
+    for (const [reference, image] of this.#record.entries()) {
+      if (kept.has(image) || this.#requested.has(image)) continue;
+      const removal = this.#remove(reference);
+      this.#removal = removal.catch(() => undefined);
+      await removal;
+    }
+  }
+
+  async #remove(reference: string): Promise<void> {
+    const found = await this.#find(reference);
+    // Slipway pulls by digest, so a tag shows that someone else uses the image.
+    if (found !== undefined && (found.RepoTags ?? []).every((tag) => /@|<none>/.test(tag))) {
+      try {
+        await this.#engine.read("DELETE", `/images/${reference}`);
+      } catch (error) {
+        if (error instanceof EngineRefusal && error.status === STATUS_CONFLICT) return;
+        if (!isMissing(error)) throw error;
+      }
+    }
+    await this.#record.delete(reference);
   }
 
   async #get(image: string): Promise<PulledImage> {
+    await this.#removal;
     const { registry } = storedImageName(image);
     // Before its login is asked for, which may fail while what is live has to be started again.
     const known = registry === undefined ? undefined : await this.#find(image);
@@ -73,9 +96,12 @@ export class PulledImages {
     const { reference } = pull;
     const there = reference === image ? undefined : await this.#find(reference);
     if (there !== undefined) return there;
+    // Before the pull, which the engine may complete after this process has died.
+    await this.#record.add(reference, image);
     const reason = await this.#pull(pull, registry === undefined || isLoopback(registry));
     const pulled = reason === undefined ? await this.#find(reference) : undefined;
     if (pulled !== undefined) return pulled;
+    await this.#record.delete(reference);
     throw pullFailure(reference, reason ?? "the engine does not have it after the pull");
   }
 
@@ -98,9 +124,8 @@ export class PulledImages {
     const reason = await ask("/images/create", { fromImage, tag });
     if (!isHere || !NO_TLS.test(reason ?? "")) return reason;
     // Unlike Docker, podman wants TLS even on loopback. Only its own API can do without.
-    const version = await this.#engine.read("GET", "/version");
-    if (!version.includes("Podman")) return reason;
-    return ask("/v4.0.0/libpod/images/pull", { reference, tlsVerify: "false" });
+    if (!(await this.#engine.isPodman())) return reason;
+    return ask(`${LIBPOD}/images/pull`, { reference, tlsVerify: "false" });
   }
 
   async #find(reference: string): Promise<PulledImage | undefined> {
@@ -109,29 +134,6 @@ export class PulledImages {
     } catch (error) {
       if (isMissing(error)) return undefined;
       throw error;
-    }
-  }
-
-  async hasShell({ Id: id }: PulledImage, labels: object): Promise<boolean> {
-    return (await this.#ask("HEAD", id, "/bin/sh", labels)) !== undefined;
-  }
-
-  async #passwdOf(image: string, labels: object): Promise<string> {
-    const archive = (await this.#ask("GET", image, "/etc/passwd", labels)) ?? "";
-    return archive.slice(TAR_HEADER_BYTES).replaceAll("\0", "\n");
-  }
-
-  /** Undefined if the image has no such file. Its files can be read only through a container. This one never starts. */
-  async #ask(method: string, image: string, path: string, labels: object): Promise<string | undefined> {
-    const body = { Image: image, Entrypoint: ["/none"], Labels: labels, HostConfig: { NetworkMode: "none" } };
-    const { Id: id } = await this.#engine.call<{ Id: string }>("POST", "/containers/create", { body });
-    try {
-      return await this.#engine.read(method, `/containers/${id}/archive?path=${path}`);
-    } catch (error) {
-      if (isMissing(error)) return undefined;
-      throw error;
-    } finally {
-      await this.#engine.remove(id);
     }
   }
 }

@@ -5,11 +5,27 @@ import type { ContainerEngine } from "./container-engine.ts";
 /** A file in the data directory with the socket of the engine that has run its containers, for commands that have no settings. */
 export const ENGINE_FILE = "container-engine";
 
+const LIST_MS = 30_000;
 const DATA_LABEL = "slipway.data";
 const HOME_LABEL = "slipway.instance";
 
 export function labelsOf(dataDirectory: string, home: string): Readonly<Record<string, string>> {
   return { [DATA_LABEL]: dataDirectory, [HOME_LABEL]: home };
+}
+
+/** The ids of a data directory's containers whose instance folder matches. */
+export async function findContainers(
+  engine: ContainerEngine,
+  dataDirectory: string,
+  matches: (home: string) => boolean,
+): Promise<readonly string[]> {
+  const filters = encodeURIComponent(JSON.stringify({ label: [`${DATA_LABEL}=${dataDirectory}`] }));
+  const containers = await engine.call<readonly { Id: string; Labels: Record<string, string> }[]>(
+    "GET",
+    `/containers/json?all=1&filters=${filters}`,
+    { silenceMs: LIST_MS },
+  );
+  return containers.filter(({ Labels }) => matches(Labels[HOME_LABEL] ?? "")).map(({ Id }) => Id);
 }
 
 /** `isStray` gets the folder of each container's instance. The caller holds the lock on the data directory. */
@@ -18,10 +34,5 @@ export async function removeStrays(
   dataDirectory: string,
   isStray: (home: string) => boolean,
 ): Promise<void> {
-  const filters = encodeURIComponent(JSON.stringify({ label: [`${DATA_LABEL}=${dataDirectory}`] }));
-  const containers = await engine.call<readonly { Id: string; Labels: Record<string, string> }[]>(
-    "GET",
-    `/containers/json?all=1&filters=${filters}`,
-  );
-  for (const { Id, Labels } of containers) if (isStray(Labels[HOME_LABEL] ?? "")) await engine.remove(Id);
+  for (const id of await findContainers(engine, dataDirectory, isStray)) await engine.remove(id);
 }

@@ -8,6 +8,7 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { readPatch } from "../../model/patch/read-patch.ts";
 import { registryMissing } from "../../testing/docker-registry.ts";
+import { openTestImages } from "../containers/testing/test-images.ts";
 import { regionContract } from "../region/region.contract.ts";
 import { get } from "../region/testing/region-rig.ts";
 import { kubeconfigOf } from "../servers/kubernetes-cluster.ts";
@@ -41,6 +42,31 @@ describe("a region in a cluster", { skip }, () => {
 
   describe("on good days", { concurrency: 6 }, () => {
     regionContract(async (t) => openClusterRig(t, site), OF_ONE_MACHINE);
+
+    it("applies USER and ENTRYPOINT, and delivers STOPSIGNAL to a program behind two shells", async (t) => {
+      const images = await openTestImages();
+      t.after(images.close);
+      const { image, imageConfig } = await images.publish({
+        hasShell: true,
+        files: { enter: '#!/bin/sh\nexport WRAPPED=yes\n"$@"\nexit\n' },
+        config: { Entrypoint: ["/enter"], User: "shop:www-data", StopSignal: "SIGHUP" },
+      });
+      const { region, appOf, logOf } = openClusterRig(t, site);
+      const spec = {
+        ...(await appOf("shop-1", "patient=/dev/stdout serve; :")),
+        image,
+        cluster: imageConfig,
+      };
+      region.apply({ generation: 1, instances: [spec] });
+      const address = await region.whenHealthy("shop-1", signal);
+      assert.match(await get(address, "/?read=/proc/self/status"), /Uid:\t1234\t.*\nGid:\t33\t/);
+      assert.equal(await get(address, "/?tell=$WRAPPED"), "yes");
+      region.apply({ generation: 2, instances: [] });
+      await until(
+        () => textOf(logOf("shop-1")).includes("hangup done"),
+        () => textOf(logOf("shop-1")),
+      );
+    });
 
     it("runs the image's own command without rights, and says that it was killed for memory", async (t) => {
       const { region, appOf, kubectl } = openClusterRig(t, site);

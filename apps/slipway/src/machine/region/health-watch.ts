@@ -1,5 +1,6 @@
 import type { Clock } from "../../model/interfaces/clock.ts";
 import type { Address, InstanceSpec } from "../../model/interfaces/region.ts";
+import type { ContainerHealthcheck } from "../containers/container-healthcheck.ts";
 import { probe } from "./health-probe.ts";
 import { portsOfContainer, portsOfGroup } from "./listening-ports.ts";
 
@@ -9,6 +10,8 @@ const PROBE_INTERVAL_MS_MAX = 500;
 const SILENT_CHECKS_MAX = 3;
 /** A worker that has run for so long has got over its start, ms. */
 const WORKER_START_MS = 1_000;
+/** Between runs of an image's HEALTHCHECK until it first passes, ms. */
+const FIRST_PASS_MS = 2_000;
 const DROPPED = /ECONNRESET|EPIPE/;
 
 export interface WatchTimes {
@@ -27,6 +30,7 @@ export interface WatchedProgram {
   readonly pid: number | undefined;
   /** Its folder, which its processes name in their environment. */
   readonly home: string;
+  readonly healthcheck?: ContainerHealthcheck | undefined;
 }
 
 export interface HealthListener {
@@ -34,6 +38,8 @@ export interface HealthListener {
   readonly onHealthy: (address: Address | undefined) => void;
   /** Why it is not healthy yet. If it is hopeless, waiting will not help. */
   readonly onReason: (reason: string, isHopeless: boolean) => void;
+  /** A problem with the image's HEALTHCHECK that does not stop the program. Undefined when it is resolved. */
+  readonly onNote: (note: string | undefined) => void;
 }
 
 /** Checks a program's health until the signal aborts, or until it hangs after it has been healthy. Then it resolves with the reason. */
@@ -49,6 +55,8 @@ export async function watchHealth(
     return undefined;
   }
   await untilHealthy(program, listener, { clock, times, ended, sleep });
+  if (program.healthcheck !== undefined)
+    void repeatHealthcheck(program.healthcheck, listener, { ended, sleep });
   for (let silent = 0; silent < SILENT_CHECKS_MAX;) {
     await sleep(times.checkMs);
     if (ended.aborted) return undefined;
@@ -60,7 +68,7 @@ export async function watchHealth(
 
 async function untilHealthy(
   program: WatchedProgram,
-  { onHealthy, onReason }: HealthListener,
+  listener: HealthListener,
   {
     clock,
     times,
@@ -73,12 +81,15 @@ async function untilHealthy(
     readonly sleep: (ms: number) => Promise<void>;
   },
 ): Promise<void> {
+  const { onHealthy, onReason } = listener;
   let elsewhereSince: number | undefined = undefined;
   for (let wait = PROBE_INTERVAL_MS; !ended.aborted; wait = Math.min(wait * 1.5, PROBE_INTERVAL_MS_MAX)) {
     const result = await check(program);
     if (ended.aborted) return;
     if (result.kind === "healthy") {
-      onHealthy(result.address);
+      if (program.healthcheck !== undefined)
+        await untilPassed(program.healthcheck, listener, { ended, sleep });
+      if (!ended.aborted) onHealthy(result.address);
       return;
     }
     // The engine's proxy before a container takes every connection, and drops it if nothing listens behind.
@@ -91,6 +102,47 @@ async function untilHealthy(
       onReason(absenceOf(program.ownPort, others), isHopeless);
     } else onReason(result.reason, false);
     await sleep(wait);
+  }
+}
+
+interface Pace {
+  readonly ended: AbortSignal;
+  readonly sleep: (ms: number) => Promise<void>;
+}
+
+async function untilPassed(
+  healthcheck: ContainerHealthcheck,
+  listener: HealthListener,
+  { ended, sleep }: Pace,
+): Promise<void> {
+  while (!ended.aborted && !healthcheck.hasPassed) {
+    const { kind, reason } = await healthcheck.run(ended);
+    if (kind === "passed" || kind === "unusable") {
+      listener.onNote(kind === "passed" ? undefined : `The image's HEALTHCHECK cannot run (${reason}).`);
+      return healthcheck.notePassed();
+    }
+    if (!ended.aborted) listener.onReason(`the image's HEALTHCHECK fails (${reason})`, false);
+    await sleep(FIRST_PASS_MS);
+  }
+}
+
+/** As under Docker, a container that becomes unhealthy is reported and keeps running. */
+async function repeatHealthcheck(
+  healthcheck: ContainerHealthcheck,
+  listener: HealthListener,
+  { ended, sleep }: Pace,
+): Promise<void> {
+  const { intervalMs, retries } = healthcheck.settings;
+  for (let failures = 0; ;) {
+    await sleep(Math.max(intervalMs, PROBE_INTERVAL_MS_MAX));
+    if (ended.aborted) return;
+    const { kind, reason } = await healthcheck.run(ended);
+    if (ended.aborted) return;
+    if (kind === "unusable") return listener.onNote(`The image's HEALTHCHECK cannot run (${reason}).`);
+    if (kind === "unknown") continue;
+    failures = kind === "passed" ? 0 : failures + 1;
+    if (failures === 0) listener.onNote(undefined);
+    if (failures === retries) listener.onNote(`The image's HEALTHCHECK is failing (${reason}).`);
   }
 }
 

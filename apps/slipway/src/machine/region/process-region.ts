@@ -7,6 +7,7 @@ import { TerminalError } from "@holdfast/sdk";
 import type {
   Address,
   DesiredInstances,
+  ImageVersion,
   Instance,
   InstanceSpec,
   Region,
@@ -87,7 +88,8 @@ export class ProcessRegion implements Region {
   }
 
   async whenHealthy(deployment: string, signal: AbortSignal): Promise<Address> {
-    const { clock, healthTimeoutMs } = this.#options;
+    const { clock } = this.#options;
+    const healthTimeoutMs = this.#webOf(deployment)[0]?.healthTimeoutMs ?? this.#options.healthTimeoutMs;
     // Its time begins when it may start. The workers of the version before have half a minute to end.
     let deadline = Number.POSITIVE_INFINITY;
     void Promise.allSettled(this.#webOf(deployment).map(({ mayStart }) => mayStart)).then(
@@ -130,6 +132,13 @@ export class ProcessRegion implements Region {
 
   list(): readonly Instance[] {
     return [...this.#running.values()].map(({ view }) => view);
+  }
+
+  notes(): ReadonlyMap<string, readonly string[]> {
+    const notes = new Map<string, readonly string[]>();
+    for (const { spec, note } of this.#running.values())
+      if (note !== undefined) notes.set(spec.deployment, [note]);
+    return notes;
   }
 
   onChange(listener: () => void): () => void {
@@ -193,6 +202,18 @@ export class ProcessRegion implements Region {
         `it could not be unpacked: ${reasonOf(error).replace(/\.$/, "")}`,
       );
     }
+  }
+
+  imageWarnings(version: ImageVersion): Promise<readonly string[]> {
+    return containersIn(this.#options).warningsOf(version);
+  }
+
+  async unsavedFiles(deployment: string): Promise<readonly string[]> {
+    return (await this.#options.containers?.unsavedFiles(deployment)) ?? [];
+  }
+
+  async pruneImages(needed: () => Promise<ReadonlySet<string>>): Promise<void> {
+    await this.#options.containers?.prune(needed);
   }
 
   keepsFiles(deployment: string): Promise<boolean> {

@@ -16,6 +16,8 @@ export interface StartOptions {
   readonly lingerMs: number;
   /** Time to end for an instance that is asked to, ms, unless its spec says it. */
   readonly graceMs: number;
+  /** Time to become healthy, and the longest wait for a container engine that has the exit code of a command, ms. */
+  readonly healthTimeoutMs: number;
   /** Undefined: deployments with an image cannot run. */
   readonly containers: Containers | undefined;
 }
@@ -75,7 +77,10 @@ export async function enterFolder(
   if (spec.image !== undefined) {
     const graceMs = spec.graceMs ?? options.graceMs;
     const wish = { ...program, spec, home, data, graceMs, variables: { PYTHONUNBUFFERED: "1", ...own } };
-    const { run, port } = await containersIn(options).define(wish);
+    const { run, port } = await containersIn(options).define({
+      ...wish,
+      engineWaitMs: options.healthTimeoutMs,
+    });
     return {
       directory: root,
       environment: keeperEnvironment,

@@ -14,7 +14,7 @@ import type {
 } from "../../model/interfaces/region.ts";
 import { KeptProcess, type ProgramExit, readExit } from "../process/kept-process.ts";
 import { returnPort, takeFreePort, takePort } from "./free-port.ts";
-import { watchHealth, type WatchTimes } from "./health-watch.ts";
+import { watchHealth, type WatchedProgram, type WatchTimes } from "./health-watch.ts";
 import { lastWords } from "./last-words.ts";
 import { type RestartTurns, whenAborted } from "./restart-turns.ts";
 import { startProgram, type StartOptions } from "./start-program.ts";
@@ -38,8 +38,6 @@ export interface SupervisionOptions extends StartOptions {
   readonly clock: Clock;
   readonly turns: RestartTurns;
   readonly times: WatchTimes;
-  /** Time to become healthy, ms. */
-  readonly healthTimeoutMs: number;
   /** Told of everything that changes what `Instance` says. */
   readonly onChange: () => void;
 }
@@ -73,6 +71,8 @@ export class SupervisedInstance {
   failures = 0;
   /** Whether waiting will not help, because the reason is in the program. */
   isHopeless = false;
+  /** A sentence about the image's HEALTHCHECK, while that fails or cannot run. */
+  note: string | undefined = undefined;
   readonly #place: InstancePlace;
   readonly #options: SupervisionOptions;
   readonly #stopping = new AbortController();
@@ -124,6 +124,11 @@ export class SupervisedInstance {
     return this.#crashes > ACCIDENTS_MAX ? { kind: "end", reason: last } : undefined;
   }
 
+  /** Time to become healthy, ms. The start period of an image's HEALTHCHECK extends it. */
+  get healthTimeoutMs(): number {
+    return this.#options.healthTimeoutMs + (this.spec.imageConfig?.healthcheck?.startPeriodMs ?? 0);
+  }
+
   get mayStart(): Promise<unknown> {
     return this.#place.mayStart;
   }
@@ -172,12 +177,11 @@ export class SupervisedInstance {
 
   /** One life of the program. Resolves with how long it was healthy. */
   async #live(endTurn: () => void): Promise<number> {
-    const { clock, times, folders, healthTimeoutMs } = this.#options;
+    const { clock, times } = this.#options;
     const graceMs = this.spec.graceMs ?? this.#options.graceMs;
     const { signal } = this.#stopping;
     const program = (await this.#takeOver()) ?? (await this.#start());
     if (program === undefined) return 0;
-    const { port, ownPort = port } = program.note as Note;
     const ended = new AbortController();
     const leave = (): void => (this.#isKept ? program.letGo() : program.stop(graceMs));
     signal.addEventListener("abort", leave, { once: true });
@@ -192,7 +196,7 @@ export class SupervisedInstance {
       this.#options.onChange();
     };
     this.#isLate = false;
-    void later(healthTimeoutMs, () => (this.#isLate = healthySince === undefined));
+    void later(this.healthTimeoutMs, () => (this.#isLate = healthySince === undefined));
     const onHealthy = (address: Address | undefined): void => {
       healthySince = clock.now();
       void later(WELL_MS, () => (this.#crashes = 0));
@@ -206,14 +210,8 @@ export class SupervisedInstance {
       this.#options.onChange();
     };
     const watching = watchHealth(
-      {
-        spec: this.spec,
-        port,
-        ownPort,
-        pid: program.pid,
-        home: folders.homeOf(this.spec.deployment, this.name),
-      },
-      { onHealthy, onReason },
+      this.#watched(program),
+      { onHealthy, onReason, onNote: (note) => this.#setNote(note) },
       { clock, times, ended: over },
     ).then((hanging) => {
       if (hanging !== undefined) program.stop(HANGING_GRACE_MS);
@@ -223,9 +221,29 @@ export class SupervisedInstance {
     ended.abort();
     const hanging = await watching;
     signal.removeEventListener("abort", leave);
-    returnPort(port);
+    returnPort((program.note as Note).port);
     if (exit !== undefined && !signal.aborted) this.#noteEnd(exit, hanging);
     return healthySince === undefined ? 0 : clock.now() - healthySince;
+  }
+
+  #watched({ note, pid }: KeptProcess): WatchedProgram {
+    const { folders, containers } = this.#options;
+    const { port, ownPort = port } = note as Note;
+    const home = folders.homeOf(this.spec.deployment, this.name);
+    return {
+      spec: this.spec,
+      port,
+      ownPort,
+      pid,
+      home,
+      healthcheck: containers?.healthcheckOf(this.spec, home),
+    };
+  }
+
+  #setNote(note: string | undefined): void {
+    if (note === this.note) return;
+    this.note = note;
+    this.#options.onChange();
   }
 
   /** What an earlier Slipway has left running, if it is still what is wanted. */

@@ -116,6 +116,8 @@ function configure(folder: string, bridge: boolean): Readonly<Record<string, str
       ...(bridge ? [] : [`cni_plugin_dirs = ["${folder}/networks"]`]),
       "[engine]",
       'runtime = "runc"',
+      // By default, a process remains for five minutes after each run of a HEALTHCHECK.
+      "exit_command_delay = 5",
       'cgroup_manager = "cgroupfs"',
       'events_logger = "none"',
       'lock_type = "file"',

@@ -51,6 +51,8 @@ export interface InstanceSpec {
 /** What the folder of a deployment is made of. */
 export type VersionSpec = Pick<InstanceSpec, "deployment" | "artifact" | "image" | "files">;
 
+export type ImageVersion = VersionSpec & Pick<InstanceSpec, "imageConfig" | "health">;
+
 /** The complete desired state of a region. A higher generation replaces a lower one. */
 export interface DesiredInstances {
   readonly generation: number;
@@ -200,6 +202,12 @@ export interface Region {
   prepare(version: VersionSpec): Promise<void>;
   /** Finds out, without starting anything, whether the region would accept a version. Waits while the region is unreachable. */
   check?(request: CheckRequest, signal: AbortSignal): Promise<CheckResult>;
+  /** How the image of a prepared deployment runs differently here than under Docker, and which stored files it will not see. */
+  imageWarnings?(version: ImageVersion): Promise<readonly string[]>;
+  /** Paths that the deployment's containers have written outside their volumes. */
+  unsavedFiles?(deployment: string): Promise<readonly string[]>;
+  /** Removes the images that this region has pulled and that are not in `needed`. */
+  pruneImages?(needed: () => Promise<ReadonlySet<string>>): Promise<void>;
   /** Whether the deployment has written files that have to be there after the next deployment. */
   keepsFiles(deployment: string): Promise<boolean>;
   /** Those of them that are in the folder that it runs in, as paths of files and folders. No container would see them. */

@@ -78,6 +78,20 @@ func take(step string) string {
 			take("append=" + value)
 			os.Exit(0)
 		}()
+	case "patient":
+		// Appends the name of each signal to a file, and "done" half a second after the first.
+		file, _ := os.OpenFile(value, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
+		signals := make(chan os.Signal, 8)
+		signal.Notify(signals, syscall.SIGTERM, syscall.SIGHUP)
+		go func() {
+			for each := range signals {
+				fmt.Fprint(file, each, " ")
+				time.AfterFunc(500*time.Millisecond, func() {
+					fmt.Fprint(file, "done")
+					os.Exit(0)
+				})
+			}
+		}()
 	case "append":
 		file, err := os.OpenFile(value, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 		if err != nil {

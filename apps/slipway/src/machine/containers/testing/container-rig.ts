@@ -9,15 +9,20 @@ import { HOST, openRig } from "../../region/testing/region-rig.ts";
 import { podmanMissing, type Podman } from "../../servers/podman.ts";
 import { Containers } from "../containers.ts";
 
-/** Why tests of containers cannot run here, or false. */
-export const skip = podmanMissing() ?? (spawnSync("go", ["version"]).status !== 0 && "go is not installed");
+export const goMissing = spawnSync("go", ["version"]).status !== 0 && "go is not installed";
+/** Why tests with podman cannot run here, or false. */
+export const skip = podmanMissing() ?? goMissing;
 
 const AS_NAMED: Images = { pullOf: (reference) => Promise.resolve({ reference }) };
 
 /** A region whose deployments have this image of `step-app`. */
 export async function openContainerRig(
   t: TestContext,
-  { podman, image, images = AS_NAMED }: { podman: Podman; image: string; images?: Images },
+  {
+    podman,
+    image,
+    images = AS_NAMED,
+  }: { podman: Pick<Podman, "address" | "network" | "run">; image: string; images?: Images },
   options: Partial<RegionsOptions> = {},
 ) {
   const settings = { socket: podman.address.slice("unix://".length), network: podman.network, images };

@@ -1,0 +1,34 @@
+import { RUNNING, UNDER_WAY } from "../model/deployment-status.ts";
+import { parsePlan } from "../model/plan.ts";
+import type { Reader } from "./database.ts";
+
+/** So many earlier versions of each environment can be rolled back to without a registry. */
+const EARLIER_VERSIONS = 2;
+
+/** The images that a container engine has to keep: of deployments that run, are in flight, are live, or were live most recently. */
+export async function imagesToKeep(reader: Reader): Promise<ReadonlySet<string>> {
+  const rows = await reader
+    .selectFrom("deployment")
+    .innerJoin("environment", "environment.id", "deployment.environmentId")
+    .select([
+      "deployment.id",
+      "deployment.status",
+      "deployment.liveAt",
+      "environmentId",
+      "environment.liveId",
+    ])
+    .orderBy("deployment.liveAt", "desc")
+    .execute();
+  const earlier = new Map<string, number>();
+  const ids = rows
+    .filter(({ id, status, liveAt, environmentId, liveId }) => {
+      if (id === liveId) return true;
+      const rank = liveAt === null ? Number.POSITIVE_INFINITY : (earlier.get(environmentId) ?? 0) + 1;
+      if (liveAt !== null) earlier.set(environmentId, rank);
+      return rank <= EARLIER_VERSIONS || RUNNING.includes(status) || UNDER_WAY.includes(status);
+    })
+    .map(({ id }) => id);
+  if (ids.length === 0) return new Set();
+  const plans = await reader.selectFrom("deployment").select("plan").where("id", "in", ids).execute();
+  return new Set(plans.flatMap(({ plan }) => parsePlan(plan)?.image ?? []));
+}

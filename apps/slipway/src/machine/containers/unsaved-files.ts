@@ -1,0 +1,44 @@
+/** Finds the files that a container has written outside its volumes. They are deleted with the container. */
+
+import { posix } from "node:path";
+
+import type { ContainerEngine } from "./container-engine.ts";
+
+/** A file in the folder of a deployment: the unsaved files of its last container that exited with some, as JSON. */
+export const UNSAVED_FILE = "unsaved-files";
+
+/** The engine compares the whole file system, which can be slow for a large image, ms. */
+const COMPARE_MS = 5_000;
+const PATHS_MAX = 20;
+const DELETED = 2;
+const SYSTEM = /^\/(dev|proc|sys|etc|run|var\/(run|lock)|(usr\/)?sbin\/docker-init)(\/|$)/;
+const DISPOSABLE =
+  /\/(\.?te?mp|\.?cache|logs?|__pycache__|\.npm|\.gunicorn|\w+_temp)(\/|$)|\.(pid|sock|lock|log|pyc)$/;
+
+/** Resolves with none if the engine does not respond. */
+export async function unsavedFilesOf(engine: ContainerEngine, container: string): Promise<readonly string[]> {
+  type Inspected = { Config: { WorkingDir?: string }; Mounts?: readonly { Destination: string }[] | null };
+  type Change = { readonly Path: string; readonly Kind: number };
+  const options = { signal: AbortSignal.timeout(COMPARE_MS) };
+  try {
+    const { Config, Mounts } = await engine.call<Inspected>("GET", `/containers/${container}/json`, options);
+    const changes = await engine.call<Change[] | null>("GET", `/containers/${container}/changes`, options);
+    // The engine creates mount points and the working directory. It also lists the parent of every change.
+    const folders = new Set([
+      posix.resolve("/", Config.WorkingDir ?? ""),
+      ...(Mounts ?? []).flatMap(({ Destination }) => withAncestors(Destination)),
+      ...(changes ?? []).map(({ Path }) => posix.dirname(Path)),
+    ]);
+    return (changes ?? [])
+      .filter(({ Path, Kind }) => Kind !== DELETED && !folders.has(Path))
+      .map(({ Path }) => Path)
+      .filter((path) => !SYSTEM.test(path) && !DISPOSABLE.test(path))
+      .slice(0, PATHS_MAX);
+  } catch {
+    return []; // A warning must not fail or delay a deployment.
+  }
+}
+
+function withAncestors(path: string): readonly string[] {
+  return path.split("/").map((_, index, parts) => parts.slice(0, index + 1).join("/"));
+}

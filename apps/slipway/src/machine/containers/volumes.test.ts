@@ -1,0 +1,88 @@
+import assert from "node:assert/strict";
+import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { describe, it } from "node:test";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import { VolumeLayout } from "./volume-layout.ts";
+import { mountVolumes } from "./volume-mounts.ts";
+
+function write(root, files) {
+  for (const [name, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(root, name)), { recursive: true });
+    writeFileSync(join(root, name), text);
+  }
+}
+
+function open(stored = {}) {
+  const files = new TemporaryDirectory().path;
+  write(files, { "data/.keep": "", ...stored });
+  const account = { uid: process.getuid(), gid: process.getgid() };
+  return {
+    files,
+    warnings: async (...declared) => (await new VolumeLayout(files, declared).warnings()).join("\n"),
+    /** Starts a new version. Resolves with the folders of its volumes, by path. */
+    async mount(declared, copy = async () => {}) {
+      const version = new TemporaryDirectory().path;
+      const mounts = await mountVolumes({
+        data: join(files, "data"),
+        version,
+        declared,
+        account,
+        contents: { copy },
+      });
+      return Object.fromEntries(mounts.map(({ Target, Source }) => [Target, Source]));
+    },
+  };
+}
+
+describe("volumes", { skip: process.platform === "win32" }, () => {
+  it("show nothing of a copy from the image that was interrupted", async () => {
+    const { mount } = open();
+    const interrupted = async (_, target) => {
+      write(target, { half: "" });
+      throw new Error("the disk is full");
+    };
+    await assert.rejects(mount(["/db"], interrupted), /the disk is full/);
+    const folders = await mount(["/db"], async (_, target) => write(target, { whole: "" }));
+    assert.deepEqual(readdirSync(folders["/db"]), ["whole"]);
+  });
+
+  it("get the rest of their initial files after a crash during the move", async () => {
+    const { mount } = open({ "volumes/%2Fdb/first": "", "incoming/%2Fdb/second": "" });
+    assert.deepEqual(readdirSync((await mount(["/db"]))["/db"]), ["first", "second"]);
+  });
+
+  it("take their files from a parent volume, and keep them for a rollback", async () => {
+    const { mount, warnings } = open({ "volumes/%2Fshop/data/orders": "7", "volumes/%2Fshop/notes": "" });
+    assert.equal(await warnings("/shop", "/shop/data"), "");
+    assert.match(await warnings("/shop/data"), /in the volume \/shop\. They remain in \S+%2Fshop /);
+    for (const declared of [["/shop/data"], ["/shop"]])
+      assert.equal(readFileSync(join((await mount(declared))["/shop/data"], "orders"), "utf8"), "7");
+  });
+
+  it("are not hidden by the image's files in a new parent volume", async () => {
+    const { mount, warnings } = open({ "volumes/%2Fshop%2Fdata/orders": "7" });
+    await mount(["/shop"], async (_, target) => write(target, { "data/orders": "0", notes: "" }));
+    assert.equal(readFileSync(join((await mount(["/shop"]))["/shop/data"], "orders"), "utf8"), "7");
+    assert.equal(await warnings("/shop"), "");
+  });
+
+  it("warn about the hidden files when a parent and a child both have some", async () => {
+    const { mount, warnings } = open({
+      "volumes/%2Fshop/data/orders": "new",
+      "volumes/%2Fshop%2Fdata/orders": "old",
+    });
+    assert.equal((await mount(["/shop"]))["/shop/data"], undefined);
+    assert.match(await warnings("/shop"), /remain in \S+%2Fshop%2Fdata /);
+    assert.match(await warnings("/shop", "/shop/data"), /remain in \S+%2Fshop\/data /);
+  });
+
+  it("follow no link in a parent volume", async () => {
+    const { files, mount } = open({ "volumes/%2Fshop/notes": "", "outside/data/file": "" });
+    symlinkSync(join(files, "outside"), join(files, "volumes/%2Fshop/link"));
+    assert.deepEqual(readdirSync((await mount(["/shop/link/data"]))["/shop/link/data"]), []);
+    assert.ok(existsSync(join(files, "outside/data/file")));
+  });
+});

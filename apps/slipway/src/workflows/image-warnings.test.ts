@@ -1,0 +1,47 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { DatabaseRecorder } from "../database/database-recorder.ts";
+import { imagesToKeep } from "../database/images-to-keep.ts";
+import { World } from "../testing/world.ts";
+
+/** Every build yields an image that is named after its deployment. */
+async function openWithImages() {
+  const world = await World.open();
+  const { builder, recorder } = world.machine;
+  const real = new DatabaseRecorder(world.machine);
+  recorder.record = real.record.bind(real);
+  const build = builder.build.bind(builder);
+  builder.build = async (request, signal) => ({
+    ...(await build(request, signal)),
+    image: request.deployment,
+    warnings: ["From the build."],
+  });
+  return world;
+}
+
+it("shows the warnings about an image in the steps of a deployment", async () => {
+  await using world = await openWithImages();
+  const first = await world.deploy();
+  Object.assign(world.machine.regions[0], {
+    imageWarnings: async () => ["From the region."],
+    unsavedFiles: async (deployment) => [deployment === first ? "/srv/old.db" : "/srv/new.db"],
+  });
+  const notesOf = async (id) =>
+    Object.fromEntries((await world.views.deployment(id)).steps.map(({ name, note }) => [name, note]));
+  const notes = await notesOf(await world.deploy());
+  assert.match(notes.build, /Warning: From the build\./);
+  assert.match(notes.pull, /^Warning: From the region\. Warning: \S+ wrote files .*"\/srv\/old\.db"/);
+  assert.match(notes.visit, /answers 200\. Warning: \S+ wrote files .*"\/srv\/new\.db"/);
+
+  world.machine.builder.settings = { keepsFiles: false };
+  assert.equal((await notesOf(await world.deploy())).pull, "Warning: From the region.");
+});
+
+it("keeps the images of the live version and the two before it", async () => {
+  await using world = await openWithImages();
+  const versions = [];
+  for (let count = 0; count < 4; count++) versions.push(await world.deploy());
+  await world.advance("10m");
+  assert.deepEqual(await imagesToKeep(world.machine.database.read), new Set(versions.slice(1)));
+});

@@ -1,0 +1,63 @@
+/** Warnings about how an image runs in its regions. They appear in the descriptions of steps, and never in the journal. */
+
+import { clusterImageWarnings } from "../model/image-warnings.ts";
+import { parsePlan, termsOf, type Plan } from "../model/plan.ts";
+import { unsavedFilesText } from "../model/unsaved-files-text.ts";
+import type { Machine } from "./machine.ts";
+
+/** What is known once the image has been pulled. This includes the files that are lost with the live version's containers. */
+export async function warningsBeforeStart(machine: Machine, deployment: string): Promise<readonly string[]> {
+  const row = await machine.database.read
+    .selectFrom("deployment")
+    .innerJoin("environment", "environment.id", "deployment.environmentId")
+    .select(["deployment.plan", "deployment.environmentId", "environment.liveId"])
+    .where("deployment.id", "=", deployment)
+    .executeTakeFirst();
+  const plan = parsePlan(row?.plan ?? null);
+  if (row === undefined || plan?.image === undefined) return [];
+  const {
+    artifact,
+    image,
+    settings: { health },
+  } = plan;
+  const version = {
+    deployment,
+    artifact,
+    image,
+    files: row.environmentId,
+    ...termsOf(plan),
+    ...(health && { health }),
+  };
+  const regions = machine.regions.filter(({ name }) => plan.regions.includes(name));
+  const local = regions.find(({ takes }) => takes !== "images");
+  return [
+    ...(regions.some(({ takes }) => takes === "images") ? clusterImageWarnings(plan) : []),
+    ...((await local?.imageWarnings?.(version)) ?? []),
+    ...(row.liveId === null || row.liveId === deployment
+      ? []
+      : await unsavedFilesWarning(machine, row.liveId, plan)),
+  ];
+}
+
+/** What the release command and the first containers have shown. */
+export async function warningsAfterStart(
+  machine: Machine,
+  deployment: string,
+  plan: Plan,
+): Promise<readonly string[]> {
+  if (plan.image === undefined) return [];
+  const local = machine.regions.filter(({ takes }) => takes !== "images");
+  const notes = local.flatMap((region) => region.notes?.().get(deployment) ?? []);
+  return [...notes, ...(await unsavedFilesWarning(machine, deployment, plan))];
+}
+
+async function unsavedFilesWarning(
+  { regions }: Machine,
+  writer: string,
+  { settings }: Plan,
+): Promise<readonly string[]> {
+  if (settings.keepsFiles === false) return [];
+  // All regions on this machine share the engine.
+  const paths = (await regions.find(({ takes }) => takes !== "images")?.unsavedFiles?.(writer)) ?? [];
+  return paths.length === 0 ? [] : [`${writer} ${unsavedFilesText(paths)}.`];
+}
