@@ -97,10 +97,11 @@ export class Foreground {
     const api = new ApiServer({
       product: platform,
       page: dashboardPage,
-      git: (request, actor) => git.answer(request, actor),
+      git: (request, actor, scope) => git.answer(request, actor, scope),
       registry: openRegistry(platform, onWarning),
       onWarning,
       localToken: token,
+      limitedTokens: config.limitedTokens,
       ...(config.apiHost === undefined ? {} : { host: config.apiHost }),
     });
     const address = await api.listen(config.controlPort);

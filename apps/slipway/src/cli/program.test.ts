@@ -231,7 +231,9 @@ describe("the command line", () => {
     );
     assert.match((await rig.run("audit")).output, /domain add +shop/);
     assert.match((await rig.run("tokens", "create", "ci")).output, /^slipway_\S+\n$/);
-    assert.match((await rig.run("tokens", "list")).output, /ci +deploy +never/);
+    assert.match((await rig.run("tokens", "list")).output, /ci +deploy +never +\(all\)/);
+    await rig.run("tokens", "create", "team", "--project", "shop", "--project", "blog");
+    assert.match((await rig.run("tokens", "list")).output, /team +deploy +never +blog, shop/);
   });
 
   it("imports a file as Windows saves it, and says what it has guessed and left out", async () => {

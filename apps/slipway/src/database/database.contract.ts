@@ -71,6 +71,15 @@ export function testDatabase(name: string, open: () => Promise<Dialect>): void {
       await assert.rejects(domains.add("another", "shop.example", "ada"));
       const { token } = await tokens.create("ci", "deploy", "ada");
       assert.equal((await tokens.find({ token }))?.name, "ci");
+      const limited = await tokens.create("team", "deploy", "ada", ["shop", "blog"]);
+      assert.deepEqual((await tokens.find({ token: limited.token }))?.projects, ["blog", "shop"]);
+      const actionsIn = async (...scope: readonly string[]): Promise<ReadonlySet<string>> =>
+        new Set((await listDeeds(world.core, { scope })).map(({ action }) => action));
+      assert.deepEqual(
+        await actionsIn("shop"),
+        new Set(["deploy", "variable set", "variable remove", "domain add"]),
+      );
+      assert.deepEqual(await actionsIn("sho", "ci"), new Set());
       const deeds = await listDeeds(world.core);
       assert.ok(deeds.length >= 4 && deeds.every(({ actor }) => actor === "ada"));
     });

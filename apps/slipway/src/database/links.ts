@@ -14,8 +14,9 @@ export async function linksFor(
     .where("project.deletionId", "is", null)
     .orderBy("project.name")
     .execute();
-  return rows.map(({ name, port }) => [
-    `${name.toUpperCase().replaceAll("-", "_")}_URL`,
-    `http://127.0.0.1:${port}`,
-  ]);
+  return rows.map(({ name, port }) => [linkName(name), `http://127.0.0.1:${port}`]);
+}
+
+export function linkName(project: string): string {
+  return `${project.toUpperCase().replaceAll("-", "_")}_URL`;
 }

@@ -150,6 +150,15 @@ const requests: Migration = {
   },
 };
 
+/** Null means "not limited". An older Slipway rejects a database with this step, so it never reads a limited token as unlimited. */
+const tokenScopes: Migration = {
+  async up({ schema }: Kysely<unknown>): Promise<void> {
+    await schema.alterTable("token").addColumn("scope", LONG_TEXT).execute();
+    await schema.alterTable("deployment").addColumn("scope", LONG_TEXT).execute();
+    await schema.alterTable("upload").addColumn("token_id", ID).execute();
+  },
+};
+
 export const migrations: Readonly<Record<string, Migration>> = {
   "0001-first": first,
   "0002-planned-removal": plannedRemoval,
@@ -162,6 +171,7 @@ export const migrations: Readonly<Record<string, Migration>> = {
   "0009-preview-variables": previewVariables,
   "0010-handing-over": handingOver,
   "0011-requests": requests,
+  "0012-token-scopes": tokenScopes,
 };
 
 async function createProjects({ schema }: Kysely<unknown>): Promise<void> {

@@ -24,9 +24,14 @@ export async function tagsOf(reader: Reader, project: string): Promise<ReadonlyM
   );
 }
 
-/** Digests of the manifests that deployments need, to run or to be deployed again. */
-export async function imagesInUse(reader: Reader): Promise<ReadonlySet<string>> {
-  const rows = await reader.selectFrom("deployment").select(["source", "plan"]).execute();
+/** Digests of the manifests that deployments need, to run or to be deployed again. Default: of all projects. */
+export async function imagesInUse(reader: Reader, project?: string): Promise<ReadonlySet<string>> {
+  const all = reader
+    .selectFrom("deployment")
+    .innerJoin("environment", "environment.id", "deployment.environmentId")
+    .innerJoin("project", "project.id", "environment.projectId")
+    .select(["deployment.source", "deployment.plan"]);
+  const rows = await (project === undefined ? all : all.where("project.name", "=", project)).execute();
   const names = rows.flatMap((row) => {
     const source = JSON.parse(row.source) as DeploymentSource;
     return [source.kind === "image" ? source.image : undefined, parsePlan(row.plan)?.image];

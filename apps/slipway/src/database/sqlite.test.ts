@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
-import { sql, type Dialect } from "kysely";
+import { Kysely, sql, type Dialect } from "kysely";
+import { Migrator } from "kysely/migration";
 
+import { Tokens } from "../operations/tokens.ts";
 import { World } from "../testing/world.ts";
 import { testDatabase } from "./database.contract.ts";
 import { Database, sqliteDialect } from "./database.ts";
@@ -71,4 +74,27 @@ it("environments from before they named their branch get it from their deploymen
     main: "production",
     "fix/a": "fix-a",
   });
+});
+
+it("keeps existing tokens unlimited, and cannot be opened by a version that does not know limits", async () => {
+  const path = new TemporaryDirectory().file("rows.db");
+  const steps = Object.entries(migrations);
+  const earlier = Object.fromEntries(
+    steps.slice(
+      0,
+      steps.findIndex(([name]) => name.endsWith("token-scopes")),
+    ),
+  );
+  const provider = { getMigrations: () => Promise.resolve(earlier) };
+  await using old = new Kysely({ dialect: sqliteDialect(path) });
+  assert.equal((await new Migrator({ db: old, provider }).migrateToLatest()).error, undefined);
+  const hash = createHash("sha256").update("slipway_old").digest("hex");
+  await sql`insert into token (id, name, hash, role, created_at) values ('t', 'ci', ${hash}, 'deploy', 1)`.execute(
+    old,
+  );
+
+  await using database = await Database.open(sqliteDialect(path));
+  const found = await new Tokens({ database, clock: { now: () => 2 } }).find({ token: "slipway_old" });
+  assert.deepEqual(found, { id: "t", name: "ci", role: "deploy", createdAt: 1 });
+  assert.match(String((await new Migrator({ db: old, provider }).migrateToLatest()).error), /token-scopes/);
 });

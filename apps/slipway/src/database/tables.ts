@@ -117,6 +117,8 @@ export interface DeploymentTable {
   readonly trigger: string;
   readonly actor: string;
   supersededBy: string | null;
+  /** `Scope` of the token that supplied the source. It limits the images that the deployment may name. */
+  readonly scope: Generated<Json | null>;
   /** Given by the caller: the same key is the same deployment. */
   readonly clientKey: string | null;
   readonly createdAt: Time;
@@ -219,6 +221,8 @@ export interface TokenTable {
   /** SHA-256 of its text, which is not stored. */
   readonly hash: string;
   readonly role: Role;
+  /** `Scope`. Null: not limited. */
+  readonly scope: Json | null;
   readonly createdAt: Time;
   usedAt: Time | null;
 }
@@ -238,6 +242,8 @@ export interface UploadTable {
   readonly id: string;
   readonly bytes: number;
   readonly sha256: string;
+  /** The token that announced it, if any. */
+  readonly tokenId: string | null;
   readonly createdAt: Time;
   readonly expiresAt: Time;
 }

@@ -85,6 +85,11 @@ export const FAILURES = {
     hint: "Mend what the message names, and deploy again.",
     isRetryable: false,
   },
+  image_denied: {
+    meaning: "The deployment names an image of a project that its token cannot use.",
+    hint: "Use an image of one of the token's projects, or deploy with a token that includes the other project.",
+    isRetryable: false,
+  },
   registry_denied: {
     meaning: "A registry has refused Slipway.",
     hint: "Look at the image's name, at the registry's quota, and at the login: docker login as Slipway's user, or --registry-auth. Then deploy again.",

@@ -1,3 +1,8 @@
+import type { ExpressionBuilder } from "kysely";
+
+import type { Tables } from "../database/tables.ts";
+import { deploymentIdPrefix, ID_DIGITS } from "../model/deployment-id.ts";
+import type { Scope } from "../model/scope.ts";
 import type { Core } from "./core.ts";
 
 /** Something that a person did. */
@@ -12,13 +17,44 @@ export interface DeedView {
 
 const LIMIT = 100;
 
+/** Actions by what their target is. A limited token does not see actions that are not listed. */
+const ON_PROJECT = ["delete", "restore", "postpone"];
+const ON_DEPLOYMENT = ["deploy", "cancel", "promote", "rollback", "wake", "stop"];
+const ON_ENVIRONMENT = [
+  "stop",
+  "unpin",
+  "run",
+  "variable set",
+  "variable remove",
+  "domain add",
+  "domain remove",
+];
+
 /** What people did, newest first. */
 export async function listDeeds(
   { database }: Pick<Core, "database">,
-  { before, limit = LIMIT }: { readonly before?: number; readonly limit?: number } = {},
+  {
+    before,
+    limit = LIMIT,
+    scope,
+  }: { readonly before?: number; readonly limit?: number; readonly scope?: Scope } = {},
 ): Promise<readonly DeedView[]> {
   let query = database.read.selectFrom("audit").selectAll().orderBy("at", "desc").orderBy("id").limit(limit);
   if (before !== undefined) query = query.where("at", "<", before);
+  if (scope !== undefined) query = query.where((where) => concerns(where, scope));
   const rows = await query.execute();
   return rows.map((row) => ({ ...row, detail: JSON.parse(row.detail) as DeedView["detail"] }));
+}
+
+/** Matches by name, because a record outlives its target. Project names contain no wildcards of LIKE. */
+function concerns(where: ExpressionBuilder<Tables, "audit">, projects: readonly string[]) {
+  const targetLike = (pattern: (project: string) => string) =>
+    where.or(projects.map((project) => where("target", "like", pattern(project))));
+  return where.or([
+    where("action", "in", ON_PROJECT).and("target", "in", projects),
+    where("action", "in", ON_ENVIRONMENT).and(targetLike((project) => `${project}/%`)),
+    where("action", "in", ON_DEPLOYMENT)
+      .and("target", "not like", "%/%")
+      .and(targetLike((project) => deploymentIdPrefix(project) + "_".repeat(ID_DIGITS))),
+  ]);
 }

@@ -42,12 +42,21 @@ export class Commands {
     this.#core = core;
   }
 
-  /** `words`: a program and its arguments, which no shell reads. What sleeps is woken first, as for a visitor. */
-  async begin(environmentId: string, words: readonly string[], actor: string): Promise<BegunCommand> {
+  /**
+   * `words`: a program and its arguments, which no shell reads. What sleeps is woken first, as for a visitor. `requireHostAccess` is
+   * called if the command would run outside a container, and throws to prevent that.
+   */
+  async begin(
+    environmentId: string,
+    words: readonly string[],
+    actor: string,
+    requireHostAccess?: () => void,
+  ): Promise<BegunCommand> {
     const { database, clock, regions } = this.#core;
     const sleeping = await this.#live(environmentId);
     if (sleeping.status !== "ready") await new Environments(this.#core).wake(environmentId, { actor });
     const { deployment, plan } = await this.#live(environmentId);
+    if (plan.image === undefined) requireHostAccess?.();
     const text = words.map(quote).join(" ");
     await database.change(async (change) => {
       const target = await nameOfEnvironment(change, environmentId);

@@ -1,5 +1,6 @@
 import type { Holdfast } from "@holdfast/server";
 
+import { outsideScope, type Scope } from "../model/scope.ts";
 import type { Machine } from "../workflows/machine.ts";
 import type { Services } from "../workflows/services.ts";
 
@@ -12,10 +13,15 @@ export interface Core extends Machine {
 /** A request that cannot be carried out as it stands. The message says why, and what to do. */
 export class RefusedError extends Error {
   override readonly name = "RefusedError";
-  readonly code: "not_found" | "invalid" | "conflict" | "name_taken";
+  readonly code: "not_found" | "invalid" | "conflict" | "name_taken" | "project_denied";
 
   constructor(code: RefusedError["code"], message: string) {
     super(message);
     this.code = code;
   }
+}
+
+export function requireInScope(scope: Scope, project: string): void {
+  if (scope !== undefined && !scope.includes(project))
+    throw new RefusedError("project_denied", outsideScope(scope, project));
 }

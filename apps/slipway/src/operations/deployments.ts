@@ -1,5 +1,3 @@
-import { randomBytes } from "node:crypto";
-
 import { recordDeed } from "../database/audit.ts";
 import type { Change } from "../database/database.ts";
 import { appendEvent } from "../database/event-log.ts";
@@ -7,20 +5,19 @@ import { linksFor } from "../database/links.ts";
 import { endRequests, requestsToStart } from "../database/requests.ts";
 import { transition, type DeploymentFailure } from "../database/transition.ts";
 import { variablesOf } from "../database/variables-of.ts";
+import { newDeploymentId } from "../model/deployment-id.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { isFinal, UNDER_WAY } from "../model/deployment-status.ts";
-import { hostLabel, LABEL_CHARACTERS_MAX } from "../model/host-label.ts";
 import { imageText, storedImageName } from "../model/image-name.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { ImageSources } from "../model/interfaces/images.ts";
 import type { Tree } from "../model/interfaces/tree-store.ts";
+import { parseScope, scopeColumn } from "../model/scope.ts";
 import type { DeployResult } from "../workflows/deployment.ts";
 import { failureOf, giveUp } from "../workflows/give-up.ts";
 import { ensureBranch } from "./branches.ts";
 import { RefusedError, type Core } from "./core.ts";
 import { ensurePlace, type Destination, type Place } from "./places.ts";
-
-const ID_BYTES = 4;
 
 export interface NewDeployment extends Destination {
   readonly source: DeploymentSource;
@@ -58,7 +55,11 @@ export class Deployments {
   /** Records a deployment, and begins it. It is carried out from here on, even after a crash. */
   async create(wanted: NewDeployment): Promise<BegunDeployment> {
     const { database, clock, desired } = this.#core;
-    if (wanted.source.kind === "image") requireContainers(this.#core.images);
+    if (wanted.source.kind === "image") {
+      requireContainers(this.#core.images);
+      // Before the row exists: a project can read the images that its deployments name.
+      await this.#core.images.requireAccess(wanted.scope, storedImageName(wanted.source.image));
+    }
     const { begun, replaced } = await database.change(async (change) => {
       const at = clock.now();
       const { source } = wanted;
@@ -117,14 +118,14 @@ export class Deployments {
   async redeploy(
     id: string,
     actor: string,
-    options: Pick<NewDeployment, "environment" | "clientKey"> = {},
+    options: Pick<NewDeployment, "environment" | "clientKey" | "scope"> = {},
   ): Promise<BegunDeployment> {
     const row = await this.#core.database.read
       .selectFrom("deployment")
       .innerJoin("environment", "environment.id", "deployment.environmentId")
       .innerJoin("project", "project.id", "environment.projectId")
       .select(["deployment.source", "deployment.sourceDigest", "environment.name as environment"])
-      .select(["project.name as project", "project.origins"])
+      .select(["project.name as project", "project.origins", "deployment.scope"])
       .where("deployment.id", "=", id)
       .executeTakeFirst();
     if (row === undefined) throw new RefusedError("not_found", `There is no deployment ${id}.`);
@@ -139,6 +140,8 @@ export class Deployments {
       trigger: "redeploy",
       actor,
       ...options,
+      // A source keeps the limits of the token that supplied it, also when an administrator deploys it again.
+      scope: options.scope ?? parseScope(row.scope),
     });
   }
 
@@ -206,7 +209,7 @@ export class Deployments {
   async #insert(
     change: Change,
     place: Place,
-    { source, tree, trigger, actor, clientKey }: NewDeployment,
+    { source, tree, trigger, actor, clientKey, scope }: NewDeployment,
     at: number,
   ): Promise<BegunDeployment> {
     const { environmentId, projectId, project } = place;
@@ -222,8 +225,7 @@ export class Deployments {
       .set({ latestNumber: number })
       .where("id", "=", environmentId)
       .execute();
-    const suffix = `-${randomBytes(ID_BYTES).toString("hex")}`;
-    const id = `${hostLabel(project, LABEL_CHARACTERS_MAX - suffix.length)}${suffix}`;
+    const id = newDeploymentId(project);
     await change
       .insertInto("deployment")
       .values({
@@ -241,6 +243,7 @@ export class Deployments {
         trigger,
         actor,
         supersededBy: null,
+        scope: scopeColumn(scope),
         clientKey: clientKey ?? null,
         createdAt: at,
         endedAt: null,

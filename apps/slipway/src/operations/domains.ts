@@ -5,6 +5,7 @@ import { nameOfEnvironment, recordDeed } from "../database/audit.ts";
 import type { Change } from "../database/database.ts";
 import { appendEvent } from "../database/event-log.ts";
 import type { CertificateState } from "../model/interfaces/certificates.ts";
+import { isInScope, type Scope } from "../model/scope.ts";
 import { RefusedError, type Core } from "./core.ts";
 
 export interface DomainView {
@@ -39,7 +40,7 @@ export class Domains {
    * Leads a host name to an environment. Its DNS entry has to lead to this machine. If it leads there already, and its certificate could
    * not be ordered, that is tried again.
    */
-  async add(environmentId: string, name: string, actor: string): Promise<DomainView> {
+  async add(environmentId: string, name: string, actor: string, scope?: Scope): Promise<DomainView> {
     const { database, clock, desired, baseDomain, certificates } = this.#core;
     const host = hostOf(name, baseDomain);
     const added = await database.change(async (change) => {
@@ -47,7 +48,13 @@ export class Domains {
       if (known?.environmentId === environmentId) return { host, createdAt: known.createdAt };
       if (known !== undefined) {
         const owner = await nameOfEnvironment(change, known.environmentId);
-        throw new RefusedError("conflict", `${host} belongs to ${owner}. Remove it there first.`);
+        const [project = ""] = owner.split("/");
+        throw new RefusedError(
+          "conflict",
+          isInScope(scope, project)
+            ? `${host} belongs to ${owner}. Remove it there first.`
+            : `${host} belongs to another project. Ask an administrator to remove it there.`,
+        );
       }
       const createdAt = clock.now();
       await change.insertInto("domain").values({ host, environmentId, createdAt }).execute();

@@ -1,3 +1,6 @@
+import { setImmediate as nextTick } from "node:timers/promises";
+
+import { isInScope, type Scope } from "../model/scope.ts";
 import type { Core } from "./core.ts";
 
 /** Something that happened. */
@@ -33,7 +36,7 @@ export class Events {
   }
 
   /** All events after the given one, and then those to come, until the signal aborts. */
-  async *follow(after: number, signal: AbortSignal): AsyncGenerator<EventView> {
+  async *follow(after: number, signal: AbortSignal, scope?: Scope): AsyncGenerator<EventView> {
     const { database } = this.#core;
     let changed = Promise.withResolvers<void>();
     const wake = (): void => changed.resolve();
@@ -43,9 +46,12 @@ export class Events {
       for (let last = after; !signal.aborted;) {
         changed = Promise.withResolvers<void>(); // Before the look, so that no change falls between the two.
         const page = await this.#page(last);
-        yield* page;
-        last = page.at(-1)?.seq ?? last;
+        const visible = page.filter(({ project }) => isInScope(scope, project));
+        yield* visible.map(({ event }) => event);
+        last = page.at(-1)?.event.seq ?? last;
         if (page.length < PAGE) await changed.promise;
+        // No reader paces the events that are left out.
+        else if (visible.length < page.length) await nextTick();
       }
     } finally {
       stop();
@@ -53,19 +59,24 @@ export class Events {
     }
   }
 
-  async #page(after: number): Promise<readonly EventView[]> {
+  async #page(after: number): Promise<readonly { readonly project: string; readonly event: EventView }[]> {
     const rows = await this.#core.database.read
       .selectFrom("event")
-      .selectAll()
+      .leftJoin("project", "project.id", "event.projectId")
+      .selectAll("event")
+      .select("project.name as project")
       .where("seq", ">", after)
       .orderBy("seq")
       .limit(PAGE)
       .execute();
-    return rows.map(({ environmentId, deploymentId, detail, ...row }) => ({
-      ...row,
-      ...(environmentId === null ? {} : { environmentId }),
-      ...(deploymentId === null ? {} : { deploymentId }),
-      detail: JSON.parse(detail) as EventView["detail"],
+    return rows.map(({ environmentId, deploymentId, detail, project, ...row }) => ({
+      project: project ?? "",
+      event: {
+        ...row,
+        ...(environmentId === null ? {} : { environmentId }),
+        ...(deploymentId === null ? {} : { deploymentId }),
+        detail: JSON.parse(detail) as EventView["detail"],
+      },
     }));
   }
 }

@@ -1,6 +1,8 @@
 import { statfs } from "node:fs/promises";
 
+import { isDeploymentOf } from "../model/deployment-id.ts";
 import { RUNNING } from "../model/deployment-status.ts";
+import type { Scope } from "../model/scope.ts";
 import type { Core } from "./core.ts";
 
 /** The machine that Slipway runs on, as far as it matters to whoever deploys there. */
@@ -23,22 +25,30 @@ export interface MachineFacts {
   readonly urlOf: (host: string) => string;
 }
 
-export async function viewMachine(core: Core, { dataDirectory, urlOf }: MachineFacts): Promise<MachineView> {
+/** With a scope, only the instances of its projects are counted. */
+export async function viewMachine(
+  core: Core,
+  { dataDirectory, urlOf }: MachineFacts,
+  scope?: Scope,
+): Promise<MachineView> {
   const { database, regions, instancesMax, baseDomain } = core;
-  const { sum } = await database.read
+  const isCounted = (deployment: string): boolean =>
+    scope === undefined || scope.some((project) => isDeploymentOf(project, deployment));
+  const running = await database.read
     .selectFrom("deployment")
-    .select(({ fn }) => fn.sum<number | null>("instances").as("sum"))
+    .select(["id", "instances"])
     .where("status", "in", RUNNING)
-    .executeTakeFirstOrThrow();
+    .execute();
+  const wanted = running.filter(({ id }) => isCounted(id)).reduce((sum, row) => sum + row.instances, 0);
   const { bavail, blocks, bsize } = await statfs(dataDirectory);
   return {
     url: urlOf(baseDomain),
     regions: regions.map((region) => {
-      const instances = region.list();
+      const instances = region.list().filter(({ deployment }) => isCounted(deployment));
       const healthy = instances.filter(({ status }) => status === "healthy").length;
       return { name: region.name, instances: instances.length, healthy };
     }),
-    instances: { wanted: Number(sum ?? 0), max: instancesMax },
+    instances: { wanted, max: instancesMax },
     disk: { free: bavail * bsize, size: blocks * bsize },
   };
 }

@@ -3,7 +3,8 @@ import { randomBytes, randomInt } from "node:crypto";
 import type { Change, Reader } from "../database/database.ts";
 import { hostLabel } from "../model/host-label.ts";
 import { PRODUCTION } from "../model/production.ts";
-import { RefusedError } from "./core.ts";
+import { isInScope, type Scope } from "../model/scope.ts";
+import { RefusedError, requireInScope } from "./core.ts";
 
 const ID_BYTES = 6;
 /** Systems give out ports from 32768 on by themselves, so nobody has these by accident. Another Slipway chooses others. */
@@ -20,6 +21,8 @@ export interface Destination {
   readonly project?: string;
   /** Default: production. */
   readonly environment?: string;
+  /** The projects that the caller may use. */
+  readonly scope?: Scope;
 }
 
 /** Variables are set before anything comes from anywhere. The first deployment of that name then takes the project. */
@@ -95,6 +98,7 @@ async function givePort(change: Change, { environmentId, environment }: Place): 
 async function ensureProject(change: Change, to: Wanted, at: number) {
   const { origin } = to;
   const name = hostLabel(to.project ?? to.name);
+  requireInScope(to.scope, name);
   const known = await change
     .selectFrom("project")
     .select(["id", "name", "origins", "deletionId"])
@@ -158,8 +162,14 @@ async function findEnvironment(reader: Reader, projectId: string, name: string):
 }
 
 /** An environment that exists. Without names, the only one there is. */
-export async function findPlace(reader: Reader, project?: string, environment = PRODUCTION): Promise<Place> {
-  const projects = await reader.selectFrom("project").select(["id", "name"]).orderBy("name").execute();
+export async function findPlace(
+  reader: Reader,
+  project?: string,
+  environment = PRODUCTION,
+  scope?: Scope,
+): Promise<Place> {
+  const all = await reader.selectFrom("project").select(["id", "name"]).orderBy("name").execute();
+  const projects = all.filter(({ name }) => isInScope(scope, name));
   const names = projects.map(({ name }) => name).join(", ");
   if (projects.length === 0) throw new RefusedError("not_found", "Nothing has been deployed.");
   if (project === undefined && projects.length > 1)
@@ -180,6 +190,8 @@ async function freeLabel(change: Change, name: string): Promise<string> {
     .selectFrom("environment")
     .select("id")
     .where("label", "=", label)
+    // The id of a deployment is the label of its own host name.
+    .union(change.selectFrom("deployment").select("id").where("id", "=", label))
     .executeTakeFirst();
   return taken === undefined ? label : hostLabel(`${name}-${randomBytes(HASH_BYTES).toString("hex")}`);
 }

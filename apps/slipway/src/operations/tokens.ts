@@ -1,7 +1,10 @@
 import { createHash, randomBytes } from "node:crypto";
 
 import { recordDeed } from "../database/audit.ts";
+import type { TokenTable } from "../database/tables.ts";
+import { hostLabel } from "../model/host-label.ts";
 import type { Role } from "../model/roles.ts";
+import { parseScope, scopeColumn, type Scope } from "../model/scope.ts";
 import { RefusedError, type Core } from "./core.ts";
 import { newId } from "./places.ts";
 
@@ -10,6 +13,8 @@ export interface TokenView {
   /** Shown as the actor of what is done with it. */
   readonly name: string;
   readonly role: Role;
+  /** Names of the projects that it is limited to. Missing: it is not limited. */
+  readonly projects?: readonly string[];
   readonly createdAt: number;
   readonly usedAt?: number;
 }
@@ -27,6 +32,7 @@ const USE_NOTED_MS = 60_000;
 /** Lets programs and people in that are not on this machine. */
 export class Tokens {
   readonly #core: Pick<Core, "database" | "clock">;
+  readonly #removalListeners = new Set<(id: string) => void>();
 
   constructor(core: Pick<Core, "database" | "clock">) {
     this.#core = core;
@@ -41,10 +47,18 @@ export class Tokens {
     return rows.map(viewOf);
   }
 
-  async create(name: string, role: Role, actor: string): Promise<NewToken> {
+  async create(name: string, role: Role, actor: string, projects?: Scope): Promise<NewToken> {
+    const scope = projects && checkedScope(projects);
     const { database, clock } = this.#core;
     const token = `${PREFIX}${randomBytes(SECRET_BYTES).toString("base64url")}`;
-    const row = { id: newId("token"), name, role, createdAt: clock.now(), usedAt: null };
+    const row = {
+      id: newId("token"),
+      name,
+      role,
+      scope: scopeColumn(scope),
+      createdAt: clock.now(),
+      usedAt: null,
+    };
     await database.change(async (change) => {
       const taken = await change.selectFrom("token").select("id").where("name", "=", name).executeTakeFirst();
       if (taken !== undefined) throw new RefusedError("name_taken", `There is a token "${name}" already.`);
@@ -52,7 +66,7 @@ export class Tokens {
         .insertInto("token")
         .values({ ...row, hash: hashOf(token) })
         .execute();
-      const detail = { role };
+      const detail = { role, ...(scope && { projects: scope }) };
       await recordDeed(change, { at: row.createdAt, actor, action: "token create", target: name, detail });
     });
     return { ...viewOf(row), token };
@@ -72,6 +86,12 @@ export class Tokens {
       await change.deleteFrom("token").where("id", "=", id).execute();
       await recordDeed(change, { at: clock.now(), actor, action: "token remove", target: row.name });
     });
+    for (const listener of this.#removalListeners) listener(id);
+  }
+
+  /** Calls `listener` with the id of each token whose removal has been committed. */
+  onRemoval(listener: (id: string) => void): void {
+    this.#removalListeners.add(listener);
   }
 
   /** The token with this text, or with this id. */
@@ -97,12 +117,18 @@ function hashOf(token: string): string {
   return createHash("sha256").update(token).digest("hex");
 }
 
-function viewOf({
-  id,
-  name,
-  role,
-  createdAt,
-  usedAt,
-}: Omit<TokenView, "usedAt"> & { readonly usedAt: number | null }): TokenView {
-  return { id, name, role, createdAt, ...(usedAt === null ? {} : { usedAt }) };
+function checkedScope(projects: readonly string[]): readonly string[] {
+  if (projects.length === 0) throw new RefusedError("invalid", "A limited token needs at least one project.");
+  const invalid = projects.find((name) => hostLabel(name) !== name);
+  if (invalid === undefined) return [...new Set(projects)].toSorted();
+  throw new RefusedError(
+    "invalid",
+    `${JSON.stringify(invalid)} is not a project name. A name has lowercase letters, digits and single hyphens. ` +
+      "List each project separately, without wildcards.",
+  );
+}
+
+function viewOf({ id, name, role, scope, createdAt, usedAt }: Omit<TokenTable, "hash">): TokenView {
+  const projects = parseScope(scope);
+  return { id, name, role, ...(projects && { projects }), createdAt, ...(usedAt === null ? {} : { usedAt }) };
 }

@@ -1,5 +1,6 @@
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import type { ObjectFacts } from "../model/interfaces/object-store.ts";
+import type { Scope } from "../model/scope.ts";
 import { RefusedError, type Core } from "./core.ts";
 import { Deployments } from "./deployments.ts";
 import { newId } from "./places.ts";
@@ -14,6 +15,12 @@ export interface NewUpload {
   readonly expiresAt: number;
 }
 
+/** An upload has no project until it is deployed, so a limited token can use only the uploads that it announced. */
+export interface Uploader {
+  readonly tokenId?: string;
+  readonly scope?: Scope;
+}
+
 /** Sources that come from other machines. The deployment may be made before, while or after its source arrives. */
 export class UploadRequests {
   readonly #core: Core;
@@ -23,12 +30,12 @@ export class UploadRequests {
   }
 
   /** Announces a packed source. `api` is the address at which the client reaches Slipway. */
-  async create({ bytes, sha256 }: ObjectFacts, api: string): Promise<NewUpload> {
+  async create({ bytes, sha256 }: ObjectFacts, api: string, { tokenId }: Uploader = {}): Promise<NewUpload> {
     const { database, clock, objects } = this.#core;
     const upload = newId("upload");
     const createdAt = clock.now();
     const expiresAt = createdAt + UPLOAD_MS;
-    const row = { id: upload, bytes, sha256, createdAt, expiresAt };
+    const row = { id: upload, bytes, sha256, tokenId: tokenId ?? null, createdAt, expiresAt };
     const url = await objects.addressFor(upload, { bytes, expiresAt, api });
     await database.change((change) => change.insertInto("upload").values(row).execute());
     return { upload, url, expiresAt };
@@ -56,14 +63,18 @@ export class UploadRequests {
     }
   }
 
-  async require(upload: string): Promise<{ readonly bytes: number; readonly expiresAt: number }> {
+  async require(
+    upload: string,
+    { tokenId, scope }: Uploader = {},
+  ): Promise<{ readonly bytes: number; readonly expiresAt: number }> {
     const { database } = this.#core;
     const row = await database.read
       .selectFrom("upload")
-      .select(["bytes", "expiresAt"])
+      .select(["bytes", "expiresAt", "tokenId"])
       .where("id", "=", upload)
       .executeTakeFirst();
-    if (row === undefined) throw new RefusedError("not_found", `There is no upload ${upload}.`);
+    if (row === undefined || (scope !== undefined && row.tokenId !== tokenId))
+      throw new RefusedError("not_found", `There is no upload ${upload}.`);
     return row;
   }
 }

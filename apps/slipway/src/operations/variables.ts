@@ -5,6 +5,7 @@ import { variablesOf } from "../database/variables-of.ts";
 import { EnvFileError, NAME_RULE, OWN_VARIABLES, parseEnvFile } from "../model/env-file.ts";
 import { hostLabel } from "../model/host-label.ts";
 import { ALL_PREVIEWS, PRODUCTION } from "../model/production.ts";
+import type { Scope } from "../model/scope.ts";
 import { RefusedError, type Core } from "./core.ts";
 import { ensurePlace, environmentNamed, findPlace, type Place } from "./places.ts";
 
@@ -12,6 +13,8 @@ import { ensurePlace, environmentNamed, findPlace, type Place } from "./places.t
 export interface Owner {
   readonly project: string;
   readonly environment: string;
+  /** The projects that an error message may suggest. */
+  readonly scope?: Scope;
 }
 
 /** Where the rows of an owner are. */
@@ -193,7 +196,7 @@ async function findShelf(reader: Reader, owner: Owner): Promise<Shelf> {
   const { table, environment } = tableOf(owner);
   const project = hostLabel(owner.project);
   const name = await environmentNamed(reader, project, environment);
-  return { ...(await findPlace(reader, project, name)), table };
+  return { ...(await findPlace(reader, project, name, owner.scope)), table };
 }
 
 /** So whoever has mistyped a name sees it. */

@@ -2,7 +2,9 @@
 
 import type { Selectable } from "kysely";
 
+import { linkName, linksFor } from "../database/links.ts";
 import type { ActivationTable, DeploymentTable } from "../database/tables.ts";
+import { isDeploymentOf } from "../model/deployment-id.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import type { DeploymentStatus } from "../model/deployment-status.ts";
 import { differences, type Difference, type Version } from "../model/differences.ts";
@@ -10,10 +12,11 @@ import { FAILURES, type FailureCode } from "../model/failure-codes.ts";
 import { possibleActions, type DeploymentAction } from "../model/gate.ts";
 import type { Instance, InstanceTrouble } from "../model/interfaces/region.ts";
 import { parsePlan } from "../model/plan.ts";
+import { isInScope, type Scope } from "../model/scope.ts";
 import type { Worker } from "../model/workers.ts";
 import { readVariables } from "../workflows/desired-state.ts";
 import { branchesOf, type Branch } from "./branches.ts";
-import type { Core } from "./core.ts";
+import { RefusedError, type Core } from "./core.ts";
 import { factsOf, historyOf } from "./deployment-facts.ts";
 import { findPlace, type Place } from "./places.ts";
 import { pendingViews, waitsFor, type RequestView } from "./request-views.ts";
@@ -159,15 +162,27 @@ const LIMIT = 50;
 
 export class Views {
   readonly #core: Core;
+  readonly #scope: Scope;
 
-  constructor(core: Core) {
+  constructor(core: Core, scope?: Scope) {
     this.#core = core;
+    this.#scope = scope;
+  }
+
+  /** Views in which the projects outside the scope do not exist. */
+  within(scope: Scope): Views {
+    return new Views(this.#core, scope);
+  }
+
+  async requireDeployment(id: string): Promise<void> {
+    const row = await this.#deployments().where("deployment.id", "=", id).executeTakeFirst();
+    if (row === undefined) throw new RefusedError("not_found", `There is no deployment ${id}.`);
   }
 
   /** An environment by its name, and its host name. Without names, the production of the only project. */
   async place(project?: string, environment?: string): Promise<Place & { readonly host: string }> {
     const { database, baseDomain } = this.#core;
-    const place = await findPlace(database.read, project, environment);
+    const place = await findPlace(database.read, project, environment, this.#scope);
     return { ...place, host: `${place.label}.${baseDomain}` };
   }
 
@@ -185,7 +200,8 @@ export class Views {
       .orderBy("project.name")
       .execute();
     const environments = await this.#environments();
-    return projects.map(({ id, name, createdAt, dueAt, actor, reason }) => ({
+    const visible = projects.filter(({ name }) => isInScope(this.#scope, name));
+    return visible.map(({ id, name, createdAt, dueAt, actor, reason }) => ({
       id,
       name,
       createdAt,
@@ -321,10 +337,18 @@ export class Views {
     if (row.liveId === null || row.liveId === row.id) return undefined;
     const live = await this.#deployments().where("deployment.id", "=", row.liveId).executeTakeFirst();
     if (live === undefined) return undefined;
+    // The variable of a link is named after its project.
+    const visible = this.#scope?.map(linkName);
+    const links = visible === undefined ? [] : await linksFor(this.#core.database.read, row.environmentId);
+    const hidden = new Map(links.filter(([name]) => visible?.includes(name) === false));
     const versionOf = ({ sourceDigest, plan, variables, environmentId }: DeploymentRow): Version => ({
       sourceDigest,
       plan: parsePlan(plan),
-      variables: readVariables(this.#core.secrets, variables, environmentId),
+      variables: Object.fromEntries(
+        Object.entries(readVariables(this.#core.secrets, variables, environmentId)).filter(
+          ([name, value]) => hidden.get(name) !== value,
+        ),
+      ),
     });
     try {
       return differences(versionOf(live), versionOf(row));
@@ -354,7 +378,7 @@ export class Views {
       .where("project.deletionId", "is", null)
       .where("environment.liveId", "is not", null)
       .executeTakeFirst();
-    return earlier?.name;
+    return earlier !== undefined && isInScope(this.#scope, earlier.name) ? earlier.name : undefined;
   }
 
   /** Switches of an environment's visitors, newest first. */
@@ -363,18 +387,21 @@ export class Views {
   }
 
   #deployments() {
-    return this.#core.database.read
+    const all = this.#core.database.read
       .selectFrom("deployment")
       .innerJoin("environment", "environment.id", "deployment.environmentId")
       .innerJoin("project", "project.id", "environment.projectId")
       .selectAll("deployment")
       .select(["environment.name as environment", "environment.liveId", "environment.replacingId"])
       .select(["project.name as project", "project.id as projectId", "project.earlierId"]);
+    return this.#scope === undefined ? all : all.where("project.name", "in", this.#scope);
   }
 
   #view(row: DeploymentRow): DeploymentView {
     const { builder, baseDomain } = this.#core;
     const { id, project, environment, environmentId, number, status, trigger, actor, createdAt } = row;
+    const isVisible = (other: string): boolean =>
+      this.#scope?.some((name) => isDeploymentOf(name, other)) ?? true;
     const queued = builder.placeOf(id);
     const instances = status === "ready" ? this.#instancesOf(id) : undefined;
     return {
@@ -399,7 +426,9 @@ export class Views {
       ...given("removeAt", row.removeAt),
       ...given("supersededBy", row.supersededBy),
       ...(row.failureCode === null ? {} : { failure: failureView(row, row.failureCode) }),
-      ...(queued === undefined ? {} : { queuePlace: queued.place, queuedBehind: queued.behind }),
+      ...(queued === undefined
+        ? {}
+        : { queuePlace: queued.place, queuedBehind: queued.behind.filter(isVisible) }),
     };
   }
 }

@@ -31,6 +31,8 @@ export interface Config {
   readonly controlPort: number;
   /** Address on which dashboard and API listen. Undefined: loopback, without tokens. */
   readonly apiHost: string | undefined;
+  /** What tokens that are limited to projects may deploy. */
+  readonly limitedTokens: "all" | "images";
   readonly healthTimeoutMs: number;
   /** How long applications and the edge go on without a Slipway. May be infinite. */
   readonly lingerMs: number;
@@ -101,6 +103,10 @@ export const SETTINGS = {
   apiHost: text(
     "--api-host ADDRESS",
     "where dashboard and API may be used from, such as 0.0.0.0 for everywhere; they then ask everybody for a token; default: only this machine, without tokens",
+  ),
+  limitedTokens: text(
+    "--limited-tokens KIND",
+    'what tokens that are limited to projects may deploy: "all", or "images" to keep their code off this machine; default: all',
   ),
   host: text("--host ADDRESS", "where visitors may come from: 0.0.0.0 for everywhere; default: 127.0.0.1"),
   tlsPort: text("--tls-port N", "for visitors with https; default: none"),
@@ -204,6 +210,7 @@ export function readConfig(given: GivenSettings, environment: Environment, cwd: 
     edge: edgeConfig((name) => value(name, SETTINGS[name]), userFolder(environment, cwd)),
     controlPort: value("controlPort", SETTINGS.controlPort),
     apiHost: value("apiHost", SETTINGS.apiHost),
+    limitedTokens: limitedTokensOf(value("limitedTokens", SETTINGS.limitedTokens)),
     healthTimeoutMs: 1_000 * value("healthTimeout", SETTINGS.healthTimeout),
     lingerMs: 1_000 * (value("linger", SETTINGS.linger) ?? Number.POSITIVE_INFINITY),
     regions: value("regions", SETTINGS.regions),
@@ -300,6 +307,11 @@ export function readRowsConfig(given: GivenSettings, environment: Environment, c
   } catch (error) {
     throw new UsageError(`--database ${reasonOf(error)}.`);
   }
+}
+
+function limitedTokensOf(given = "all"): Config["limitedTokens"] {
+  if (given === "all" || given === "images") return given;
+  throw new UsageError(`--limited-tokens is "${given}"; it has to be "all" or "images".`);
 }
 
 /** No message has what was given: it may be a key in the wrong place. */

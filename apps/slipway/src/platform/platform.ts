@@ -7,6 +7,7 @@ import type { LocalImages } from "../machine/images/local-images.ts";
 import { killLeftovers } from "../machine/process/leftovers.ts";
 import type { Repositories } from "../machine/repositories.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
+import type { Scope } from "../model/scope.ts";
 import { beginAgainAfterUpdate } from "../operations/changed-code.ts";
 import type { Core } from "../operations/core.ts";
 import type { BegunDeployment } from "../operations/deployments.ts";
@@ -136,9 +137,9 @@ export class Platform extends Operations {
     return `http://${host}:${this.edgePort}`;
   }
 
-  machine(): Promise<MachineView> {
+  machine(scope?: Scope): Promise<MachineView> {
     const { dataDirectory } = this.#machine;
-    return viewMachine(this.#core, { dataDirectory, urlOf: (host) => this.urlOf(host) });
+    return viewMachine(this.#core, { dataDirectory, urlOf: (host) => this.urlOf(host) }, scope);
   }
 
   /** Directory of a deployment's logs. */

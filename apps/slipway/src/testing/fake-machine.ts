@@ -385,6 +385,7 @@ export async function fakeMachine(
     images: {
       canRun: false,
       adopt: ({ image }) => Promise.reject(new Error(`there is no ${image}`)),
+      requireAccess: () => Promise.resolve(),
       collect: () => Promise.resolve(),
     },
     store: new FakeStore(),

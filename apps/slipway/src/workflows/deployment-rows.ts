@@ -4,18 +4,23 @@ import { TerminalError } from "@holdfast/sdk";
 
 import type { Change } from "../database/database.ts";
 import { transition } from "../database/transition.ts";
+import { APP_IMAGE } from "../model/cluster-patch.ts";
 import type { DeploymentStatus } from "../model/deployment-status.ts";
+import { readImageName } from "../model/image-name.ts";
 import type { Built } from "../model/interfaces/builder.ts";
-import { instancesOf, planOf } from "../model/plan.ts";
+import { instancesOf, planOf, type Plan } from "../model/plan.ts";
+import { parseScope } from "../model/scope.ts";
 import type { Machine } from "./machine.ts";
 
 export async function notePlan(
-  { database, regions }: Machine,
+  machine: Machine,
   deployment: string,
   built: Built,
   beside: { readonly sourceDigest?: string } = {},
 ): Promise<void> {
+  const { database, regions } = machine;
   const plan = planOf(built, regions);
+  await requireSidecarAccess(machine, deployment, plan);
   await database.change((change) =>
     change
       .updateTable("deployment")
@@ -23,6 +28,28 @@ export async function notePlan(
       .where("id", "=", deployment)
       .execute(),
   );
+}
+
+/** Nodes pull the images of a patch with Slipway's login, which can read the images of every project. */
+async function requireSidecarAccess(
+  { database, images }: Machine,
+  deployment: string,
+  { settings }: Plan,
+): Promise<void> {
+  const named = (settings.kubernetes ?? []).flatMap(({ spec }) => {
+    const { containers, initContainers } = spec?.template?.spec ?? {};
+    return [...(containers ?? []), ...(initContainers ?? [])].flatMap((each) =>
+      "image" in each && typeof each.image === "string" && each.image !== APP_IMAGE ? [each.image] : [],
+    );
+  });
+  if (named.length === 0) return;
+  const row = await database.read
+    .selectFrom("deployment")
+    .select("scope")
+    .where("id", "=", deployment)
+    .executeTakeFirstOrThrow();
+  const scope = parseScope(row.scope);
+  if (scope !== undefined) for (const image of named) await images.requireAccess(scope, readImageName(image));
 }
 
 export async function advance(

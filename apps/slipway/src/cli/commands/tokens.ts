@@ -13,31 +13,47 @@ export function addTokens(program: Command, run: Runner): void {
     .command("create")
     .argument("<name>", "shown as the one who did what is done with it")
     .option("--role <role>", `what it allows: ${ROLES.join(", ")}`, "deploy")
+    .option(
+      "--project <name>",
+      "limit the token to this project; repeat it for several; default: all projects",
+      (name: string, earlier: readonly string[] | undefined) => [...(earlier ?? []), name],
+    )
     .description("Make a token, and print it. It is not shown again.")
     .action(
-      run(async (context, name: string, options: { readonly role: string }) => {
-        const role = ROLES.find((each) => each === options.role);
-        if (role === undefined)
-          throw new UsageError(`--role is "${options.role}"; it has to be one of ${ROLES.join(", ")}.`);
-        const made = await context.client.createToken({ name, role });
-        context.answer(made, () => made.token);
-      }),
+      run(
+        async (
+          context,
+          name: string,
+          options: { readonly role: string; readonly project?: readonly string[] },
+        ) => {
+          const role = ROLES.find((each) => each === options.role);
+          if (role === undefined)
+            throw new UsageError(`--role is "${options.role}"; it has to be one of ${ROLES.join(", ")}.`);
+          const made = await context.client.createToken({
+            name,
+            role,
+            ...(options.project && { projects: options.project }),
+          });
+          context.answer(made, () => made.token);
+        },
+      ),
     );
   tokens
     .command("list")
-    .description("Tokens with their roles, and when they were last used.")
+    .description("List the tokens with their roles, their last use and their projects.")
     .action(
       run(async (context) => {
         const found = await context.client.tokens();
         const now = Date.now();
-        const rows = found.map(({ id, name, role, usedAt }) => [
+        const rows = found.map(({ id, name, role, usedAt, projects }) => [
           id,
           name,
           role,
           usedAt === undefined ? "never" : formatWhen(usedAt, now),
+          projects?.join(", ") ?? "(all)",
         ]);
         context.answer(found, () =>
-          formatTable(["ID", "NAME", "ROLE", "USED"], rows, context.caller.terminal),
+          formatTable(["ID", "NAME", "ROLE", "USED", "PROJECTS"], rows, context.caller.terminal),
         );
       }),
     );

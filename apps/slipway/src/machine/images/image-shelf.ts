@@ -12,7 +12,7 @@ import {
 
 const FOLDER = "images/";
 /** A push has this time from its first blob to its manifest. */
-const GRACE_MS = 3_600_000;
+export const GRACE_MS = 3_600_000;
 
 /** Where a built image is put: its blobs first, then its manifest. */
 export interface ImageWriter {
@@ -101,17 +101,22 @@ export class ImageShelf implements ImageReader, ImageWriter {
 
   /** Keys of the blobs that these manifests and indexes are made of, with their own. */
   async keysOf(digests: Iterable<string>): Promise<ReadonlySet<string>> {
-    const keys = new Set<string>();
+    return new Set([...(await this.digestsOf(digests))].map(keyOf));
+  }
+
+  /** Digests of the blobs that these manifests and indexes are made of, with their own. */
+  async digestsOf(digests: Iterable<string>): Promise<ReadonlySet<string>> {
+    const all = new Set<string>();
     const manifests = new Set(digests);
     for (const digest of manifests) {
-      keys.add(keyOf(digest));
+      all.add(digest);
       const manifest = await this.manifest(digest);
       for (const part of manifest?.parts ?? []) {
         if (manifest?.config === undefined) manifests.add(part.digest);
-        else keys.add(keyOf(part.digest));
+        else all.add(part.digest);
       }
     }
-    return keys;
+    return all;
   }
 
   /** Deletes what none of the manifests `used` needs. One call at a time. */

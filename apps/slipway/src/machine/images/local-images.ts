@@ -9,6 +9,8 @@ import type { Blobs } from "../../model/interfaces/blobs.ts";
 import type { Built } from "../../model/interfaces/builder.ts";
 import type { Images, ImageSources, Pull, WantedImage } from "../../model/interfaces/images.ts";
 import type { Tree, TreeStore } from "../../model/interfaces/tree-store.ts";
+import type { Scope } from "../../model/scope.ts";
+import { canonicalHost, ImageAccess } from "./image-access.ts";
 import { ImageShelf, type ImageWriter } from "./image-shelf.ts";
 import { inspectImage } from "./inspect-image.ts";
 import { imageNotFound, type ImageReader, type Manifest } from "./manifests.ts";
@@ -37,6 +39,7 @@ export interface LocalImagesOptions {
 export class LocalImages implements Images, ImageSources {
   readonly canRun: boolean;
   readonly shelf: ImageShelf;
+  readonly access: ImageAccess;
   readonly logins: RegistryLogins;
   readonly workDirectory: string;
   /** With this password regions pull from Slipway's own registry, and can do nothing else. Each start makes another. */
@@ -49,6 +52,12 @@ export class LocalImages implements Images, ImageSources {
     this.canRun = options.canRun;
     this.workDirectory = options.workDirectory;
     this.shelf = new ImageShelf(options.blobs, options.now);
+    this.access = new ImageAccess({
+      shelf: this.shelf,
+      usedBy: (project) => imagesInUse(options.database.read, project),
+      registry: options.registry,
+      now: options.now ?? Date.now,
+    });
     this.logins = new RegistryLogins(options.registryAuth, options.environment);
   }
 
@@ -76,6 +85,15 @@ export class LocalImages implements Images, ImageSources {
   async manifestOf(project: string, reference: string): Promise<Manifest | undefined> {
     const digest = DIGEST.test(reference) ? reference : (await this.tagsOf(project)).get(reference);
     return digest !== undefined && (await this.shelf.has(digest)) ? this.shelf.manifest(digest) : undefined;
+  }
+
+  async requireAccess(scope: Scope, image: ImageName): Promise<void> {
+    if (scope === undefined) return;
+    // Regions have a password for this address that reads every project.
+    const isOwn =
+      image.registry !== undefined &&
+      canonicalHost(image.registry) === canonicalHost(await this.#ownHost.promise);
+    await this.access.require(scope, isOwn ? { ...image, registry: undefined } : image);
   }
 
   async adopt(wanted: WantedImage, deployment: string, signal: AbortSignal): Promise<Built> {

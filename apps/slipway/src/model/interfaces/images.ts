@@ -1,3 +1,5 @@
+import type { ImageName } from "../image-name.ts";
+import type { Scope } from "../scope.ts";
 import type { Built } from "./builder.ts";
 
 export interface RegistryCredentials {
@@ -39,6 +41,8 @@ export interface ImageSources {
    * @throws RegistryUnavailableError or another error that is worth another try, and TerminalError for the rest.
    */
   adopt(wanted: WantedImage, deployment: string, signal: AbortSignal): Promise<Built>;
+  /** @throws TerminalError if the image belongs to a project outside the scope. */
+  requireAccess(scope: Scope, image: ImageName): Promise<void>;
   /** Deletes what no deployment needs from Slipway's own registry. */
   collect(): Promise<void>;
 }

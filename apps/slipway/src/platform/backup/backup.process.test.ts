@@ -48,7 +48,9 @@ describe("a backup", { skip: process.platform !== "linux" }, () => {
     await command(original, "env", "set", "SECRET=sesame", "--project", "shop");
     for (const version of [1, 2]) push(original, version);
     await command(original, "domain", "add", "shop.example", "--project", "shop");
-    const token = (await command(original, "tokens", "create", "ci", "--role", "deploy")).trim();
+    const token = (
+      await command(original, "tokens", "create", "ci", "--role", "deploy", "--project", "blog")
+    ).trim();
     const { pid } = await first.visit("/add");
 
     const refused = await attempt("backup", file, "--url", controlOf(original), "--token", token);
@@ -82,6 +84,7 @@ describe("a backup", { skip: process.platform !== "linux" }, () => {
     assert.deepEqual({ secret, kept }, { secret: "sesame", kept: [1, 1, 1] });
     assert.equal((await second.visit("/add", "shop.example")).version, 2);
     assert.equal((await attempt("status", "--url", controlOf(restored), "--token", token)).code, 0);
+    assert.match(await command(restored, "tokens", "list"), /ci +deploy .* blog/);
     await command(restored, "rollback", "shop");
     assert.deepEqual((await second.untilVersion(1)).kept, [2, 2, 2]);
     execFileSync("git", ["--git-dir", join(restored.directory, "git/shop.git"), "fsck"], { stdio: "pipe" });

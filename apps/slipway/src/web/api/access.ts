@@ -1,6 +1,7 @@
 import type { Secrets } from "../../model/interfaces/secrets.ts";
 import { includesRole, type Role } from "../../model/roles.ts";
-import type { Tokens } from "../../operations/tokens.ts";
+import type { Scope } from "../../model/scope.ts";
+import type { Tokens, TokenView } from "../../operations/tokens.ts";
 import { refuseForeignNames, refuseForeignPages, refuseOtherProcess } from "./guard.ts";
 import { ApiError } from "./problem.ts";
 
@@ -19,16 +20,22 @@ export interface AccessOptions {
   readonly needsToken: boolean;
   /** Lets in the commands of this machine, which read it from a file that only its owner can read. */
   readonly localToken?: string;
+  /** Tokens that are limited to projects may deploy only images. */
+  readonly limitsToImages: boolean;
 }
 
 export interface Visitor {
   /** Name of the token, or "local". */
   readonly actor: string;
   readonly role: Role;
+  readonly tokenId?: string;
+  readonly scope: Scope;
+  /** The visitor's code must not run outside a container. */
+  readonly isImagesOnly: boolean;
 }
 
-const LOCAL: Visitor = { actor: "local", role: "admin" };
-const NOBODY: Visitor = { actor: "nobody", role: "read" };
+const LOCAL: Visitor = { actor: "local", role: "admin", scope: undefined, isImagesOnly: false };
+const NOBODY: Visitor = { actor: "nobody", role: "read", scope: [], isImagesOnly: true };
 
 /** Decides who may do what. */
 export class Access {
@@ -76,8 +83,7 @@ export class Access {
     const token = tokenIn(headers.get("authorization") ?? "");
     if (token !== undefined) {
       if (token === this.#options.localToken) return LOCAL;
-      const { name, role } = await this.#known(token);
-      return { actor: name, role };
+      return this.#visitorOf(await this.#known(token));
     }
     refuseForeignPages(headers, this.#options.needsToken ? undefined : port);
     const session = await this.#session(headers.get("cookie") ?? "");
@@ -87,6 +93,11 @@ export class Access {
       hint: 'Send it as "Authorization: Bearer …".',
       headers: { "WWW-Authenticate": "Bearer" },
     });
+  }
+
+  #visitorOf({ id, name, role, projects }: TokenView): Visitor {
+    const isImagesOnly = projects !== undefined && this.#options.limitsToImages;
+    return { actor: name, role, tokenId: id, scope: projects, isImagesOnly };
   }
 
   async #session(cookies: string): Promise<Visitor | undefined> {
@@ -99,7 +110,7 @@ export class Access {
       const text = this.#options.secrets.open(decodeURIComponent(value), SEALED_FOR);
       const { id, until } = JSON.parse(text) as { readonly id: string; readonly until: number };
       const token = until > Date.now() ? await this.#options.tokens.find({ id }) : undefined;
-      return token === undefined ? undefined : { actor: token.name, role: token.role };
+      return token === undefined ? undefined : this.#visitorOf(token);
     } catch {
       return undefined; // Made up, or sealed with another key: as good as none.
     }
@@ -118,10 +129,14 @@ export class Access {
     this.#turn = this.#turn.then(() => new Promise((resolve) => setTimeout(resolve, WRONG_TOKEN_MS)));
     await this.#turn;
     this.#waiting -= 1;
-    const hint =
-      "It may have been removed, or be that of another Slipway. An administrator makes another one: slipway tokens create NAME";
-    throw new ApiError(401, "token_unknown", "This token is not known.", { hint });
+    throw unknownToken();
   }
+}
+
+export function unknownToken(): ApiError {
+  const hint =
+    "It may have been removed, or be that of another Slipway. An administrator makes another one: slipway tokens create NAME";
+  return new ApiError(401, "token_unknown", "This token is not known.", { hint });
 }
 
 /** As a bearer token, or as the password that Git has asked its user for. No foreign page can send either. */

@@ -6,17 +6,19 @@ import { FAILURES } from "../../model/failure-codes.ts";
 import type { Access } from "./access.ts";
 import { allRoutes } from "./api-server.ts";
 import type { Product } from "./product.ts";
+import { ROUTE_SCOPES } from "./route-scope.ts";
 
 it("docs/slipway/api.md lists the routes and the codes of failures", () => {
   const routes = allRoutes({} as Product, {} as Access).map(
-    ({ method, path, role, summary }) => `| \`${method} ${path}\` | ${role} | ${summary} |`,
+    ({ method, path, role, scope, summary }) =>
+      `| \`${method} ${path}\` | ${role} | ${ROUTE_SCOPES[scope]} | ${summary} |`,
   );
   const failures = Object.entries(FAILURES).map(
     ([code, { meaning, hint, isRetryable }]) =>
       `| \`${code}\` | ${meaning} | ${hint} | ${isRetryable ? "yes" : "no"} |`,
   );
   const sections = {
-    routes: ["| route | role | |", "|---|---|---|", ...routes].join("\n"),
+    routes: ["| route | role | limited token | |", "|---|---|---|---|", ...routes].join("\n"),
     failures: ["| code | meaning | what to do | can go well later |", "|---|---|---|---|", ...failures].join(
       "\n",
     ),

@@ -1,22 +1,25 @@
 import { createServer, type Server } from "node:http";
 
-import { getRequestListener } from "@hono/node-server";
+import { getRequestListener, type HttpBindings } from "@hono/node-server";
 import { Hono, type Context } from "hono";
 
 import { DatabaseError } from "../../database/database-error.ts";
 import { listenNear } from "../../machine/listen.ts";
 import type { Role } from "../../model/roles.ts";
-import { Access, type Visitor } from "./access.ts";
+import type { Scope } from "../../model/scope.ts";
+import { Access, unknownToken, type Visitor } from "./access.ts";
 import { commandRoutes } from "./command-routes.ts";
 import { deploymentRoutes } from "./deployment-routes.ts";
 import { eventRoutes } from "./event-routes.ts";
 import { logRoutes } from "./log-routes.ts";
 import { answerOld, OLD_ROUTES } from "./old-routes.ts";
+import { OpenRequests } from "./open-requests.ts";
 import { previewRoutes } from "./preview-routes.ts";
 import { ApiError, problemOf } from "./problem.ts";
 import type { Product } from "./product.ts";
 import { projectRoutes } from "./project-routes.ts";
 import { readInput } from "./read-input.ts";
+import { requireHostAccess, requireRouteScope } from "./route-scope.ts";
 import type { Route } from "./route.ts";
 import { describingRoute, serverRoutes } from "./server-routes.ts";
 import { settingsRoutes } from "./settings-routes.ts";
@@ -28,12 +31,14 @@ const STATUS_NO_CONTENT = 204;
 const REQUEST_MS = 3_600_000;
 const LOOPBACK = "127.0.0.1";
 
+type Exchange = Context<{ Bindings: HttpBindings }>;
+
 export interface ApiOptions {
   readonly product: Product;
   /** Answers what is no route of the API: the pages of the dashboard. Undefined: there is no such page. */
   readonly page?: (request: Request) => Promise<Response | undefined>;
   /** Answers requests of `git push`, below /git/. */
-  readonly git?: (request: Request, actor: string) => Promise<Response>;
+  readonly git?: (request: Request, actor: string, scope: Scope) => Promise<Response>;
   /** Answers requests of `docker push` and of pulls, below /v2/. */
   readonly registry?: (request: Request, admit: (role: Role) => Promise<Visitor>) => Promise<Response>;
   readonly onWarning: (message: string) => void;
@@ -44,6 +49,8 @@ export interface ApiOptions {
   readonly host?: string;
   /** See `AccessOptions`. */
   readonly localToken?: string;
+  /** What tokens that are limited to projects may deploy. Default: all. */
+  readonly limitedTokens?: "all" | "images";
 }
 
 /** Slipway's API over HTTP, with its old routes. */
@@ -51,6 +58,7 @@ export class ApiServer {
   readonly #server: Server;
   readonly #options: ApiOptions;
   readonly #access: Access;
+  readonly #open = new OpenRequests();
   #port = 0;
 
   constructor(options: ApiOptions) {
@@ -60,9 +68,11 @@ export class ApiServer {
       tokens: product.tokens,
       secrets: product.secrets,
       needsToken: host !== undefined,
+      limitsToImages: options.limitedTokens === "images",
       ...(localToken === undefined ? {} : { localToken }),
     });
-    const app = new Hono();
+    product.tokens.onRemoval((id) => this.#open.closeAll(id));
+    const app = new Hono<{ Bindings: HttpBindings }>();
     for (const route of allRoutes(product, this.#access)) {
       const path = route.path.replaceAll(/\{(\w+)\}/g, ":$1");
       app.on(route.method, path, (context) => {
@@ -71,17 +81,19 @@ export class ApiServer {
         return route.role === "none" ? answer() : this.#withDatabase(context.req.raw, answer);
       });
     }
-    for (const { method, path, role } of OLD_ROUTES) {
-      app.on(method, path, ({ req }) =>
-        this.#withDatabase(req.raw, () =>
-          answerOld(options.product, req.raw, this.#access.require(req.raw, this.#port, role)),
-        ),
-      );
+    for (const old of OLD_ROUTES) {
+      app.on(old.method, old.path, (context) => {
+        const { raw } = context.req;
+        const handle = (visitor: Visitor): Promise<object> => old.handle(product, visitor, raw);
+        return this.#withDatabase(raw, () => answerOld(this.#admit(context, old).then(handle)));
+      });
     }
-    app.all("/git/*", ({ req }) => this.#answerGit(req.raw));
+    app.all("/git/*", (context) => this.#answerGit(context));
     const { registry } = options;
     if (registry !== undefined)
-      app.all("/v2/*", ({ req }) => registry(req.raw, (role) => this.#admitToRegistry(req.raw, role)));
+      app.all("/v2/*", (context) =>
+        registry(context.req.raw, (role) => this.#admitToRegistry(context, role)),
+      );
     app.notFound(({ req }) => this.#answerPage(req.raw));
     app.onError((error) => this.#refuse(error));
     const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false });
@@ -117,9 +129,22 @@ export class ApiServer {
     }
   }
 
-  async #answer(route: Route, { req }: Context): Promise<Response> {
+  /** Every request with a token passes here. */
+  async #admit({ req, env }: Exchange, { role, scope }: Pick<Route, "role" | "scope">): Promise<Visitor> {
+    const visitor = await this.#access.require(req.raw, this.#port, role);
+    const { tokenId } = visitor;
+    const params: Readonly<Record<string, string>> = req.param();
+    // A token that removes itself still gets the response.
+    if (tokenId !== undefined && tokenId !== params["token"] && !this.#open.add(tokenId, env.outgoing))
+      throw unknownToken();
+    await requireRouteScope(this.#options.product, visitor, scope, params);
+    return visitor;
+  }
+
+  async #answer(route: Route, context: Exchange): Promise<Response> {
+    const { req } = context;
     const { headers, signal, body } = req.raw;
-    const visitor = await this.#access.require(req.raw, this.#port, route.role);
+    const visitor = await this.#admit(context, route);
     const input = await readInput(route, req.raw);
     const result = await route.handle({
       ...input,
@@ -136,22 +161,28 @@ export class ApiServer {
   }
 
   /** Regions do not come here: they pull without the database. */
-  async #admitToRegistry(request: Request, role: Role): Promise<Visitor> {
+  async #admitToRegistry(context: Exchange, role: Role): Promise<Visitor> {
     await this.#options.product.presence.require().catch((error: DatabaseError) => {
       throw new ApiError(503, error.code, error.reason);
     });
-    return this.#access.require(request, this.#port, role);
+    return this.#admit(context, { role, scope: "body" });
   }
 
   /** Git asks its user for name and password when it is told to, and sends the token as the password then. */
-  async #answerGit(request: Request): Promise<Response> {
+  async #answerGit(context: Exchange): Promise<Response> {
     try {
       await this.#options.product.presence.require();
-      const { actor } = await this.#access.require(request, this.#port, "deploy");
-      return (await this.#options.git?.(request, actor)) ?? new Response(null, { status: 404 });
+      const visitor = await this.#admit(context, { role: "deploy", scope: "body" });
+      requireHostAccess(visitor);
+      return (
+        (await this.#options.git?.(context.req.raw, visitor.actor, visitor.scope)) ??
+        new Response(null, { status: 404 })
+      );
     } catch (error) {
       // Git shows its user a plain text.
       if (error instanceof DatabaseError) return new Response(`${error.reason}\n`, { status: 503 });
+      if (error instanceof ApiError && error.code === "images_only")
+        return new Response(`${error.message} ${error.hint}\n`, { status: 403 });
       if (!(error instanceof ApiError) || error.status !== 401) throw error;
       const headers = { "WWW-Authenticate": 'Basic realm="Slipway"' };
       return new Response(`${error.message}\n`, { status: 401, headers });

@@ -305,7 +305,11 @@ export class SlipwayClient {
   }
 
   /** The token's text is in this answer, and never shown again. */
-  createToken(body: { readonly name: string; readonly role: Role }): Promise<NewToken> {
+  createToken(body: {
+    readonly name: string;
+    readonly role: Role;
+    readonly projects?: readonly string[];
+  }): Promise<NewToken> {
     return this.#ask("POST", "/v1/tokens", { body });
   }
 
@@ -314,7 +318,7 @@ export class SlipwayClient {
   }
 
   /** Who is asking. Fails with status 401 where a token is needed. */
-  whoAmI(): Promise<{ readonly actor: string; readonly role: Role }> {
+  whoAmI(): Promise<{ readonly actor: string; readonly role: Role; readonly projects?: readonly string[] }> {
     return this.#ask("GET", "/v1/session");
   }
 

@@ -3,6 +3,7 @@ import { z } from "zod";
 import type { BegunCommand, CommandEnd } from "../../operations/commands.ts";
 import { eventStream, type StreamedEvent } from "./event-stream.ts";
 import type { Product } from "./product.ts";
+import { requireHostAccess } from "./route-scope.ts";
 import { route, type Route } from "./route.ts";
 
 /** Linux takes 128 kB as one argument of the shell that starts it, and quoting can make four bytes of one. */
@@ -33,13 +34,17 @@ export function commandRoutes({ views, commands }: Product): readonly Route[] {
         "Runs a command beside what is live, until it ends or the connection does. Server-sent events have the `kind` `begun` " +
         "(`id`, `deployment`), `stdout` and `stderr` (`data` in Base64), and `ended` (`code`, `isCutOff`).",
       role: "deploy",
+      scope: "project",
       body: z.strictObject({
         command,
         hasInput: z.boolean().default(false).describe("Its standard input stays open. Default: false."),
       }),
-      handle: async ({ params, body, actor, signal }) => {
-        const { environmentId } = await views.place(params.project, params.environment);
-        const begun = await commands.begin(environmentId, body.command, actor);
+      handle: async (request) => {
+        const { params, body, actor, scope, signal } = request;
+        const { environmentId } = await views.within(scope).place(params.project, params.environment);
+        const begun = await commands.begin(environmentId, body.command, actor, () =>
+          requireHostAccess(request),
+        );
         if (signal.aborted) begun.abandon();
         else signal.addEventListener("abort", () => begun.abandon(), { once: true });
         if (!body.hasInput)
@@ -56,6 +61,7 @@ export function commandRoutes({ views, commands }: Product): readonly Route[] {
       summary:
         "Writes to the standard input of a command of yours. Unless it answers `isTaken`, send the same again.",
       role: "deploy",
+      scope: "command",
       body: z.strictObject({
         data: z.base64().default(""),
         isLast: z.boolean().default(false).describe("Ends the input. Default: false."),
@@ -69,6 +75,7 @@ export function commandRoutes({ views, commands }: Product): readonly Route[] {
       path: "/v1/commands/{command}",
       summary: "Asks a command of yours to end. Its events go on until it has.",
       role: "deploy",
+      scope: "command",
       handle: ({ params, actor }) => Promise.resolve(commands.stop(params.command, actor)),
     }),
   ];

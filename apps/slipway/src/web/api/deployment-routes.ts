@@ -3,13 +3,15 @@ import { z } from "zod";
 import { parseSettings } from "../../model/app-settings.ts";
 import { imageText, readImageName } from "../../model/image-name.ts";
 import { includesRole } from "../../model/roles.ts";
+import type { Scope } from "../../model/scope.ts";
 import { RefusedError } from "../../operations/core.ts";
 import type { BegunDeployment, NewDeployment } from "../../operations/deployments.ts";
 import type { DeploymentDetail } from "../../operations/views.ts";
 import { count, limit, name, reason, statuses } from "./fields.ts";
 import { ApiError } from "./problem.ts";
 import type { Product } from "./product.ts";
-import { route, type Route } from "./route.ts";
+import { requireHostAccess, requireUnlimited } from "./route-scope.ts";
+import { route, type ApiRequest, type Route } from "./route.ts";
 
 const place = {
   project: name.exactOptional().describe("Default: what the application calls itself."),
@@ -48,16 +50,20 @@ export function deploymentRoutes(product: Product): readonly Route[] {
   return [...beginRoutes(product), ...actionRoutes(product)];
 }
 
-async function detailOf({ views }: Product, id: string): Promise<DeploymentDetail> {
-  const detail = await views.deployment(id);
+async function detailOf({ views }: Product, id: string, scope: Scope): Promise<DeploymentDetail> {
+  const detail = await views.within(scope).deployment(id);
   if (detail === undefined) throw new RefusedError("not_found", `There is no deployment ${id}.`);
   return detail;
 }
 
 /** Answers as soon as it is recorded. Its failure is in its status. */
-async function answerBegun(product: Product, deployment: BegunDeployment): Promise<DeploymentDetail> {
+async function answerBegun(
+  product: Product,
+  scope: Scope,
+  deployment: BegunDeployment,
+): Promise<DeploymentDetail> {
   if (!deployment.isOld) product.deployments.resume(deployment.id).catch(() => undefined);
-  return detailOf(product, deployment.id);
+  return detailOf(product, deployment.id, scope);
 }
 
 /** `ownHost`: where the caller reaches Slipway, and so its registry. */
@@ -83,14 +89,40 @@ function keyIn(headers: Headers): { readonly clientKey?: string } {
   return clientKey === null ? {} : { clientKey };
 }
 
+async function deploy(
+  product: Product,
+  request: ApiRequest<unknown, unknown, z.output<typeof newDeployment>>,
+): Promise<DeploymentDetail> {
+  const { deployments, uploads } = product;
+  const { body, actor, role, scope, headers, origin } = request;
+  const by = { ...keyIn(headers), actor, scope, trigger: "api" };
+  if ("image" in body) {
+    const { image, settings, ...wanted } = body;
+    const from = imageSource(image, settings, new URL(origin).host);
+    return answerBegun(product, scope, await deployments.create({ ...wanted, ...by, ...from }));
+  }
+  requireHostAccess(request);
+  if ("upload" in body) {
+    const { upload, folder, ...wanted } = body;
+    await uploads.require(upload, request);
+    const source = { kind: "upload", upload, ...(folder === undefined ? {} : { folder }) } as const;
+    return answerBegun(product, scope, await deployments.create({ ...wanted, ...by, source }));
+  }
+  // Everything that Slipway can read could be published like this.
+  if (!includesRole(role, "admin")) throw new ApiError(403, "role_missing", NOT_YOUR_FOLDERS);
+  requireUnlimited(request, "Deploying a folder of Slipway's own machine can expose any project");
+  return answerBegun(product, scope, await product.deploy({ ...body, ...by }));
+}
+
 function beginRoutes(product: Product): readonly Route[] {
-  const { views, deployments, uploads } = product;
+  const { views, deployments } = product;
   return [
     route({
       method: "GET",
       path: "/v1/deployments",
       summary: "Deployments, newest first.",
       role: "read",
+      scope: "list",
       query: z.strictObject({
         project: name.exactOptional(),
         environment: name.exactOptional(),
@@ -98,50 +130,40 @@ function beginRoutes(product: Product): readonly Route[] {
         before: count.exactOptional().describe("For the next page: `createdAt` of the last one."),
         limit: limit.exactOptional(),
       }),
-      handle: async ({ query }) => ({ deployments: await views.deployments(query) }),
+      handle: async ({ query, scope }) => ({ deployments: await views.within(scope).deployments(query) }),
     }),
     route({
       method: "POST",
       path: "/v1/deployments",
       summary: "Deploys an application. The answer comes at once; `GET /v1/events` tells how it goes on.",
       role: "deploy",
+      scope: "body",
       body: newDeployment,
       status: 202,
-      handle: async ({ body, actor, role, headers, origin }) => {
-        const by = { ...keyIn(headers), actor, trigger: "api" };
-        if ("image" in body) {
-          const { image, settings, ...wanted } = body;
-          const from = imageSource(image, settings, new URL(origin).host);
-          return answerBegun(product, await deployments.create({ ...wanted, ...by, ...from }));
-        }
-        if ("upload" in body) {
-          const { upload, folder, ...wanted } = body;
-          await uploads.require(upload);
-          const source = { kind: "upload", upload, ...(folder === undefined ? {} : { folder }) } as const;
-          return answerBegun(product, await deployments.create({ ...wanted, ...by, source }));
-        }
-        // Everything that Slipway can read could be published like this.
-        if (!includesRole(role, "admin")) throw new ApiError(403, "role_missing", NOT_YOUR_FOLDERS);
-        return answerBegun(product, await product.deploy({ ...body, ...by }));
-      },
+      handle: (request) => deploy(product, request),
     }),
     route({
       method: "GET",
       path: "/v1/deployments/{deployment}",
       summary: "A deployment with its steps, its instances, and what can be done with it.",
       role: "read",
-      handle: ({ params }) => detailOf(product, params.deployment),
+      scope: "deployment",
+      handle: ({ params, scope }) => detailOf(product, params.deployment, scope),
     }),
     route({
       method: "POST",
       path: "/v1/deployments/{deployment}/redeploy",
       summary: "Deploys its source once more, with today's variables.",
       role: "deploy",
+      scope: "deployment",
       body: z.strictObject({ environment: name.exactOptional().describe("Default: the same one.") }),
       status: 202,
-      handle: async ({ params, body, actor, headers }) => {
-        const options = { ...body, ...keyIn(headers) };
-        return answerBegun(product, await deployments.redeploy(params.deployment, actor, options));
+      handle: async (request) => {
+        const { params, body, actor, scope, headers } = request;
+        const { source } = await detailOf(product, params.deployment, scope);
+        if (source.kind !== "image") requireHostAccess(request);
+        const options = { ...body, ...keyIn(headers), scope };
+        return answerBegun(product, scope, await deployments.redeploy(params.deployment, actor, options));
       },
     }),
   ];
@@ -154,6 +176,7 @@ function actionRoutes({ deployments, environments }: Product): readonly Route[] 
       path: "/v1/deployments/{deployment}/cancel",
       summary: "Cancels a deployment in flight, or the rollback, promotion or restart that is starting it.",
       role: "deploy",
+      scope: "deployment",
       handle: ({ params, actor }) => deployments.cancel(params.deployment, actor),
     }),
     route({
@@ -162,6 +185,7 @@ function actionRoutes({ deployments, environments }: Product): readonly Route[] 
       summary:
         "Leads the visitors of its environment to a deployment. If it has stopped, it is started first.",
       role: "deploy",
+      scope: "deployment",
       body: intent,
       handle: ({ params, body, actor }) => environments.promote(params.deployment, { ...body, actor }),
     }),
@@ -170,6 +194,7 @@ function actionRoutes({ deployments, environments }: Product): readonly Route[] 
       path: "/v1/deployments/{deployment}/stop",
       summary: "Stops a deployment. It can be started again.",
       role: "deploy",
+      scope: "deployment",
       handle: ({ params, actor }) => environments.stopDeployment(params.deployment, actor),
     }),
     route({
@@ -177,6 +202,7 @@ function actionRoutes({ deployments, environments }: Product): readonly Route[] 
       path: "/v1/deployments/{deployment}/wake",
       summary: "Starts a live deployment again that has stopped.",
       role: "deploy",
+      scope: "deployment",
       handle: ({ params, actor }) => environments.wakeDeployment(params.deployment, { actor }),
     }),
   ];

@@ -1,5 +1,6 @@
 import { z } from "zod";
 
+import type { Scope } from "../../model/scope.ts";
 import { eventStream, type StreamedEvent } from "./event-stream.ts";
 import { count } from "./fields.ts";
 import type { Product } from "./product.ts";
@@ -8,8 +9,8 @@ import { route, type Route } from "./route.ts";
 /** What happens, as it happens. */
 export function eventRoutes({ events, presence }: Product): readonly Route[] {
   /** Ends when the database is away. So its reader connects again, and is told why nothing happens. */
-  async function* follow(after: number, signal: AbortSignal): AsyncGenerator<StreamedEvent> {
-    const all = events.follow(after, signal);
+  async function* follow(after: number, signal: AbortSignal, scope: Scope): AsyncGenerator<StreamedEvent> {
+    const all = events.follow(after, signal, scope);
     for (;;) {
       const next = await presence.ifThere(all.next());
       if (next?.done !== false) break;
@@ -23,13 +24,14 @@ export function eventRoutes({ events, presence }: Product): readonly Route[] {
       path: "/v1/events",
       summary: "Server-sent events: every change of what there is. They go on after `Last-Event-ID`.",
       role: "read",
+      scope: "list",
       query: z.strictObject({
         after: count.exactOptional().describe("The last event that you know. Default: only what is to come."),
       }),
-      handle: async ({ query, headers }) => {
+      handle: async ({ query, headers, scope }) => {
         const known = Number.parseInt(headers.get("last-event-id") ?? "", 10);
         const after = Number.isNaN(known) ? (query.after ?? (await events.latest())) : known;
-        return eventStream((signal) => follow(after, signal), { firstId: String(after) });
+        return eventStream((signal) => follow(after, signal, scope), { firstId: String(after) });
       },
     }),
   ];

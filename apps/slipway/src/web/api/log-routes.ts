@@ -19,6 +19,7 @@ export function logRoutes({ views, logs }: Product): readonly Route[] {
       summary:
         "What its build or its instances have printed. With `follow`, server-sent events go on from there.",
       role: "read",
+      scope: "deployment",
       query: z.strictObject({
         source: z
           .string()

@@ -5,6 +5,7 @@ import { z } from "zod";
 import type { Activation } from "../../database/activate.ts";
 import { UNDER_WAY } from "../../model/deployment-status.ts";
 import { describeFailure } from "../../model/failure.ts";
+import { RefusedError } from "../../operations/core.ts";
 import type { DeploymentView, EnvironmentView, ProjectView } from "../../operations/views.ts";
 import type { Visitor } from "./access.ts";
 import { ApiError } from "./problem.ts";
@@ -12,46 +13,33 @@ import type { Product } from "./product.ts";
 import { check, readJson } from "./read-input.ts";
 
 const INDENT = 2;
+const STATUS_FORBIDDEN = 403;
 const STATUS_FAILED = 422;
 
 const deployBody = z.object({ directory: z.string().optional() });
 const rollBackBody = z.object({ app: z.string().optional() });
 
 export const OLD_ROUTES = [
-  { method: "GET", path: "/status", role: "read" },
-  { method: "POST", path: "/deploy", role: "admin" },
-  { method: "POST", path: "/rollback", role: "deploy" },
+  { method: "GET", path: "/status", role: "read", scope: "list", handle: statusOf },
+  { method: "POST", path: "/deploy", role: "admin", scope: "server", handle: deploy },
+  { method: "POST", path: "/rollback", role: "deploy", scope: "body", handle: rollBack },
 ] as const;
 
-export async function answerOld(
-  product: Product,
-  request: Request,
-  visitor: Promise<Visitor>,
-): Promise<Response> {
+/** The response for the result of an old route, or for its failure. */
+export async function answerOld(result: Promise<object>): Promise<Response> {
   try {
-    const { actor } = await visitor;
-    return json(200, await resultOf(product, request, actor));
+    return json(200, await result);
   } catch (error) {
-    const status = error instanceof ApiError ? error.status : STATUS_FAILED;
+    const isDenied = error instanceof RefusedError && error.code === "project_denied";
+    const status = error instanceof ApiError ? error.status : isDenied ? STATUS_FORBIDDEN : STATUS_FAILED;
     const { message, lines } = describeFailure(error);
     return json(status, { error: message, ...(lines.length > 0 ? { lastLines: lines } : {}) });
   }
 }
 
-async function resultOf(product: Product, request: Request, actor: string): Promise<unknown> {
-  switch (new URL(request.url).pathname) {
-    case "/status":
-      return statusOf(product);
-    case "/deploy":
-      return deploy(product, check(deployBody, await readJson(request)).directory, actor);
-    default:
-      return rollBack(product, check(rollBackBody, await readJson(request)).app, actor);
-  }
-}
-
-async function statusOf(product: Product): Promise<object> {
-  const projects = await product.views.projects();
-  const deployments = await product.views.deployments();
+async function statusOf(product: Product, { scope }: Visitor): Promise<object> {
+  const projects = await product.views.within(scope).projects();
+  const deployments = await product.views.within(scope).deployments();
   const apps = projects.flatMap((project) =>
     project.environments.map((environment) => appStatus(product, project, environment)),
   );
@@ -63,7 +51,8 @@ async function statusOf(product: Product): Promise<object> {
 }
 
 /** Answers when it is live, or has failed. */
-async function deploy(product: Product, directory: string | undefined, actor: string): Promise<object> {
+async function deploy(product: Product, { actor }: Visitor, request: Request): Promise<object> {
+  const { directory } = check(deployBody, await readJson(request));
   if (directory === undefined) throw new ApiError(400, "invalid", 'Which one? {"directory": "/path/to/app"}');
   const deployment = await product.deploy({ directory, trigger: "command", actor });
   const { ended } = await product.deployments.resume(deployment.id);
@@ -72,8 +61,9 @@ async function deploy(product: Product, directory: string | undefined, actor: st
   return { ...result, app, number, url: product.urlOf(result.host) };
 }
 
-async function rollBack(product: Product, app: string | undefined, actor: string): Promise<object> {
-  const { environmentId, host } = await product.views.place(app);
+async function rollBack(product: Product, { actor, scope }: Visitor, request: Request): Promise<object> {
+  const { app } = check(rollBackBody, await readJson(request));
+  const { environmentId, host } = await product.views.within(scope).place(app);
   const activation = await product.environments.rollBack(environmentId, { actor });
   return { host, url: product.urlOf(host), ...outcomeOf(activation) };
 }

@@ -1,5 +1,6 @@
 import { z } from "zod";
 
+import { ROUTE_SCOPES } from "./route-scope.ts";
 import type { Route } from "./route.ts";
 
 const PROBLEM = {
@@ -34,7 +35,7 @@ export function openApiOf(routes: readonly Route[]): object {
   };
 }
 
-function operationOf({ method, path, summary, role, query, body, status = 200 }: Route): object {
+function operationOf({ method, path, summary, role, scope, query, body, status = 200 }: Route): object {
   const inPath = [...path.matchAll(/\{(\w+)\}/g)].map(([, name = ""]) => ({
     name,
     in: "path",
@@ -48,7 +49,7 @@ function operationOf({ method, path, summary, role, query, body, status = 200 }:
   return {
     operationId: `${method.toLowerCase()}${path.replaceAll(/\W+(\w)?/g, (_, first = "") => String(first).toUpperCase())}`,
     summary,
-    description: `Needs the role "${role}".`,
+    description: `Needs the role "${role}". With a token that is limited to projects: ${ROUTE_SCOPES[scope]}.`,
     security: [{}, { token: [] }],
     parameters: [...inPath, ...(query === undefined ? [] : inQuery(query))],
     ...(body === undefined ? {} : { requestBody: { content } }),

@@ -9,9 +9,10 @@ export function previewRoutes({ views, environments }: Product): readonly Route[
       path: "/v1/projects/{project}/environments/{environment}",
       summary: "Ends a preview, and deletes everything of it.",
       role: "deploy",
+      scope: "project",
       status: 202,
-      handle: async ({ params: { project, environment }, actor }) => {
-        const { environmentId } = await views.place(project, environment);
+      handle: async ({ params: { project, environment }, actor, scope }) => {
+        const { environmentId } = await views.within(scope).place(project, environment);
         await environments.removePreview(environmentId, actor);
       },
     }),

@@ -64,6 +64,7 @@ const REFUSALS: Readonly<Record<RefusedError["code"], number>> = {
   invalid: 400,
   conflict: 409,
   name_taken: 409,
+  project_denied: 403,
 };
 
 const WITHOUT_DATABASE =

@@ -1,5 +1,7 @@
 import { z } from "zod";
 
+import type { Scope } from "../../model/scope.ts";
+import type { PlaceName } from "./client.ts";
 import { duration, name, reason } from "./fields.ts";
 import type { Product } from "./product.ts";
 import { route, type Route } from "./route.ts";
@@ -15,21 +17,23 @@ const rollBackBody = z.strictObject({
 
 /** Routes of projects and their environments. */
 export function projectRoutes({ views, environments, deletions }: Product): readonly Route[] {
-  const idOf = async (place: { readonly project: string; readonly environment: string }): Promise<string> =>
-    (await views.place(place.project, place.environment)).environmentId;
+  const idOf = async ({ project, environment }: Required<PlaceName>, scope: Scope): Promise<string> =>
+    (await views.within(scope).place(project, environment)).environmentId;
   return [
     route({
       method: "GET",
       path: "/v1/projects",
       summary: "All projects with their environments, and what is live in them.",
       role: "read",
-      handle: async () => ({ projects: await views.projects() }),
+      scope: "list",
+      handle: async ({ scope }) => ({ projects: await views.within(scope).projects() }),
     }),
     route({
       method: "DELETE",
       path: "/v1/projects/{project}",
       summary: "Takes a project off the net at once, and deletes it later. Until then it can be restored.",
       role: "admin",
+      scope: "project",
       query: z.strictObject({
         after: duration.exactOptional().describe('Time in which it can be restored. Default: "72h".'),
         reason: reason.exactOptional(),
@@ -43,6 +47,7 @@ export function projectRoutes({ views, environments, deletions }: Product): read
       path: "/v1/projects/{project}/restore",
       summary: "Takes the deletion of a project back. What was live is live again soon.",
       role: "admin",
+      scope: "project",
       handle: ({ params, actor }) => deletions.restore(params.project, actor),
     }),
     route({
@@ -50,37 +55,45 @@ export function projectRoutes({ views, environments, deletions }: Product): read
       path: "/v1/projects/{project}/environments/{environment}/rollback",
       summary: "Leads visitors back to an earlier deployment.",
       role: "deploy",
+      scope: "project",
       body: rollBackBody,
-      handle: async ({ params, body, actor }) =>
-        environments.rollBack(await idOf(params), { ...body, actor }),
+      handle: async ({ params, body, actor, scope }) => {
+        const environmentId = await idOf(params, scope);
+        if (body.to !== undefined) await views.within(scope).requireDeployment(body.to);
+        return environments.rollBack(environmentId, { ...body, actor });
+      },
     }),
     route({
       method: "POST",
       path: "/v1/projects/{project}/environments/{environment}/stop",
       summary: "Stops what is live. Visitors are told so.",
       role: "deploy",
-      handle: async ({ params, actor }) => environments.stop(await idOf(params), actor),
+      scope: "project",
+      handle: async ({ params, actor, scope }) => environments.stop(await idOf(params, scope), actor),
     }),
     route({
       method: "POST",
       path: "/v1/projects/{project}/environments/{environment}/wake",
       summary: "Starts again what is live.",
       role: "deploy",
-      handle: async ({ params, actor }) => environments.wake(await idOf(params), { actor }),
+      scope: "project",
+      handle: async ({ params, actor, scope }) => environments.wake(await idOf(params, scope), { actor }),
     }),
     route({
       method: "POST",
       path: "/v1/projects/{project}/environments/{environment}/unpin",
       summary: "Ends the hold after a roll back, so that deployments that had begun before it go live again.",
       role: "deploy",
-      handle: async ({ params, actor }) => environments.unpin(await idOf(params), actor),
+      scope: "project",
+      handle: async ({ params, actor, scope }) => environments.unpin(await idOf(params, scope), actor),
     }),
     route({
       method: "GET",
       path: "/v1/projects/{project}/environments/{environment}/history",
       summary: "What was live, newest first.",
       role: "read",
-      handle: async ({ params }) => ({ history: await views.history(await idOf(params)) }),
+      scope: "project",
+      handle: async ({ params, scope }) => ({ history: await views.history(await idOf(params, scope)) }),
     }),
   ];
 }

@@ -2,6 +2,7 @@ import type { z } from "zod";
 
 import type { Role } from "../../model/roles.ts";
 import type { Visitor } from "./access.ts";
+import type { RouteScope } from "./route-scope.ts";
 
 type NoFields = Readonly<Record<never, never>>;
 
@@ -11,13 +12,10 @@ export type PathParameters<Path extends string> = Path extends `${string}{${infe
   : NoFields;
 
 /** A request that has been checked. */
-export interface ApiRequest<Parameters, Query, Body> {
+export interface ApiRequest<Parameters, Query, Body> extends Visitor {
   readonly params: Parameters;
   readonly query: Query;
   readonly body: Body;
-  /** Who asks: the name of the token, or "local". */
-  readonly actor: string;
-  readonly role: Visitor["role"];
   readonly headers: Headers;
   /** Aborts when the client has gone. */
   readonly signal: AbortSignal;
@@ -35,6 +33,8 @@ export interface Route {
   readonly summary: string;
   /** What the caller's token has to allow. "none": it needs no token. */
   readonly role: Role | "none";
+  /** What a token that is limited to projects may do here. */
+  readonly scope: RouteScope;
   readonly query?: z.ZodObject;
   /** "bytes": the route reads them itself. */
   readonly body?: z.ZodType | "bytes";

@@ -13,13 +13,15 @@ export function serverRoutes(product: Product): readonly Route[] {
       path: "/v1/machine",
       summary: "Where visitors arrive, what runs in each region, and how much room is left.",
       role: "read",
-      handle: () => product.machine(),
+      scope: "list",
+      handle: ({ scope }) => product.machine(scope),
     }),
     route({
       method: "POST",
       path: "/v1/backups",
       summary: "Makes a backup, and answers with it: a tar that holds all secrets.",
       role: "admin",
+      scope: "server",
       handle: async ({ actor, signal }) => {
         const { bytes, contents } = await product.backups.make(actor, signal);
         const headers = {
@@ -35,11 +37,12 @@ export function serverRoutes(product: Product): readonly Route[] {
       path: "/v1/audit",
       summary: "What people did, newest first.",
       role: "admin",
+      scope: "list",
       query: z.strictObject({
         before: count.exactOptional().describe("For the next page: `at` of the last one."),
         limit: limit.exactOptional(),
       }),
-      handle: async ({ query }) => ({ audit: await product.deeds(query) }),
+      handle: async ({ query, scope }) => ({ audit: await product.deeds({ ...query, scope }) }),
     }),
   ];
 }
@@ -51,6 +54,7 @@ export function describingRoute(others: readonly Route[]): Route {
     path: "/v1/openapi.json",
     summary: "This API, as an OpenAPI document.",
     role: "read",
+    scope: "none",
     handle: () => Promise.resolve(openApiOf([...others, own])),
   });
   return own;

@@ -7,6 +7,20 @@ import type { Product } from "./product.ts";
 import { route, type Route } from "./route.ts";
 
 const STATUS_NO_CONTENT = 204;
+const PROJECTS_MAX = 100;
+
+const newToken = z.strictObject({
+  name,
+  role: z.enum(ROLES),
+  projects: z
+    .array(name)
+    .min(1)
+    .max(PROJECTS_MAX)
+    .exactOptional()
+    .describe(
+      "Limits the token to the projects with these names. They need not exist yet. Default: no limit.",
+    ),
+});
 
 /** Routes of tokens, and of browsers that are signed in with one. */
 export function tokenRoutes({ tokens }: Product, access: Access): readonly Route[] {
@@ -14,8 +28,9 @@ export function tokenRoutes({ tokens }: Product, access: Access): readonly Route
     route({
       method: "GET",
       path: "/v1/tokens",
-      summary: "The tokens with their roles, and when each was last used.",
+      summary: "Lists the tokens with their roles, their projects and the time of their last use.",
       role: "admin",
+      scope: "server",
       handle: async () => ({ tokens: await tokens.list() }),
     }),
     route({
@@ -23,29 +38,33 @@ export function tokenRoutes({ tokens }: Product, access: Access): readonly Route
       path: "/v1/tokens",
       summary: "Makes a token. Its text is shown this once.",
       role: "admin",
+      scope: "server",
       status: 201,
-      body: z.strictObject({ name, role: z.enum(ROLES) }),
-      handle: ({ body, actor }) => tokens.create(body.name, body.role, actor),
+      body: newToken,
+      handle: ({ body, actor }) => tokens.create(body.name, body.role, actor, body.projects),
     }),
     route({
       method: "DELETE",
       path: "/v1/tokens/{token}",
-      summary: "Removes a token, by its id. Nobody gets in with it any more.",
+      summary: "Removes a token by its id, and closes its open requests.",
       role: "admin",
+      scope: "server",
       handle: ({ params, actor }) => tokens.remove(params.token, actor),
     }),
     route({
       method: "GET",
       path: "/v1/session",
-      summary: "Who is asking, and with which role.",
+      summary: "Returns the caller's name and role, and its `projects` if it is limited.",
       role: "read",
-      handle: ({ actor, role }) => Promise.resolve({ actor, role }),
+      scope: "none",
+      handle: ({ actor, role, scope }) => Promise.resolve({ actor, role, ...(scope && { projects: scope }) }),
     }),
     route({
       method: "POST",
       path: "/v1/session",
       summary: "Signs a browser in with a token, by a cookie.",
       role: "none",
+      scope: "none",
       status: 204,
       body: z.strictObject({ token: z.string() }),
       handle: async ({ body, headers }) => {
@@ -58,6 +77,7 @@ export function tokenRoutes({ tokens }: Product, access: Access): readonly Route
       path: "/v1/session",
       summary: "Signs the browser out.",
       role: "none",
+      scope: "none",
       status: 204,
       handle: () => Promise.resolve(withCookie(access.signOut())),
     }),

@@ -2,6 +2,7 @@ import { z } from "zod";
 
 import { ApiError } from "./problem.ts";
 import type { Product } from "./product.ts";
+import { requireHostAccess } from "./route-scope.ts";
 import { route, type Route } from "./route.ts";
 
 const newUpload = z.strictObject({
@@ -33,15 +34,20 @@ export function uploadRoutes(product: Product): readonly Route[] {
       path: "/v1/uploads",
       summary: "Announces a packed source. The answer has the address to which it is sent.",
       role: "deploy",
+      scope: "none",
       body: newUpload,
       status: 201,
-      handle: ({ body, origin }) => uploads.create(body, origin),
+      handle: (request) => {
+        requireHostAccess(request);
+        return uploads.create(request.body, request.origin, request);
+      },
     }),
     route({
       method: "PUT",
       path: "/v1/uploads/{upload}",
       summary: "Takes a packed source, at the address that was given for it.",
       role: "none",
+      scope: "none",
       query: z.strictObject({ pass: z.string() }),
       body: "bytes",
       handle: async ({ params, query, bytes }) => {
@@ -55,6 +61,7 @@ export function uploadRoutes(product: Product): readonly Route[] {
       path: "/v1/uploads/{upload}/address",
       summary: "Gives another address for an upload, if a bucket no longer takes the first.",
       role: "deploy",
+      scope: "upload",
       handle: ({ params, origin }) => uploads.renew(params.upload, origin),
     }),
     route({
@@ -62,6 +69,7 @@ export function uploadRoutes(product: Product): readonly Route[] {
       path: "/v1/uploads/{upload}/complete",
       summary: "Says that a source has been sent to a bucket, so that Slipway looks for it at once.",
       role: "deploy",
+      scope: "upload",
       handle: async ({ params }) => {
         await uploads.require(params.upload);
         look(params.upload);
@@ -73,6 +81,7 @@ export function uploadRoutes(product: Product): readonly Route[] {
       summary:
         "Takes the events of a bucket. Slipway looks for the uploads that they name, and believes nothing else.",
       role: "read",
+      scope: "server",
       body: storeEvent,
       handle: ({ body }) => {
         for (const { eventName, s3 } of body.Records ?? []) {

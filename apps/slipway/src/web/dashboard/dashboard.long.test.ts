@@ -196,12 +196,14 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.getByText("There are none.").waitFor();
     await page.getByLabel("Who or what it is for").fill("ci");
     await page.getByLabel("It may").selectOption("read");
+    await page.getByLabel("Limit to projects").fill("shop, blog");
     await page.getByRole("button", { name: "Make it" }).click();
     const made = page.getByRole("region", { name: "Token of ci" });
     const token = await made.getByLabel("Token", { exact: true }).innerText();
     const client = new SlipwayClient({ url: rig.url, token });
-    assert.deepEqual(await client.whoAmI(), { actor: "ci", role: "read" });
+    assert.deepEqual(await client.whoAmI(), { actor: "ci", role: "read", projects: ["blog", "shop"] });
     await page.reload();
+    await page.getByText("read, limited to blog, shop").waitFor();
     await page.getByRole("button", { name: "Revoke ci" }).click();
     assert.ok(!(await page.content()).includes(token));
     await page.getByRole("button", { name: "Revoke it" }).click();

@@ -6,6 +6,7 @@ import { reasonOf } from "@holdfast/protocol";
 import { PackError } from "../../machine/repositories.ts";
 import { NoGitError } from "../../machine/run-git.ts";
 import { hostLabel } from "../../model/host-label.ts";
+import { outsideScope, type Scope } from "../../model/scope.ts";
 import { banded, Band, FLUSH, packet } from "./packets.ts";
 import { readRequest, writeRefs, writeReport, type PushRequest, type Ref } from "./push-protocol.ts";
 
@@ -28,6 +29,7 @@ export interface PushTarget {
 export interface Pushed extends PushRequest {
   readonly project: string;
   readonly actor: string;
+  readonly scope: Scope;
   /** Tells whoever pushes how it goes on. */
   readonly say: (text: string) => void;
 }
@@ -46,10 +48,13 @@ export class GitServer {
   }
 
   /** Answers requests below /git/. The caller has checked who it is. */
-  async answer(request: Request, actor: string): Promise<Response> {
+  async answer(request: Request, actor: string, scope: Scope): Promise<Response> {
     if (isFromPage(request)) return new Response("This address is not for web pages.\n", { status: 403 });
     const { pathname, searchParams } = new URL(request.url);
     const [, project = "", action = ""] = /^\/git\/([^/]+?)(?:\.git)?\/(.+)$/.exec(pathname) ?? [];
+    // Git shows a plain text to its user.
+    if (scope !== undefined && !scope.includes(project))
+      return new Response(`${outsideScope(scope, project)}\n`, { status: 403 });
     if (request.method === "GET" && action === "info/refs") {
       const service = searchParams.get("service") ?? "";
       return send(
@@ -64,7 +69,7 @@ export class GitServer {
       } catch (error) {
         return new Response(`${reasonOf(error)}\n`, { status: 400 });
       }
-      return send(`application/x-${SERVICE}-result`, this.#receive(project, actor, wanted));
+      return send(`application/x-${SERVICE}-result`, this.#receive({ ...wanted, project, actor, scope }));
     }
     return new Response("This address is for git push.\n", { status: 404 });
   }
@@ -85,7 +90,7 @@ export class GitServer {
     }
   }
 
-  #receive(project: string, actor: string, wanted: PushRequest): ReadableStream<Uint8Array> {
+  #receive(wanted: Omit<Pushed, "say">): ReadableStream<Uint8Array> {
     const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
     const writer = writable.getWriter();
     // Whoever pushes may go away. What was pushed is deployed all the same.
@@ -96,7 +101,7 @@ export class GitServer {
       if (hasBands) write(banded(Band.progress, text));
     };
     const signs = setInterval(() => say(""), SIGN_OF_LIFE_MS);
-    void this.#report({ ...wanted, project, actor, say }).then((report) => {
+    void this.#report({ ...wanted, say }).then((report) => {
       clearInterval(signs);
       if (wanted.capabilities.includes("report-status"))
         write(hasBands ? banded(Band.result, report) : report);

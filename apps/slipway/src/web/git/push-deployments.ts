@@ -124,11 +124,12 @@ export class PushDeployments implements PushTarget {
   }
 
   async #judgeCommit(
-    { project, actor, isShallow, say }: Pushed,
+    pushed: Pushed,
     { name, from, to }: RefUpdate,
     tip: Push | undefined,
     whole: ReadonlySet<string>,
   ): Promise<string | Begin> {
+    const { project, actor, scope, isShallow } = pushed;
     const { repositories, deployments } = this.#parts;
     const admitted = await repositories.admit(project, to, isShallow);
     if (admitted === undefined) return "it is no commit, or files of it are missing";
@@ -137,7 +138,7 @@ export class PushDeployments implements PushTarget {
     const isKnown = at === NO_OBJECT || at === from || at === admitted.commit;
     if (!isKnown && !(await repositories.isAncestor(project, at, admitted.commit)))
       return "somebody else has pushed to this branch meanwhile";
-    if (tip?.source.commit === admitted.commit) return () => Promise.resolve(() => this.#show(tip, say));
+    if (tip?.source.commit === admitted.commit) return () => Promise.resolve(() => this.#show(tip, pushed));
     const branch = name.slice(HEADS.length);
     return async () => {
       const begun = await deployments.create({
@@ -153,8 +154,10 @@ export class PushDeployments implements PushTarget {
         },
         trigger: "push",
         actor,
+        scope,
       });
-      return async () => (await Promise.all([this.#show(begun, say), deployments.bringSource(begun.id)]))[0];
+      return async () =>
+        (await Promise.all([this.#show(begun, pushed), deployments.bringSource(begun.id)]))[0];
     };
   }
 
@@ -200,8 +203,9 @@ export class PushDeployments implements PushTarget {
     };
   }
 
-  async #show(begun: Pick<DeploymentView, "id" | "number" | "source">, say: (text: string) => void) {
-    const { views, signal, urlOf } = this.#parts;
+  async #show(begun: Pick<DeploymentView, "id" | "number" | "source">, { say, scope }: Pushed) {
+    const { signal, urlOf } = this.#parts;
+    const views = this.#parts.views.within(scope);
     const style = styleOf(false);
     const screen = { isTerminal: false, columns: COLUMNS, write: (text: string) => say(printable(text)) };
     const view = new ProgressView({ screen, style, now: () => Date.now() });

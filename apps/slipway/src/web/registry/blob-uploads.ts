@@ -23,6 +23,7 @@ export const UPLOAD_LIMITS: UploadLimits = { blobBytes: 5 * 1024 * MB, atOnce: 2
 type Content = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
 interface Upload {
+  readonly project: string;
   readonly file: string;
   /** Of the `bytes` that the file has. */
   readonly hash: Hash;
@@ -44,7 +45,7 @@ export class BlobUploads {
     this.#limits = limits;
   }
 
-  begin(): string {
+  begin(project: string): string {
     const { atOnce, idleMs } = this.#limits;
     if (this.#uploads.size >= atOnce)
       throw new RegistryError(429, "TOOMANYREQUESTS", `${atOnce} uploads are under way.`, {
@@ -56,6 +57,7 @@ export class BlobUploads {
       else this.#drop(id).catch(() => undefined); // The next start empties the directory.
     }, idleMs).unref();
     const upload = {
+      project,
       file: join(this.#directory, `blob-${id}`),
       hash: createHash("sha256"),
       idle,
@@ -64,6 +66,11 @@ export class BlobUploads {
     };
     this.#uploads.set(id, upload);
     return id;
+  }
+
+  /** An upload exists only in the repository in which it began. */
+  requireIn(project: string, id: string): void {
+    if (this.#find(id).project !== project) throw unknownUpload();
   }
 
   /** How much has arrived. */
@@ -138,9 +145,7 @@ export class BlobUploads {
   #find(id: string): Upload {
     const upload = this.#uploads.get(id);
     if (upload !== undefined) return upload;
-    const message =
-      "This upload is not known. Slipway may have been started again since it began: push again.";
-    throw new RegistryError(404, "BLOB_UPLOAD_UNKNOWN", message);
+    throw unknownUpload();
   }
 
   async #drop(id: string): Promise<void> {
@@ -150,4 +155,9 @@ export class BlobUploads {
     clearTimeout(upload.idle);
     await rm(upload.file, { force: true });
   }
+}
+
+function unknownUpload(): RegistryError {
+  const message = "This upload is not known. Slipway may have been started again since it began: push again.";
+  return new RegistryError(404, "BLOB_UPLOAD_UNKNOWN", message);
 }

@@ -12,7 +12,8 @@ import { DIGEST, LATEST, TAG } from "../../model/image-name.ts";
 import { StoreUnavailableError, type BlobRange } from "../../model/interfaces/blobs.ts";
 import { jsonLimitFault } from "../../model/json-fault.ts";
 import { PRODUCTION } from "../../model/production.ts";
-import { RefusedError } from "../../operations/core.ts";
+import { isInScope, type Scope } from "../../model/scope.ts";
+import { RefusedError, requireInScope } from "../../operations/core.ts";
 import { requireContainers, type Deployments } from "../../operations/deployments.ts";
 import { tokenIn, type Visitor } from "../api/access.ts";
 import { ApiError } from "../api/problem.ts";
@@ -38,7 +39,10 @@ interface Asked {
   /** The last part of the path: a digest, a tag or an upload. */
   readonly item: string;
   readonly actor: string;
+  readonly scope: Scope;
 }
+
+const REGION = { actor: "region", scope: undefined };
 
 /**
  * Slipway's own registry, as the OCI distribution specification has it. A repository is a project, and a push to a tag deploys.
@@ -62,29 +66,31 @@ export class RegistryServer {
       const isReading = request.method === "GET" || request.method === "HEAD";
       const isRegion =
         isReading && tokenIn(request.headers.get("authorization") ?? "") === this.#options.images.pullPass;
-      const actor = isRegion ? "region" : (await admit(isReading ? "read" : "deploy")).actor;
-      return await this.#route(request, actor);
+      return await this.#route(request, isRegion ? REGION : await admit(isReading ? "read" : "deploy"));
     } catch (error) {
       const { status, code, message, headers } = this.#refusal(error, request);
       return json(status, { errors: [{ code, message }] }, headers);
     }
   }
 
-  async #route(request: Request, actor: string): Promise<Response> {
+  async #route(request: Request, { actor, scope }: Pick<Visitor, "actor" | "scope">): Promise<Response> {
     const { pathname, searchParams: query } = new URL(request.url);
     const method = request.method === "HEAD" ? "GET" : request.method;
     if (method === "GET" && /^\/v2\/?$/.test(pathname)) return json(200, {});
     const [, project = "", kind, item = ""] = PATH.exec(pathname.replaceAll(/%3a/gi, ":")) ?? [];
     if (kind === undefined) throw new RegistryError(404, "UNSUPPORTED", `There is no ${pathname}.`);
     // An answer to HEAD has no message. After 404 a client begins its upload, and is told then.
+    if (request.method === "HEAD" && !isInScope(scope, project))
+      throw new RegistryError(404, "NAME_UNKNOWN", `There is no ${project}.`);
     if (hostLabel(project) !== project)
       throw new RegistryError(
         request.method === "HEAD" ? 404 : 400,
         "NAME_INVALID",
         `"${project}" is no name of a project: use "${hostLabel(project)}".`,
       );
+    requireInScope(scope, project);
     if (method !== "GET") requireContainers(this.#options.images);
-    const asked = { request, query, project, item, actor };
+    const asked = { request, query, project, item, actor, scope };
     if (kind === "blobs/uploads")
       return item === "" && method === "POST" ? this.#begin(asked) : this.#goOn(asked);
     if (kind === "manifests" && method === "PUT") return this.#putManifest(asked);
@@ -95,17 +101,25 @@ export class RegistryServer {
   }
 
   async #begin(asked: Asked): Promise<Response> {
-    const { query, project } = asked;
+    const { query, project, scope } = asked;
+    const { shelf, access } = this.#options.images;
     const mount = query.get("mount") ?? "";
-    if (DIGEST.test(mount) && (await this.#options.images.shelf.has(mount)))
+    if (DIGEST.test(mount) && (await access.canRead(scope, mount)) && (await shelf.has(mount)))
       return created(project, "blobs", mount);
-    if (!query.has("digest")) return this.#progress(202, project, this.#uploads.begin());
+    if (!query.has("digest")) return this.#progress(202, project, this.#uploads.begin(project));
     const digest = checkedDigest(query.get("digest"));
-    await this.#uploads.finish(this.#uploads.begin(), asked.request.body ?? [], digest);
+    return this.#finish(asked, this.#uploads.begin(project), digest);
+  }
+
+  async #finish({ request, project }: Asked, id: string, digest: string): Promise<Response> {
+    await this.#uploads.finish(id, request.body ?? [], digest);
+    this.#options.images.access.noteUpload(project, digest);
     return created(project, "blobs", digest);
   }
 
-  async #goOn({ request, query, project, item: id }: Asked): Promise<Response> {
+  async #goOn(asked: Asked): Promise<Response> {
+    const { request, query, project, item: id } = asked;
+    this.#uploads.requireIn(project, id);
     const { method, headers, body } = request;
     if (method === "DELETE") {
       await this.#uploads.cancel(id);
@@ -120,9 +134,7 @@ export class RegistryServer {
       await this.#uploads.append(id, body ?? []);
       return this.#progress(202, project, id);
     }
-    const digest = checkedDigest(query.get("digest"));
-    await this.#uploads.finish(id, body ?? [], digest);
-    return created(project, "blobs", digest);
+    return this.#finish(asked, id, checkedDigest(query.get("digest")));
   }
 
   #progress(status: number, project: string, id: string): Response {
@@ -134,8 +146,8 @@ export class RegistryServer {
   }
 
   async #putManifest(asked: Asked): Promise<Response> {
-    const { request, project, item } = asked;
-    const { shelf } = this.#options.images;
+    const { request, project, item, scope } = asked;
+    const { shelf, access } = this.#options.images;
     const bytes = await readDocument(request.body ?? []);
     if (bytes === undefined) throw new RegistryError(413, "SIZE_INVALID", "A manifest may have up to 4 MB.");
     const manifest = parseManifest(bytes);
@@ -149,7 +161,7 @@ export class RegistryServer {
     const isTag = TAG.test(item);
     if (!isTag && checkedDigest(item) !== manifest.digest)
       throw new RegistryError(400, "DIGEST_INVALID", `What has arrived is ${manifest.digest}, not ${item}.`);
-    const lacking = await shelf.lacking(manifest);
+    const lacking = (await access.hiddenPart(scope, manifest)) ?? (await shelf.lacking(manifest));
     if (lacking !== undefined)
       throw new RegistryError(
         400,
@@ -157,11 +169,12 @@ export class RegistryServer {
         `${lacking} is missing, or not what the manifest says: push again.`,
       );
     await shelf.putManifest(manifest);
+    access.noteUpload(project, manifest.digest);
     if (isTag) await this.#deploy(asked, manifest);
     return created(project, "manifests", manifest.digest);
   }
 
-  async #deploy({ project, item: tag, actor }: Asked, manifest: Manifest): Promise<void> {
+  async #deploy({ project, item: tag, actor, scope }: Asked, manifest: Manifest): Promise<void> {
     const { images, deployments } = this.#options;
     // Whoever pushes hears nothing later, so what certainly cannot run is refused here.
     await inspectImage(images.shelf, manifest, { image: `${project}:${tag}` });
@@ -174,22 +187,24 @@ export class RegistryServer {
       source: { kind: "image", image: `${project}@${manifest.digest}`, tag },
       trigger: "push",
       actor,
+      scope,
     });
   }
 
-  async #manifest({ request, project, item }: Asked): Promise<Response> {
-    const isHidden = TAG.test(item) && isBeforePush(request);
-    const manifest = isHidden ? undefined : await this.#options.images.manifestOf(project, item);
+  async #manifest({ request, project, item, scope }: Asked): Promise<Response> {
+    const { images } = this.#options;
+    const isHidden = TAG.test(item) ? isBeforePush(request) : !(await images.access.canRead(scope, item));
+    const manifest = isHidden ? undefined : await images.manifestOf(project, item);
     if (manifest === undefined)
       throw new RegistryError(404, "MANIFEST_UNKNOWN", `${project} has no ${item}.`);
     const { bytes, digest, mediaType } = manifest;
     return send(200, bytes, { ...contentHeaders(digest, bytes.length), "Content-Type": mediaType });
   }
 
-  async #blob({ request, item }: Asked): Promise<Response> {
-    const { shelf } = this.#options.images;
+  async #blob({ request, item, scope }: Asked): Promise<Response> {
+    const { shelf, access } = this.#options.images;
     const unknown = new RegistryError(404, "BLOB_UNKNOWN", `There is no ${item}.`);
-    const size = await shelf.sizeOf(checkedDigest(item));
+    const size = (await access.canRead(scope, checkedDigest(item))) ? await shelf.sizeOf(item) : undefined;
     if (size === undefined) throw unknown;
     if (request.method === "HEAD") return send(200, null, contentHeaders(item, size));
     const range = rangeOf(request.headers.get("range") ?? "", size);

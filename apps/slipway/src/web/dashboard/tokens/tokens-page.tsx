@@ -31,8 +31,11 @@ export function TokensPage(): JSX.Element {
     const form = event.target as HTMLFormElement;
     const name = fieldOf(event, "name");
     const role = ROLES.find((each) => each === fieldOf(event, "role")) ?? "deploy";
+    const listed = fieldOf(event, "projects");
+    // Only an empty field means "all projects". The server rejects a list without names.
+    const limit = listed === "" ? {} : { projects: listed.match(/[^\s,]+/g) ?? [] };
     perform(`Making a token for ${name}`, async (api) =>
-      setMade(await sendFrom(form, api.createToken({ name, role }))),
+      setMade(await sendFrom(form, api.createToken({ name, role, ...limit }))),
     );
   };
   const remove = ({ id, name }: TokenView): void => {
@@ -80,13 +83,13 @@ type RowProps = {
   readonly onRevoke: () => void;
 };
 
-function Row({ token: { name, role, usedAt }, isOff, onRevoke }: RowProps): JSX.Element {
+function Row({ token: { name, role, projects, usedAt }, isOff, onRevoke }: RowProps): JSX.Element {
   return (
     <li>
       <strong>
         <Name>{name}</Name>
       </strong>
-      <span>{role}</span>
+      <span>{projects === undefined ? role : `${role}, limited to ${projects.join(", ")}`}</span>
       <small>
         {usedAt === undefined ? (
           "never used"
@@ -124,6 +127,10 @@ function NewTokenForm({ isOff, onSubmit }: NewTokenFormProps): JSX.Element {
             </option>
           ))}
         </select>
+      </label>
+      <label>
+        Limit to projects
+        <input name="projects" placeholder="shop, blog (empty: all)" autocomplete="off" spellcheck={false} />
       </label>
       <button class="main" disabled={isOff}>
         Make it

@@ -1,0 +1,19 @@
+import { randomBytes } from "node:crypto";
+
+import { hostLabel, LABEL_CHARACTERS_MAX } from "./host-label.ts";
+
+/** Number of hexadecimal digits that follow the prefix. */
+export const ID_DIGITS = 8;
+
+/** An id is a host label: "shop-1a2b3c4d". */
+export function newDeploymentId(project: string): string {
+  return deploymentIdPrefix(project) + randomBytes(ID_DIGITS / 2).toString("hex");
+}
+
+export function deploymentIdPrefix(project: string): string {
+  return `${hostLabel(project, LABEL_CHARACTERS_MAX - ID_DIGITS - 1)}-`;
+}
+
+export function isDeploymentOf(project: string, id: string): boolean {
+  return id.slice(0, -ID_DIGITS) === deploymentIdPrefix(project);
+}

@@ -1,0 +1,24 @@
+import type { ServerResponse } from "node:http";
+
+/** Closes the connections of a token when it is removed: event streams, logs, commands, pushes and downloads. */
+export class OpenRequests {
+  readonly #byToken = new Map<string, Set<ServerResponse>>();
+  /** A request can be authenticated before its token is removed, and be added afterwards. */
+  readonly #removed = new Set<string>();
+
+  /** Returns false if the token has been removed. */
+  add(tokenId: string, response: ServerResponse): boolean {
+    if (this.#removed.has(tokenId)) return false;
+    if (response.closed) return true;
+    const open = this.#byToken.get(tokenId) ?? new Set();
+    this.#byToken.set(tokenId, open.add(response));
+    response.once("close", () => open.delete(response));
+    return true;
+  }
+
+  closeAll(tokenId: string): void {
+    this.#removed.add(tokenId);
+    for (const response of this.#byToken.get(tokenId) ?? []) response.destroy();
+    this.#byToken.delete(tokenId);
+  }
+}

@@ -1,0 +1,263 @@
+import assert from "node:assert/strict";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+
+import type { Access } from "./access.ts";
+import { allRoutes } from "./api-server.ts";
+import { SlipwayClient } from "./client.ts";
+import { OLD_ROUTES } from "./old-routes.ts";
+import type { Product } from "./product.ts";
+import { ApiRig } from "./testing/api-rig.ts";
+
+const ADMIN = "for-commands";
+/** Its name begins with that of the token's project, and its deployment ids do too. */
+const OTHER = "shop-vault";
+const UPLOAD = { bytes: 1, sha256: "0".repeat(64) };
+const ROUTES = [...allRoutes({} as Product, {} as Access), ...OLD_ROUTES];
+
+/** The projects "shop" and "shop-vault", and an admin token that is limited to "shop" and to "blog", which does not exist. */
+async function open(options = {}) {
+  const rig = await ApiRig.open({ host: "127.0.0.1", localToken: ADMIN, ...options });
+  const { world, url } = rig;
+  const admin = new SlipwayClient({ url, token: ADMIN });
+  const own = await world.deploy();
+  const other = { name: OTHER, origin: "/vault", source: { kind: "directory", directory: "/vault" } };
+  const earlier = await world.deploy(other);
+  const live = await world.deploy(other);
+  await world.deploy({ ...other, environment: "next" });
+  const made = await admin.createToken({ name: "team", role: "admin", projects: ["shop", "blog"] });
+  const send = (token, method, path, body, headers = {}) =>
+    fetch(url + path, {
+      method,
+      headers: { authorization: `Bearer ${token}`, ...headers },
+      ...(body === undefined ? {} : { body: JSON.stringify(body) }),
+    });
+  const production = `/v1/projects/${OTHER}/environments/production`;
+  await send(ADMIN, "PUT", `${production}/variables/KEY`, { value: "vault value", isSecret: false });
+  await send(ADMIN, "PUT", `${production}/domains/vault.example`);
+  mkdirSync(join(rig.logs, live), { recursive: true });
+  writeFileSync(join(rig.logs, live, "build.log"), "vault log\n");
+  return {
+    rig,
+    world,
+    url,
+    admin,
+    own,
+    earlier,
+    live,
+    made,
+    send,
+    team: new SlipwayClient({ url, token: made.token }),
+    ask: (method, path, body, headers) => send(made.token, method, path, body, headers),
+    [Symbol.asyncDispose]: () => rig[Symbol.asyncDispose](),
+  };
+}
+
+/** Every row of every table, apart from the time of a token's last use. */
+async function rowsOf({ machine: { database } }) {
+  const tables = await database.read.introspection.getTables();
+  const rows = await Promise.all(
+    tables.map(({ name }) => database.read.selectFrom(name).selectAll().execute()),
+  );
+  return JSON.stringify(rows, (key, value) => (key === "usedAt" ? undefined : value));
+}
+
+async function readUntil(response, pattern) {
+  let text = "";
+  for await (const piece of response.body.pipeThrough(new TextDecoderStream())) {
+    text += piece;
+    if (pattern.test(text)) break;
+  }
+  return text;
+}
+
+describe("a token that is limited to projects", () => {
+  it("neither reads nor changes another project on any route", async () => {
+    await using own = await open();
+    const { world, admin, ask, live, earlier } = own;
+    const { upload } = await admin.createUpload(UPLOAD);
+    const { id: token } = await admin.createToken({ name: "vault-ci", role: "deploy" });
+    await own.send(ADMIN, "PUT", "/v1/projects/shop/environments/production/variables/LAST", { value: "1" });
+    const values = {
+      project: OTHER,
+      environment: "production",
+      deployment: live,
+      upload,
+      token,
+      variable: "KEY",
+      host: "vault.example",
+      command: "unknown",
+    };
+    // The expected status follows from the path, not from what the route declares. A new route without these parameters must be listed.
+    const byParameter = { project: 403, deployment: 404, upload: 404, command: 404, token: 403 };
+    const listed = {
+      "GET /v1/projects": [200],
+      "GET /v1/deployments": [200],
+      "POST /v1/deployments": [403, { directory: "/vault", project: OTHER }],
+      "POST /v1/uploads": [400, {}], // It has no project. A test below covers it.
+      "PUT /v1/uploads/{upload}": [400], // It takes the pass of its address, and no token.
+      "POST /v1/store/events": [403],
+      "GET /v1/events": [200, undefined, "?after=0"],
+      "GET /v1/machine": [200],
+      "POST /v1/backups": [403],
+      "GET /v1/audit": [200],
+      "GET /v1/tokens": [403],
+      "POST /v1/tokens": [403, { name: "wider", role: "admin" }],
+      "GET /v1/session": [200],
+      "POST /v1/session": [204, { token: own.made.token }],
+      "DELETE /v1/session": [204],
+      "GET /v1/openapi.json": [200],
+      "GET /status": [200],
+      "POST /deploy": [403, { directory: "/vault" }],
+      "POST /rollback": [422, { app: OTHER }],
+    };
+    const [projectId] = (await admin.projects()).filter(({ name }) => name === OTHER).map(({ id }) => id);
+    const before = await rowsOf(world);
+    for (const { method, path: pattern } of ROUTES) {
+      const name = `${method} ${pattern}`;
+      const [status, body, query = ""] = listed[name] ?? [byParameter[/\{(\w+)\}/.exec(pattern)?.[1]]];
+      const path = pattern.replaceAll(/\{(\w+)\}/g, (_, parameter) => values[parameter]);
+      const response = await ask(method, path + query, body);
+      assert.equal(response.status, status, name);
+      const text = await (pattern === "/v1/events" ? readUntil(response, /LAST/) : response.text());
+      // An error may repeat what the request has named.
+      const rest = response.ok ? text : text.replace(new RegExp(`${live}|"${OTHER}\\\\"`), "");
+      assert.doesNotMatch(rest, new RegExp(`vault|${projectId}`, "i"), name);
+      if (status === 200 && !/machine|openapi/.test(path)) assert.match(text, /shop/, name);
+    }
+    const rollback = await ask("POST", "/v1/projects/shop/environments/production/rollback", { to: earlier });
+    assert.equal((await rollback.json()).detail, `There is no deployment ${earlier}.`);
+    await world.advance("1s");
+    assert.equal(await rowsOf(world), before);
+  });
+
+  it("is not rejected on any route of its own project, and gets no suggestion of another", async () => {
+    await using own = await open();
+    const values = { environment: "none", deployment: own.own, variable: "KEY", host: "shop.example" };
+    const routes = ROUTES.filter(
+      ({ method, path }) =>
+        /\{(project|deployment)\}/.test(path) && (method === "GET" || path.includes("{environment}")),
+    );
+    for (const project of ["blog", "shop"])
+      for (const { method, path } of routes.toSorted((a, b) => a.method.localeCompare(b.method))) {
+        const filled = path.replaceAll(/\{(\w+)\}/g, (_, name) => ({ ...values, project })[name]);
+        const response = await own.ask(
+          method,
+          filled,
+          path.endsWith("/commands") ? { command: ["true"] } : undefined,
+        );
+        assert.notEqual(response.status, 403, `${method} ${filled}`);
+        assert.doesNotMatch(await response.text(), /vault/i, `${method} ${filled}`);
+      }
+    assert.equal((await own.team.deployment(own.own)).project, "shop");
+    assert.deepEqual(await own.team.deployments({ project: OTHER }), []);
+    const [mine, all] = [await own.team.machine(), await own.admin.machine()];
+    assert.equal(mine.instances.wanted, (await own.team.deployment(own.own)).instances.length);
+    assert.ok(mine.regions[0].instances > 0 && mine.regions[0].instances < all.regions[0].instances);
+  });
+
+  it("deploys only its own uploads, and only to its projects, whatever the application calls itself", async () => {
+    await using own = await open();
+    const { team, admin } = own;
+    const { upload } = await team.createUpload(UPLOAD);
+    const source = { upload, name: "shop", origin: "/vault" };
+    for (const wanted of [{ name: OTHER }, { name: "Shop Vault" }, { name: "unknown" }, { project: OTHER }])
+      await assert.rejects(team.deploy({ ...source, ...wanted }), { status: 403, code: "project_denied" });
+    const foreign = await admin.createUpload(UPLOAD);
+    await assert.rejects(team.deploy({ ...source, upload: foreign.upload }), { code: "not_found" });
+    await assert.rejects(team.deploy({ directory: "/vault", project: "shop" }), { code: "project_denied" });
+    await team.renewUpload(upload);
+
+    // The origin is that of the other project, which an unlimited token sees as the earlier name.
+    const { id, earlierProject } = await team.deploy({ ...source, name: "blog" });
+    assert.deepEqual([earlierProject, (await admin.deployment(id)).earlierProject], [undefined, OTHER]);
+  });
+
+  it("learns no project name from domains, links or the build queue, and cannot take another's host", async () => {
+    await using own = await open();
+    const { team, admin, world } = own;
+    const taken = await own.ask("PUT", "/v1/projects/shop/environments/production/domains/vault.example");
+    assert.match((await taken.json()).detail, /belongs to another project/);
+
+    await world.deploy();
+    world.machine.builder.placeOf = () => ({ place: 1, behind: [own.live, own.own] });
+    assert.match(JSON.stringify((await admin.deployment(own.own)).againstLive), /SHOP_VAULT_URL/);
+    assert.doesNotMatch(JSON.stringify(await team.deployment(own.own)), /vault/i);
+    assert.deepEqual((await team.deployment(own.own)).queuedBehind, [own.own]);
+
+    const preview = own.live.slice("shop-".length);
+    await own.ask("PUT", `/v1/projects/shop/environments/${preview}/variables/A`, { value: "1" });
+    assert.notEqual((await world.views.place("shop", preview)).label, own.live);
+  });
+
+  it("applies to a name, also after the project is deleted and created again", async () => {
+    await using own = await open();
+    assert.equal((await own.ask("DELETE", "/v1/projects/shop?after=1s")).status, 202);
+    await own.world.advance("1h");
+    assert.deepEqual(await own.team.projects(), []);
+    await own.world.deploy();
+    assert.deepEqual(
+      (await own.team.projects()).map(({ name }) => name),
+      ["shop"],
+    );
+    assert.deepEqual(
+      (await own.team.audit()).map(({ action }) => action),
+      ["deploy", "delete", "deploy"],
+    );
+  });
+
+  it("keeps its limits in a browser session", async () => {
+    await using own = await open();
+    const body = JSON.stringify({ token: own.made.token });
+    const signedIn = await fetch(`${own.url}/v1/session`, { method: "POST", body });
+    const headers = { cookie: signedIn.headers.get("set-cookie").split(";")[0] };
+    const session = await (await fetch(`${own.url}/v1/session`, { headers })).json();
+    assert.deepEqual(session, { actor: "team", role: "admin", projects: ["blog", "shop"] });
+    assert.equal((await fetch(`${own.url}/v1/deployments/${own.live}`, { headers })).status, 404);
+  });
+
+  it("is not created without projects, or with a name that no project can have", async () => {
+    await using own = await open();
+    for (const projects of [[], [""], ["*"], ["shop,blog"], ["Shop"], ["shop/production"]])
+      await assert.rejects(own.admin.createToken({ name: "ci", role: "read", projects }), {
+        code: "invalid",
+      });
+  });
+
+  it("runs no code on the host with --limited-tokens images", async () => {
+    await using own = await open({ limitedTokens: "images" });
+    const { upload } = await own.admin.createUpload(UPLOAD);
+    for (const [path, body] of [
+      ["/v1/uploads", UPLOAD],
+      ["/v1/deployments", { upload, name: "shop", origin: "ci" }],
+      [`/v1/deployments/${own.own}/redeploy`, {}],
+      ["/v1/projects/shop/environments/production/commands", { command: ["true"] }],
+    ])
+      assert.equal((await (await own.ask("POST", path, body)).json()).code, "images_only", path);
+    assert.match(await (await own.ask("GET", "/git/shop/info/refs")).text(), /only images/);
+    assert.equal((await own.send(ADMIN, "GET", "/git/shop/info/refs")).status, 200);
+  });
+});
+
+describe("removing a token", () => {
+  it("closes its open streams, and no others", async () => {
+    await using own = await open();
+    const paths = ["/v1/events", `/v1/deployments/${own.own}/logs?follow=true`];
+    const streams = await Promise.all(paths.map((path) => own.ask("GET", path)));
+    const closed = streams.map((stream) => assert.rejects(stream.text()));
+    const other = await own.admin.createToken({ name: "other", role: "admin" });
+    const kept = await own.send(other.token, "GET", "/v1/events");
+    await own.admin.removeToken(own.made.id);
+    await Promise.all(closed);
+    const id = await own.world.deploy();
+    assert.match(await readUntil(kept, new RegExp(id)), new RegExp(id));
+    assert.equal((await own.send(other.token, "DELETE", `/v1/tokens/${other.id}`)).status, 204);
+  });
+});
+
+it("runs the old route that was authorized, however its path is encoded", async () => {
+  await using own = await open();
+  const { token } = await own.admin.createToken({ name: "viewer", role: "read", projects: [OTHER] });
+  assert.ok("apps" in (await (await own.send(token, "GET", "/st%61tus")).json()));
+});

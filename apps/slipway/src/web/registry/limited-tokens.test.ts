@@ -1,0 +1,230 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { until } from "@holdfast/testkit";
+
+import { digestOf } from "../../machine/images/manifests.ts";
+import { UNDER_WAY } from "../../model/deployment-status.ts";
+import { readImageName } from "../../model/image-name.ts";
+import { openImages } from "../../testing/image-rig.ts";
+import { makeImage, makeIndex, pushImage } from "../../testing/made-images.ts";
+import { SlipwayClient } from "../api/client.ts";
+import { ApiRig } from "../api/testing/api-rig.ts";
+import { GitServer } from "../git/git-server.ts";
+import { RegistryServer } from "./registry-server.ts";
+
+const ADMIN = "for-commands";
+const [mine, secret] = [makeImage({ content: "mine" }), makeImage({ content: "secret" })];
+const secretBlobs = secret.blobs.map(digestOf).filter((each) => !mine.blobs.map(digestOf).includes(each));
+
+/** The project "vault" runs the image `secret`. The token is limited to "shop" and "blog". */
+async function open() {
+  const time = { now: 0 };
+  const rig = await ApiRig.open({
+    host: "127.0.0.1",
+    localToken: ADMIN,
+    registry: (request, admit) => server.answer(request, admit),
+  });
+  const { world, url } = rig;
+  const { host } = new URL(url);
+  const { images } = await openImages({
+    database: world.machine.database,
+    registry: "registry.example/acme",
+    now: () => time.now,
+  });
+  images.servedAt(host);
+  Object.assign(world.machine.images, {
+    canRun: true,
+    adopt: (...given) => images.adopt(...given),
+    requireAccess: (...given) => images.requireAccess(...given),
+  });
+  const server = new RegistryServer({ images, deployments: world.deployments, onWarning: assert.fail });
+  const settle = () =>
+    until(async () => {
+      await world.advance("1s");
+      return (await world.views.deployments({ status: UNDER_WAY })).length === 0;
+    }, "the end of all deployments");
+  const admin = new SlipwayClient({ url, token: ADMIN });
+  const { token } = await admin.createToken({ name: "team", role: "deploy", projects: ["shop", "blog"] });
+  const as = (password) => ({ authorization: `Basic ${btoa(`ci:${password}`)}` });
+  assert.equal((await pushImage(`${url}/v2/vault`, "latest", secret, as(ADMIN))).status, 201);
+  await settle();
+  return {
+    ...{ world, host, images, time, settle, admin },
+    team: new SlipwayClient({ url, token }),
+    ask: (method, path, body, password = token) =>
+      fetch(new URL(path, `${url}/v2/`), { method, body, headers: as(password) }),
+    push: (project, tag, image) => pushImage(`${url}/v2/${project}`, tag, image, as(token)),
+    [Symbol.asyncDispose]: () => rig[Symbol.asyncDispose](),
+  };
+}
+
+describe("a limited token in the registry", () => {
+  it("pushes to its projects, pulls from them, and mounts between them", async () => {
+    await using own = await open();
+    const index = makeIndex(mine);
+    assert.equal((await own.push("shop", "latest", index)).status, 201);
+    await own.settle();
+    // A later upload expires the record of the earlier ones. The deployment still grants access.
+    own.time.now += 2 * 3_600_000;
+    await own.ask("POST", `shop/blobs/uploads/?digest=${digestOf(Buffer.from("x"))}`, "x");
+    for (const reference of ["latest", index.digest, mine.digest])
+      assert.equal((await own.ask("GET", `shop/manifests/${reference}`)).status, 200);
+    for (const blob of mine.blobs.map(digestOf)) {
+      assert.equal((await own.ask("GET", `shop/blobs/${blob}`)).status, 200);
+      assert.equal((await own.ask("POST", `blog/blobs/uploads/?mount=${blob}&from=shop`)).status, 201);
+    }
+    await own.team.deploy({ image: `${own.host}/shop@${index.digest}`, project: "blog" });
+    await own.settle();
+    assert.equal((await own.team.deployments({ project: "blog" }))[0].isLive, true);
+  });
+
+  it("cannot use another project's repository, or its uploads", async () => {
+    await using own = await open();
+    for (const path of ["tags/list", "manifests/latest", `blobs/${secretBlobs[0]}`]) {
+      assert.equal((await own.ask("GET", `vault/${path}`)).status, 403);
+      assert.equal((await own.ask("HEAD", `vault/${path}`)).status, 404);
+    }
+    assert.match(await (await own.push("vault", "latest", mine)).text(), /DENIED.*limited to: blog, shop/);
+    const id = (await own.ask("POST", "vault/blobs/uploads/", undefined, ADMIN)).headers.get(
+      "docker-upload-uuid",
+    );
+    for (const method of ["GET", "PATCH", "DELETE"])
+      assert.equal((await own.ask(method, `shop/blobs/uploads/${id}`)).status, 404);
+  });
+
+  it("cannot reach another project's content by digest, until it has uploaded the same content", async () => {
+    await using own = await open();
+    const assertHidden = async () => {
+      assert.ok(secretBlobs.length > 0);
+      for (const blob of secretBlobs) {
+        for (const method of ["GET", "HEAD"])
+          assert.equal((await own.ask(method, `shop/blobs/${blob}`)).status, 404);
+        assert.equal((await own.ask("POST", `shop/blobs/uploads/?mount=${blob}&from=vault`)).status, 202);
+      }
+      assert.match(
+        await (await own.push("shop", "latest", { ...secret, blobs: [] })).text(),
+        /MANIFEST_BLOB_UNKNOWN/,
+      );
+      assert.match(
+        await (await own.push("shop", "latest", { ...makeIndex(secret), images: [] })).text(),
+        /MANIFEST_BLOB_UNKNOWN/,
+      );
+      await assert.rejects(own.team.deploy({ image: `${own.host}/shop@${secret.digest}` }), {
+        code: "image_not_found",
+      });
+    };
+    assert.equal((await own.ask("GET", `shop/manifests/${secret.digest}`)).status, 404);
+    await assertHidden();
+    // The text of the manifest, uploaded as a blob, does not grant its layers.
+    assert.equal(
+      (await own.ask("POST", `shop/blobs/uploads/?digest=${secret.digest}`, secret.manifest)).status,
+      201,
+    );
+    await assertHidden();
+    assert.equal((await own.push("shop", "latest", secret)).status, 201);
+    await own.settle();
+  });
+
+  it("cannot deploy an image that is reserved for another project", async () => {
+    await using own = await open();
+    for (const image of [
+      `${own.host}/vault`,
+      `${own.host.replace("127.0.0.1", "localhost")}/vault@${secret.digest}`,
+      "registry.example/acme/vault:1",
+      "Registry.Example:443/acme/vault/cache",
+    ])
+      await assert.rejects(own.team.deploy({ image, project: "shop" }), {
+        status: 403,
+        code: "image_denied",
+      });
+    await assert.rejects(
+      own.team.deploy({ image: "registry.example/acme/shop", settings: { name: "vault" } }),
+      { code: "project_denied" },
+    );
+    for (const image of [
+      "registry.example/acme/shop",
+      "registry.example/acme-tools/vault",
+      "other.example/acme/vault",
+    ])
+      await own.images.requireAccess(["shop"], readImageName(image));
+  });
+
+  it("can name its own and unreserved images in a patch", async () => {
+    await using own = await open();
+    const containers = [
+      { name: "app", image: "registry.example/acme/chart" },
+      { name: "proxy", image: "other.example/proxy" },
+    ];
+    const initContainers = [
+      { name: "migrate", image: "registry.example/acme/chart" },
+      { name: "copy", image: "registry.example/acme/blog" },
+    ];
+    // In a complete Deployment, the deployed image replaces that of "app" and of "migrate".
+    const labels = { app: "shop" };
+    const spec = {
+      selector: { matchLabels: labels },
+      template: { metadata: { labels }, spec: { containers, initContainers } },
+    };
+    const kubernetes = [{ apiVersion: "apps/v1", kind: "Deployment", metadata: { name: "shop" }, spec }];
+    await own.push("shop", "latest", makeImage({ label: JSON.stringify({ kubernetes }) }));
+    await own.settle();
+    const [{ failure, isLive }] = await own.team.deployments();
+    assert.deepEqual([failure, isLive], [undefined, true]);
+  });
+
+  it("cannot name such an image as a sidecar, also when an administrator deploys the source again", async () => {
+    await using own = await open();
+    for (const image of ["registry.example/acme/vault", `${own.host}/vault`]) {
+      const spec = { template: { spec: { initContainers: [{ name: "copy", image }] } } };
+      await own.push(
+        "shop",
+        "latest",
+        makeImage({ label: JSON.stringify({ kubernetes: [{ kind: "Deployment", spec }] }) }),
+      );
+      await own.settle();
+      const [{ id, failure }] = await own.team.deployments({ project: "shop" });
+      assert.equal(failure?.code, "image_denied");
+      const again = await own.admin.redeploy(id);
+      await own.settle();
+      assert.equal((await own.admin.deployment(again.id)).failure?.code, "image_denied");
+    }
+  });
+});
+
+it("a limited token lists and pushes refs only in its projects", async () => {
+  const asked = [];
+  const refs = async (project) => {
+    asked.push(project);
+    return [];
+  };
+  const git = new GitServer({ target: { refs, accept: assert.fail }, onWarning: assert.fail });
+  await using rig = await ApiRig.open({
+    host: "127.0.0.1",
+    localToken: ADMIN,
+    git: (...given) => git.answer(...given),
+  });
+  const { token } = await new SlipwayClient({ url: rig.url, token: ADMIN }).createToken({
+    name: "team",
+    role: "deploy",
+    projects: ["shop"],
+  });
+  const headers = {
+    authorization: `Bearer ${token}`,
+    "content-type": "application/x-git-receive-pack-request",
+  };
+  for (const [project, status] of [
+    ["shop.git", 200],
+    ["vault", 403],
+    ["vault.git", 403],
+    ["shop.git.git", 403],
+  ]) {
+    const address = `${rig.url}/git/${project}`;
+    assert.equal((await fetch(`${address}/info/refs?service=git-receive-pack`, { headers })).status, status);
+    assert.equal(
+      (await fetch(`${address}/git-receive-pack`, { method: "POST", headers, body: "0000" })).status,
+      status,
+    );
+  }
+  assert.deepEqual(asked, ["shop"]);
+});
