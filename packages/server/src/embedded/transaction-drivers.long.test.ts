@@ -275,6 +275,7 @@ for (const kind of [POSTGRES, MARIADB])
       "a prepared USE": async (tx, sql) => (await tx.prepare(sql)).execute([]),
       "PREPARE and EXECUTE": (tx, sql) =>
         tx.query("PREPARE s FROM ?", [sql]).then(() => tx.query("EXECUTE s")),
+      "a raw parameter": (tx, sql) => tx.query("?", [{ toSqlString: () => sql }]),
       "a stream": (tx, sql) => once(tx.connection.query(sql), "end"),
       "USE after a line comment": (tx, sql) => tx.query(`-- tenant\n  ${sql}`),
     }).entries())
@@ -289,7 +290,7 @@ for (const kind of [POSTGRES, MARIADB])
         const work = async (tx) => {
           await use(tx, `USE ${tenant}`);
           await once(tx.connection.execute(INSERT), "end");
-          await tx.execute(INSERT);
+          await tx.execute({ sql: INSERT, text: "for PostgreSQL" });
         };
         await outcome((ctx) => transaction(ctx, db, "work", work, ONCE));
         assert.deepEqual([await ledger(), (await run(`SELECT 1 FROM ${tenant}.ledger`)).length], [[9], 2]);

@@ -2,13 +2,20 @@
  * A prepared statement stays bound to the database in which it was prepared, and mysql2 caches it by its text. So once a transaction
  * may have sent USE, a comment gives each database its own text.
  */
-import { sqlOf } from "./driver.ts";
 
 /** USE or EXECUTE where a statement can begin. A false match costs one query before the next prepared statement. */
 const MAY_SWITCH =
   /(?:^|;|\*\/|\/\*M?!\d*)[ \t\f\v]*(?:use\b(?!\s+(?:index|key)\s*(?:\(|for\b))|execute\b)/im;
 
+/** A parameter at the start of the text can be any statement. */
+const IS_PARAMETER = /^\s*\?/;
+
 let unnamedCount = 0;
+
+/** Tagged templates also have a `text`, which is for PostgreSQL. */
+function textOf(query: unknown): string {
+  return String((Object(query) as { readonly sql?: unknown }).sql ?? query);
+}
 
 /** Tracks the current database of one transaction. */
 export class StatementCacheKeys {
@@ -23,21 +30,30 @@ export class StatementCacheKeys {
 
   /** Call before a statement is sent: a text with several statements can switch the database and then fail. */
   noteSending(query: unknown): void {
-    if (MAY_SWITCH.test(String(sqlOf(query)))) this.#comment = undefined;
+    const text = textOf(query);
+    if (MAY_SWITCH.test(text) || IS_PARAMETER.test(text)) this.#comment = undefined;
   }
 
   /** Calls `send` with the first argument for the driver's method `name`. It does so synchronously if the database is known. */
   async send(name: string, query: unknown, send: (query: unknown) => unknown): Promise<unknown> {
-    if (name !== "query") this.#comment ??= `/* ${await this.#readDatabase()} */ `;
-    return await send(this.argumentFor(name, query));
+    if (name !== "query") this.#comment ??= await this.#readComment();
+    const result = await send(this.argumentFor(name, query));
+    // A stream may follow. After EXECUTE the query waits until it is needed, because it resets ROW_COUNT().
+    if (this.#comment === undefined && /\buse\b/i.test(textOf(query)))
+      this.#comment = await this.#readComment();
+    return result;
   }
 
-  /** Like `send`, for a stream, which cannot wait for the database's name. It gets a text that no other statement has. */
+  async #readComment(): Promise<string> {
+    return `/* ${await this.#readDatabase()} */ `;
+  }
+
+  /** Like `send`, for a stream, which cannot wait for the database's name. If that is unknown, it gets a unique text. */
   argumentFor(name: string, query: unknown): unknown {
     const comment = name === "query" ? "" : (this.#comment ?? `/* unnamed ${++unnamedCount} */ `);
     if (name !== "prepare") this.noteSending(query);
     if (comment === "") return query;
-    const sql = comment + String(sqlOf(query));
+    const sql = comment + textOf(query);
     return typeof query === "string" ? sql : { ...(query as object), sql };
   }
 }
