@@ -33,7 +33,7 @@ import {
 
 import { DirectoryLockedError, lockDirectory } from "./directory-lock.ts";
 import { requireNoObstacle } from "./directory-obstacles.ts";
-import { readLogPosition } from "./log-position.ts";
+import { readLogPosition, requireLogOrCheckpoint } from "./log-position.ts";
 import { inspectLog, type LogInspection } from "./log/inspect.ts";
 import { readBatches } from "./log/log-reader.ts";
 import { NodeDisk } from "./log/node-disk.ts";
@@ -85,6 +85,8 @@ export async function inspectDataDirectory(directory: string): Promise<DataDirec
   requireNoObstacle(directory);
   const logDirectory = join(directory, "log");
   const hasStore = existsSync(join(directory, CHECKPOINT_FILE));
+  const tailWitness = readLogPosition(directory);
+  if (tailWitness !== undefined) requireLogOrCheckpoint(directory, tailWitness);
   if (!hasStore && !existsSync(logDirectory)) {
     throw new Error(`There is no Holdfast data in ${directory}: neither ${CHECKPOINT_FILE} nor log/`);
   }
@@ -100,7 +102,7 @@ export async function inspectDataDirectory(directory: string): Promise<DataDirec
       inspectLog({
         dir: logDirectory,
         minimumTail: appliedPosition,
-        tailWitness: readLogPosition(directory),
+        tailWitness,
       }),
     );
     if (log?.corruption !== undefined) problems.push(log.corruption.message);

@@ -69,6 +69,7 @@ it("a directory without log and checkpoint starts empty only after the file is d
   for (const name of readdirSync(dir))
     if (name !== LOG_POSITION_FILE) rmSync(join(dir, name), { recursive: true });
   await assert.rejects(openDataDirectory(dir), { name: "LogCorruptError", message: /reached position 6/ });
+  await assert.rejects(inspectDataDirectory(dir), /reached position 6/);
   assert.equal(readdirSync(dir).includes("checkpoint.db"), false);
   rmSync(join(dir, LOG_POSITION_FILE));
   await (await append(dir)).close();
