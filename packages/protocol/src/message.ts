@@ -122,6 +122,11 @@ export type CommandMeta = {
    * set, so the first command always has this field. Older SDKs do not set it. Never part of the replay comparison.
    */
   readonly cancelsBefore?: number;
+  /**
+   * Number of waits without a command (signals and awakeables) that the handler had begun before the last of those cancellations.
+   * A zero is omitted. Never part of the replay comparison.
+   */
+  readonly waitsBeforeCancel?: number;
 };
 
 /** Scope and limit key of an invocation. Both take part in the replay comparison. */

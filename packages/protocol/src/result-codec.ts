@@ -18,6 +18,7 @@ const ALONGSIDE_FIELD = 103;
 const AFTER_RESULT_FIELD = 104;
 const NO_UNDO_FIELD = 105;
 const CANCELS_BEFORE_FIELD = 106;
+const WAITS_BEFORE_CANCEL_FIELD = 107;
 
 /** Field numbers of a result's variants in one message; 0 where the message has no such field. */
 export type ResultFields = { readonly void: number; readonly value: number; readonly failure: number };
@@ -100,6 +101,7 @@ export function writeMeta(writer: ProtobufWriter, meta: CommandMeta): void {
   if (meta.afterResult !== undefined) writer.uint32(AFTER_RESULT_FIELD, meta.afterResult);
   if (meta.hasNoUndo === true) writer.bool(NO_UNDO_FIELD, true);
   if (meta.cancelsBefore !== undefined) writer.presentUint32(CANCELS_BEFORE_FIELD, meta.cancelsBefore);
+  if (meta.waitsBeforeCancel !== undefined) writer.uint32(WAITS_BEFORE_CANCEL_FIELD, meta.waitsBeforeCancel);
 }
 
 /** Takes the field that `reader.next()` announced into `meta`, or skips it. An empty name counts as none. */
@@ -129,6 +131,9 @@ export function readMeta(reader: ProtobufReader, field: number, meta: Mutable<Co
       return;
     case CANCELS_BEFORE_FIELD:
       meta.cancelsBefore = reader.uint32();
+      return;
+    case WAITS_BEFORE_CANCEL_FIELD:
+      meta.waitsBeforeCancel = reader.uint32();
       return;
     default:
       reader.skip();

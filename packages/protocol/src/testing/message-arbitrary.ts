@@ -72,6 +72,7 @@ const meta: fc.Arbitrary<CommandMeta> = fc.record(
     afterResult: id,
     hasNoUndo: fc.constant(true as const),
     cancelsBefore: fc.nat(3),
+    waitsBeforeCancel: fc.integer({ min: 1, max: 300 }),
   },
   { requiredKeys: [], noNullPrototype: true },
 );

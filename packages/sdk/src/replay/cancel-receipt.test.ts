@@ -92,6 +92,18 @@ const waits: Readonly<Record<string, Handler>> = {
     await timer().finally(() => ctx.cancelSignal.removeEventListener("abort", listener));
     await ctx.signal("never");
   },
+  "a signal after a race of a step that had already completed": async (ctx) => {
+    const step = ctx.run("a", () => {});
+    await step;
+    await Promise.race([step, ctx.signal("early")]);
+    await timer();
+    await ctx.signal("never");
+  },
+  "a signal while another wait is in the background": async (ctx) => {
+    ctx.signal("stop").catch(() => {});
+    await timer();
+    await ctx.signal("never");
+  },
   "the loser of a race": async (ctx) => {
     const signal = ctx.signal("never");
     await Promise.race([signal, ctx.sleep("1s")]);
@@ -157,10 +169,39 @@ test("the next sleep throws if the cancellation arrives during a timer after a r
   assert.equal(failureIn(await engine.attempt()).code, 409);
 });
 
-test("cleanup that begins with a timer may wait for a signal, unless a race could have absorbed the error", async () => {
-  const handler: Handler = (ctx) =>
-    ctx.signal("never").catch(() => timer().then(() => ctx.signal("acknowledged")));
-  assert.equal((await replay(handler, [INPUT, CANCEL]).run()).kind, "suspended");
+test("a replay of the cleanup has received the same signals as the first run", async () => {
+  const handler: Handler = async (ctx) => {
+    let count = 0;
+    try {
+      for (;;) {
+        await Promise.race([ctx.signal("item"), ctx.signal("done")]);
+        count += 1;
+        await timer();
+      }
+    } catch {
+      await ctx.run("release", () => {});
+      return count;
+    }
+  };
+  const item = {
+    type: MessageType.Signal,
+    signalName: "item",
+    toNewest: true,
+    result: { kind: "void" },
+  } as const;
+  const release = {
+    type: MessageType.Run,
+    completionId: 1,
+    name: "release",
+    cancelsBefore: 1,
+    waitsBeforeCancel: 8,
+  } as const;
+  assert.equal(valueOf(await replay(handler, [INPUT, item, item, item, CANCEL, release]).run()), 3);
+});
+
+test("the commands after a cancellation record the waits that preceded it", async () => {
+  const { commands } = await cancelLive(withCleanup(afterRace("first")));
+  assert.equal(commands.find(({ name }) => name === "release")?.waitsBeforeCancel, 2);
 });
 
 test("consecutive races over existing promises are not taken for one, so the cleanup may sleep", async () => {

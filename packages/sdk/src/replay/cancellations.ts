@@ -3,7 +3,8 @@
  *
  * A replay delivers notifications without waiting for promises that are not from `ctx`, such as the timer of a library. An early
  * result is kept until its command is issued. An early cancellation would interrupt another wait than it did the first time. So a
- * cancellation is held until the handler has repeated every command that it issued before it received that cancellation.
+ * cancellation is held until the handler has repeated every command that it issued before it received that cancellation, and as many
+ * waits without a command as the first command after that cancellation states.
  *
  * A failure outside a step is not recorded, so a replay after a crash may fail elsewhere, or not at all. The recorded undo steps and
  * the recorded output therefore take precedence over what the code does at their position.
@@ -34,6 +35,8 @@ import { undoNamesOf, type Undoable } from "./undo.ts";
 interface Queued {
   /** Number of recorded commands that the handler issued before it received this cancellation. */
   commandsBefore: number;
+  /** Number of waits without a command that the handler began before that. 0 until a later command has recorded it. */
+  waitsBefore: number;
   /** Number of commands that precede it in the journal. */
   readonly position: number;
   /** Completion ids of the results that follow this cancellation in the journal. */
@@ -90,7 +93,7 @@ export class Cancellations {
 
   enqueue(): void {
     const position = this.#commands.recorded;
-    this.#newest = { commandsBefore: position, position, laterResults: new Set() };
+    this.#newest = { commandsBefore: position, waitsBefore: 0, position, laterResults: new Set() };
     this.#queued.push(this.#newest);
   }
 
@@ -103,8 +106,12 @@ export class Cancellations {
     if (last === undefined) return;
     if (!isCommandType(message.type)) {
       if ("completionId" in message) last.laterResults.add(message.completionId);
-    } else if (last.commandsBefore === this.#commands.recorded - 1) {
-      const { cancelsBefore, isAlongside, afterResult } = message as Command;
+      return;
+    }
+    const { cancelsBefore, waitsBeforeCancel = 0, isAlongside, afterResult } = message as Command;
+    const received = this.#queued[(cancelsBefore ?? 0) - 1];
+    if (received !== undefined) received.waitsBefore = waitsBeforeCancel;
+    if (last.commandsBefore === this.#commands.recorded - 1) {
       const wasInFlight =
         cancelsBefore === undefined
           ? isAlongside === true || (afterResult !== undefined && !last.laterResults.has(afterResult))
@@ -115,7 +122,10 @@ export class Cancellations {
 
   /** Call when a cancellation is the next notification. Returns true if it has to wait. */
   hold(): boolean {
-    this.isHeld = !this.isEnding && this.#commands.replayed < (this.#queued[0]?.commandsBefore ?? 0);
+    const { commandsBefore = 0, waitsBefore = 0 } = this.#queued[0] ?? {};
+    this.isHeld =
+      !this.isEnding &&
+      (this.#commands.replayed < commandsBefore || this.#operations.waitsWithoutCommand < waitsBefore);
     return this.isHeld;
   }
 
@@ -127,6 +137,7 @@ export class Cancellations {
     const next = this.#queued[0];
     if (!this.isHeld || next === undefined || this.#commands.replayed < next.position) return false;
     next.commandsBefore = this.#commands.replayed;
+    next.waitsBefore = 0;
     return true;
   }
 
@@ -135,6 +146,7 @@ export class Cancellations {
     const { waitingOutcome } = this;
     this.#queued.shift();
     this.#commands.cancels += 1;
+    this.#commands.waitsBeforeCancel = this.#operations.waitsWithoutCommand;
     this.waitingOutcome = undefined;
     return waitingOutcome;
   }

@@ -20,6 +20,8 @@ export type IssuedCommand = Exclude<Command, InputCommand>;
 export class Commands {
   /** Number of cancellations that have been delivered. */
   cancels = 0;
+  /** `OperationTable.waitsWithoutCommand` at the last of those deliveries. */
+  waitsBeforeCancel = 0;
   /** The first command was recorded by an SDK that does not set `cancelsBefore`. */
   beganOnOlderSdk = false;
   readonly #start: StartMessage;
@@ -101,6 +103,8 @@ export class Commands {
     else if (delivered > 0) (command as { afterResult?: number }).afterResult = delivered;
     if (delivered === 0 || this.cancels > 0)
       (command as { cancelsBefore?: number }).cancelsBefore = this.cancels;
+    if (this.waitsBeforeCancel > 0)
+      (command as { waitsBeforeCancel?: number }).waitsBeforeCancel = this.waitsBeforeCancel;
     if (this.#environment.callSites && entry !== undefined) addCallSite(command, this.#callSites, entry);
     const hash = inputHash(command);
     if (hash !== undefined) (command as { inputHash?: number }).inputHash = hash;

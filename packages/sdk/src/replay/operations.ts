@@ -190,8 +190,8 @@ export class Operation<Value = unknown> {
     const { receipts, awaited } = this.exposed;
     if (receipts === undefined) return;
     if (awaited) receipts.count += 1;
-    // Deferred, so that the other promises of the same `Promise.race` are awaited first.
-    else this.exposed.onAwaited = () => queueMicrotask(() => void (receipts.count += 1));
+    // Each later await receives the outcome too. Deferred, so that the other promises of the same `Promise.race` are awaited first.
+    this.exposed.onAwaited = () => queueMicrotask(() => void (receipts.count += 1));
   }
 }
 
@@ -210,6 +210,8 @@ export class OperationTable {
   /** Number of the present round. Every delivery starts a new one. */
   round = 0;
   readonly receipts: Receipts = { count: 0 };
+  /** Number of signal waits and awakeables that the handler has begun. The journal has no commands for them. */
+  waitsWithoutCommand = 0;
   /** Results that arrived before the code issued their operation. */
   readonly #earlyCompletions = new Map<number, NotificationResult>();
   readonly #earlySignals = new Map<number, Result>();
