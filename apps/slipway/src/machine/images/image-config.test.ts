@@ -40,10 +40,10 @@ function inspect(config, { layers = [], settings, procfile = {} } = {}) {
   );
 }
 
-function podOf({ imageConfig, start }, patch) {
+function podOf({ imageConfig, start }, patch, role = "web") {
   const site = { region: "eu", identity: "secret", graceMs: 1_000 };
   const spec = { deployment: "shop-1", start, cluster: { ...imageConfig, patch } };
-  return objectsOf(site, programOf(site, spec, "web"), { reference: "shop" }).at(-1).spec.template.spec;
+  return objectsOf(site, programOf(site, spec, role), { reference: "shop" }).at(-1).spec.template.spec;
 }
 
 describe("ENTRYPOINT", () => {
@@ -162,9 +162,15 @@ describe("an image in a cluster", () => {
   });
 
   it("gets the stop hook if it has a shell and the patch has no hook", async () => {
-    const config = { Cmd: ["serve"], StopSignal: "quit" };
+    const config = { Cmd: ["serve"], StopSignal: "usr1" };
     const how = await inspect(config, { layers: [{ "bin/sh": "" }] });
-    assert.equal(podOf(how).containers[0].lifecycle.preStop.exec.command.at(-1), "3");
+    assert.equal(podOf(how).containers[0].lifecycle.preStop.exec.command.at(-1), "10");
+    const release = podOf(how, undefined, "release").containers[0];
+    assert.deepEqual(
+      release.lifecycle.preStop.exec.command.slice(-2),
+      ["10", "3"],
+      "with the delay of a Job",
+    );
     assert.equal(podOf(await inspect(config)).containers[0].lifecycle, undefined);
     const lifecycle = { preStop: { sleep: { seconds: 5 } } };
     const patch = [

@@ -8,7 +8,8 @@ import { CONTAINER, type Fields } from "./kinds.ts";
 /**
  * The kubelet signals only a container's first process, and kills all others when that one exits. A shell or npm exits without
  * waiting for its program. This hook runs before the kubelet's signal. It suspends these launchers, signals the programs below
- * them, and waits for the programs. It does nothing if the first process is not a launcher. $1 is the signal's number.
+ * them, and waits for the programs. It does nothing if the first process is not a launcher. $1 is the signal's number,
+ * and $2 an optional delay in seconds.
  */
 const PRE_STOP = `
 field() { value=; while read -r key rest; do [ "$key" = "$2:" ] && value=$rest; done <"/proc/$1/status"; }
@@ -30,6 +31,7 @@ descend() {
   fi
 }
 exec 2>/dev/null
+[ -n "$2" ] && sleep "$2"
 signal=$1 first= held= programs=
 for path in /proc/[0-9]*; do
   pid=\${path#/proc/}; field $pid PPid
@@ -54,6 +56,14 @@ export function withStopHook(pod: Fields, { hasShell, stopSignal = SIGTERM }: Im
     return { ...each, lifecycle: { preStop, ...each.lifecycle } };
   });
   return { ...pod, containers };
+}
+
+/** Makes Slipway's own hook wait before it signals the programs. Returns any other hook unchanged. */
+export function withHookDelay(preStop: unknown, seconds: number): unknown {
+  const command = (preStop as { readonly exec?: { readonly command?: readonly string[] } }).exec?.command;
+  return command?.includes(PRE_STOP) === true
+    ? { exec: { command: [...command, String(seconds)] } }
+    : preStop;
 }
 
 /** Fields of the pod's security context. */

@@ -1,3 +1,4 @@
+import { withHookDelay } from "./image-in-pod.ts";
 import { CONTAINER, type Fields } from "./kinds.ts";
 
 /** The Job controller reacts to a change of a pod after one second. */
@@ -13,7 +14,7 @@ export function withStopDelay<Template extends { readonly spec: Fields }>(templa
   const containers = (spec["containers"] as readonly Fields[]).map((container) => {
     if (container["name"] !== CONTAINER) return container;
     const lifecycle = container["lifecycle"] as Fields | undefined;
-    const preStop = lifecycle?.["preStop"] ?? { sleep: { seconds: DELAY_S } };
+    const preStop = withHookDelay(lifecycle?.["preStop"] ?? { sleep: { seconds: DELAY_S } }, DELAY_S);
     return { ...container, lifecycle: { ...lifecycle, preStop } };
   });
   const terminationGracePeriodSeconds = Number(spec["terminationGracePeriodSeconds"]) + DELAY_S;
