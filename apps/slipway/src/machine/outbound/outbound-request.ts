@@ -1,0 +1,80 @@
+/** HTTP requests to registries and API servers, with the trust rules and proxy support of docker and kubectl. */
+
+import * as http from "node:http";
+import * as https from "node:https";
+import { isIP } from "node:net";
+import type { Duplex } from "node:stream";
+import { checkServerIdentity, connect, createSecureContext, getCACertificates } from "node:tls";
+
+import { hostOf } from "./proxy-choice.ts";
+import { openTunnel } from "./tunnel.ts";
+
+const AGENTS_MAX = 64;
+const IDLE_MS = 5_000;
+
+/** Certificates and keys are PEM. */
+export interface TlsSettings {
+  /** Replaces the machine's certificate authorities. */
+  readonly ca?: string;
+  /** Trusted in addition to the machine's certificate authorities. */
+  readonly extraCa?: string;
+  readonly cert?: string;
+  readonly key?: string;
+  readonly servername?: string;
+  readonly rejectUnauthorized?: boolean;
+}
+
+export interface Route {
+  readonly tls: TlsSettings;
+  readonly proxy: URL | undefined;
+}
+
+type Options = http.RequestOptions & { readonly signal: AbortSignal };
+
+/** By origin and route, so that a connection is never reused with other credentials or other trust. */
+const agents = new Map<string, http.Agent>();
+
+/** Starts a request. The caller ends it. */
+export function outboundRequest(url: URL, route: Route, options: Options): http.ClientRequest {
+  const key = JSON.stringify([url.origin, route.tls, route.proxy]);
+  const agent = agents.get(key) ?? createAgent(new URL(url.origin), route);
+  agents.delete(key);
+  agents.set(key, agent);
+  // The least recently used agent finishes its requests, and its idle connections time out.
+  if (agents.size > AGENTS_MAX) agents.delete(agents.keys().next().value ?? "");
+  // Node does not pass `signal` to the agent.
+  const all = { ...options, agent, tunnelSignal: options.signal };
+  return (url.protocol === "https:" ? https : http).request(url, all);
+}
+
+function createAgent(origin: URL, { tls, proxy }: Route): http.Agent {
+  const { ca, extraCa = "", cert, key, servername = hostOf(origin), rejectUnauthorized } = tls;
+  const secureContext = createSecureContext({
+    ca: ca ?? [...new Set([...getCACertificates("default"), ...getCACertificates("system")]), extraCa],
+    cert,
+    key,
+    // Go trusts every configured certificate. By default, OpenSSL trusts only chains that end in a self-signed one.
+    allowPartialTrustChain: true,
+  });
+  const secure: https.AgentOptions = {
+    secureContext,
+    // An IP address is not allowed as a server name in the handshake, but the certificate must still match it.
+    servername: isIP(servername) === 0 ? servername : "",
+    checkServerIdentity: (_, certificate) => checkServerIdentity(servername, certificate),
+    ...(rejectUnauthorized === false && { rejectUnauthorized }),
+  };
+  const pool = { keepAlive: true, timeout: IDLE_MS };
+  const isSecure = origin.protocol === "https:";
+  const agent = isSecure ? new https.Agent({ ...pool, ...secure }) : new http.Agent(pool);
+  if (proxy === undefined) return agent;
+  agent.createConnection = (options, done) => {
+    const { tunnelSignal } = options as { readonly tunnelSignal: AbortSignal };
+    const finish = done as (error: Error | null, socket?: Duplex) => void;
+    openTunnel(proxy, origin, secureContext, tunnelSignal).then(
+      (socket) => finish(null, isSecure ? connect({ ...secure, socket }) : socket),
+      (error: Error) => finish(error),
+    );
+    return undefined;
+  };
+  return agent;
+}
