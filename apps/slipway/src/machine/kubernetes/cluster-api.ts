@@ -1,12 +1,10 @@
 import { randomBytes } from "node:crypto";
-import { request as plainRequest, type ClientRequest, type IncomingMessage } from "node:http";
-import { request as secureRequest } from "node:https";
+import type { ClientRequest, IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { reasonOf } from "@holdfast/protocol";
-
+import { outboundRequest } from "../outbound/outbound-request.ts";
 import type { AccessSource } from "./access.ts";
 import { FIELD_MANAGER, type ClusterObject } from "./kinds.ts";
 
@@ -143,16 +141,17 @@ export class ClusterApi {
   async #sendOnce(path: string, call: Call, headers: Readonly<Record<string, string>>) {
     const { method = "GET", query = {}, body, silenceMs = SILENCE_MS } = call;
     const patchType = call.isMerge === true ? "application/merge-patch+json" : "application/apply-patch+yaml";
-    const { server, token, tls } = await this.#source.get();
+    const access = await this.#source.get();
+    const { server, token } = access;
     const url = new URL(`${server.origin}${server.pathname.replace(/\/$/, "")}${path}`);
     for (const [name, value] of Object.entries(query)) url.searchParams.set(name, String(value));
-    const request = (url.protocol === "https:" ? secureRequest : plainRequest)(url, {
-      ...tls,
+    const request = outboundRequest(url, access, {
       method,
-      signal: call.signal,
+      signal: call.signal ?? this.#closing,
       timeout: SILENCE_MS,
       headers: {
         ...headers,
+        ...access.headers,
         "user-agent": FIELD_MANAGER,
         ...(token !== undefined && { authorization: `Bearer ${token}` }),
         ...(body && {
@@ -161,11 +160,9 @@ export class ClusterApi {
         }),
       },
     });
-    const answer = await answerTo(request.end(body && JSON.stringify(body)), silenceMs).catch(
+    const answer = await answerTo(request.end(body && Buffer.from(JSON.stringify(body))), silenceMs).catch(
       (error: NodeJS.ErrnoException) => {
-        throw new Error(
-          `the API server at ${server.host} does not answer (${error.code ?? reasonOf(error)})`,
-        );
+        throw new Error(`the API server at ${server.host} does not answer (${error.code ?? error.message})`);
       },
     );
     const { statusCode: status = 0 } = answer.response;

@@ -22,7 +22,9 @@ export async function examineCluster(
   environment: Readonly<Record<string, string | undefined>>,
 ): Promise<string> {
   const { namespace } = settings;
-  const api = new ClusterApi(new AccessSource(settings, environment), new AbortController().signal);
+  const warnings: string[] = [];
+  const source = new AccessSource(settings, environment, (warning) => warnings.push(warning));
+  const api = new ClusterApi(source, new AbortController().signal);
   const { gitVersion } = await api.call<{ readonly gitVersion: string }>("/version");
   const missing = new Map<string, readonly string[]>();
   for (const [version, name, verb] of RIGHTS) {
@@ -40,7 +42,10 @@ export async function examineCluster(
     );
     if (!status.allowed) missing.set(name, [...(missing.get(name) ?? []), verb]);
   }
-  if (missing.size === 0) return `Kubernetes ${gitVersion} gives Slipway what it needs in ${namespace}`;
+  if (missing.size === 0)
+    return [`Kubernetes ${gitVersion} gives Slipway what it needs in ${namespace}`, ...warnings].join(
+      ". Warning: ",
+    );
   const lacks = [...missing].map(([name, verbs]) => `${name} (${verbs.join(", ")})`);
   throw new Error(`In ${namespace}, Slipway lacks rights on ${lacks.join(", ")}`);
 }

@@ -105,7 +105,7 @@ export class KubernetesRegion implements Region {
     const site = (this.#site = { region: name, identity, graceMs: GRACE_MS });
     this.#memory = new MemoryFile(options.memory);
     const { pods, instances, logs, placed, begun, releases, capacity } = this.#memory.read();
-    const api = new ClusterApi(new AccessSource(options, environment), this.#closing.signal);
+    const api = new ClusterApi(new AccessSource(options, environment, onWarning), this.#closing.signal);
     const onChange = (): void => this.#changed();
     const namespace = new Namespace({ api, name: options.namespace, owner: ownerOf(site), pods, onChange });
     this.#namespace = namespace;
