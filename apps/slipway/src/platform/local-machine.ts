@@ -73,7 +73,14 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
   const stores = await openStores(config, secrets, events.onWarning);
   const { store, objects } = stores;
   const canRun = config.containers !== undefined || config.kubernetes.length > 0;
-  const images = new LocalImages({ ...config, ...stores, database, workDirectory, canRun });
+  const images = new LocalImages({
+    ...config,
+    ...stores,
+    database,
+    workDirectory,
+    canRun,
+    hasClusters: config.kubernetes.length > 0,
+  });
   const recorder = new DatabaseRecorder({ database, clock });
   const logPath = (name: string, deployment: string): string =>
     join(deploymentsDirectory, deployment, `${name}.log`);

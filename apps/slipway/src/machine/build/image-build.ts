@@ -15,6 +15,7 @@ import { hexOf, parseManifest, type ImageReader, type Manifest } from "../images
 import { unavailable } from "../images/registry-session.ts";
 import { childEnvironment } from "../process/child-environment.ts";
 import { piecesOf } from "../store/folder-blobs.ts";
+import { baseLogins, type BaseImage } from "./base-logins.ts";
 import { BUILD_VARIABLE } from "./build-environment.ts";
 import type { BuildLog } from "./build-log.ts";
 import type { Build } from "./build.ts";
@@ -88,7 +89,12 @@ export class ImageBuilds {
       await this.#patiently(log, signal, "The image is sent again", () => layout.copyTo(writer, manifest));
       const image = imageText({ ...name, reference: manifest.digest });
       log.write([`The image is ${image}`]);
-      return { ...how, image, artifact: await images.artifactOf(image, deployment), isCached: false };
+      return {
+        ...(await images.withLoginWarnings(how, name)),
+        image,
+        artifact: await images.artifactOf(image, deployment),
+        isCached: false,
+      };
     } finally {
       await rm(aside, { recursive: true, force: true });
     }
@@ -103,7 +109,7 @@ export class ImageBuilds {
     const { args, secrets, warnings } = variablesFor(text, request);
     log.write(warnings);
     for (const [name, value] of secrets) await writeFile(join(aside, `secret-${name}`), value);
-    const bases = await this.#basesFor(text, Object.fromEntries(args), aside);
+    const bases = await this.#basesFor(text, Object.fromEntries(args), aside, log);
     const environment = { ...bases, ...this.#environment, [BUILD_VARIABLE]: root };
     // buildah takes a layer from its cache whatever the secrets were: production must not get what was made with those of a preview.
     const storage = createHash("sha256")
@@ -139,14 +145,11 @@ export class ImageBuilds {
   }
 
   /** Variables that tell buildah how to get the base images. It is given the logins of their registries alone. */
-  async #basesFor(dockerfile: string, args: Readonly<Record<string, string>>, aside: string) {
-    const registries = new Set(basesOf(dockerfile, args).flatMap(registryOfBase));
-    const auths: Record<string, { readonly auth: string }> = {};
-    for (const registry of registries) {
-      const login = await this.#options.images.logins.of(registry);
-      if (login !== undefined)
-        auths[registry] = { auth: Buffer.from(`${login.username}:${login.password}`).toString("base64") };
-    }
+  async #basesFor(dockerfile: string, args: Readonly<Record<string, string>>, aside: string, log: BuildLog) {
+    const bases = basesOf(dockerfile, args).flatMap(nameOfBase);
+    const registries = new Set(bases.map(({ registry }) => registry));
+    const logins = await baseLogins(this.#options.images.logins, bases);
+    log.write(logins.warnings);
     const plain = [...registries]
       .filter(isLoopback)
       .map((host) => `[[registry]]\nlocation = "${host}"\ninsecure = true\n`);
@@ -154,7 +157,7 @@ export class ImageBuilds {
       REGISTRY_AUTH_FILE: join(aside, "auth.json"),
       CONTAINERS_REGISTRIES_CONF: join(aside, "registries.conf"),
     };
-    await writeFile(files.REGISTRY_AUTH_FILE, JSON.stringify({ auths }));
+    await writeFile(files.REGISTRY_AUTH_FILE, logins.content);
     await writeFile(
       files.CONTAINERS_REGISTRIES_CONF,
       ['unqualified-search-registries = ["docker.io"]\n', ...plain].join(""),
@@ -213,9 +216,9 @@ function variablesFor(dockerfile: string, { variables = {}, plain = [] }: BuildR
 }
 
 /** None for what is no name of an image. buildah says so. */
-function registryOfBase(base: string): readonly string[] {
+function nameOfBase(base: string): readonly BaseImage[] {
   try {
-    return [readImageName(base).registry];
+    return [readImageName(base)];
   } catch (error) {
     if (error instanceof TerminalError) return [];
     throw error;

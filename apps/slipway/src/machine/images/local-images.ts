@@ -9,15 +9,17 @@ import type { Blobs } from "../../model/interfaces/blobs.ts";
 import type { Built } from "../../model/interfaces/builder.ts";
 import type { Images, ImageSources, Pull, WantedImage } from "../../model/interfaces/images.ts";
 import type { Tree, TreeStore } from "../../model/interfaces/tree-store.ts";
+import { pullSecretWarnings } from "../../model/registry-credentials.ts";
 import type { Scope } from "../../model/scope.ts";
 import { canonicalHost, ImageAccess } from "./image-access.ts";
 import { ImageShelf, type ImageWriter } from "./image-shelf.ts";
-import { inspectImage } from "./inspect-image.ts";
+import { inspectImage, type HowToRun } from "./inspect-image.ts";
 import { imageNotFound, type ImageReader, type Manifest } from "./manifests.ts";
 import { RegistryLogins } from "./registry-logins.ts";
 import type { SessionOptions } from "./registry-session.ts";
 
 const PASS_BYTES = 24;
+const PROBE_MS = 60_000;
 
 export interface LocalImagesOptions {
   readonly database: Database;
@@ -25,6 +27,7 @@ export interface LocalImagesOptions {
   readonly store: TreeStore;
   readonly workDirectory: string;
   readonly canRun: boolean;
+  readonly hasClusters?: boolean;
   /** Host and path below which built images are kept. Undefined: in Slipway's own registry. */
   readonly registry: string | undefined;
   /** See `RegistryLogins`. */
@@ -45,6 +48,8 @@ export class LocalImages implements Images, ImageSources {
   /** With this password regions pull from Slipway's own registry, and can do nothing else. Each start makes another. */
   readonly pullPass = randomBytes(PASS_BYTES).toString("base64url");
   readonly #options: LocalImagesOptions;
+  /** Images that were readable without a login while the credential store failed. */
+  readonly #publicImages = new Set<string>();
   readonly #ownHost = Promise.withResolvers<string>();
 
   constructor(options: LocalImagesOptions) {
@@ -67,12 +72,21 @@ export class LocalImages implements Images, ImageSources {
   }
 
   async pullOf(image: string): Promise<Pull> {
-    const { registry } = storedImageName(image);
+    const { registry, repository, reference } = storedImageName(image);
     if (registry === undefined) {
       const credentials = { username: "region", password: this.pullPass };
       return { reference: `${await this.#ownHost.promise}/${image}`, credentials };
     }
-    const credentials = await this.logins.of(registry);
+    const { credentials, storeFailure } = await this.logins.find(registry, repository);
+    if (storeFailure !== undefined && !this.#publicImages.has(image)) {
+      // This throws unless the image is public. A private image must wait for the store, not lose its credentials.
+      const { manifest } = await this.#find(
+        { registry, repository, reference },
+        AbortSignal.timeout(PROBE_MS),
+      );
+      if (manifest === undefined) throw storeFailure;
+      this.#publicImages.add(image);
+    }
     return { reference: image, ...(credentials === undefined ? {} : { credentials }) };
   }
 
@@ -102,7 +116,22 @@ export class LocalImages implements Images, ImageSources {
     if (manifest === undefined) throw imageNotFound(`There is no image ${wanted.image}.`);
     const how = await inspectImage(reader, manifest, wanted);
     const image = imageText({ ...name, reference: manifest.digest });
-    return { ...how, image, artifact: await this.artifactOf(image, deployment), isCached: false };
+    return {
+      ...(await this.withLoginWarnings(how, name)),
+      image,
+      artifact: await this.artifactOf(image, deployment),
+      isCached: false,
+    };
+  }
+
+  /** Adds a warning if clusters may be unable to pull the image with Slipway's login. */
+  async withLoginWarnings(
+    how: HowToRun,
+    { registry, repository }: Omit<ImageName, "reference">,
+  ): Promise<HowToRun> {
+    if (registry === undefined || this.#options.hasClusters !== true) return how;
+    const warnings = pullSecretWarnings(registry, (await this.logins.find(registry, repository)).credentials);
+    return warnings.length === 0 ? how : { ...how, warnings: [...(how.warnings ?? []), ...warnings] };
   }
 
   async collect(): Promise<void> {

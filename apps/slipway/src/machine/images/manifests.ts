@@ -110,3 +110,7 @@ export function imageInvalid(message: string): TerminalError {
 export function imageNotFound(message: string): TerminalError {
   return new TerminalError(message, { code: "image_not_found", status: 404 });
 }
+
+export function denied(message: string): TerminalError {
+  return new TerminalError(message, { code: "registry_denied", status: 422 });
+}

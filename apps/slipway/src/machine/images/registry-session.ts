@@ -2,10 +2,13 @@ import { reasonOf } from "@holdfast/protocol";
 import { TerminalError } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { DOCKER_HUB, isLoopback } from "../../model/image-name.ts";
+import { DOCKER_HUB, isLoopback, registryOf } from "../../model/image-name.ts";
 import { RegistryUnavailableError, type RegistryCredentials } from "../../model/interfaces/images.ts";
-import { jsonIn, readDocument } from "./manifests.ts";
-import type { RegistryLogins } from "./registry-logins.ts";
+import { encodedLogin } from "../../model/registry-credentials.ts";
+import { denied, jsonIn, readDocument } from "./manifests.ts";
+import { certificatesOf } from "./registry-certificates.ts";
+import type { Lookup, RegistryLogins } from "./registry-logins.ts";
+import { registryTransport, type Transport } from "./registry-transport.ts";
 
 const SILENCE_MS = 60_000;
 const SHOWN_CHARACTERS = 200;
@@ -24,7 +27,7 @@ export interface SessionOptions {
   readonly signal: AbortSignal;
   /** A request is given up after this time without progress. */
   readonly silenceMs?: number;
-  readonly fetch?: typeof fetch;
+  readonly fetch?: Transport;
 }
 
 export interface Asked {
@@ -49,11 +52,15 @@ export class RegistrySession {
   readonly #options: SessionOptions;
   #origin: string;
   #authorization: string | undefined = undefined;
-  #hasLogin = false;
+  #lookup: Lookup = {};
+  #transport: Transport | undefined;
 
   constructor(options: SessionOptions) {
     this.#options = options;
-    this.#origin = `https://${options.registry === DOCKER_HUB ? "registry-1.docker.io" : options.registry}`;
+    this.#transport = options.fetch;
+    const host = registryOf(options.registry) === DOCKER_HUB ? "registry-1.docker.io" : options.registry;
+    // An origin omits the default port, as do the URLs that it is compared with.
+    this.#origin = new URL(`https://${host}`).origin;
   }
 
   /**
@@ -84,7 +91,7 @@ export class RegistrySession {
     } catch (error) {
       const isPlain = NO_TLS.test(codeOf(error)) && isLoopback(registry) && this.#origin.startsWith("https:");
       if (!isPlain) throw this.#unreachable(url, error);
-      this.#origin = `http://${registry}`;
+      this.#origin = new URL(`http://${registry}`).origin;
       return this.#send(path, asked);
     }
   }
@@ -94,7 +101,12 @@ export class RegistrySession {
     { method = "GET", headers, body, isStreamed }: Asked,
     authorization?: string,
   ): Promise<Answer> {
-    const { silenceMs = SILENCE_MS, fetch = globalThis.fetch } = this.#options;
+    const { silenceMs = SILENCE_MS, registry, logins } = this.#options;
+    const { environment } = logins;
+    const fetch = (this.#transport ??= registryTransport(
+      await certificatesOf(registry, environment),
+      environment,
+    ));
     const silence = new AbortController();
     const timer = setTimeout(() => silence.abort(new Error(`nothing for ${silenceMs / 1_000} s`)), silenceMs);
     async function* watched(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
@@ -105,13 +117,12 @@ export class RegistrySession {
     }
     const isStream = body !== undefined && !(body instanceof Uint8Array);
     try {
-      // `fetch` leaves the authorization out where a redirect leads to another host. To follow one, it would keep all that it has sent.
       const response = await fetch(url, {
         method,
         headers: { ...headers, ...(authorization === undefined ? {} : { authorization }) },
         signal: AbortSignal.any([this.#options.signal, silence.signal]),
-        ...(isStream ? { body: watched(body), duplex: "half", redirect: "error", window: null } : { body }),
-      } as RequestInit);
+        body: isStream ? watched(body) : body,
+      });
       const head = { status: response.status, headers: response.headers, url: new URL(response.url || url) };
       if (isStreamed === true && response.ok && response.body !== null)
         return { ...head, bytes: new Uint8Array(), content: this.#stream(url, response.body, silence) };
@@ -141,19 +152,21 @@ export class RegistrySession {
   }
 
   async #signIn(challenge: string): Promise<void> {
-    const { registry, repository, actions, logins } = this.#options;
-    const login = await logins.of(registry);
-    this.#hasLogin = login !== undefined;
-    this.#authorization = login && basic(login);
-    if (!/^bearer /i.test(challenge)) return;
-    const field = (name: string): string => new RegExp(`\\b${name}="([^"]*)"`).exec(challenge)?.[1] ?? "";
+    const { registry, repository, logins } = this.#options;
+    this.#lookup = await logins.find(registry, repository);
+    const login = this.#lookup.credentials;
+    this.#authorization = login?.registrytoken === undefined ? basic(login) : `Bearer ${login.registrytoken}`;
+    const parameters = /(?:^|,)\s*bearer (.*)/i.exec(challenge)?.[1];
+    if (parameters === undefined || login?.registrytoken !== undefined) return;
+    const field = (name: string): string => {
+      const [, quoted, bare] = new RegExp(`\\b${name}=(?:"([^"]*)"|([^,\\s]*))`, "i").exec(parameters) ?? [];
+      return quoted ?? bare ?? "";
+    };
     const realm = URL.parse(field("realm"));
     const isSafe = realm?.protocol === "https:" || (isLoopback(registry) && isLoopback(realm?.host ?? ""));
     if (realm === null || !isSafe)
       throw denied(`${registry} wants Slipway to sign in at an address without https.`);
-    if (field("service") !== "") realm.searchParams.set("service", field("service"));
-    realm.searchParams.set("scope", `repository:${repository}:${actions}`);
-    const answer = await this.#exchange(realm, {}, this.#authorization).catch((error: unknown) => {
+    const answer = await this.#requestToken(realm, field("service"), login).catch((error: unknown) => {
       throw this.#unreachable(realm, error);
     });
     if (answer.status >= 300) throw this.#refusal(answer);
@@ -161,6 +174,28 @@ export class RegistrySession {
     const token = data?.token ?? data?.access_token ?? "";
     if (!/^[!-~]+$/.test(token)) throw new RegistryUnavailableError(`${realm.host} has given no token.`);
     this.#authorization = `Bearer ${token}`;
+  }
+
+  /** Exchanges an identity token by OAuth 2, and otherwise uses the token protocol of the Distribution project. */
+  #requestToken(realm: URL, service: string, login: RegistryCredentials | undefined): Promise<Answer> {
+    const { repository, actions } = this.#options;
+    const wanted = { ...(service !== "" && { service }), scope: `repository:${repository}:${actions}` };
+    if (login?.identitytoken === undefined) {
+      const url = new URL(realm);
+      for (const [name, value] of Object.entries(wanted)) url.searchParams.set(name, value);
+      return this.#exchange(url, {}, basic(login));
+    }
+    const form = {
+      ...wanted,
+      grant_type: "refresh_token",
+      refresh_token: login.identitytoken,
+      client_id: "slipway",
+    };
+    return this.#exchange(realm, {
+      method: "POST",
+      headers: { "content-type": "application/x-www-form-urlencoded" },
+      body: Buffer.from(new URLSearchParams(form).toString()),
+    });
   }
 
   #refusal({ status, bytes, url }: Answer): Error {
@@ -171,7 +206,8 @@ export class RegistrySession {
     const answers = `${url.host} answers ${status}${said}`;
     if (status >= 500 || status === 408 || status === 429) return new RegistryUnavailableError(`${answers}.`);
     if (status !== 401 && status !== 403) return denied(`${answers} for ${repository}.`);
-    const why = this.#hasLogin
+    if (this.#lookup.storeFailure !== undefined) return this.#lookup.storeFailure;
+    const why = this.#lookup.credentials
       ? `with the login in ${logins.file}`
       : `and ${logins.file} has no login for ${registry}`;
     return denied(`${answers} for ${repository}, ${why}.`);
@@ -180,10 +216,13 @@ export class RegistrySession {
   #unreachable({ host }: URL, error: unknown): unknown {
     const { signal } = this.#options;
     if (signal.aborted) return signal.reason;
+    if (error instanceof TerminalError) return error;
     const code = codeOf(error);
     const reason = NO_TLS.test(code)
       ? "it does not speak https"
-      : code || reasonOf((error as Error).cause ?? error);
+      : code === "ABORT_ERR"
+        ? reasonOf((error as Error).cause)
+        : code || (error as Error).message;
     const message = `${host} cannot be reached: ${reason}.`;
     return LASTING.test(code) ? unavailable(message) : new RegistryUnavailableError(message);
   }
@@ -193,16 +232,12 @@ export function unavailable(message: string): TerminalError {
   return new TerminalError(message, { code: "registry_unavailable", status: 503 });
 }
 
-function denied(message: string): TerminalError {
-  return new TerminalError(message, { code: "registry_denied", status: 422 });
+/** The `Authorization` header for a registry or token service that asks for a password. */
+function basic(login: RegistryCredentials | undefined): string | undefined {
+  return login === undefined || login.username === "" ? undefined : `Basic ${encodedLogin(login)}`;
 }
 
-function basic({ username, password }: RegistryCredentials): string {
-  return `Basic ${Buffer.from(`${username}:${password}`).toString("base64")}`;
-}
-
-/** Of what made `fetch` fail. */
 function codeOf(error: unknown): string {
-  const code = (error as { readonly cause?: { readonly code?: unknown } } | undefined)?.cause?.code;
+  const code = (error as { readonly code?: unknown } | undefined)?.code;
   return typeof code === "string" ? code : "";
 }

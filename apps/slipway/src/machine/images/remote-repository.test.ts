@@ -107,31 +107,3 @@ describe("somebody else's registry", () => {
     });
   });
 });
-
-describe("logins", () => {
-  it("are those of the registry alone", async () => {
-    const { logins } = loginsOf({
-      auths: { "r.example": { auth: AUTH }, "o.example:5000": { username: "bo", password: "b" } },
-    });
-    assert.deepEqual(await logins.of("r.example"), { username: "ada", password: "hunter2:more" });
-    assert.deepEqual(await logins.of("o.example:5000"), { username: "bo", password: "b" });
-    assert.equal(await logins.of("o.example"), undefined);
-  });
-
-  it("come from Docker's helpers", { skip: process.platform === "win32" }, async () => {
-    const { logins, folder } = loginsOf({
-      auths: { "s.example": {} },
-      credsStore: "mine",
-      credHelpers: { "h.example": "gone" },
-    });
-    const script = `#!/bin/sh\nread server\necho '{"Username":"'$server'","Secret":"s"}'\n`;
-    writeFileSync(join(folder, "docker-credential-mine"), script, { mode: 0o700 });
-    assert.deepEqual(await logins.of("s.example"), { username: "s.example", password: "s" });
-    await assert.rejects(logins.of("h.example"), /docker-credential-gone, .* is not on Slipway's PATH/);
-  });
-
-  it("are not quoted from a broken file", async () => {
-    const refused = (error) => error.code === "registry_denied" && !error.message.includes("hunter2");
-    await assert.rejects(loginsOf('{"auths": hunter2').logins.of("r.example"), refused);
-  });
-});

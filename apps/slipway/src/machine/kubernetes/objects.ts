@@ -7,6 +7,7 @@ import { containerCommand } from "../../model/command-words.ts";
 import { storedImageName } from "../../model/image-name.ts";
 import type { Pull } from "../../model/interfaces/images.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
+import { pullSecretLogin } from "../../model/registry-credentials.ts";
 import { podUserOf } from "./image-in-pod.ts";
 import {
   ANNOTATIONS,
@@ -116,11 +117,8 @@ function secretsOf(
     const data = Object.fromEntries(Object.entries(texts).map(([key, text]) => [key, base64(text)]));
     return objectOf("Secret", { name, labels: labelsOf(site, deployment) }, { type, data });
   };
-  const auths = credentials && {
-    [storedImageName(reference).registry ?? ""]: {
-      auth: base64(`${credentials.username}:${credentials.password}`),
-    },
-  };
+  const auth = pullSecretLogin(credentials);
+  const auths = auth === undefined ? undefined : { [storedImageName(reference).registry ?? ""]: { auth } };
   return {
     variables: secret(nameOf(site, deployment, "variables", variables), "Opaque", {
       PYTHONUNBUFFERED: "1",

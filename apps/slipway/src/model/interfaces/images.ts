@@ -2,9 +2,14 @@ import type { ImageName } from "../image-name.ts";
 import type { Scope } from "../scope.ts";
 import type { Built } from "./builder.ts";
 
+/** The fields are named as in the API of Docker's engine. With a token, the user name and the password may be empty. */
 export interface RegistryCredentials {
   readonly username: string;
   readonly password: string;
+  /** An OAuth 2 refresh token for the registry's token service. */
+  readonly identitytoken?: string;
+  /** A bearer token for the registry itself. */
+  readonly registrytoken?: string;
 }
 
 /** What a container engine needs to get an image. */
