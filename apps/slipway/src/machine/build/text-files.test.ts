@@ -110,3 +110,8 @@ describe("the text files of an application", () => {
     });
   });
 });
+
+it("rejects an oversized settings file before parsing it", (t) => {
+  const root = folder(t, { "slipway.json": Buffer.alloc(8 * 1024 * 1024 + 1, " ") });
+  assert.throws(() => findSource(root, ""), { message: "slipway.json is larger than the limit of 8 MB." });
+});
