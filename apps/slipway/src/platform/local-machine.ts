@@ -72,15 +72,9 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
   const secrets = FileSecrets.open(join(owner, "secrets.key"));
   const stores = await openStores(config, secrets, events.onWarning);
   const { store, objects } = stores;
-  const canRun = config.containers !== undefined || config.kubernetes.length > 0;
-  const images = new LocalImages({
-    ...config,
-    ...stores,
-    database,
-    workDirectory,
-    canRun,
-    hasClusters: config.kubernetes.length > 0,
-  });
+  const hasClusters = config.kubernetes.length > 0;
+  const canRun = config.containers !== undefined || hasClusters;
+  const images = new LocalImages({ ...config, ...stores, database, workDirectory, canRun, hasClusters });
   const recorder = new DatabaseRecorder({ database, clock });
   const logPath = (name: string, deployment: string): string =>
     join(deploymentsDirectory, deployment, `${name}.log`);
