@@ -1,6 +1,8 @@
 import { existsSync } from "node:fs";
 import { basename, dirname, join, posix } from "node:path";
+import { createContext, runInContext, type Context } from "node:vm";
 
+import { TerminalError } from "@holdfast/sdk";
 import ignore, { type Ignore } from "ignore";
 
 import { readLines } from "./text-files.ts";
@@ -10,6 +12,14 @@ export const OWN_IGNORE_FILE = ".slipwayignore";
 const IGNORE_FILES = [".gitignore", OWN_IGNORE_FILE];
 /** Git does the same on systems whose file names have no letter case. */
 const hasLetterCase = process.platform !== "win32" && process.platform !== "darwin";
+const MATCH_MS_MAX = 1_000;
+/** A match within these limits is quick, and skips the cost of a timeout. */
+const SIMPLE = { lines: 2_000, wildcards: 2, pathLength: 256 };
+
+type Matcher = Ignore["test"];
+
+/** Shared, because matching is synchronous and a context is expensive. */
+let timedContext: Context | undefined;
 
 /**
  * Which files of a folder are left out by the `.gitignore` and `.slipwayignore` files in it, in the folders inside, and in those
@@ -22,7 +32,7 @@ export class IgnoreRules {
   readonly #files: readonly string[];
   /** Folders above the root, from the inside out, with the path from there to the root. */
   readonly #above: readonly { readonly folder: string; readonly path: string }[];
-  readonly #rules = new Map<string, Ignore | undefined>();
+  readonly #rules = new Map<string, Matcher | undefined>();
 
   constructor(root: string, above = foldersAbove(root), files = IGNORE_FILES) {
     this.#root = root;
@@ -52,16 +62,38 @@ export class IgnoreRules {
 
   #judge(folder: string, path: string): boolean | undefined {
     if (!this.#rules.has(folder)) this.#rules.set(folder, this.#read(folder));
-    const verdict = this.#rules.get(folder)?.test(path);
+    const verdict = this.#rules.get(folder)?.(path);
     if (verdict?.ignored === true) return true;
     return verdict?.unignored === true ? false : undefined;
   }
 
-  #read(folder: string): Ignore | undefined {
+  #read(folder: string): Matcher | undefined {
     const warn = (warning: string): void => void this.warnings.push(warning);
     const lines = this.#files.flatMap((name) => readLines(join(folder, name), warn));
-    return lines.length === 0 ? undefined : ignore({ ignorecase: !hasLetterCase }).add(lines.join("\n"));
+    return lines.length === 0 ? undefined : matcherOf(lines);
   }
+}
+
+/** Patterns become regular expressions, and one with many wildcards can backtrack for hours. Only a `vm` timeout interrupts that. */
+function matcherOf(lines: readonly string[]): Matcher {
+  const rules = ignore({ ignorecase: !hasLetterCase }).add(lines.join("\n"));
+  const isSimple = (line: string): boolean => line.split(/\*+/).length - 1 <= SIMPLE.wildcards;
+  const areSimple = lines.length <= SIMPLE.lines && lines.every(isSimple);
+  return (path) => {
+    if (areSimple && path.length <= SIMPLE.pathLength) return rules.test(path);
+    const context = (timedContext ??= createContext());
+    context["rules"] = rules;
+    context["path"] = path;
+    try {
+      return runInContext("rules.test(path)", context, { timeout: MATCH_MS_MAX }) as ReturnType<Matcher>;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "ERR_SCRIPT_EXECUTION_TIMEOUT") throw error;
+      throw new TerminalError(
+        `Matching ${path} against the ignore files takes too long. Use fewer patterns, or fewer wildcards in a pattern.`,
+        { code: "source_invalid", status: 400 },
+      );
+    }
+  };
 }
 
 /** None if the root is not inside of a repository. */

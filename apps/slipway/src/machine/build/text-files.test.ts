@@ -115,3 +115,9 @@ it("rejects an oversized settings file before parsing it", (t) => {
   const root = folder(t, { "slipway.json": Buffer.alloc(8 * 1024 * 1024 + 1, " ") });
   assert.throws(() => findSource(root, ""), { message: "slipway.json is larger than the limit of 8 MB." });
 });
+
+it("rejects an ignore pattern that backtracks without end", (t) => {
+  const rules = new IgnoreRules(folder(t, { ".slipwayignore": `${"**/a/".repeat(12)}b` }), []);
+  assert.equal(rules.ignores(`${"a/".repeat(12)}b`, false), true);
+  assert.throws(() => rules.ignores(`${"a/".repeat(60)}c`, false), { code: "source_invalid" });
+});
