@@ -125,7 +125,7 @@ export class Routing {
       }
       if (hasWaited) {
         hasWaited = false;
-        leave = await this.#turnstile.enter(deployment);
+        leave = await this.#turnstile.enter(deployment, arrived);
         continue; // Its host name may lead elsewhere by now.
       }
       const cookie = cookieFor(target, targets.length, visitor, origin.protocol === "https");
