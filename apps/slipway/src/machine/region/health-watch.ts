@@ -4,7 +4,11 @@ import type { ContainerHealthcheck } from "../containers/container-healthcheck.t
 import { probe } from "./health-probe.ts";
 import { portsOfContainer, portsOfGroup } from "./listening-ports.ts";
 
-const PROBE_INTERVAL_MS = 50;
+const PROBE_INTERVAL_MS = 25;
+/** Requests may be held until the instance is healthy, so the pause between checks adds at most this share to its start time. */
+const PROBE_INTERVAL_SHARE = 0.05;
+/** Between searches for other ports that the program listens on, ms. */
+const PORTS_INTERVAL_MS = 1_000;
 const PROBE_INTERVAL_MS_MAX = 500;
 /** An instance that has been silent for so many checks in a row hangs. */
 const SILENT_CHECKS_MAX = 3;
@@ -83,7 +87,9 @@ async function untilHealthy(
 ): Promise<void> {
   const { onHealthy, onReason } = listener;
   let elsewhereSince: number | undefined = undefined;
-  for (let wait = PROBE_INTERVAL_MS; !ended.aborted; wait = Math.min(wait * 1.5, PROBE_INTERVAL_MS_MAX)) {
+  let others: readonly number[] = [];
+  const begunAt = clock.now();
+  for (let searchedAt = begunAt; !ended.aborted;) {
     const result = await check(program);
     if (ended.aborted) return;
     if (result.kind === "healthy") {
@@ -96,12 +102,14 @@ async function untilHealthy(
     const isDropped =
       program.spec.image !== undefined && result.kind === "silent" && DROPPED.test(result.reason);
     if (result.kind === "absent" || isDropped) {
-      const others = wait < PROBE_INTERVAL_MS_MAX ? [] : portsOf(program);
+      if (clock.now() - searchedAt >= PORTS_INTERVAL_MS)
+        [others, searchedAt] = [portsOf(program), clock.now()];
       elsewhereSince = others.length === 0 ? undefined : (elsewhereSince ?? clock.now());
       const isHopeless = elsewhereSince !== undefined && clock.now() - elsewhereSince >= times.otherPortMs;
       onReason(absenceOf(program.ownPort, others), isHopeless);
     } else onReason(result.reason, false);
-    await sleep(wait);
+    const wait = (clock.now() - begunAt) * PROBE_INTERVAL_SHARE;
+    await sleep(Math.min(Math.max(wait, PROBE_INTERVAL_MS), PROBE_INTERVAL_MS_MAX));
   }
 }
 
