@@ -18,6 +18,8 @@ export type DeploymentSource =
       readonly image: string;
       /** It was pushed to this tag of Slipway's own registry. */
       readonly tag?: string;
+      /** It redeploys this pushed deployment, and inherits the same settings. */
+      readonly settingsFrom?: string;
       /** See `WantedImage`. */
       readonly settings?: Readonly<Record<string, unknown>>;
       readonly folder?: never;

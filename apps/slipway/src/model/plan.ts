@@ -13,6 +13,7 @@ export interface Plan {
   /** See `Built`. */
   readonly image?: string;
   readonly imageConfig?: ImageConfig;
+  readonly externalSettings?: Built["externalSettings"];
   readonly start: string;
   readonly folder?: string;
   /** Runs once before the deployment starts for the first time. */
@@ -49,6 +50,7 @@ export function planOf(built: Built, all: readonly Pick<Region, "name" | "takes"
     regions: wanted,
     ...(image === undefined ? {} : { image }),
     ...(imageConfig === undefined ? {} : { imageConfig }),
+    ...(built.externalSettings && { externalSettings: built.externalSettings }),
     ...(folder === undefined ? {} : { folder }),
     ...(release === undefined ? {} : { release }),
     ...(workers === undefined ? {} : { workers }),

@@ -6,15 +6,20 @@ import { withWarnings } from "../model/image-warnings.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { Built } from "../model/interfaces/builder.ts";
 import { RegistryUnavailableError } from "../model/interfaces/images.ts";
+import { planOf } from "../model/plan.ts";
 import { advance, notePlan } from "./deployment-rows.ts";
+import { predecessorOf, settingsWarnings } from "./inherited-settings.ts";
 import { shownStep, type Machine } from "./machine.ts";
 import { storeFailure } from "./store-patience.ts";
 
 /** For about a quarter of an hour. */
 const RETRY = { attempts: 36, initial: "1s", max: "30s" } as const satisfies RetryOptions;
 
+/** `inheritance` describes the inherited settings. */
+type Adopted = Built & { readonly inheritance?: string };
+
 /** In the place of upload and build: finds the digest of a deployment's image. From here on nothing looks at its tag again. */
-export function adoptImage(ctx: Context, machine: Machine, deployment: string): Promise<Built> {
+export function adoptImage(ctx: Context, machine: Machine, deployment: string): Promise<Adopted> {
   const { database, images, clock } = machine;
   return shownStep(
     ctx,
@@ -24,9 +29,9 @@ export function adoptImage(ctx: Context, machine: Machine, deployment: string): 
       name: "image",
       isOnce: true,
       retry: RETRY,
-      describe: ({ image = "", warnings }) => withWarnings(image, warnings),
+      describe: ({ image = "", inheritance = "", warnings }) => withWarnings(image + inheritance, warnings),
     },
-    async ({ signal, attempt }): Promise<Built> => {
+    async ({ signal, attempt }): Promise<Adopted> => {
       const row = await database.read
         .selectFrom("deployment")
         .select("source")
@@ -34,7 +39,9 @@ export function adoptImage(ctx: Context, machine: Machine, deployment: string): 
         .executeTakeFirstOrThrow();
       const source = JSON.parse(row.source) as Extract<DeploymentSource, { readonly kind: "image" }>;
       await database.change((change) => advance(change, deployment, "queued", "building", clock.now()));
-      const built = await images.adopt(source, deployment, signal).catch((error: unknown) => {
+      const predecessor = await predecessorOf(machine, deployment, source);
+      const wanted = { ...source, ...(predecessor && { inherited: predecessor.inherited }) };
+      const built = await images.adopt(wanted, deployment, signal).catch((error: unknown) => {
         if (attempt < RETRY.attempts) throw error;
         if (error instanceof StoreUnavailableError) throw storeFailure(error);
         if (!(error instanceof RegistryUnavailableError)) throw error;
@@ -43,7 +50,17 @@ export function adoptImage(ctx: Context, machine: Machine, deployment: string): 
       await notePlan(machine, deployment, built, {
         sourceDigest: storedImageName(built.image ?? "").reference,
       });
-      return built;
+      if (predecessor === undefined) return built;
+      const warnings = [
+        ...(built.warnings ?? []),
+        ...settingsWarnings(predecessor, planOf(built, machine.regions)),
+      ];
+      const names = Object.keys(built.externalSettings ?? {}).join(", ");
+      return {
+        ...built,
+        warnings,
+        ...(names !== "" && { inheritance: `, with ${names} from ${predecessor.id}` }),
+      };
     },
   );
 }

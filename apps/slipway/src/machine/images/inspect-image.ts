@@ -26,7 +26,10 @@ const BASE_COMMAND =
 const IGNORED_WEB =
   'The "web" line of the Procfile is not used, because the image has its own command. To use the line, copy it to "start" in slipway.json.';
 
-export type HowToRun = Pick<Built, "start" | "release" | "workers" | "settings" | "imageConfig" | "warnings">;
+export type HowToRun = Pick<
+  Built,
+  "start" | "release" | "workers" | "settings" | "imageConfig" | "warnings" | "externalSettings"
+>;
 
 /**
  * Finds out how an image is to run. The given settings decide first, then its label, then its own command and the Procfile.
@@ -42,7 +45,7 @@ export async function inspectImage(
 ): Promise<HowToRun> {
   const { config, layers } = await configurationOf(reader, top, wanted.image);
   const label = labelSettings(config?.Labels?.[SETTINGS_FILE]);
-  const { app, build } = parseSettings(JSON.stringify({ ...label, ...wanted.settings }));
+  const { app, build } = parseSettings(JSON.stringify({ ...wanted.inherited, ...label, ...wanted.settings }));
   const hasCommand = [...(config?.Entrypoint ?? []), ...(config?.Cmd ?? [])].some((word) => word !== "");
   const named = build.start ?? "";
   const web = procfile.get("web");
@@ -60,8 +63,23 @@ export async function inspectImage(
     entrypoint: build.entrypoint,
   });
   const all = web !== undefined && start === "" ? [...warnings, IGNORED_WEB] : warnings;
+  const isFromProcfile = workers.some(({ name }) => procfile.has(name));
+  const externalSettings = {
+    ...Object.fromEntries(
+      Object.entries(wanted.inherited ?? {}).filter(([name]) => label?.[name] === undefined),
+    ),
+    ...wanted.settings,
+    ...(start !== named && { start }),
+    ...(build.release === undefined && release !== "" && { release }),
+    ...(isFromProcfile && {
+      processes: Object.fromEntries(
+        workers.map((each) => [each.name, { start: each.start, instances: each.count }]),
+      ),
+    }),
+  };
   return {
     start,
+    ...(Object.keys(externalSettings).length === 0 ? {} : { externalSettings }),
     ...(Object.keys(imageConfig).length === 0 ? {} : { imageConfig }),
     settings: app,
     ...(all.length === 0 ? {} : { warnings: all }),

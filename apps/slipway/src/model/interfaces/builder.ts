@@ -67,6 +67,8 @@ export interface Built {
   /** Command line that runs once before a new version starts, in the same folder. */
   readonly release?: string;
   readonly workers?: readonly Worker[];
+  /** With an image: the settings that did not come from the image, in the form of a slipway.json. A later push inherits them. */
+  readonly externalSettings?: Readonly<Record<string, unknown>>;
   /** From slipway.json, with all defaults filled in. */
   readonly settings: AppSettings;
   /** What may keep it from working, in whole sentences. The log had them before the build. */

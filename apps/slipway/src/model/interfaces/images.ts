@@ -34,6 +34,8 @@ export interface WantedImage {
   readonly image: string;
   /** What a slipway.json would have. Each setting comes before that of the image's label. */
   readonly settings?: Readonly<Record<string, unknown>>;
+  /** The `externalSettings` of an earlier deployment. The image's label overrides them. */
+  readonly inherited?: Readonly<Record<string, unknown>>;
 }
 
 /** Images as the sources of deployments. */

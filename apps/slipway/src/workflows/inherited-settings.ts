@@ -1,0 +1,64 @@
+/** A push has no slipway.json, so it inherits the settings of the version that it replaces. Settings that change anyway are reported. */
+
+import type { DeploymentSource } from "../model/deployment-source.ts";
+import { differences } from "../model/differences.ts";
+import { parsePlan, type Plan } from "../model/plan.ts";
+import type { Machine } from "./machine.ts";
+
+type ImageSource = Extract<DeploymentSource, { readonly kind: "image" }>;
+
+/** They only affect a build or the choice of the project. */
+const NOT_INHERITED = new Set(["$schema", "name", "install", "build", "static", "dockerfile"]);
+
+export interface Predecessor {
+  readonly id: string;
+  readonly plan: Plan;
+  readonly inherited: Readonly<Record<string, unknown>>;
+}
+
+/** The version to compare an image with, unless the image comes with settings of its own. */
+export async function predecessorOf(
+  { database }: Machine,
+  deployment: string,
+  { tag, settings, settingsFrom }: ImageSource,
+): Promise<Predecessor | undefined> {
+  if (settings !== undefined) return undefined;
+  const place = await database.read
+    .selectFrom("deployment")
+    .innerJoin("environment", "environment.id", "deployment.environmentId")
+    .select("environment.liveId")
+    .where("deployment.id", "=", deployment)
+    .executeTakeFirst();
+  for (const id of [settingsFrom, place?.liveId]) {
+    const row = await database.read
+      .selectFrom("deployment")
+      .select(["id", "plan", "source"])
+      .where("id", "=", id ?? "")
+      .executeTakeFirst();
+    const plan = parsePlan(row?.plan ?? null);
+    if (row === undefined || plan === undefined) continue;
+    const source = JSON.parse(row.source) as DeploymentSource;
+    // Plans of earlier versions of Slipway have no `externalSettings`.
+    const external = plan.externalSettings ?? (source.kind === "image" ? source.settings : undefined);
+    const entries = tag === undefined && settingsFrom === undefined ? [] : Object.entries(external ?? {});
+    return {
+      id: row.id,
+      plan,
+      inherited: Object.fromEntries(entries.filter(([name]) => !NOT_INHERITED.has(name))),
+    };
+  }
+  return undefined;
+}
+
+/** Names settings without their values, because a command can contain a password. */
+export function settingsWarnings({ id, plan: before }: Predecessor, after: Plan): readonly string[] {
+  const versionOf = (plan: Plan) => ({ sourceDigest: null, plan, variables: {} });
+  const lost = differences(versionOf(before), versionOf(after))
+    .filter(({ name, change }) => change !== "added" && (name !== "start" || before.image !== undefined))
+    .map(({ name, change }) => `${name} (${change})`);
+  if (lost.length === 0) return [];
+  return [
+    `These settings differ from ${id}: ${lost.join(", ")}. To keep them, put them in the image's slipway.json label, or run ` +
+      "deploy --image in the folder that has the slipway.json.",
+  ];
+}
