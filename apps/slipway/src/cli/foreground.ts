@@ -98,7 +98,7 @@ export class Foreground {
       product: platform,
       page: dashboardPage,
       git: (request, actor, scope) => git.answer(request, actor, scope),
-      registry: openRegistry(platform, onWarning),
+      registry: openRegistry(platform, config, onWarning),
       onWarning,
       localToken: token,
       limitedTokens: config.limitedTokens,
@@ -319,12 +319,13 @@ export class Foreground {
 /** It is loaded at its first request. */
 function openRegistry(
   { images, deployments }: Platform,
+  { previewTags }: Pick<Config, "previewTags">,
   onWarning: (message: string) => void,
 ): NonNullable<ApiOptions["registry"]> {
   let server: RegistryServer | undefined;
   return async (request, admit) => {
     const loaded = await import("../web/registry/registry-server.ts");
-    server ??= new loaded.RegistryServer({ images, deployments, onWarning });
+    server ??= new loaded.RegistryServer({ images, deployments, previewTags, onWarning });
     return server.answer(request, admit);
   };
 }

@@ -159,6 +159,25 @@ const tokenScopes: Migration = {
   },
 };
 
+const givenName: Migration = {
+  async up({ schema }: Kysely<unknown>): Promise<void> {
+    await schema.alterTable("environment").addColumn("given_name", NAME).execute();
+  },
+};
+
+const storedTags: Migration = {
+  async up({ schema }: Kysely<unknown>): Promise<void> {
+    await schema
+      .createTable("stored_tag")
+      .addColumn("project_id", ID, refersTo("project.id"))
+      .addColumn("tag", NAME, required)
+      .addColumn("digest", ID, required)
+      .addColumn("pushed_at", TIME, required)
+      .addPrimaryKeyConstraint("stored_tag_key", ["project_id", "tag"])
+      .execute();
+  },
+};
+
 export const migrations: Readonly<Record<string, Migration>> = {
   "0001-first": first,
   "0002-planned-removal": plannedRemoval,
@@ -172,6 +191,8 @@ export const migrations: Readonly<Record<string, Migration>> = {
   "0010-handing-over": handingOver,
   "0011-requests": requests,
   "0012-token-scopes": tokenScopes,
+  "0013-given-name": givenName,
+  "0014-stored-tags": storedTags,
 };
 
 async function createProjects({ schema }: Kysely<unknown>): Promise<void> {

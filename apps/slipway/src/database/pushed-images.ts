@@ -3,7 +3,29 @@
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { DIGEST, storedImageName } from "../model/image-name.ts";
 import { parsePlan } from "../model/plan.ts";
-import type { Reader } from "./database.ts";
+import type { Change, Reader } from "./database.ts";
+import type { Tables } from "./tables.ts";
+
+/** Per project. Nothing else expires tags that have no deployment. */
+const STORED_TAGS_MAX = 100;
+
+/** Records a tag that is not deployed, and deletes the project's oldest such tags beyond the limit. */
+export async function storeTag(change: Change, row: Tables["storedTag"]): Promise<void> {
+  const { projectId } = row;
+  await forgetTag(change, projectId, row.tag);
+  const others = await change
+    .selectFrom("storedTag")
+    .select("tag")
+    .where("projectId", "=", projectId)
+    .orderBy("pushedAt", "desc")
+    .execute();
+  for (const { tag } of others.slice(STORED_TAGS_MAX - 1)) await forgetTag(change, projectId, tag);
+  await change.insertInto("storedTag").values(row).execute();
+}
+
+export async function forgetTag(change: Change, projectId: string, tag: string): Promise<void> {
+  await change.deleteFrom("storedTag").where("projectId", "=", projectId).where("tag", "=", tag).execute();
+}
 
 /** The digest of each tag: that of its newest push, whatever became of it. */
 export async function tagsOf(reader: Reader, project: string): Promise<ReadonlyMap<string, string>> {
@@ -15,16 +37,23 @@ export async function tagsOf(reader: Reader, project: string): Promise<ReadonlyM
     .where("project.name", "=", project)
     .orderBy("deployment.number")
     .execute();
-  return new Map(
-    rows.flatMap((row) => {
+  const stored = await reader
+    .selectFrom("storedTag")
+    .innerJoin("project", "project.id", "storedTag.projectId")
+    .select(["storedTag.tag", "storedTag.digest"])
+    .where("project.name", "=", project)
+    .execute();
+  return new Map([
+    ...rows.flatMap((row) => {
       const source = JSON.parse(row.source) as DeploymentSource;
       const isPushed = source.kind === "image" && source.tag !== undefined;
       return isPushed ? [[source.tag, storedImageName(source.image).reference] as const] : [];
     }),
-  );
+    ...stored.map(({ tag, digest }) => [tag, digest] as const),
+  ]);
 }
 
-/** Digests of the manifests that deployments need, to run or to be deployed again. Default: of all projects. */
+/** Digests of the manifests that stored tags name, or that deployments need to run or to be deployed again. Default: of all projects. */
 export async function imagesInUse(reader: Reader, project?: string): Promise<ReadonlySet<string>> {
   const all = reader
     .selectFrom("deployment")
@@ -36,10 +65,16 @@ export async function imagesInUse(reader: Reader, project?: string): Promise<Rea
     const source = JSON.parse(row.source) as DeploymentSource;
     return [source.kind === "image" ? source.image : undefined, parsePlan(row.plan)?.image];
   });
-  return new Set(
-    names
+  const tags = reader
+    .selectFrom("storedTag")
+    .innerJoin("project", "project.id", "storedTag.projectId")
+    .select("storedTag.digest");
+  const stored = await (project === undefined ? tags : tags.where("project.name", "=", project)).execute();
+  return new Set([
+    ...stored.map(({ digest }) => digest),
+    ...names
       .flatMap((name) => (name === undefined ? [] : [storedImageName(name)]))
       .filter(({ registry, reference }) => registry === undefined && DIGEST.test(reference))
       .map(({ reference }) => reference),
-  );
+  ]);
 }

@@ -25,6 +25,13 @@ export interface Tables {
   readonly domain: DomainTable;
   readonly deployment: DeploymentTable;
   readonly request: RequestTable;
+  /** Tags of Slipway's registry that were pushed without being deployed. */
+  readonly storedTag: {
+    readonly projectId: string;
+    readonly tag: string;
+    readonly digest: string;
+    readonly pushedAt: Time;
+  };
   readonly step: StepTable;
   readonly activation: ActivationTable;
   readonly deletion: DeletionTable;
@@ -50,6 +57,8 @@ export interface EnvironmentTable {
   readonly id: string;
   readonly projectId: string;
   readonly name: string;
+  /** The spelling, tag or `--env`, that this preview belongs to. `name` is derived from it. Null until one is known. */
+  givenName: Generated<string | null>;
   /** First part of its host name. */
   readonly label: string;
   /** Port of this machine at which other applications reach it. */

@@ -1,15 +1,11 @@
 /** The branches of a project, as far as Slipway knows them. They are rows: an environment names its branch, a deployment its commit. */
 
-import { createHash } from "node:crypto";
-
 import type { Change, Reader } from "../database/database.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { isFinal } from "../model/deployment-status.ts";
-import { hostLabel } from "../model/host-label.ts";
+import { nameWarning, previewOf } from "../model/preview-name.ts";
 import { PRODUCTION } from "../model/production.ts";
-import { ensurePlace, type Destination, type Place } from "./places.ts";
-
-const HASH_CHARACTERS = 6;
+import { ensurePlace, type Destination } from "./places.ts";
 
 export const MAIN = "main";
 
@@ -57,30 +53,22 @@ export async function ensureBranch(
   to: Destination,
   branch: string,
   at: number,
-): Promise<Place> {
+): ReturnType<typeof ensurePlace> {
   const environments = await environmentsOf(change, to.project ?? to.name);
-  const environment = environmentOf(branch, new Map(environments.map((row) => [row.name, row.branch])));
-  const place = await ensurePlace(change, { ...to, environment }, at);
+  const main = environments.find(({ name }) => name === PRODUCTION)?.branch;
+  const isProduction = branch === MAIN || (branch === "master" && main !== MAIN);
+  const environment = isProduction ? PRODUCTION : previewOf(branch, "branch", environments);
+  const place = await ensurePlace(change, { ...to, environment, naming: "listed" }, at);
   await change.updateTable("environment").set({ branch }).where("id", "=", place.environmentId).execute();
-  return place;
-}
-
-/** `owners` has the branch of each environment. Names are compared here, because some databases take "Fix" for "fix". */
-function environmentOf(branch: string, owners: ReadonlyMap<string, string | null>): string {
-  if (branch === MAIN || (branch === "master" && owners.get(PRODUCTION) !== MAIN)) return PRODUCTION;
-  for (const [name, owner] of owners) if (owner === branch) return name;
-  const label = hostLabel(branch);
-  const hash = createHash("sha256").update(branch).digest("hex").slice(0, HASH_CHARACTERS);
-  let name = label === PRODUCTION ? `branch-${PRODUCTION}` : label;
-  while ((owners.get(name) ?? null) !== null) name = hostLabel(`${name}-${hash}`);
-  return name;
+  const warning = isProduction ? undefined : nameWarning(branch, environment, environments);
+  return warning === undefined ? place : { ...place, warnings: [...place.warnings, warning] };
 }
 
 function environmentsOf(reader: Reader, project: string) {
   return reader
     .selectFrom("environment")
     .innerJoin("project", "project.id", "environment.projectId")
-    .select(["environment.id", "environment.name", "environment.branch"])
+    .select(["environment.id", "environment.name", "environment.branch", "environment.givenName"])
     .where("project.name", "=", project)
     .where("project.deletionId", "is", null)
     .execute();

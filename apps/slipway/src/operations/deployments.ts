@@ -2,6 +2,7 @@ import { recordDeed } from "../database/audit.ts";
 import type { Change } from "../database/database.ts";
 import { appendEvent } from "../database/event-log.ts";
 import { linksFor } from "../database/links.ts";
+import { forgetTag, storeTag } from "../database/pushed-images.ts";
 import { endRequests, requestsToStart } from "../database/requests.ts";
 import { transition, type DeploymentFailure } from "../database/transition.ts";
 import { variablesOf } from "../database/variables-of.ts";
@@ -9,10 +10,12 @@ import { newDeploymentId } from "../model/deployment-id.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { isFinal, UNDER_WAY } from "../model/deployment-status.ts";
 import { imageText, storedImageName } from "../model/image-name.ts";
+import { withWarnings } from "../model/image-warnings.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { ImageSources } from "../model/interfaces/images.ts";
 import type { Tree } from "../model/interfaces/tree-store.ts";
-import { parseScope, scopeColumn } from "../model/scope.ts";
+import { PRODUCTION } from "../model/production.ts";
+import { parseScope, scopeColumn, type Scope } from "../model/scope.ts";
 import type { DeployResult } from "../workflows/deployment.ts";
 import { failureOf, giveUp } from "../workflows/give-up.ts";
 import { ensureBranch } from "./branches.ts";
@@ -63,12 +66,15 @@ export class Deployments {
     const { begun, replaced } = await database.change(async (change) => {
       const at = clock.now();
       const { source } = wanted;
-      const place = await (source.kind === "git"
+      const { warnings, ...place } = await (source.kind === "git"
         ? ensureBranch(change, wanted, source.branch, at)
         : ensurePlace(change, wanted, at));
+      if (source.kind === "image" && source.tag !== undefined)
+        await forgetTag(change, place.projectId, source.tag);
       const known = (await findByKey(change, place, wanted)) ?? (await findSamePush(change, place, source));
       if (known !== undefined) return { begun: known, replaced: [] };
       const made = await this.#insert(change, place, wanted, at);
+      await notePlace(change, made, warnings, at);
       return { begun: made, replaced: await supersedeWaiting(change, made, at) };
     });
     if (replaced.length > 0) await desired.apply();
@@ -78,13 +84,31 @@ export class Deployments {
     return begun;
   }
 
+  /** Records a tag of Slipway's registry without deploying it. */
+  async storeTag(project: string, tag: string, digest: string, scope: Scope): Promise<void> {
+    const { database, clock } = this.#core;
+    await database.change(async (change) => {
+      const at = clock.now();
+      const { projectId } = await ensurePlace(change, { name: project, project, scope }, at);
+      await storeTag(change, { projectId, tag, digest, pushedAt: at });
+    });
+  }
+
   /** Starts its workflow if it has none. Resolves with a promise for its end. */
   async begin(id: string): Promise<{ readonly ended: Promise<DeployResult> }> {
     const { engine, services, database } = this.#core;
-    const { invocationId } = await engine.workflow(services.deployment, id).submit({ deployment: id });
-    await database.change((change) =>
-      change.updateTable("deployment").set({ invocationId }).where("id", "=", id).execute(),
-    );
+    const submitted = await engine.workflow(services.deployment, id).submit({ deployment: id });
+    // After an update, the row may already name a restart of that invocation.
+    const invocationId = await database.change(async (change) => {
+      const row = await change
+        .selectFrom("deployment")
+        .select("invocationId")
+        .where("id", "=", id)
+        .executeTakeFirst();
+      const current = row?.invocationId ?? submitted.invocationId;
+      await change.updateTable("deployment").set({ invocationId: current }).where("id", "=", id).execute();
+      return current;
+    });
     const ended = this.#end(id, invocationId);
     ended.catch(() => undefined); // Whoever waits for it gets it. Until then, a failure must not count as unhandled.
     return { ended };
@@ -137,6 +161,7 @@ export class Deployments {
       environment,
       origin,
       ...sameSource(id, JSON.parse(row.source) as DeploymentSource, sourceDigest),
+      ...(options.environment === undefined && { naming: "listed" }),
       trigger: "redeploy",
       actor,
       ...options,
@@ -275,6 +300,33 @@ export class Deployments {
   }
 }
 
+/** Shows why a deployment went to its environment as its first step, unless that is obvious. */
+async function notePlace(
+  change: Change,
+  begun: BegunDeployment,
+  warnings: readonly string[],
+  at: number,
+): Promise<void> {
+  const { id: deploymentId, environment, source, number } = begun;
+  const isNewByTag =
+    source.kind === "image" && source.tag !== undefined && number === 1 && environment !== PRODUCTION;
+  if (warnings.length === 0 && !isNewByTag) return;
+  const text = isNewByTag
+    ? `${environment}, a new preview for the tag "${source.tag}" (--preview-tags selects the tags that start previews)`
+    : environment;
+  const step = {
+    deploymentId,
+    name: "environment",
+    attempt: 1,
+    stepKey: "once:environment",
+    status: "done",
+  } as const;
+  await change
+    .insertInto("step")
+    .values({ ...step, begunAt: at, endedAt: at, note: withWarnings(text, warnings), result: null })
+    .execute();
+}
+
 /** @throws RefusedError with the way out, unless images can run. */
 export function requireContainers({ canRun }: Pick<ImageSources, "canRun">): void {
   if (canRun) return;
@@ -291,7 +343,8 @@ function sameSource(
   digest: string | null,
 ): Pick<NewDeployment, "source" | "tree"> {
   if (source.kind === "image") {
-    const { tag: _, ...same } = source;
+    const { tag, ...rest } = source;
+    const same = tag === undefined && rest.settingsFrom === undefined ? rest : { ...rest, settingsFrom: id };
     const image =
       digest === null ? source.image : imageText({ ...storedImageName(source.image), reference: digest });
     return { source: { ...same, image } };

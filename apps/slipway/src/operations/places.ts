@@ -2,6 +2,7 @@ import { randomBytes, randomInt } from "node:crypto";
 
 import type { Change, Reader } from "../database/database.ts";
 import { hostLabel } from "../model/host-label.ts";
+import { environmentOf, nameWarning, previewOf, type NamedEnvironment } from "../model/preview-name.ts";
 import { PRODUCTION } from "../model/production.ts";
 import { isInScope, type Scope } from "../model/scope.ts";
 import { RefusedError, requireInScope } from "./core.ts";
@@ -23,6 +24,8 @@ export interface Destination {
   readonly environment?: string;
   /** The projects that the caller may use. */
   readonly scope?: Scope;
+  /** What `environment` is: a tag, or the listed name of an environment. Default: the value of `--env`. */
+  readonly naming?: "tag" | "listed";
 }
 
 /** Variables are set before anything comes from anywhere. The first deployment of that name then takes the project. */
@@ -37,9 +40,53 @@ export interface Place {
 }
 
 /** The environment that a deployment goes to. It and its project are made when there are none. */
-export async function ensurePlace(change: Change, to: Wanted, at: number): Promise<Place> {
+export async function ensurePlace(
+  change: Change,
+  to: Wanted,
+  at: number,
+): Promise<Place & { readonly warnings: readonly string[] }> {
+  const warnings = await projectWarnings(change, to);
   const project = await ensureProject(change, to, at);
-  const environment = await environmentNamed(change, project.name, to.environment ?? PRODUCTION);
+  const { environment: given = PRODUCTION, naming } = to;
+  const all = await namedEnvironments(change, project.name);
+  const name =
+    naming === "listed" ? given : naming === "tag" ? previewOf(given, "tag", all) : environmentOf(given, all);
+  const place = await ensureEnvironment(change, project, name, at);
+  if (naming === "listed") return { ...place, warnings };
+  // Variables that are set under the plain label are meant for whichever spelling is deployed first.
+  if (name !== PRODUCTION && (to.origin !== undefined || given !== name)) {
+    await change
+      .updateTable("environment")
+      .set({ givenName: given })
+      .where("id", "=", place.environmentId)
+      .where("givenName", "is", null)
+      .where("branch", "is", null)
+      .execute();
+  }
+  const warning = nameWarning(given, name, all);
+  return { ...place, warnings: warning === undefined ? warnings : [...warnings, warning] };
+}
+
+/** "shop_api" and "shop-api" are one project. The first deployment from each new origin is told so. */
+async function projectWarnings(reader: Reader, { project, origin }: Wanted): Promise<readonly string[]> {
+  if (project === undefined || origin === undefined || hostLabel(project) === project) return [];
+  const name = hostLabel(project);
+  const row = await reader
+    .selectFrom("project")
+    .select("origins")
+    .where("name", "=", name)
+    .executeTakeFirst();
+  const origins = JSON.parse(row?.origins ?? "[]") as readonly string[];
+  if (origins.length === 0 || origins.includes(origin)) return [];
+  return [`"${project}" is treated as the existing project "${name}".`];
+}
+
+async function ensureEnvironment(
+  change: Change,
+  project: { readonly id: string; readonly name: string },
+  environment: string,
+  at: number,
+): Promise<Place> {
   const known = await findEnvironment(change, project.id, environment);
   if (known !== undefined) {
     await givePort(change, known);
@@ -71,17 +118,18 @@ export async function ensurePlace(change: Change, to: Wanted, at: number): Promi
   return made;
 }
 
-/** People also name a preview by its branch. That of "fix/cart" has a suffix if "fix-cart" was there first. */
+/** The listed name of the environment that `--env` addresses. A preview can also be named by its branch or its tag. */
 export async function environmentNamed(reader: Reader, project: string, name: string): Promise<string> {
-  const label = hostLabel(name);
-  if (label === name) return name;
-  const rows = await reader
+  return hostLabel(name) === name ? name : environmentOf(name, await namedEnvironments(reader, project));
+}
+
+function namedEnvironments(reader: Reader, project: string): Promise<readonly NamedEnvironment[]> {
+  return reader
     .selectFrom("environment")
     .innerJoin("project", "project.id", "environment.projectId")
-    .select(["environment.name", "environment.branch"])
+    .select(["environment.name", "environment.branch", "environment.givenName"])
     .where("project.name", "=", project)
     .execute();
-  return rows.find(({ branch }) => branch === name)?.name ?? label;
 }
 
 /** Applications reach the production of another project at a port of its own, which stays the same. */

@@ -17,6 +17,7 @@ import type { EdgeConfig } from "../machine/edge/open-edge.ts";
 import { trustProxies } from "../machine/edge/origin.ts";
 import { readClusters, type ClusterSettings } from "../machine/kubernetes/cluster-settings.ts";
 import { isRegistryPath } from "../model/image-name.ts";
+import { ALL_TAGS, readTagPatterns } from "../model/preview-tags.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -46,6 +47,8 @@ export interface Config {
   readonly registry: string | undefined;
   /** File with the logins for registries. Undefined: Docker's own. */
   readonly registryAuth: string | undefined;
+  /** Patterns of the tags that start previews. */
+  readonly previewTags: readonly string[];
   /** Undefined: sources, artifacts and images are in the data directory. */
   readonly store: BucketConfig | undefined;
   /** Undefined: no deployment with an image can run. */
@@ -134,6 +137,14 @@ export const SETTINGS = {
     "--registry-auth FILE",
     "logins for registries, as docker login writes them; default: ~/.docker/config.json",
   ),
+  previewTags: {
+    flag: "--preview-tags LIST",
+    variable: "SLIPWAY_PREVIEW_TAGS",
+    help: "tags that start a preview when pushed, such as pr-*,staging, or none; other tags are only stored; default: all",
+    read: readTagPatterns,
+    expected: '"none", or tags separated by commas, in which * matches any characters',
+    standard: ALL_TAGS,
+  },
   healthTimeout: whole("--health-timeout S", "seconds in which an instance has to become healthy", {
     standard: 60,
     max: HEALTH_TIMEOUT_S_MAX,
@@ -216,6 +227,7 @@ export function readConfig(given: GivenSettings, environment: Environment, cwd: 
     regions: value("regions", SETTINGS.regions),
     baseDomain: "localhost",
     instancesMax: value("instancesMax", SETTINGS.instancesMax),
+    previewTags: value("previewTags", SETTINGS.previewTags),
     ...registryConfig((name) => value(name, SETTINGS[name]), userFolder(environment, cwd)),
     store: bucketConfig((name) => value(name, SETTINGS[name]), userFolder(environment, cwd)),
     containers: containersOf((name) => value(name, SETTINGS[name]), environment),

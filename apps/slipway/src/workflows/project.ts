@@ -247,6 +247,7 @@ async function deleteRows(change: Change, projectId: string, deletion: string): 
       await change.deleteFrom(table).where("environmentId", "in", ids).execute();
     await change.deleteFrom("environment").where("id", "in", ids).execute();
   }
+  await change.deleteFrom("storedTag").where("projectId", "=", projectId).execute();
   await change.deleteFrom("event").where("projectId", "=", projectId).execute();
   await change.deleteFrom("project").where("id", "=", projectId).execute();
   await change.updateTable("deletion").set({ state: "done" }).where("id", "=", deletion).execute();

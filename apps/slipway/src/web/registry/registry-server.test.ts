@@ -4,6 +4,7 @@ import { describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
+import { DatabaseRecorder } from "../../database/database-recorder.ts";
 import { PLATFORM } from "../../machine/images/inspect-image.ts";
 import { digestOf } from "../../machine/images/manifests.ts";
 import { UNDER_WAY } from "../../model/deployment-status.ts";
@@ -19,7 +20,7 @@ const HOUR_MS = 3_600_000;
 const [one, two] = [makeImage({ content: "one" }), makeImage({ content: "two" })];
 
 /** The real registry and the real workflows, with regions that only remember. */
-async function open({ limits = {}, api = {}, canRun = true } = {}) {
+async function open({ limits = {}, api = {}, canRun = true, previewTags = ["*"] } = {}) {
   const time = { now: 0 };
   const rig = await ApiRig.open({ ...api, registry: (request, admit) => server.answer(request, admit) });
   const { world } = rig;
@@ -30,6 +31,7 @@ async function open({ limits = {}, api = {}, canRun = true } = {}) {
     images,
     deployments: world.deployments,
     limits,
+    previewTags,
     onWarning: assert.fail,
   });
   // The engine's clock does not wait for steps that read real files.
@@ -67,6 +69,58 @@ async function refusal(answer) {
 }
 
 describe("a push", () => {
+  it("inherits the settings that the live version got from outside its image", async () => {
+    await using own = await open();
+    const { world } = own;
+    await own.push("latest", one);
+    const settings = { release: "/app migrate", regions: ["iad"], processes: { mailer: "/app mail" } };
+    const { tag: _, ...source } = (await own.live()).source;
+    const deploy = async (more) => {
+      await world.begin({ project: "shop", tree: undefined, source: { ...source, ...more } });
+      await own.settle();
+    };
+    const assertInherited = async () => {
+      const { id, regions, workers } = await own.live();
+      assert.deepEqual([regions, workers?.map(({ name }) => name)], [["iad"], ["mailer"]]);
+      assert.equal(world.machine.regions[1].releases.at(-1), `${id}: /app migrate`);
+    };
+    const note = async () => (await own.live()).steps.find(({ name }) => name === "image").note;
+    Object.assign(world.machine, { recorder: new DatabaseRecorder(world.machine) });
+    await deploy({ settings });
+    await own.push("latest", two);
+    await assertInherited();
+    assert.match(await note(), /with release, regions, processes from shop-/);
+    await own.push("latest", one);
+    await assertInherited();
+    await world.deployments.redeploy((await own.live()).id, "ada");
+    await own.settle();
+    await assertInherited();
+    await deploy({});
+    assert.match(await note(), /Warning: .*processes.mailer .removed., regions .changed., release .removed./);
+  });
+
+  it("only stores a tag that --preview-tags does not select", async () => {
+    await using own = await open({ previewTags: ["pr-*"] });
+    await own.push("1.4.2", one);
+    await own.push("pr-7", two);
+    const [preview, ...others] = await own.world.views.deployments({});
+    assert.deepEqual([preview.environment, others], ["pr-7", []]);
+    assert.match((await own.world.views.deployment(preview.id)).steps[0].note, /--preview-tags/);
+    own.time.now += 2 * HOUR_MS;
+    await own.images.collect();
+    assert.equal((await own.ask("GET", "manifests/1.4.2")).status, 200);
+    assert.deepEqual((await (await own.ask("GET", "tags/list")).json()).tags, ["1.4.2", "pr-7"]);
+  });
+
+  it("gives each tag its own preview, even if their labels are equal", async () => {
+    await using own = await open();
+    for (const tag of ["v1.2", "v1-2", "V1.2", "v1.2", "production", "tag-production"])
+      await own.push(tag, one);
+    const all = await own.world.views.deployments({});
+    assert.equal(all.length, 5);
+    assert.equal(new Set(all.map(({ environment }) => environment)).size, 5);
+  });
+
   it("deploys latest to production and other tags to previews, and the same one once", async () => {
     await using own = await open();
     await Promise.all([own.push("latest", one), own.push("latest", one)]);

@@ -11,7 +11,7 @@ import { hostLabel } from "../../model/host-label.ts";
 import { DIGEST, LATEST, TAG } from "../../model/image-name.ts";
 import { StoreUnavailableError, type BlobRange } from "../../model/interfaces/blobs.ts";
 import { jsonLimitFault } from "../../model/json-fault.ts";
-import { PRODUCTION } from "../../model/production.ts";
+import { ALL_TAGS, matchesTag } from "../../model/preview-tags.ts";
 import { isInScope, type Scope } from "../../model/scope.ts";
 import { RefusedError, requireInScope } from "../../operations/core.ts";
 import { requireContainers, type Deployments } from "../../operations/deployments.ts";
@@ -27,6 +27,8 @@ export interface RegistryOptions {
   readonly deployments: Deployments;
   readonly onWarning: (message: string) => void;
   readonly limits?: Partial<UploadLimits>;
+  /** Patterns of the tags that start previews. Default: all. */
+  readonly previewTags?: readonly string[];
 }
 
 /** Throws `ApiError` unless whoever sends the request has the role. */
@@ -175,14 +177,15 @@ export class RegistryServer {
   }
 
   async #deploy({ project, item: tag, actor, scope }: Asked, manifest: Manifest): Promise<void> {
-    const { images, deployments } = this.#options;
+    const { images, deployments, previewTags = ALL_TAGS } = this.#options;
+    if (tag !== LATEST && !matchesTag(previewTags, tag))
+      return deployments.storeTag(project, tag, manifest.digest, scope);
     // Whoever pushes hears nothing later, so what certainly cannot run is refused here.
     await inspectImage(images.shelf, manifest, { image: `${project}:${tag}` });
-    const preview = hostLabel(tag) === PRODUCTION ? `tag-${PRODUCTION}` : tag;
     await deployments.create({
       name: project,
       project,
-      environment: tag === LATEST ? PRODUCTION : preview,
+      ...(tag !== LATEST && { environment: tag, naming: "tag" }),
       origin: `docker push to ${project}`,
       source: { kind: "image", image: `${project}@${manifest.digest}`, tag },
       trigger: "push",

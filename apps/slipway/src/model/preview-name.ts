@@ -1,0 +1,71 @@
+/** Maps the names that users give to environments. A name is reduced to a label, and different names can have the same label. */
+
+import { hash } from "node:crypto";
+
+import { hostLabel } from "./host-label.ts";
+import { PRODUCTION } from "./production.ts";
+
+const HASH_CHARACTERS = 6;
+
+export interface NamedEnvironment {
+  readonly name: string;
+  readonly branch: string | null;
+  readonly givenName: string | null;
+}
+
+/** The branch, tag or spelling that an environment belongs to. */
+export function ownerOf({ branch, givenName }: NamedEnvironment): string | null {
+  return branch ?? givenName;
+}
+
+/**
+ * The environment for a branch or a tag, which may not exist yet. Each spelling has its own: the first gets the plain label, and later ones
+ * get a suffix. Names are compared here, because some databases ignore case.
+ */
+export function previewOf(given: string, kind: "branch" | "tag", all: readonly NamedEnvironment[]): string {
+  const previews = all.filter(({ name }) => name !== PRODUCTION);
+  const own =
+    previews.find((each) => each.branch === given) ?? previews.find((each) => ownerOf(each) === given);
+  if (own !== undefined) return own.name;
+  const label = hostLabel(given);
+  const suffix = hash("sha256", given).slice(0, HASH_CHARACTERS);
+  let name = label === PRODUCTION ? `${kind}-${PRODUCTION}` : label;
+  // A branch adopts a preview that was created under its plain label.
+  const isFree = (each: NamedEnvironment): boolean =>
+    ownerOf(each) === null || (kind === "branch" && each.branch === null && each.givenName === each.name);
+  const isTaken = (): boolean => previews.some((each) => each.name === name && !isFree(each));
+  while (isTaken()) name = hostLabel(`${name}-${suffix}`);
+  return name;
+}
+
+/** The environment for `--env`. Unlike a tag, it also addresses an environment by its listed name, and ignores case. */
+export function environmentOf(given: string, all: readonly NamedEnvironment[]): string {
+  const label = hostLabel(given);
+  if (label === given || label === PRODUCTION) return label;
+  const lower = given.toLowerCase();
+  const own =
+    all.find((each) => ownerOf(each) === given) ??
+    all.find((each) => ownerOf(each)?.toLowerCase() === lower) ??
+    all.find(({ name }) => name === lower);
+  return own?.name ?? previewOf(given, "tag", all);
+}
+
+/** Tells the deployer when the environment is not the one that the name suggests. `all` is the state before the deployment. */
+export function nameWarning(
+  given: string,
+  name: string,
+  all: readonly NamedEnvironment[],
+): string | undefined {
+  const label = hostLabel(given);
+  const holder = all.find((each) => each.name === label);
+  const owner = holder && ownerOf(holder);
+  if (name === PRODUCTION)
+    return given.toLowerCase() === PRODUCTION
+      ? undefined
+      : `"${given}" is treated as the environment "${PRODUCTION}".`;
+  if (owner === undefined || owner === null || owner === given) return undefined;
+  if (name === label)
+    return `The preview "${name}" was created for "${owner}", and this deployment replaces what runs there. For a separate preview, choose another name.`;
+  if (all.some((each) => each.name === name)) return undefined;
+  return `The preview "${label}" belongs to "${owner}", so "${given}" gets the separate preview "${name}", with its own variables and files.`;
+}

@@ -1,0 +1,46 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { World } from "../testing/world.ts";
+
+async function deploy(world: World, wanted: Parameters<World["begin"]>[0]) {
+  const detail = await world.views.deployment(await world.deploy(wanted));
+  return { environment: detail?.environment ?? "", note: detail?.steps[0]?.note ?? "" };
+}
+
+it("a name whose label belongs to another preview gets its own, with a warning", async () => {
+  await using world = await World.open();
+  await deploy(world, { environment: "test-1-2" });
+  const { environment, note } = await deploy(world, { environment: "test 1.2" });
+  assert.match(environment, /^test-1-2-[0-9a-f]{6}$/);
+  assert.match(note, /Warning: .*"test 1.2" gets the separate preview/);
+  assert.deepEqual(await deploy(world, { environment: "Test 1.2" }), { environment, note: "" });
+  const source = { kind: "git", repository: "shop", branch: "test/1.2", commit: "a" } as const;
+  assert.match((await deploy(world, { source })).note, /Warning: .*was created for "test-1-2"/);
+});
+
+it("the listed name of a preview that was created for another name deploys there, with a warning", async () => {
+  await using world = await World.open();
+  const first = await world.deploy({ environment: "test 1.2" });
+  const { id } = await world.deployments.redeploy(first, "ada");
+  assert.deepEqual((await world.views.deployment(id))?.steps, []);
+  const { environment, note } = await deploy(world, { environment: "test-1-2" });
+  assert.equal(environment, "test-1-2");
+  assert.match(note, /Warning: .*was created for "test 1.2"/);
+});
+
+it("a preview of an earlier version of Slipway keeps the name that it is deployed with", async () => {
+  await using world = await World.open();
+  await deploy(world, { environment: "test 1.2" });
+  await world.machine.database.change((change) =>
+    change.updateTable("environment").set({ givenName: null }).execute(),
+  );
+  assert.deepEqual(await deploy(world, { environment: "test 1.2" }), { environment: "test-1-2", note: "" });
+});
+
+it("other spellings of production and of an existing project get a warning", async () => {
+  await using world = await World.open();
+  await deploy(world, { project: "shop-api" });
+  const { note } = await deploy(world, { project: "shop_api", origin: "/other", environment: "_production" });
+  assert.match(note, /existing project "shop-api".*treated as the environment "production"/);
+});
