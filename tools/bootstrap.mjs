@@ -203,7 +203,14 @@ function run(node, nodeArgs) {
   // npm puts a shell between itself and us that dies of a signal without passing it on. Losing our parent is then
   // the only sign that the program should end.
   const parent = process.ppid;
-  const watch = setInterval(() => process.ppid === parent || isTold || tell("SIGTERM"), PARENT_POLL_MS);
+  // `kill -9` of npm leaves that shell running. For Slipway it counts as a crash, so its applications keep running.
+  const npm = process.env.npm_command === undefined ? undefined : parentOfShell(parent);
+  const watch = setInterval(() => {
+    if (isTold) return;
+    if (process.ppid !== parent) tell("SIGTERM");
+    else if (npm !== undefined && (parentOfShell(parent) ?? npm) !== npm)
+      tell(verb === "start" ? "SIGKILL" : "SIGTERM");
+  }, PARENT_POLL_MS);
 
   child.on("error", (error) => fail(`${node} could not be started: ${error.message}`));
   child.on("exit", (code, signal) => {
@@ -212,6 +219,16 @@ function run(node, nodeArgs) {
     process.removeAllListeners(signal);
     process.kill(process.pid, signal);
   });
+}
+
+/** The parent of a process that is `sh -c`. Undefined for other processes, and on systems without /proc. */
+function parentOfShell(pid) {
+  try {
+    if (readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0")[1] !== "-c") return undefined;
+    return /^PPid:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1];
+  } catch {
+    return undefined;
+  }
 }
 
 function fail(message) {

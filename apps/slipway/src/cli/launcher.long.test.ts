@@ -38,3 +38,18 @@ test(
     assert.doesNotMatch(lines.join(), /hunter2/);
   },
 );
+
+test(
+  "kill -9 of npm start ends Slipway too",
+  { skip: process.platform !== "linux" && "needs /proc" },
+  async () => {
+    await using data = new TestData();
+    const options = ["--data", data.directory, "--edge-port", "0", "--control-port", "0"];
+    const args = ["--prefix", join(import.meta.dirname, "../../../.."), "start", "--", "serve", ...options];
+    const npm = new Child({ command: "npm", args, environment: { TMPDIR: data.temporary } });
+    await npm.says(/visitors on port/);
+    process.kill(npm.pid, "SIGKILL");
+    await npm.ended; // Resolves when Slipway has closed the same output.
+    await data.start("serve").says(/visitors on port/);
+  },
+);
