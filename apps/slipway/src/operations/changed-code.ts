@@ -10,24 +10,30 @@ const JOURNAL_MISMATCH = "journal-mismatch";
  * input. Nothing is done twice that must not be: finished builds are known from their rows, and everything else looks first whether it
  * has been done.
  *
- * Call this with every invocation whose attempt has failed. Returns whether it was begun again.
+ * The engine does not retry such an invocation, so this searches for them. Calls must not overlap.
  */
-export async function beginAgainAfterUpdate(core: Core, invocationId: string): Promise<boolean> {
+export async function restartIncompatible(core: Core): Promise<void> {
+  const ids: string[] = [];
+  for (const [id, { lastFailure, result }] of core.engine.engine.tables.invocations.all())
+    if (lastFailure?.code === JOURNAL_MISMATCH && result === undefined) ids.push(id);
+  for (const id of ids) await restart(core, id);
+}
+
+async function restart(core: Core, invocationId: string): Promise<void> {
   const { engine } = core.engine;
   const failed = engine.tables.invocations.get(invocationId);
-  if (failed?.lastFailure?.code !== JOURNAL_MISMATCH || failed.result !== undefined) return false;
+  if (failed === undefined || failed.result !== undefined) return; // Killed with its caller.
   // Who waits for it would take its end for a failure, so the outermost one begins again, with all that it called.
   const { id, target } = outermost(core, failed);
   await engine.propose({ kind: "kill", id });
   const newId = engine.invocationIdFor({ ...target, idempotencyKey: undefined, isRun: false });
-  const restart = { kind: "restart", id, newId, fromCommand: 0, deployment: undefined } as const;
-  const outcome = await engine.propose(restart);
+  const record = { kind: "restart", id, newId, fromCommand: 0, deployment: undefined } as const;
+  const outcome = await engine.propose(record);
   if (!outcome.ok) throw new Error(`${target.service} ${target.key} cannot begin again: ${outcome.code}`);
   await core.database.change(async (change) => {
     for (const table of ["deployment", "request"] as const)
       await change.updateTable(table).set({ invocationId: newId }).where("invocationId", "=", id).execute();
   });
-  return true;
 }
 
 function outermost(core: Core, invocation: Readonly<Invocation>): Readonly<Invocation> {

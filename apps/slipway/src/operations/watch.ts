@@ -5,12 +5,15 @@ import { parsePlan } from "../model/plan.ts";
 import { PRODUCTION } from "../model/production.ts";
 import { giveUp } from "../workflows/give-up.ts";
 import { commandsOf } from "../workflows/regions.ts";
+import { restartIncompatible } from "./changed-code.ts";
 import type { Core } from "./core.ts";
 import { Deployments } from "./deployments.ts";
 import { recoverRequests } from "./requests.ts";
 import { deleteOld } from "./retention.ts";
 
 const INTERVAL_MS = 10_000;
+/** Journals in flight have been replayed by then. Requests may be held for a workflow that has to restart. */
+const AFTER_START_MS = 1_000;
 /** A deletion that is this late has lost its call. */
 const LATE_MS = 60_000;
 const RETENTION_INTERVAL_MS = 3_600_000;
@@ -21,27 +24,32 @@ const RETENTION_INTERVAL_MS = 3_600_000;
  */
 export class Watch {
   readonly #core: Core;
-  readonly #timer: NodeJS.Timeout;
+  readonly #timers: readonly NodeJS.Timeout[];
   #turn: Promise<void> = Promise.resolve();
   /** When old deployments are looked for again. */
   #nextRetention = 0;
 
   constructor(core: Core, onWarning: (message: string) => void) {
     this.#core = core;
-    this.#timer = setInterval(() => {
+    const enqueue = (work: () => Promise<void>): void => {
       this.#turn = this.#turn
-        .then(() => this.look())
+        .then(work)
         .catch((error: unknown) => onWarning(`Looking for what is left over failed: ${String(error)}`));
-    }, INTERVAL_MS).unref();
+    };
+    this.#timers = [
+      setTimeout(() => enqueue(() => restartIncompatible(core)), AFTER_START_MS).unref(),
+      setInterval(() => enqueue(() => this.look()), INTERVAL_MS).unref(),
+    ];
   }
 
   /** Resolves when the look that is under way has ended. */
   async close(): Promise<void> {
-    clearInterval(this.#timer);
+    for (const timer of this.#timers) clearTimeout(timer);
     await this.#turn;
   }
 
   async look(): Promise<void> {
+    await restartIncompatible(this.#core);
     await this.#beginForgotten();
     await endAbandoned(this.#core);
     await recoverRequests(this.#core);

@@ -8,7 +8,6 @@ import { killLeftovers } from "../machine/process/leftovers.ts";
 import type { Repositories } from "../machine/repositories.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { Scope } from "../model/scope.ts";
-import { beginAgainAfterUpdate } from "../operations/changed-code.ts";
 import type { Core } from "../operations/core.ts";
 import type { BegunDeployment } from "../operations/deployments.ts";
 import { InstanceNews } from "../operations/instance-news.ts";
@@ -100,24 +99,19 @@ export class Platform extends Operations {
 
     // 2. The machine is ready, so interrupted workflows can continue.
     const services = defineServices(machine);
-    const opened = Promise.withResolvers<Core>();
     const engine = await Holdfast.open({
       dir: join(config.dataDirectory, "engine"),
       services: servablesOf(services),
       limits: { crashesMax: CRASHES_MAX },
       // Steps may be repeated, and the long ones are builds, which a stop does not wait for.
       drainTimeout: 0,
-      log: ({ service, key, message, invocationId }) => {
+      log: ({ service, key, message }) => {
         // A wait for the store is shown as an attempt of its step.
         if (!message.includes(StoreUnavailableError.name)) events.onWarning(`${service}/${key}: ${message}`);
-        opened.promise
-          .then((core) => beginAgainAfterUpdate(core, invocationId))
-          .catch((error: unknown) => events.onWarning(String(error)));
       },
       onWarning: events.onWarning,
     });
     const core: Core = { ...machine, engine, services };
-    opened.resolve(core);
 
     const projects = await machine.database.read.selectFrom("project").select("name").execute();
     await machine.repositories.keepOnly(projects.map(({ name }) => name));
