@@ -101,9 +101,10 @@ function waitOfStart(pod: ClusterObject): Wait | undefined {
   return { ...obstacle, stage: "init", pod: pod.metadata.uid, extraMs: startupAllowanceMs(pod) };
 }
 
-/** The control plane withdraws only `Ready` when it loses contact with a node. */
+/** The control plane withdraws only `Ready` when it loses contact with a node. A readiness gate has the same effect. */
 function isOnSilentNode(pod: ClusterObject): boolean {
-  return conditionOf(pod, "Ready")?.status === "False" && areContainersReady(pod);
+  const { status, reason } = conditionOf(pod, "Ready") ?? {};
+  return status === "False" && reason !== "ReadinessGatesNotReady" && areContainersReady(pod);
 }
 
 function waitOfInstance(instance: PodInstance): Wait {

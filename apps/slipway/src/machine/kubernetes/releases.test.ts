@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
+import { waitOfCommand } from "./progress.ts";
 import { Releases } from "./releases.ts";
 import { FakeNamespace } from "./testing/fake-namespace.ts";
 
@@ -125,4 +126,13 @@ it("a success is checked against the pod's events, if Slipway may read them", as
   );
   assert.equal((await confirm(stopped("proxy"))).exitCode, 0);
   assert.equal((await confirm(() => Promise.reject(new Error("forbidden")))).exitCode, 0);
+});
+
+it("a release command with a readiness gate is not taken for one on a lost node", () => {
+  const waitOf = (reason) => {
+    const conditions = [condition("ContainersReady", "", 0), { type: "Ready", status: "False", reason }];
+    return waitOfCommand(new FakeNamespace(), pod(0, {}, { conditions }), undefined);
+  };
+  assert.equal(waitOf("ReadinessGatesNotReady"), undefined);
+  assert.equal(waitOf(undefined).code, "release_failed");
 });

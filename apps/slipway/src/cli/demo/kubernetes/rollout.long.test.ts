@@ -57,10 +57,12 @@ async function begin(project, settings, ...kubernetes) {
 
 /** "live", or the code and message of the failure. */
 function resultOf(id) {
-  return eventually(async () => {
-    const { isLive, failure } = await detailOf(id);
+  let detail;
+  const look = async () => {
+    const { isLive, failure } = (detail = await detailOf(id));
     return isLive ? "live" : failure ? `${failure.code}: ${failure.message}` : undefined;
-  });
+  };
+  return until(look, () => `the end of ${JSON.stringify(detail)}`, { pauseMs: 250 });
 }
 
 async function deploy(...wishes) {
