@@ -400,7 +400,7 @@ export async function fakeMachine(
     uploads: { find: (deployment) => Promise.resolve(found.get(deployment) ?? null) },
     workspace: { remove, removeFiles: remove },
     instancesMax: 10,
-    caches: { use: (work) => work({}), limit: () => Promise.resolve() },
+    caches: { use: (_, work) => work({}), limit: () => Promise.resolve() },
     removed,
     found,
   };

@@ -10,6 +10,7 @@ import { RUNNING } from "../model/deployment-status.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { Address, Region } from "../model/interfaces/region.ts";
 import { clusterTermsOf, ownCommand, parsePlan, termsOf, type Plan } from "../model/plan.ts";
+import { PRODUCTION } from "../model/production.ts";
 import { readVariables } from "./desired-state.ts";
 import { warningsAfterStart, warningsBeforeStart } from "./image-warnings.ts";
 import { shownStep, type Machine } from "./machine.ts";
@@ -112,6 +113,7 @@ function release(
           .innerJoin("environment", "environment.id", "deployment.environmentId")
           .innerJoin("project", "project.id", "environment.projectId")
           .select(["deployment.variables", "project.name as project", "environment.name as environment"])
+          .select("environment.projectId")
           .where("deployment.id", "=", deployment)
           .executeTakeFirstOrThrow();
         await Promise.race([unpack(machine, deployment, PULL_ATTEMPTS_MAX), once(signal, "abort")]);
@@ -120,7 +122,8 @@ function release(
         if (region.takes === "images") await machine.desired.apply(); // So that it keeps the outcome until it is recorded here.
         const own = readVariables(machine.secrets, row.variables, environment);
         // It may compile something, such as the migration itself.
-        await machine.caches.use((caches) => {
+        const priority = row.environment === PRODUCTION ? "production" : "preview";
+        await machine.caches.use({ project: row.projectId, priority }, (caches) => {
           const variables = plan.image === undefined ? { ...caches, ...own } : own;
           const spec = { deployment, host, artifact, start: startCommand, variables, files: environment };
           const place = { ...(folder === undefined ? {} : { folder }), ...imageOf(plan) };

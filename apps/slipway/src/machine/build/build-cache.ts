@@ -4,6 +4,7 @@ import { join } from "node:path";
 
 import type { BuildRequest, Built } from "../../model/interfaces/builder.ts";
 import type { TreeStore } from "../../model/interfaces/tree-store.ts";
+import { cacheScope } from "./build-environment.ts";
 
 /** Grows when the same source is built to something else than before. */
 const EDITION = 3;
@@ -57,11 +58,19 @@ export class BuildCache {
     await rename(aside, path);
   }
 
-  #pathOf({ source, folder = "", variables = {}, links = [] }: BuildRequest): string {
+  #pathOf(request: BuildRequest): string {
+    const { source, folder = "", variables = {}, links = [] } = request;
     const sorted = Object.entries(variables)
       .filter(([name]) => !links.includes(name))
       .toSorted(([a], [b]) => (a < b ? -1 : 1));
-    const input = JSON.stringify([this.#edition, process.version, source, folder, sorted]);
+    const input = JSON.stringify([
+      this.#edition,
+      process.version,
+      cacheScope(request),
+      source,
+      folder,
+      sorted,
+    ]);
     return join(this.#directory, `${createHash("sha256").update(input).digest("hex")}.json`);
   }
 }

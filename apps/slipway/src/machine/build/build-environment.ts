@@ -1,5 +1,7 @@
+import { createHash } from "node:crypto";
 import { delimiter, join } from "node:path";
 
+import type { CacheOwner } from "../../model/interfaces/caches.ts";
 import { childEnvironment } from "../process/child-environment.ts";
 import { OWNER_VARIABLE } from "../process/leftovers.ts";
 
@@ -25,6 +27,7 @@ export interface BuildPlace {
   readonly owner: string;
   /** Folder that package managers keep between builds. */
   readonly cacheDirectory: string;
+  readonly cacheOwner: CacheOwner;
   /** The build's own folder. */
   readonly root: string;
   /** Where the command runs: the root, or a folder in it. */
@@ -45,7 +48,7 @@ export function buildEnvironment(place: BuildPlace): Readonly<Record<string, str
     CI: "1",
     NO_UPDATE_NOTIFIER: "1",
     NEXT_TELEMETRY_DISABLED: "1",
-    ...cacheVariables(cacheDirectory),
+    ...cacheVariables(cacheDirectory, place.cacheOwner),
   };
   const additions = { ...Object.fromEntries(settings), ...own, ...variables, [OWNER_VARIABLE]: owner };
   const child = childEnvironment(environment, { owner, directory, root }, additions);
@@ -53,9 +56,14 @@ export function buildEnvironment(place: BuildPlace): Readonly<Record<string, str
   return { ...child, PATH: path, [BUILD_VARIABLE]: root };
 }
 
+/** A directory name that identifies the owner of a cache. */
+export function cacheScope({ project = "", priority = "production" }: CacheOwner): string {
+  return `${createHash("sha256").update(project).digest("hex").slice(0, 16)}-${priority}`;
+}
+
 /** Where package managers and compilers keep what they need again: for builds, and for release commands that build something. */
-export function cacheVariables(cacheDirectory: string): Readonly<Record<string, string>> {
-  const cache = (name: string): string => join(cacheDirectory, name);
+export function cacheVariables(cacheDirectory: string, owner: CacheOwner): Readonly<Record<string, string>> {
+  const cache = (name: string): string => join(cacheDirectory, cacheScope(owner), name);
   return {
     npm_config_cache: cache("npm"),
     PNPM_HOME: cache("pnpm"),
@@ -65,7 +73,7 @@ export function cacheVariables(cacheDirectory: string): Readonly<Record<string, 
     YARN_NODE_LINKER: "node-modules",
     PIP_CACHE_DIR: cache("pip"),
     UV_CACHE_DIR: cache("uv"),
-    UV_PYTHON_INSTALL_DIR: cache("python"),
+    UV_PYTHON_INSTALL_DIR: join(cacheDirectory, "python", cacheScope(owner)),
     GOCACHE: cache("go-build"),
     GOMODCACHE: cache("go-modules"),
     GOFLAGS: "-modcacherw", // Otherwise nobody can delete it.

@@ -5,9 +5,23 @@ import { it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
+import { cacheScope } from "./build-environment.ts";
 import { FolderCaches } from "./folder-caches.ts";
 
 const KB = 1024;
+
+it("projects and their previews have separate caches", async () => {
+  const caches = new FolderCaches("/cache");
+  const owners = [{ project: "a" }, { project: "a", priority: "preview" }, { project: "b" }] as const;
+  const all = await Promise.all(
+    owners.map((owner) => caches.use(owner, (values) => Promise.resolve(values))),
+  );
+  const paths = all
+    .flatMap((values) => Object.values(values))
+    .filter((value) => value.includes("cache") && !value.startsWith("-"));
+  assert.ok(paths.length > owners.length);
+  assert.equal(new Set(paths).size, paths.length);
+});
 
 it("caches of builds are limited, the largest first, and never while a build uses them", async () => {
   const folder = new TemporaryDirectory();
@@ -20,8 +34,8 @@ it("caches of builds are limited, the largest first, and never while a build use
   fill("npm", 200 * KB);
   fill("go-modules", 400 * KB);
   fill("python", 900 * KB);
-  await caches.use(async ({ GOMODCACHE }) => {
-    assert.equal(GOMODCACHE, folder.file("go-modules"));
+  await caches.use({}, async ({ GOMODCACHE }) => {
+    assert.equal(GOMODCACHE, join(folder.path, cacheScope({}), "go-modules"));
     await caches.limit();
     assert.deepEqual(readdirSync(folder.path).toSorted(), ["go-modules", "npm", "python"]);
   });

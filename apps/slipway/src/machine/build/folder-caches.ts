@@ -3,7 +3,7 @@ import { mkdirSync, renameSync } from "node:fs";
 import { readdir, rm, statfs } from "node:fs/promises";
 import { join } from "node:path";
 
-import type { Caches } from "../../model/interfaces/caches.ts";
+import type { CacheOwner, Caches } from "../../model/interfaces/caches.ts";
 import { cacheVariables } from "./build-environment.ts";
 import { sizeOnDisk } from "./build-limits.ts";
 
@@ -14,7 +14,7 @@ const CLEARED = "cleared";
 /** Applications run with these versions of Python, and what was built from what is small. */
 const KEPT = new Set(["python", "builds", CLEARED]);
 
-/** Caches in a folder, with a subfolder for each program. */
+/** Caches in a folder, with a subfolder for each owner. */
 export class FolderCaches implements Caches {
   readonly directory: string;
   readonly #bytesMax: number;
@@ -27,11 +27,14 @@ export class FolderCaches implements Caches {
     this.#bytesMax = bytesMax;
   }
 
-  async use<Result>(work: (variables: Readonly<Record<string, string>>) => Promise<Result>): Promise<Result> {
+  async use<Result>(
+    owner: CacheOwner,
+    work: (variables: Readonly<Record<string, string>>) => Promise<Result>,
+  ): Promise<Result> {
     this.#users += 1;
     this.#mayHaveGrown = true;
     try {
-      return await work(cacheVariables(this.directory));
+      return await work(cacheVariables(this.directory, owner));
     } finally {
       this.#users -= 1;
     }

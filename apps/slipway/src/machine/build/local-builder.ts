@@ -9,7 +9,7 @@ import type { TreeStore } from "../../model/interfaces/tree-store.ts";
 import type { LocalImages } from "../images/local-images.ts";
 import { diskFull, isDiskFull, requireFreeSpace } from "../store/free-space.ts";
 import { BuildCache, type EarlierBuild } from "./build-cache.ts";
-import { buildEnvironment } from "./build-environment.ts";
+import { buildEnvironment, cacheScope } from "./build-environment.ts";
 import { BUILD_LIMITS, type BuildLimits, LimitWatch, sizeOnDisk } from "./build-limits.ts";
 import { BuildLog } from "./build-log.ts";
 import { BuildQueue } from "./build-queue.ts";
@@ -57,7 +57,6 @@ export class LocalBuilder implements Builder {
   readonly #limits: BuildLimits;
   readonly #queue: BuildQueue;
   readonly #cache: BuildCache;
-  readonly #toolbox: Toolbox;
   /** Of the builds that run. */
   readonly #watches = new Set<LimitWatch>();
   #imageBuilds: ImageBuilds | undefined = undefined;
@@ -72,7 +71,6 @@ export class LocalBuilder implements Builder {
       options.store,
       options.images !== undefined,
     );
-    this.#toolbox = new Toolbox(join(options.caches.directory, "tools"), options.workDirectory);
   }
 
   placeOf(deployment: string): QueuePlace | undefined {
@@ -87,7 +85,7 @@ export class LocalBuilder implements Builder {
       const built = await this.#findEarlier(request);
       if (built !== undefined) return built;
       await request.onBegin?.();
-      return this.#options.caches.use(() => this.#buildNow(request, signal));
+      return this.#options.caches.use(request, () => this.#buildNow(request, signal));
     });
   }
 
@@ -188,8 +186,11 @@ export class LocalBuilder implements Builder {
   }
 
   async #runSteps(build: Build, plan: Plan): Promise<void> {
-    const machine = this.#options.environment["PATH"] ?? "";
-    const tools = await this.#toolbox.prepare(plan.tools, machine, (command, directory) =>
+    const { environment, caches, workDirectory } = this.#options;
+    const machine = environment["PATH"] ?? "";
+    // Tools are installed with the project's variables, which can name another package registry.
+    const toolbox = new Toolbox(join(caches.directory, cacheScope(build.request), "tools"), workDirectory);
+    const tools = await toolbox.prepare(plan.tools, machine, (command, directory) =>
       this.#run(build, { command, folder: "", isInstall: true }, [], directory),
     );
     const { folder = "" } = build.request;
@@ -216,6 +217,7 @@ export class LocalBuilder implements Builder {
         environment,
         owner,
         cacheDirectory: caches.directory,
+        cacheOwner: request,
         root,
         directory,
         path,

@@ -45,12 +45,13 @@ export async function upgradeData(parts: UpgradeParts): Promise<string | undefin
   const old = await takeOver(engine);
   if (old.deployments.length === 0) return undefined;
   const deployments = old.deployments.map((deployment) => know(dataDirectory, old, deployment));
-  for (const deployment of deployments) await rememberBuild(parts, deployment);
   const at = clock.now();
   const regions = parts.regions.map(({ name }) => name);
   await database.change((change) =>
     writeRows(change, { old, deployments, regions, at, nameOf: (one) => nameOf(one, dataDirectory) }),
   );
+  // The cache key includes the project, which exists only now. After a crash here, the build is repeated.
+  for (const deployment of deployments) await rememberBuild(parts, deployment);
   return (
     `Upgraded the data of an earlier Slipway: ${old.domains.size} applications with ` +
     `${deployments.length} deployments.`
@@ -82,11 +83,18 @@ function builtFor({ instances }: FirstSlice, id: string): Pick<Built, "artifact"
 }
 
 /** A build that had ended is not repeated when its deployment goes on. */
-async function rememberBuild({ dataDirectory, store }: UpgradeParts, known: Known): Promise<void> {
+async function rememberBuild({ dataDirectory, database, store }: UpgradeParts, known: Known): Promise<void> {
   const { deployment, status, tree, built } = known;
   if (status !== "open" || tree === undefined || built === undefined) return;
   const cache = new BuildCache(join(dataDirectory, "cache", "builds"), store);
-  await cache.add({ deployment, source: tree.digest, key: "" }, built);
+  const row = await database.read
+    .selectFrom("deployment")
+    .innerJoin("environment", "environment.id", "deployment.environmentId")
+    .select("environment.projectId")
+    .where("deployment.id", "=", deployment)
+    .executeTakeFirst();
+  if (row === undefined) return;
+  await cache.add({ deployment, project: row.projectId, source: tree.digest, key: "" }, built);
 }
 
 /** The next deployment from the same folder has to find its project. */
