@@ -6,6 +6,7 @@ import { promisify } from "node:util";
 
 import type { Command } from "commander";
 
+import { buildahVersion, describeBuildah } from "../../machine/build/buildah-version.ts";
 import { listen } from "../../machine/listen.ts";
 import { readConfig, type Config, type GivenSettings } from "../../platform/config.ts";
 import { isAlive, readRunFacts } from "../../platform/data-lock.ts";
@@ -31,12 +32,6 @@ const TOOLS = [
   { subject: "Go", command: ["go", "version"], without: "install Go to build applications in Go" },
   { subject: "git push", command: ["git", "--version"], without: "install git to deploy with git push" },
 ] as const;
-/** Of use only with containers. */
-const BUILDAH = {
-  subject: "Dockerfiles",
-  command: ["buildah", "--version"],
-  without: "install it to build Dockerfiles",
-} as const;
 
 export function addDoctor(program: Command, run: Runner): void {
   program
@@ -74,7 +69,7 @@ async function examine({ caller, options }: CommandContext): Promise<readonly Fi
   const visitors = async (): Promise<Finding> =>
     (await isServing(dataDirectory)) ? edge : freePort("visitors", edgePort);
   return [
-    ...(await Promise.all([...TOOLS, ...(buildsImages ? [BUILDAH] : [])].map(findTool))),
+    ...(await Promise.all([...TOOLS.map(findTool), ...(buildsImages ? [findBuildah()] : [])])),
     freeSpace(dataDirectory),
     ...(await findDatabase(config, isRunning)),
     ...(await examineConnectors(config)),
@@ -96,11 +91,7 @@ async function findDatabase(config: Config, isRunning: boolean): Promise<readonl
   return [{ subject, ...(await examineRows(config, isRunning)) }];
 }
 
-async function findTool({
-  subject,
-  command,
-  without,
-}: (typeof TOOLS)[number] | typeof BUILDAH): Promise<Finding> {
+async function findTool({ subject, command, without }: (typeof TOOLS)[number]): Promise<Finding> {
   const [program, argument] = command;
   try {
     const { stdout } = await promisify(execFile)(program, [argument], {
@@ -111,6 +102,12 @@ async function findTool({
   } catch {
     return { subject, isFine: false, text: `there is no ${program}: ${without}` };
   }
+}
+
+async function findBuildah(): Promise<Finding> {
+  const version = await buildahVersion(process.env).catch(() => undefined);
+  const text = version ? describeBuildah(version) : "there is no buildah: install it to build Dockerfiles";
+  return { subject: "Dockerfiles", isFine: version !== undefined, text };
 }
 
 function freeSpace(directory: string): Finding {

@@ -11,6 +11,13 @@ const MEASURE_INTERVAL_MS = 3_600_000;
 const TIDY_TIMEOUT_MS = 120_000;
 const PRIVATE_FOLDER = 0o700;
 
+export interface BuildahStorage {
+  /** Global options that select the storage. */
+  readonly options: readonly string[];
+  /** For TMPDIR, below which buildah keeps the directories of `--mount=type=cache`. */
+  readonly temporary: string;
+}
+
 /**
  * The folders in which buildah keeps base images and layers between builds. They are not among the other caches: without root, their
  * files belong to the user's subordinate ids, and only buildah can delete them.
@@ -28,15 +35,15 @@ export class BuildahStorages {
     this.#environment = environment;
   }
 
-  /** `work` gets the options with which buildah finds the storage of that name. */
-  async use<Result>(name: string, work: (options: readonly string[]) => Promise<Result>): Promise<Result> {
+  async use<Result>(name: string, work: (storage: BuildahStorage) => Promise<Result>): Promise<Result> {
     const folder = join(this.#directory, name);
     this.#users.set(name, (this.#users.get(name) ?? 0) + 1);
     try {
       await this.#tidying;
-      await mkdir(folder, { recursive: true, mode: PRIVATE_FOLDER });
+      const temporary = join(folder, "tmp");
+      await mkdir(temporary, { recursive: true, mode: PRIVATE_FOLDER });
       await utimes(folder, new Date(), new Date());
-      return await work(optionsOf(folder));
+      return await work({ options: optionsOf(folder), temporary });
     } finally {
       this.#users.set(name, (this.#users.get(name) ?? 0) - 1);
       // The next build tries again, and none depends on it.
@@ -61,6 +68,8 @@ export class BuildahStorages {
       if (!isFree(name) || (bytes <= BYTES_MAX && usedAt > Date.now() - KEPT_MS)) continue;
       await this.#buildah(...optionsOf(folder), "rm", "--all");
       await this.#buildah(...optionsOf(folder), "rmi", "--all", "--force");
+      // Files in cache mounts can belong to subordinate ids.
+      if (process.getuid?.() !== 0) await this.#buildah("unshare", "rm", "-rf", folder);
       await rm(folder, { recursive: true, force: true });
     }
   }

@@ -60,6 +60,18 @@ function resultsOf(open: Open): void {
     assert.deepEqual(counts, [1, 1, 2, 3]);
   });
 
+  it("shares no build between projects, or between previews and production", async () => {
+    const own = await open();
+    const source = await own.sourceOf("echo working; echo > made");
+    const owners: Partial<BuildRequest>[] = [
+      { project: "a", priority: "preview" },
+      { project: "a", priority: "production" },
+      { project: "b", priority: "production" },
+    ];
+    for (const owner of owners) await own.builder.build(wanted(source, owner), signal);
+    assert.equal(own.output.filter((line) => line === "working").length, owners.length);
+  });
+
   it("fails for good when the application's build fails, with the lines that say why", async () => {
     const own = await open();
     const failed = own.builder.build(wanted(await own.sourceOf("echo it is broken; exit 3")), signal);

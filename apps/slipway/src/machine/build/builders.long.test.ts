@@ -1,95 +1,22 @@
 import assert from "node:assert/strict";
-import { execFileSync, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { once } from "node:events";
-import {
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  utimesSync,
-  writeFileSync,
-} from "node:fs";
+import { readdirSync, renameSync, utimesSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { afterEach, describe, it } from "node:test";
-import { gunzipSync } from "node:zlib";
 
 import { until } from "@holdfast/testkit";
 
-import { storedImageName } from "../../model/image-name.ts";
 import { registryMissing, startRegistry } from "../../testing/docker-registry.ts";
-import { openImages } from "../../testing/image-rig.ts";
-import { copyShell } from "../../testing/shell-files.ts";
 import { builderContract, wanted } from "./builder.contract.ts";
-import { FolderCaches } from "./folder-caches.ts";
-import { LocalBuilder } from "./local-builder.ts";
+import { BASE, deleteStorages, openBuilder as open } from "./testing/builder-rig.ts";
 
 const notLinux = process.platform === "linux" ? undefined : "it looks at processes in /proc";
 const noBuildah = spawnSync("buildah", ["--version"]).status === 0 ? undefined : "buildah is not installed";
-const BASE = "FROM scratch\nCOPY shell/ /\n";
 const { signal } = new AbortController();
-const roots = [];
 
-// Without root, nobody else can delete what buildah has stored.
-afterEach(() => {
-  for (const root of roots.splice(0))
-    if (process.getuid?.() !== 0) spawnSync("buildah", ["unshare", "rm", "-rf", join(root, "buildah")]);
-});
-
-async function open(limits = {}, given = {}, hasContainers = true) {
-  const { root, store, images } = await openImages({ database: undefined, ...given });
-  const workDirectory = mkdtempSync(join(root, "work-"));
-  const output = [];
-  roots.push(root);
-  const builder = new LocalBuilder({
-    store,
-    workDirectory,
-    caches: new FolderCaches(join(root, "cache")),
-    logPath: (deployment) => join(root, `${deployment}.log`),
-    onOutput: (_, line) => output.push(line),
-    owner: root,
-    environment: process.env,
-    npm: "npm",
-    images: hasContainers ? images : undefined,
-    limits,
-  });
-  async function put(files) {
-    const folder = mkdtempSync(join(root, "source-"));
-    copyShell(join(folder, "shell"));
-    for (const [name, content] of Object.entries(files)) {
-      mkdirSync(dirname(join(folder, name)), { recursive: true });
-      writeFileSync(join(folder, name), typeof content === "string" ? content : JSON.stringify(content));
-    }
-    return (await store.put(folder, "test", () => false)).digest;
-  }
-  /** Its configuration, and its layers as tar files. */
-  async function partsOf({ image }) {
-    const { parts } = await images.shelf.manifest(storedImageName(image).reference);
-    const [config, ...layers] = await Promise.all(parts.map(({ digest }) => images.shelf.document(digest)));
-    return [config, ...layers.map((layer) => gunzipSync(layer))];
-  }
-  const mounts = () =>
-    readFileSync("/proc/self/mounts", "utf8")
-      .split("\n")
-      .filter((line) => line.includes(root));
-  return {
-    root,
-    images,
-    builder,
-    output,
-    put,
-    partsOf,
-    leftovers: () => [...readdirSync(workDirectory), ...mounts()],
-    async madeBy(built) {
-      if (built.image !== undefined)
-        return String(execFileSync("tar", ["-xO", "made"], { input: (await partsOf(built)).at(-1) }));
-      const folder = join(mkdtempSync(join(root, "artifact-")), "app");
-      await store.unpack(built.artifact.digest, folder);
-      return readFileSync(join(folder, "made"), "utf8");
-    },
-  };
-}
+afterEach(deleteStorages);
 
 describe("the builder, for processes", { skip: notLinux }, () => {
   builderContract(async (limits) => {

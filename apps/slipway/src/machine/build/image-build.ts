@@ -1,12 +1,15 @@
+import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
+import { existsSync, statSync } from "node:fs";
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { join, posix } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
 
 import { TerminalError } from "@holdfast/sdk";
 
 import { imageText, isLoopback, readImageName } from "../../model/image-name.ts";
-import type { BuildRequest, Built } from "../../model/interfaces/builder.ts";
+import type { Built } from "../../model/interfaces/builder.ts";
 import { RegistryUnavailableError } from "../../model/interfaces/images.ts";
 import type { ImageWriter } from "../images/image-shelf.ts";
 import { inspectImage } from "../images/inspect-image.ts";
@@ -16,19 +19,34 @@ import { unavailable } from "../images/registry-session.ts";
 import { childEnvironment } from "../process/child-environment.ts";
 import { piecesOf } from "../store/folder-blobs.ts";
 import { baseLogins, type BaseImage } from "./base-logins.ts";
-import { BUILD_VARIABLE } from "./build-environment.ts";
+import { BUILD_VARIABLE, cacheScope } from "./build-environment.ts";
 import type { BuildLog } from "./build-log.ts";
 import type { Build } from "./build.ts";
 import { BuildahStorages } from "./buildah-storages.ts";
-import { basesOf, wishesOf } from "./dockerfile.ts";
+import { buildahVersion } from "./buildah-version.ts";
+import { DockerIgnore } from "./docker-ignore.ts";
+import { parseDockerfile } from "./dockerfile-syntax.ts";
+import { translateDockerfile, type Translation } from "./dockerfile-translation.ts";
+import { hasUnkeyedTrigger, printWithKeys } from "./layer-keys.ts";
+import { detectFailed } from "./manifest.ts";
 import { readProcfile } from "./procfile.ts";
 import { runStep } from "./run-step.ts";
 import { settingsOfImage } from "./settings-of-image.ts";
 import { quote } from "./site.ts";
 import { readText } from "./text-files.ts";
+import { unsetVariablesWarning } from "./unset-variables.ts";
 
-/** Docker's format knows SHELL and HEALTHCHECK. */
-const BUILD = ["build", "--layers", "--force-rm", "--format=docker", "--network=host"];
+/** Only Docker's format keeps SHELL, HEALTHCHECK and ONBUILD. Tags move, so every build resolves them again. */
+const BUILD = ["build", "--layers", "--force-rm", "--format=docker", "--network=host", "--pull=always"];
+const PUSH = ["push", "--quiet", "--format=v2s2", "--disable-compression=false"];
+const INSPECT = [
+  "inspect",
+  "--type=image",
+  "--format={{range .Docker.Config.OnBuild}}ONBUILD {{println .}}{{end}}",
+];
+/** buildah's default for open files and processes. */
+const RESOURCE_LIMIT_MAX = 1024 * 1024;
+const DOCKERFILE_BYTES_MAX = 1024 * 1024;
 const PRIVATE_FOLDER = 0o700;
 const PAUSE_MS_MAX = 30_000;
 const NAME_CHARACTERS = 16;
@@ -46,6 +64,14 @@ export interface ImageBuildsOptions {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** How long a registry is tried that does not give a base image, or take the image. */
   readonly registryMs: number;
+}
+
+interface Prepared {
+  /** Of the Dockerfile, relative to the context. */
+  readonly path: string;
+  readonly translation: Translation;
+  /** A private directory outside the context. */
+  readonly aside: string;
 }
 
 /** Builds images from Dockerfiles with buildah, and puts them into the registry. */
@@ -74,13 +100,24 @@ export class ImageBuilds {
     const directory = join(root, folder);
     const settings = settingsOfImage(directory);
     const procfile = readProcfile(directory, (warning) => log.write([`Warning: ${warning}`]));
+    const unset = unsetVariablesWarning(directory, Object.keys(request.variables ?? {}));
+    const path = posix.join(folder, dockerfile);
+    const translation = await this.#translate(build, path);
+    const ignore = new DockerIgnore(root, path);
+    const early = [
+      ...translation.warnings,
+      ...unusedIgnoreFiles(root, path, ignore),
+      ...(unset ? [unset] : []),
+    ];
+    log.write(early.map((warning) => `Warning: ${warning}`));
+    await ignore.prune(root);
     // Beside the source, where no COPY finds it.
     const aside = `${root}.image`;
     try {
       await mkdir(aside, { mode: PRIVATE_FOLDER });
       const signal = AbortSignal.any([build.signal, build.watch.signal]);
       await this.#patiently(log, signal, "The build begins again", () =>
-        this.#runBuildah(build, join(folder, dockerfile), aside).catch(throwWithBase),
+        this.#runBuildah(build, { path, translation, aside }).catch(throwWithBase),
       );
       const layout = new Layout(join(aside, "layout"));
       const manifest = await layout.top();
@@ -89,8 +126,11 @@ export class ImageBuilds {
       await this.#patiently(log, signal, "The image is sent again", () => layout.copyTo(writer, manifest));
       const image = imageText({ ...name, reference: manifest.digest });
       log.write([`The image is ${image}`]);
+      const run = await images.withLoginWarnings(how, name);
+      const warnings = [...early, ...(run.warnings ?? [])];
       return {
-        ...(await images.withLoginWarnings(how, name)),
+        ...run,
+        ...(warnings.length > 0 && { warnings }),
         image,
         artifact: await images.artifactOf(image, deployment),
         isCached: false,
@@ -100,53 +140,76 @@ export class ImageBuilds {
     }
   }
 
+  async #translate({ request, root }: Build, name: string): Promise<Translation> {
+    const version = await buildahVersion(this.#environment);
+    if (version === undefined)
+      throw new TerminalError(
+        `${name} cannot be built, because buildah is not installed. Install it on Slipway's machine.`,
+        {
+          code: "build_command_failed",
+          status: 422,
+        },
+      );
+    if (statSync(join(root, name)).size > DOCKERFILE_BYTES_MAX)
+      throw detectFailed(`${name} is larger than 1 MB. Move its scripts and data into files.`);
+    const { variables = {}, plain = [] } = request;
+    const isChroot = this.#environment["BUILDAH_ISOLATION"] === "chroot";
+    return translateDockerfile({
+      name,
+      isChroot,
+      text: readText(join(root, name)) ?? "",
+      version,
+      variables,
+      plain,
+    });
+  }
+
   async #runBuildah(
     { request, root, log, watch, signal }: Build,
-    dockerfile: string,
-    aside: string,
+    { path, translation, aside }: Prepared,
   ): Promise<void> {
-    const text = readText(join(root, dockerfile)) ?? "";
-    const { args, secrets, warnings } = variablesFor(text, request);
-    log.write(warnings);
+    const secrets = [...translation.secrets].toSorted(([a], [b]) => (a < b ? -1 : 1));
+    const [file, ignoreFile, id] = [join(aside, "Dockerfile"), join(aside, "ignore"), join(aside, "id")];
+    await writeFile(file, await printWithKeys(translation, { root, source: request.source }));
+    await writeFile(ignoreFile, ""); // The context is already pruned.
     for (const [name, value] of secrets) await writeFile(join(aside, `secret-${name}`), value);
-    const bases = await this.#basesFor(text, Object.fromEntries(args), aside, log);
-    const environment = { ...bases, ...this.#environment, [BUILD_VARIABLE]: root };
-    // buildah takes a layer from its cache whatever the secrets were: production must not get what was made with those of a preview.
-    const storage = createHash("sha256")
-      .update(JSON.stringify(secrets))
-      .digest("hex")
-      .slice(0, NAME_CHARACTERS);
-    const id = join(aside, "id");
-    await this.#storages.use(storage, async (options) => {
-      const run = (command: string, ...words: readonly string[]): Promise<void> => {
-        const commandLine = ["buildah", ...options, ...words].map(quote).join(" ");
+    const bases = await this.#basesFor(translation.images, aside, log);
+    const words = [
+      ...BUILD,
+      ...(await resourceLimits()),
+      ...[...translation.args].map(([name, value]) => `--build-arg=${name}=${value}`),
+      ...secrets.map(([name]) => `--secret=id=${name},src=${join(aside, `secret-${name}`)}`),
+      `--iidfile=${id}`,
+      `--ignorefile=${ignoreFile}`,
+      `--file=${file}`,
+    ];
+    // buildah's cache key omits secrets, so each set of values has a storage of its own.
+    const digest = createHash("sha256").update(JSON.stringify(secrets)).digest("hex");
+    const storage = `${cacheScope(request)}-${digest.slice(0, NAME_CHARACTERS)}`;
+    await this.#storages.use(storage, async ({ options, temporary }) => {
+      const environment = { ...bases, ...this.#environment, TMPDIR: temporary, [BUILD_VARIABLE]: root };
+      const run = (command: string, ...more: readonly string[]): Promise<void> => {
+        const commandLine = ["buildah", ...options, ...more].map(quote).join(" ");
         return runStep({ command, commandLine, directory: root, environment, log, watch, signal });
       };
-      await run(
-        `buildah build --file ${dockerfile}`,
-        ...BUILD,
-        `--iidfile=${id}`,
-        ...(request.isFresh === true ? ["--no-cache"] : []),
-        ...args.map(([name, value]) => `--build-arg=${name}=${value}`),
-        ...secrets.map(([name]) => `--secret=id=${name},src=${join(aside, `secret-${name}`)}`),
-        `--file=${join(root, dockerfile)}`,
-        root,
-      );
+      const command = `buildah build --file ${path}`;
+      const isFresh = request.isFresh === true || hasUnkeyedTrigger(translation);
+      await run(command, ...words, ...(isFresh ? ["--no-cache"] : []), root);
+      // The triggers of base images are known only after the build has pulled the images.
+      if (!isFresh && (await inheritsUnkeyedTrigger(translation.images, options, environment))) {
+        log.write([
+          "A base image has an ONBUILD instruction that cannot be cached. Building again without the cache.",
+        ]);
+        await run(command, ...words, "--no-cache", root);
+      }
       const image = (await readFile(id, "utf8")).trim().replace("sha256:", "");
-      await run(
-        "buildah push",
-        "push",
-        "--quiet",
-        "--format=v2s2", // The OCI format has no HEALTHCHECK.
-        image,
-        `dir:../${aside.replace(/.*\//, "")}/layout`,
-      );
+      await run("buildah push", ...PUSH, image, `dir:${join(aside, "layout")}`);
     });
   }
 
   /** Variables that tell buildah how to get the base images. It is given the logins of their registries alone. */
-  async #basesFor(dockerfile: string, args: Readonly<Record<string, string>>, aside: string, log: BuildLog) {
-    const bases = basesOf(dockerfile, args).flatMap(nameOfBase);
+  async #basesFor(images: ReadonlySet<string>, aside: string, log: BuildLog) {
+    const bases = [...images].flatMap(nameOfBase);
     const registries = new Set(bases.map(({ registry }) => registry));
     const logins = await baseLogins(this.#options.images.logins, bases);
     log.write(logins.warnings);
@@ -198,21 +261,46 @@ function throwWithBase(error: unknown): never {
     : error;
 }
 
-/** What the Dockerfile asks for, and may have. The value of an ARG stays in the image's history. */
-function variablesFor(dockerfile: string, { variables = {}, plain = [] }: BuildRequest) {
-  const wishes = wishesOf(dockerfile);
-  const all = Object.entries(variables).toSorted(([a], [b]) => (a < b ? -1 : 1));
-  const asked = all.filter(([name]) => wishes.args.has(name));
-  return {
-    args: asked.filter(([name]) => plain.includes(name)),
-    secrets: all.filter(([name]) => wishes.secrets.has(name)),
-    warnings: asked
-      .filter(([name]) => !plain.includes(name))
-      .map(
-        ([name]) =>
-          `Warning: ARG ${name} gets no value, because the variable is a secret. Use RUN --mount=type=secret,id=${name}, or env set --plain`,
-      ),
+/** Warnings about a `.dockerignore` that the deployer may expect to apply. */
+function unusedIgnoreFiles(root: string, dockerfile: string, { file }: DockerIgnore): readonly string[] {
+  const nearby = posix.join(posix.dirname(dockerfile), ".dockerignore");
+  if (file === ".containerignore" && existsSync(join(root, ".dockerignore")))
+    return [".dockerignore is not applied, because .containerignore takes precedence."];
+  if (nearby === ".dockerignore" || file?.startsWith(dockerfile) || !existsSync(join(root, nearby)))
+    return [];
+  return [
+    `${nearby} is not applied, because it is not in the root of the build context. Name it ${dockerfile}.dockerignore, with paths relative to that root.`,
+  ];
+}
+
+/**
+ * Keeps RUN within the limits of buildah's own process. As root, current versions try to raise them, which fails in a container.
+ * buildah lowers its own limits to those of the kernel.
+ */
+async function resourceLimits(): Promise<readonly string[]> {
+  const read = (path: string): Promise<string> => readFile(`/proc/${path}`, "utf8").catch(() => "");
+  const [limits, pids] = [await read("self/limits"), Number(await read("sys/kernel/pid_max"))];
+  const option = (name: string, label: string, max: number): string => {
+    const own = new RegExp(`^Max ${label} +\\S+ +(\\d+)`, "m").exec(limits)?.[1];
+    const limit = Math.min(Number(own ?? max), max, RESOURCE_LIMIT_MAX);
+    return `--ulimit=${name}=${limit}:${limit}`;
   };
+  return [option("nofile", "open files", Infinity), option("nproc", "processes", pids || Infinity)];
+}
+
+/** An image that cannot be inspected counts as having such a trigger. */
+async function inheritsUnkeyedTrigger(
+  images: ReadonlySet<string>,
+  options: readonly string[],
+  env: Readonly<Record<string, string>>,
+): Promise<boolean> {
+  for (const image of images) {
+    const result = await promisify(execFile)("buildah", [...options, ...INSPECT, image], { env }).catch(
+      () => undefined,
+    );
+    if (result === undefined || hasUnkeyedTrigger(parseDockerfile(result.stdout))) return true;
+  }
+  return false;
 }
 
 /** None for what is no name of an image. buildah says so. */

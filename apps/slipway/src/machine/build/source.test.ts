@@ -75,6 +75,39 @@ describe("the source of an application", () => {
     assert.match(notices.join("\n"), /\.env is not uploaded, because \.gitignore lists it/);
   });
 
+  it("includes the ignored paths that a Dockerfile names, and reports the others that Docker would copy", (t) => {
+    const root = folder(t, {
+      Dockerfile: "FROM a\nARG OUT=dist\nCOPY $OUT/ build/libs/*.jar .env drafts /app/\nCOPY src /src\n",
+      ".gitignore": "dist\nbuild\n.env\n*.gen\ndrafts\n",
+      ".slipwayignore": "drafts",
+      ".dockerignore": "**/*.map\nsrc/private.gen",
+    });
+    const source = findSource(root, "/data");
+    const uploaded = [
+      "dist/",
+      "dist/a.js",
+      "dist/node_modules/",
+      "dist/node_modules/x.js",
+      "build/",
+      "build/libs/",
+      "build/libs/a.jar",
+    ];
+    const omitted = [
+      "dist/a.map",
+      "build/tmp/",
+      "build/libs/a.txt",
+      ".env",
+      "drafts/",
+      "src/a.gen",
+      "src/private.gen",
+      "b.gen",
+      "node_modules/",
+    ];
+    const isOmitted = (path: string): boolean => source.leaveOut(path.replace(/\/$/, ""), path.endsWith("/"));
+    assert.deepEqual([...uploaded, ...omitted].filter(isOmitted), omitted);
+    assert.match(source.notices.join(), /lists them: \.env, src\/a\.gen\. /);
+  });
+
   it("is uploaded whole when the repository ignores all of it: a site that was built here", (t) => {
     const repository = folder(t, {
       ".git/HEAD": "",

@@ -5,6 +5,7 @@ import { TerminalError } from "@holdfast/sdk";
 
 import { parseSettings, SETTINGS_FILE } from "../../model/app-settings.ts";
 import type { LeaveOut } from "../../model/interfaces/tree-store.ts";
+import { DockerfileUpload } from "./dockerfile-upload.ts";
 import { findDockerfile } from "./dockerfile.ts";
 import { IgnoreRules, OWN_IGNORE_FILE } from "./ignore-rules.ts";
 import { readManifest } from "./manifest.ts";
@@ -43,7 +44,8 @@ export function findSource(directory: string, ownData: string, isCommit = false)
   if (readdirSync(directory).length === 0) throw notFound(`The directory ${directory} is empty.`);
 
   const { build } = parseSettings(readText(join(directory, SETTINGS_FILE)));
-  if (findDockerfile(directory, build) === undefined) requirePlan(directory);
+  const dockerfile = findDockerfile(directory, build);
+  if (dockerfile === undefined) requirePlan(directory);
   const name = build.name ?? readManifest(directory)?.name ?? basename(resolve(directory));
   const { root, folder } = isCommit ? { root: directory, folder: undefined } : placeInSource(directory);
   const ownRules = new IgnoreRules(root, [], [OWN_IGNORE_FILE]);
@@ -51,20 +53,29 @@ export function findSource(directory: string, ownData: string, isCommit = false)
   // The build warns of what they name and nobody has set. Many a `.gitignore` has `.env*`, which is not meant for them.
   const examples = EXAMPLES.map((example) => posix.join(folder ?? "", example));
   const own = relative(root, ownData).replaceAll("\\", "/");
+  const upload =
+    dockerfile === undefined ? undefined : new DockerfileUpload(root, posix.join(folder ?? "", dockerfile));
+  const leaveOut: LeaveOut = (path, isFolder) => {
+    if (path === own) return true;
+    // The parent of a path is one of these only if the Dockerfile needs something in it.
+    const isGenerated =
+      path.split("/").some((part) => NOT_SOURCE.has(part)) ||
+      (isFolder && existsSync(join(root, path, PYTHON_ENVIRONMENT)));
+    const isOmitted = isGenerated || (examples.includes(path) ? ownRules : rules).ignores(path, isFolder);
+    return (
+      isOmitted && (ownRules.ignores(path, isFolder) || upload?.needs(path, isFolder, !isGenerated) !== true)
+    );
+  };
   return {
     name: name.replace(/^@[^/]*\//, ""),
     root,
     folder,
-    leaveOut: (path, isFolder) =>
-      path === own ||
-      NOT_SOURCE.has(posix.basename(path)) ||
-      (isFolder && existsSync(join(root, path, PYTHON_ENVIRONMENT))) ||
-      (examples.includes(path) ? ownRules : rules).ignores(path, isFolder),
+    leaveOut,
     get notices() {
       const env = posix.join(folder ?? "", ".env");
       const isLeftOut =
         existsSync(join(root, env)) && rules.ignores(env, false) && !ownRules.ignores(env, false);
-      return [...(isLeftOut ? [ENV_IS_LEFT_OUT] : []), ...rules.warnings];
+      return [...(isLeftOut ? [ENV_IS_LEFT_OUT] : []), ...rules.warnings, ...(upload?.notices ?? [])];
     },
   };
 }

@@ -1,0 +1,48 @@
+/** Which Dockerfile features the installed buildah supports. */
+
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
+
+const TIMEOUT_MS = 30_000;
+
+/** The first minor version of buildah 1 with each feature. */
+export const FEATURES = {
+  "a relative mount target without an absolute WORKDIR": 29,
+  "RUN --network=none": 30,
+  heredocs: 33,
+  "ADD --checksum": 33,
+  "HEALTHCHECK --start-interval": 37,
+  "--exclude": 38,
+  "COPY --parents": 40,
+} as const;
+
+export type Feature = keyof typeof FEATURES;
+
+export interface BuildahVersion {
+  /** For example "1.28.2". */
+  readonly text: string;
+  /** 28 for 1.28.2. Infinite after version 1, and if the version is unknown. */
+  readonly minor: number;
+}
+
+/** Undefined if buildah is not installed. */
+export async function buildahVersion(
+  env: Readonly<Record<string, string | undefined>>,
+): Promise<BuildahVersion | undefined> {
+  try {
+    const { stdout } = await promisify(execFile)("buildah", ["--version"], { env, timeout: TIMEOUT_MS });
+    const [text = "unknown", major, minor] = /(\d+)\.(\d+)\S*/.exec(stdout) ?? [];
+    return { text, minor: major === "1" ? Number(minor) : Infinity };
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    throw error;
+  }
+}
+
+/** For `doctor`. */
+export function describeBuildah({ text, minor }: BuildahVersion): string {
+  const missing = Object.entries(FEATURES)
+    .filter(([, since]) => minor < since)
+    .map(([feature, since]) => `${feature} (1.${since})`);
+  return `buildah ${text}${missing.length === 0 ? "" : `. A newer version is required for: ${missing.join(", ")}`}`;
+}

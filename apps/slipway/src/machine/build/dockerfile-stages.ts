@@ -1,0 +1,113 @@
+/** Resolves the stages of a Dockerfile and what they read: other stages, images and the build context. */
+
+import { posix } from "node:path";
+
+import {
+  expand,
+  jsonForm,
+  mountsOf,
+  splitPair,
+  unquote,
+  wordsOf,
+  type Instruction,
+} from "./dockerfile-syntax.ts";
+
+export interface Stage {
+  /** In lower case, because Docker ignores the case of stage names. */
+  readonly name: string | undefined;
+  /** With variables substituted: an image, or the name of `parent`. */
+  readonly base: string;
+  readonly parent: Stage | undefined;
+  readonly from: Instruction;
+  readonly instructions: Instruction[];
+}
+
+export interface Stages {
+  /** The instructions before the first FROM. */
+  readonly preamble: readonly Instruction[];
+  /** Values of the variables that a FROM can use. */
+  readonly globals: ReadonlyMap<string, string>;
+  readonly all: readonly Stage[];
+  /** The last stage and the stages that it depends on. The builder skips the others. */
+  readonly used: ReadonlySet<Stage>;
+}
+
+const VALUE_CHARACTERS_MAX = 4_096;
+
+/** `given` has the build arguments. `predefined` has the variables that need no ARG before the first FROM. */
+export function resolveStages(
+  instructions: readonly Instruction[],
+  given: ReadonlyMap<string, string> = new Map(),
+  predefined: ReadonlyMap<string, string> = new Map(),
+): Stages {
+  const preamble: Instruction[] = [];
+  const globals = new Map(predefined);
+  const all: Stage[] = [];
+  const named = new Map<string | undefined, Stage>();
+  for (const instruction of instructions) {
+    if (instruction.keyword === "FROM" && !instruction.isTrigger) {
+      const [image = "", , name] = wordsOf(instruction.rest);
+      const base = expand(unquote(image), globals);
+      const parent = named.get(base.toLowerCase());
+      const stage = { name: name?.toLowerCase(), base: parent?.name ?? base, parent, from: instruction };
+      const complete = { ...stage, instructions: [] };
+      all.push(complete);
+      named.set(stage.name, complete);
+      continue;
+    }
+    (all.at(-1)?.instructions ?? preamble).push(instruction);
+    if (all.length === 0) declareArgs(instruction, globals, given);
+  }
+  // A Set also iterates over the members that are added during the loop.
+  const used = new Set(all.slice(-1));
+  for (const stage of used) {
+    if (stage.parent !== undefined) used.add(stage.parent);
+    for (const from of stage.instructions.flatMap(originsOf)) {
+      const other = named.get(expand(from, globals).toLowerCase()) ?? all[/^\d+$/.test(from) ? +from : -1];
+      if (other !== undefined) used.add(other);
+    }
+  }
+  return { preamble, globals, all, used };
+}
+
+/** Applies an ARG instruction to `values`. `given` overrides the defaults. */
+export function declareArgs(
+  instruction: Instruction,
+  values: Map<string, string>,
+  given: ReadonlyMap<string, string>,
+): void {
+  for (const [name, fallback] of argsOf(instruction)) {
+    const value = given.get(name) ?? (fallback && expand(unquote(fallback), values));
+    // Each ARG can double the length of the previous one.
+    if (value !== undefined) values.set(name, value.slice(0, VALUE_CHARACTERS_MAX));
+  }
+}
+
+/** Names and defaults of an ARG instruction. */
+export function argsOf({ keyword, rest }: Instruction): readonly (readonly [string, string | undefined])[] {
+  return keyword === "ARG" ? wordsOf(rest).map(splitPair) : [];
+}
+
+/** The stages and images that `--from` and `--mount=from=` name. */
+export function originsOf(instruction: Instruction): readonly string[] {
+  const flags = instruction.flags.filter(({ name }) => name === "from").map(({ value }) => value);
+  return [...flags, ...mountsOf(instruction).map((mount) => mount.get("from"))].flatMap((from) => from || []);
+}
+
+/** The sources of a COPY or ADD, as written. */
+export function sourcesOf({ rest }: Instruction): readonly string[] {
+  return (jsonForm(rest) ?? wordsOf(rest).map(unquote)).slice(0, -1);
+}
+
+/** The paths and patterns that an instruction reads from the build context, relative to it. "" is the whole context. */
+export function contextPathsOf(instruction: Instruction): readonly string[] {
+  const { keyword } = instruction;
+  const copies = (keyword === "COPY" || keyword === "ADD") && originsOf(instruction).length === 0;
+  const copied = copies ? sourcesOf(instruction) : [];
+  const mounted = mountsOf(instruction)
+    .filter((mount) => mount.get("type") === "bind" && !mount.get("from"))
+    .map((mount) => mount.get("source") ?? "");
+  return [...copied.filter((path) => !/^(<<|git@|\w+:\/\/)/.test(path)), ...mounted].map((path) =>
+    posix.resolve("/", path).slice(1),
+  );
+}

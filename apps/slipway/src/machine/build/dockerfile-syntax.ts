@@ -1,0 +1,164 @@
+/** Splits a Dockerfile into instructions, flags and heredocs. The builder interprets the arguments. */
+
+export interface Flag {
+  readonly name: string;
+  /** Without quotes. Undefined for a flag without "=". */
+  readonly value: string | undefined;
+}
+
+export interface Heredoc {
+  readonly body: readonly string[];
+  /** The line that ends it. Undefined if the file ends first. */
+  readonly end: string | undefined;
+}
+
+export interface Instruction {
+  /** First line in the file, from 1. */
+  readonly line: number;
+  /** The instruction follows ONBUILD. */
+  readonly isTrigger: boolean;
+  /** In upper case. */
+  readonly keyword: string;
+  readonly flags: readonly Flag[];
+  /** The text after the flags, with continuation lines joined. */
+  readonly rest: string;
+  readonly heredocs: readonly Heredoc[];
+}
+
+export interface Dockerfile {
+  /** Parser directives by lower-case name: "syntax", "escape" and "check". */
+  readonly directives: ReadonlyMap<string, string>;
+  readonly instructions: readonly Instruction[];
+}
+
+const DIRECTIVE = /^\s*#\s*(syntax|escape|check)\s*=(.+)$/i;
+const BLANK_OR_COMMENT = /^\s*(#|$)/;
+const WORD = /(?:\\.|"(?:\\.|[^"\\])*"|'[^']*'|\S)+/g;
+const HEREDOC = /^\d*<<(-?)([^<]+)$/;
+const VARIABLE = /\$(?:(\w+)|\{(\w+)(?:(:?[-+?])((?:[^{}]|\{[^{}]*\})*))?\})/g;
+
+/** `text` has line feeds as line ends. Never throws: invalid instructions are returned as written. */
+export function parseDockerfile(text: string): Dockerfile {
+  const lines = text.split("\n");
+  const directives = new Map<string, string>();
+  for (const line of lines) {
+    const [, name, value = ""] = DIRECTIVE.exec(line) ?? [];
+    if (name === undefined) break;
+    directives.set(name.toLowerCase(), value.trim());
+  }
+  const escape = directives.get("escape") ?? "\\";
+  const instructions: Instruction[] = [];
+  let next = 0;
+  const readHeredoc = (word: string): readonly Heredoc[] => {
+    const [, dash, name] = HEREDOC.exec(word) ?? [];
+    if (name === undefined) return [];
+    const [start, delimiter] = [next, unquote(name)];
+    const isEnd = (line = ""): boolean => (dash === "" ? line : line.replace(/^\t+/, "")) === delimiter;
+    while (next < lines.length && !isEnd(lines[next])) next += 1;
+    return [{ body: lines.slice(start, next), end: lines[next++] }];
+  };
+  for (let joined = "", first = 0; next < lines.length || joined !== "";) {
+    const line = lines[next++];
+    if (line !== undefined && BLANK_OR_COMMENT.test(line)) continue;
+    first ||= next;
+    const trimmed = line?.trimEnd() ?? "";
+    const continues = trimmed.endsWith(escape);
+    joined += continues ? trimmed.slice(0, -1) : trimmed;
+    if (continues) continue;
+    const head = splitInstruction(joined.trim());
+    const takesHeredocs = ["RUN", "COPY", "ADD"].includes(head.keyword) && !jsonForm(head.rest);
+    const heredocs = takesHeredocs ? wordsOf(head.rest).flatMap(readHeredoc) : [];
+    if (head.keyword !== "") instructions.push({ line: first, ...head, heredocs });
+    [joined, first] = ["", 0];
+  }
+  return { directives, instructions };
+}
+
+function splitInstruction(text: string): Omit<Instruction, "line" | "heredocs"> {
+  const [head = "", trigger, keyword = ""] = /^(onbuild\s+)?(\S+)\s*/i.exec(text) ?? [];
+  const flags: Flag[] = [];
+  let end = head.length;
+  for (const { 0: word, index } of text.slice(head.length).matchAll(WORD)) {
+    if (!/^--./.test(word)) break;
+    const [name, value] = splitPair(unquote(word.slice(2)));
+    flags.push({ name, value });
+    end = head.length + index + word.length;
+  }
+  const rest = text.slice(end).trimStart();
+  return { isTrigger: trigger !== undefined, keyword: keyword.toUpperCase(), flags, rest };
+}
+
+export function printInstruction({ isTrigger, keyword, flags, rest, heredocs }: Instruction): string {
+  const printed = flags.map(({ name, value }) => {
+    if (value === undefined) return `--${name}`;
+    return `--${name}=${/[\s"'\\]/.test(value) ? `"${value.replaceAll(/["\\]/g, "\\$&")}"` : value}`;
+  });
+  const head = [...(isTrigger ? ["ONBUILD"] : []), keyword, ...printed, rest].join(" ");
+  return [head, ...heredocs.flatMap(({ body, end }) => body.concat(end ?? []))].join("\n");
+}
+
+/** The words keep their quotes. */
+export function wordsOf(text: string): readonly string[] {
+  return text.match(WORD) ?? [];
+}
+
+export function unquote(word: string): string {
+  return word.replaceAll(
+    /\\(.)|"((?:\\.|[^"\\])*)"|'([^']*)'/g,
+    (_, escaped?: string, double?: string, single?: string) =>
+      escaped ?? single ?? double?.replaceAll(/\\(["\\$])/g, "$1") ?? "",
+  );
+}
+
+/** Splits at the first "=". */
+export function splitPair(text: string): readonly [string, string | undefined] {
+  const at = text.indexOf("=");
+  return at === -1 ? [text, undefined] : [text.slice(0, at), text.slice(at + 1)];
+}
+
+/** The arguments of the exec form. Undefined for the shell form. */
+export function jsonForm(rest: string): readonly string[] | undefined {
+  try {
+    const value: unknown = JSON.parse(rest);
+    return Array.isArray(value) && value.every((word) => typeof word === "string") ? value : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Substitutes `$NAME`, `${NAME}`, `${NAME:-word}` and `${NAME:+word}`. Other forms, and a failed `${NAME:?}`, stay as written. */
+export function expand(text: string, values: ReadonlyMap<string, string>): string {
+  return text.replaceAll(
+    VARIABLE,
+    (all, bare?: string, braced?: string, operator?: string, word?: string) => {
+      const value = values.get(bare ?? braced ?? "");
+      if (operator === undefined) return value ?? "";
+      const isSet = value !== undefined && (value !== "" || !operator.startsWith(":"));
+      if (operator.endsWith("+")) return isSet ? expand(word ?? "", values) : "";
+      if (isSet) return value;
+      return operator.endsWith("-") ? expand(word ?? "", values) : all;
+    },
+  );
+}
+
+const MOUNT_ALIASES: ReadonlyMap<string, string> = new Map([
+  ["src", "source"],
+  ["dst", "target"],
+  ["destination", "target"],
+  ["readonly", "ro"],
+  ["readwrite", "rw"],
+]);
+
+/** The options of a `--mount` under their canonical names. "type" is always set, and an option without a value is "true". */
+export function mountOptions(value: string): Map<string, string> {
+  const options = new Map([["type", "bind"]]);
+  for (const field of value.split(",")) {
+    const [key, text = "true"] = splitPair(field);
+    options.set(MOUNT_ALIASES.get(key.toLowerCase()) ?? key.toLowerCase(), text);
+  }
+  return options;
+}
+
+export function mountsOf({ flags }: Instruction): readonly Map<string, string>[] {
+  return flags.filter(({ name }) => name === "mount").map(({ value = "" }) => mountOptions(value));
+}

@@ -1,0 +1,233 @@
+/** The rows of docs/slipway/dockerfiles.md, with the machine's buildah and with the current one that `.ci/run` installs. */
+
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { once } from "node:events";
+import { chmodSync, existsSync, symlinkSync } from "node:fs";
+import { createServer } from "node:http";
+import { homedir } from "node:os";
+import { delimiter, join } from "node:path";
+import { afterEach, describe, it } from "node:test";
+
+import { registryMissing, startRegistry } from "../../testing/docker-registry.ts";
+import { PLATFORM } from "../images/inspect-image.ts";
+import { buildahVersion, FEATURES } from "./buildah-version.ts";
+import { wanted } from "./builder.contract.ts";
+import { BASE, deleteStorages, openBuilder } from "./testing/builder-rig.ts";
+
+const CURRENT = join(homedir(), ".cache/slipway/buildah/bin");
+const START = { "slipway.json": { start: "x" } };
+const { signal } = new AbortController();
+
+afterEach(deleteStorages);
+
+const INSTRUCTIONS = `# syntax=docker/dockerfile:1
+# escape=\`
+ARG EMPTY
+FROM --platform=$BUILDPLATFORM \${EMPTY:-scratch} AS Tools
+COPY --link shell/ /
+FROM tools
+ARG TARGETPLATFORM
+ARG WORD=default
+MAINTAINER ada
+ENV GREETING="hello $WORD"
+WORKDIR /work
+COPY --chmod=751 --chown=5:6 a copied
+ADD --link a added
+COPY --from=TOOLS /bin/cat /cat
+SHELL ["/bin/sh", "-c", "export VIA=shell; eval \\"$0\\""]
+USER 5:6
+RUN --network=host --security=sandbox test -O copied -a -G copied -a -x copied -a ! -w added -a $VIA = shell
+USER 0
+LABEL team=shop
+EXPOSE 81
+STOPSIGNAL SIGINT
+HEALTHCHECK --interval=5s --timeout=2s --start-period=3s --retries=2 CMD ["/up"]
+ENTRYPOINT ["/app"]
+CMD ["serve"]
+RUN echo $GREETING $TARGETPLATFORM $PWD \`
+  $(/cat added) > /made
+VOLUME /data
+`;
+
+const MOUNTS = `${BASE}WORKDIR /w
+RUN --mount=type=secret,id=TOKEN,env=T,required ["/bin/sh", "-c", "echo \\"exec $T\\""]
+RUN --mount=type=bind,source=a,target=a --mount=type=bind,src=d,dst=/d,rw=true \\
+  --mount=type=tmpfs,target=/t,size=65536 --mount=type=ssh \\
+  --mount=type=cache,id=c,target=/c,sharing=private,uid=5,gid=6,mode=0700 \\
+  --mount=type=secret,id=TOKEN,env=T --mount=type=secret,target=/s/OTHER,uid=5,mode=0500 \\
+  ! echo > a && echo > /d/new && test -x /s/OTHER -a ! -O /s/OTHER -a ! -O /c && ! cat /bin/sh /bin/sh > /t/big && \\
+  echo "$(cat a) \${#T} $(cat /s/OTHER)" > /made
+`;
+
+for (const [name, path] of [
+  ["the machine's buildah", process.env.PATH],
+  ["the current buildah", existsSync(CURRENT) ? `${CURRENT}${delimiter}${process.env.PATH}` : ""],
+]) {
+  const environment = { ...process.env, PATH: path };
+  const version = await buildahVersion(environment);
+
+  async function open(given = {}) {
+    const own = await openBuilder({}, given, true, environment);
+    const build = async (files, more = {}, change) =>
+      own.builder
+        .build(wanted(await own.put({ ...START, ...files }, change), more), signal)
+        .catch((error) => {
+          error.message += `\n${own.output.slice(-5).join("\n")}`;
+          throw error;
+        });
+    const made = async (...words) => (await own.madeBy(await build(...words))).trim();
+    return { ...own, build, made };
+  }
+
+  describe(`Dockerfiles with ${name}`, { skip: version === undefined && "it is not installed" }, () => {
+    it("gives instructions and flags their effect", async () => {
+      const own = await open();
+      const built = await own.build(
+        { Dockerfile: INSTRUCTIONS, a: "A" },
+        { variables: { WORD: "you" }, plain: ["WORD"] },
+      );
+      assert.equal(await own.madeBy(built), `hello you ${PLATFORM} /work A\n`);
+      assert.partialDeepStrictEqual(JSON.parse((await own.partsOf(built))[0]), {
+        author: "ada",
+        config: {
+          Env: ["GREETING=hello you"],
+          Labels: { team: "shop" },
+          ExposedPorts: { "81/tcp": {} },
+          Volumes: { "/data": {} },
+          Healthcheck: { Test: ["CMD", "/up"], Interval: 5e9, Timeout: 2e9, StartPeriod: 3e9, Retries: 2 },
+          StopSignal: "SIGINT",
+          Entrypoint: ["/app"],
+          Cmd: ["serve"],
+          User: "0",
+          WorkingDir: "/work",
+        },
+      });
+    });
+
+    it("mounts every type", async () => {
+      const own = await open();
+      const variables = { TOKEN: "a b\n", OTHER: "other" };
+      const built = await own.build(
+        { Dockerfile: MOUNTS, a: "A", "d/b": "", ".env.example": "KEY=" },
+        { variables },
+      );
+      assert.equal(await own.madeBy(built), "A 4 other\n");
+      assert.ok(own.output.includes("exec a b"));
+      assert.match(built.warnings.join(), /no SSH agent.*not set: KEY/);
+    });
+
+    it("rebuilds a RUN when a bind mount has changed, and only then", async () => {
+      const own = await open();
+      const Dockerfile = `${BASE}RUN --mount=source=lock,target=/lock echo installing
+RUN --mount=source=d,target=/d echo $(cat /d/a) $(test -x /d/a && echo x) > made`;
+      const files = { Dockerfile, lock: "", "d/a": "1" };
+      assert.equal(await own.made(files), "1");
+      assert.equal(await own.made({ ...files, "d/a": "2" }), "2");
+      assert.equal(await own.made(files, {}, (root) => chmodSync(join(root, "d/a"), 0o755)), "1 x");
+      assert.equal(own.output.filter((line) => line === "installing").length, 1);
+    });
+
+    for (const [what, Dockerfile] of [
+      ["a symbolic link", `${BASE}RUN --mount=source=link,target=/a cat /a > made`],
+      ["another stage", `FROM scratch AS s\nCOPY a /\n${BASE}RUN --mount=from=s,target=/s cat /s/a > made`],
+      ["ONBUILD", `FROM scratch AS s\nCOPY shell/ /\nONBUILD RUN --mount=target=/s cat /s/a > made\nFROM s`],
+    ])
+      it(`sees a change that is mounted through ${what}`, async () => {
+        const own = await open();
+        for (const a of ["1", "2"])
+          assert.equal(
+            await own.made({ Dockerfile, a }, {}, (root) => symlinkSync("a", join(root, "link"))),
+            a,
+          );
+      });
+
+    it("keeps a cache mount between the builds of one project's production", async () => {
+      const own = await open();
+      const seen = [];
+      const builds = { a: {}, b: { project: "other" }, c: { priority: "preview" }, d: {} };
+      for (const [word, more] of Object.entries(builds)) {
+        const Dockerfile = `${BASE}RUN --mount=type=cache,target=/c echo ${word} >> /c/log; echo $(cat /c/log) > made`;
+        seen.push(await own.made({ Dockerfile }, more));
+      }
+      assert.deepEqual(seen, ["a", "b", "c", "a d"]);
+    });
+
+    it("applies Dockerfile.dockerignore instead of .dockerignore, also to bind mounts", async () => {
+      const own = await open();
+      const files = {
+        Dockerfile: `${BASE}COPY d /d\nRUN --mount=source=d,target=/m echo /d/* /m/* > made`,
+        "Dockerfile.dockerignore": Buffer.from("\uFEFFd\r\n!d/b\r\n", "utf16le"),
+        ".dockerignore": "d/b",
+      };
+      assert.equal(await own.made({ ...files, "d/a": "", "d/b": "" }), "/d/b /m/b");
+    });
+
+    it(
+      "follows moved tags of private images, and their ONBUILD triggers",
+      { skip: registryMissing() },
+      async () => {
+        await using registry = await startRegistry("basic");
+        const own = await open({ registry: `${registry.host}/team`, registryAuth: registry.authFile });
+        const publish = (deployment, a, more = "") =>
+          own.build({ Dockerfile: `${BASE}COPY a /\n${more}`, a }, { project: "base", deployment });
+        const head = `ARG HOST=${registry.host}\nARG IMAGE=\${HOST}/team/shop\nFROM \${IMAGE}:base\n`;
+        const Dockerfile = `${head}COPY --from=${registry.host}/team/shop:files /a /b\nRUN echo seen $(cat /a /b)`;
+        for (const [tag, a, line] of [
+          ["base", "1"],
+          ["files", "1", "seen 11"],
+          ["files", "2", "seen 12"],
+          ["base", "3", "seen 32"],
+        ]) {
+          await publish(tag, a);
+          if (line === undefined) continue;
+          await own.build({ Dockerfile });
+          assert.ok(own.output.includes(line), line);
+        }
+        assert.doesNotMatch(own.output.join(), /Building again/);
+        await publish("base", "", "ONBUILD RUN --mount=target=/s echo triggered $(cat /s/a)");
+        for (const a of ["1", "2"]) await own.build({ Dockerfile: head, a });
+        assert.ok(own.output.includes("triggered 2"));
+      },
+    );
+
+    it("downloads a URL again, and checks its checksum", async () => {
+      let body = "1";
+      await using server = createServer((_, response) => response.end(body));
+      await once(server.listen(0, "127.0.0.1"), "listening");
+      const [own, url] = [await open(), `http://127.0.0.1:${server.address().port}/a`];
+      for (body of ["1", "2"])
+        assert.equal(await own.made({ Dockerfile: `FROM scratch\nADD ${url} /made` }), body);
+      const Dockerfile = `FROM scratch\nADD --checksum=sha256:${createHash("sha256").update("1").digest("hex")} ${url} /made`;
+      const code =
+        version.minor < FEATURES["ADD --checksum"] ? "build_detect_failed" : "build_command_failed";
+      await assert.rejects(own.build({ Dockerfile }), { code });
+    });
+
+    it("builds heredocs, --parents and --exclude, or names the version before anything runs", async () => {
+      const own = await open();
+      const files = (word) => ({
+        "d/e/a": "",
+        "d/b.md": "",
+        Dockerfile: `${BASE}COPY --parents d/e/a /p/\nCOPY --exclude=*.md d /x/\nCOPY <<END /file\nfile\nEND
+HEALTHCHECK --start-interval=1s CMD ["/up"]
+RUN <<END\n#!/bin/cat\nprinted by cat\nEND
+RUN --mount=type=secret,id=T,env=T <<END\n# FROM comment\necho ${word} $T $(cat /file) /p/d/e/* /x/* > made\nEND`,
+      });
+      const more = { variables: { T: "t" } };
+      if (version.minor < FEATURES["COPY --parents"]) {
+        await assert.rejects(own.build(files(1), more), {
+          code: "build_detect_failed",
+          message: /line 3: buildah 1\.40 or later/,
+        });
+        assert.deepEqual(own.output, []);
+        return;
+      }
+      assert.equal(await own.made(files(1), more), "1 t file /p/d/e/a /x/e");
+      const built = await own.build(files(2), more);
+      assert.equal(await own.madeBy(built), "2 t file /p/d/e/a /x/e\n");
+      assert.equal(JSON.parse((await own.partsOf(built))[0]).config.Healthcheck.StartInterval, 1e9);
+      assert.ok(own.output.includes("printed by cat"));
+    });
+  });
+}

@@ -1,0 +1,68 @@
+/**
+ * Adds to buildah's cache key what buildah leaves out of it. Depending on its version, buildah reuses the layer of a RUN although a bind
+ * mount or a heredoc has changed. Every version includes the build arguments, so an ARG with a digest of those inputs precedes the RUN.
+ */
+
+import { createHash, randomUUID, type Hash } from "node:crypto";
+import { createReadStream } from "node:fs";
+import { lstat, readdir, realpath } from "node:fs/promises";
+import { join } from "node:path";
+
+import { contextPathsOf, originsOf } from "./dockerfile-stages.ts";
+import { mountsOf, printInstruction, type Dockerfile, type Instruction } from "./dockerfile-syntax.ts";
+
+const KEY_CHARACTERS = 32;
+
+export interface KeyedContext {
+  readonly root: string;
+  /** Digest of the whole source, which determines the context. */
+  readonly source: string;
+}
+
+/** The text that buildah builds. */
+export async function printWithKeys(file: Dockerfile, context: KeyedContext): Promise<string> {
+  const lines = file.directives.get("escape") === "`" ? ["# escape=`"] : [];
+  for (const instruction of file.instructions) {
+    const key = instruction.isTrigger ? undefined : await keyOf(instruction, context);
+    if (key !== undefined) lines.push(`ARG SLIPWAY_CACHE_KEY_${key.slice(0, KEY_CHARACTERS)}=1`);
+    lines.push(printInstruction(instruction));
+  }
+  return `${lines.join("\n")}\n`;
+}
+
+/** Whether an ONBUILD trigger reads such inputs. No key can precede a trigger, so its build cannot use the cache. */
+export function hasUnkeyedTrigger({ instructions }: Dockerfile): boolean {
+  return instructions.some((instruction) => instruction.isTrigger && needsKey(instruction));
+}
+
+function needsKey(instruction: Instruction): boolean {
+  const reads = (mount: ReadonlyMap<string, string>): boolean =>
+    mount.get("type") === "bind" || mount.has("from");
+  const hasPaths = instruction.flags.some(({ name }) => name === "parents");
+  return instruction.heredocs.length > 0 || hasPaths || mountsOf(instruction).some(reads);
+}
+
+async function keyOf(instruction: Instruction, { root, source }: KeyedContext): Promise<string | undefined> {
+  if (!needsKey(instruction)) return undefined;
+  const hash = createHash("sha256").update(printInstruction(instruction));
+  // The contents of another stage or image are unknown before the build.
+  if (originsOf(instruction).length > 0) return hash.update(randomUUID()).digest("hex");
+  const base = await realpath(root);
+  for (const path of contextPathsOf(instruction)) {
+    const full = join(base, path);
+    const isPlain = path !== "" && !/[$*?[]/.test(path) && (await realpath(full).catch(() => "")) === full;
+    if (!isPlain || !(await addTree(hash, full))) hash.update(source);
+  }
+  return hash.digest("hex");
+}
+
+/** Adds names, modes and contents. Returns false at a symbolic link, whose target may be elsewhere in the context. */
+async function addTree(hash: Hash, path: string): Promise<boolean> {
+  const status = await lstat(path);
+  if (status.isSymbolicLink()) return false;
+  const names = status.isDirectory() ? (await readdir(path)).toSorted() : undefined;
+  hash.update(JSON.stringify([status.mode, names ?? status.size]));
+  if (names === undefined) for await (const chunk of createReadStream(path)) hash.update(chunk as Buffer);
+  for (const name of names ?? []) if (!(await addTree(hash, join(path, name)))) return false;
+  return true;
+}
