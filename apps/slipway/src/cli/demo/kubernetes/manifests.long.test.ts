@@ -62,7 +62,7 @@ describe("a patch in a real cluster", { skip, concurrency: 3 }, () => {
   });
 
   it("runs a team's manifests after one round of messages", async () => {
-    const settings = { release: "/app say=migrated-$GREETING", processes: { mail: "/app idle" } };
+    const settings = { release: "/app 'say=migrated-$GREETING'", processes: { mail: "/app idle" } };
     const first = await deploy("store", settings, TEAM_MANIFESTS);
     assert.notEqual(first.status, 0);
     const [, grant] = /kubectl -n eu (annotate .*?production)/.exec(first.text) ?? assert.fail(first.text);
