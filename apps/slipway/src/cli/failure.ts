@@ -3,6 +3,7 @@ import { shownLine } from "@holdfast/protocol";
 import { DatabaseError } from "../database/database-error.ts";
 import { BackupError } from "../machine/backup/backup-error.ts";
 import { dataDirectoryOf, UsageError } from "../platform/config.ts";
+import { shownMessage } from "../text/report.ts";
 import { SlipwayError } from "../web/api/client.ts";
 import type { CommandContext } from "./command-context.ts";
 import { isNotRunning, namedAddress, NotRunningError } from "./connection.ts";
@@ -15,7 +16,7 @@ export async function explainFailure(error: unknown, context: CommandContext): P
   const say = (message: string, code: string, more: readonly string[] = []): void =>
     options.json === true
       ? printError(JSON.stringify({ error: message, code, ...(more.length > 0 ? { more } : {}) }))
-      : printError([message, ...more].map(shownLine).join("\n"));
+      : printError([shownMessage(message), ...more.map(shownLine)].join("\n"));
   if (error instanceof UsageError) {
     const [message = "", ...lines] = error.message.split("\n");
     say(message, "usage", [...lines, `See ${caller.program} --help`]);

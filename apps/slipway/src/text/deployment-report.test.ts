@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 
 import type { DeploymentDetail } from "../operations/views.ts";
 import { describeDeployment, environmentFlag } from "./deployment-report.ts";
+import { shownMessage } from "./report.ts";
 import { styleOf } from "./style.ts";
 
 const NOW = 100_000;
@@ -52,6 +53,10 @@ describe("the description of a deployment", () => {
 });
 
 describe("a printed command", () => {
+  it("ends with its line in a message that lists several problems", () => {
+    assert.equal(shownMessage("- run: kubectl a\n- b\r"), "- run: kubectl a\n    │ - b\\r");
+  });
+
   it("quotes the name of an environment, which may be that of a Git branch", () => {
     assert.deepEqual(["fix-1", "a$(b);c"].map(environmentFlag), [" --env fix-1", " --env 'a$(b);c'"]);
   });

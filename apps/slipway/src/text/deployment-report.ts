@@ -7,7 +7,7 @@ import { workerLabel } from "../model/workers.ts";
 import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
 import { formatElapsed, formatWhen } from "./elapsed.ts";
 import { activeSteps } from "./progress-view.ts";
-import { commandText, sourceText, workersText, type CallingWords } from "./report.ts";
+import { commandText, shownMessage, sourceText, workersText, type CallingWords } from "./report.ts";
 import type { Style } from "./style.ts";
 import { waitingReason } from "./waiting.ts";
 
@@ -41,7 +41,7 @@ export function describeDeployment(
   const { id, number, project, environment, failure, actor, trigger, createdAt } = detail;
   const fields: readonly (readonly [string, string | undefined])[] = [
     ["status", statusText(detail, now)],
-    ["reason", failure === undefined ? undefined : `${failure.message} ${failure.hint}`],
+    ["reason", failure && [failure.message, failure.hint].join(failure.message.includes("\n") ? "\n" : " ")],
     ...(detail.notes ?? []).map((note) => ["note", note] as const),
     ["address", detail.isLive ? url : undefined],
     ["workers", detail.workers === undefined ? undefined : workersText(detail)],
@@ -53,7 +53,7 @@ export function describeDeployment(
     `${bold(id)}: deployment #${number} of ${project}${environment === PRODUCTION ? "" : `, ${environment}`}`,
     "",
     ...fields.flatMap(([name, value]) =>
-      value === undefined ? [] : [`  ${dim(name.padEnd(NAME_WIDTH))}  ${shownLine(value)}`],
+      value === undefined ? [] : [`  ${dim(name.padEnd(NAME_WIDTH))}  ${shownMessage(value)}`],
     ),
     ...(failure?.lines ?? []).map((line) => `  ${" ".repeat(NAME_WIDTH)}  ${dim("│")} ${shownLine(line)}`),
     ...stepLines(detail, now, style),
@@ -107,7 +107,7 @@ function stepLines(
         const time = formatElapsed((step.endedAt ?? now) - step.begunAt).padStart(9);
         const name =
           step.status === "failed" && step.attempt > 1 ? `${step.name} (${step.attempt})` : step.name;
-        return `  ${mark[step.status]} ${name.padEnd(NAME_WIDTH)}${time}   ${dim(shownLine(step.note ?? ""))}`.trimEnd();
+        return `  ${mark[step.status]} ${name.padEnd(NAME_WIDTH)}${time}   ${dim(shownMessage(step.note ?? ""))}`.trimEnd();
       }),
   ];
 }

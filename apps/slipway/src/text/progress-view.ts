@@ -165,7 +165,9 @@ export class ProgressView {
     const { green, red, dim } = this.#options.style;
     const mark = step.status === "failed" ? red("✗") : green("✓");
     const time = formatElapsed((step.endedAt ?? step.begunAt) - step.begunAt);
-    const note = [shownLine(step.note ?? ""), remark].filter((text) => text !== "").join(" ");
+    const note = [shownLine((step.status === "failed" ? step.note?.split("\n")[0] : step.note) ?? ""), remark]
+      .filter((text) => text !== "")
+      .join(" ");
     return `  ${mark} ${nameOf(step).padEnd(NAME_WIDTH)}${time.padStart(TIME_WIDTH)}   ${dim(note)}`.trimEnd();
   }
 

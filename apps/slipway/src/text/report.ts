@@ -21,6 +21,11 @@ export function commandText({ program, flags }: CallingWords, command: string): 
   return `${program} ${command}${flags}`;
 }
 
+/** For a message that may list problems on separate lines. The margin keeps such a line from posing as other output. */
+export function shownMessage(message: string): string {
+  return message.split("\n").map(shownLine).join("\n    │ ");
+}
+
 export function failureReport(what: string, error: unknown, style: Style): string {
   const { message, lines } = describeFailure(error);
   return [`${style.red("✗")} ${style.bold(what)}: ${message}`, ...logLines(lines, style)].join("\n");
@@ -60,9 +65,9 @@ export function endReport(detail: DeploymentDetail, facts: EndFacts, style: Styl
   }
   const { message, lines, hint } = failure ?? { message: "", lines: [], hint: "" };
   const ending = `${bold(id)} ${status === "failed" ? "failed" : `was ${status}`}`;
-  if (status !== "failed") return `${red("✗")} ${ending}: ${shownLine(message)}`;
+  if (status !== "failed") return `${red("✗")} ${ending}: ${shownMessage(message)}`;
   return [
-    `${red("✗")} ${ending}: ${shownLine(message)}`,
+    `${red("✗")} ${ending}: ${shownMessage(message)}`,
     ...logLines(withoutAbove(lines, facts.above), style),
     ...(hint === "" ? [] : [`    ${hint}`]),
     ...(facts.logs === undefined ? [] : [`    ${dim("logs")}    ${facts.logs}`]),
