@@ -11,6 +11,7 @@ import type { Built } from "../model/interfaces/builder.ts";
 import { shownFiles, type Tree } from "../model/interfaces/tree-store.ts";
 import { parsePlan } from "../model/plan.ts";
 import { PRODUCTION } from "../model/production.ts";
+import { parseScope } from "../model/scope.ts";
 import { adoptImage } from "./adopt-image.ts";
 import { fetchArtifact, unpack, UNPACK_RETRY } from "./bring-up.ts";
 import { check, needsCheck } from "./check-version.ts";
@@ -169,7 +170,7 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
         .innerJoin("project", "project.id", "environment.projectId")
         .select(["deployment.sourceDigest", "deployment.source", "deployment.variables"])
         .select(["deployment.trigger", "environment.id as environment", "environment.name"])
-        .select(["environment.projectId", "project.name as projectName"])
+        .select(["environment.projectId", "project.name as projectName", "deployment.scope"])
         .where("deployment.id", "=", deployment)
         .executeTakeFirstOrThrow();
       const { folder } = JSON.parse(row.source) as DeploymentSource;
@@ -186,6 +187,7 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
           deployment,
           project: row.projectId,
           projectName: row.projectName,
+          scope: parseScope(row.scope),
           source: row.sourceDigest ?? "",
           key,
           isFresh: row.trigger === "redeploy",

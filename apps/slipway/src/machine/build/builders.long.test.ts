@@ -133,6 +133,27 @@ RUN --mount=type=secret,id=TOKEN t=$(cat /run/secrets/TOKEN); echo "\${#t} [$TOK
     );
   }
 
+  it("rejects a Dockerfile that names an image outside the scope of its token", async () => {
+    let requests = 0;
+    await using registry = createServer((_, response) => {
+      requests += 1;
+      response.writeHead(404).end();
+    });
+    await once(registry.listen(0, "127.0.0.1"), "listening");
+    const path = `127.0.0.1:${registry.address().port}/acme`;
+    const own = await open({}, { registry: path });
+    own.images.servedAt("slipway.example");
+    for (const Dockerfile of [
+      `FROM ${path}/vault`,
+      `ARG NAME\nFROM ${path}/\${NAME:-vault}:1`,
+      `FROM scratch\nCOPY --from=${path}/vault / /`,
+    ]) {
+      const request = wanted(await own.put({ Dockerfile }), { scope: ["shop"] });
+      await assert.rejects(own.builder.build(request, signal), { code: "image_denied" });
+    }
+    assert.equal(requests, 0);
+  });
+
   it("waits for the registry of a base image, but not for an image that it lacks", async () => {
     let status = 503;
     await using registry = createServer((request, response) =>

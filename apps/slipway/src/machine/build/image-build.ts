@@ -18,7 +18,7 @@ import { hexOf, parseManifest, type ImageReader, type Manifest } from "../images
 import { unavailable } from "../images/registry-session.ts";
 import { childEnvironment } from "../process/child-environment.ts";
 import { piecesOf } from "../store/folder-blobs.ts";
-import { baseLogins, type BaseImage } from "./base-logins.ts";
+import { baseLogins } from "./base-logins.ts";
 import { BUILD_VARIABLE, cacheScope } from "./build-environment.ts";
 import type { BuildLog } from "./build-log.ts";
 import type { Build } from "./build.ts";
@@ -173,6 +173,8 @@ export class ImageBuilds {
     await writeFile(file, await printWithKeys(translation, { root, source: request.source }));
     await writeFile(ignoreFile, ""); // The context is already pruned.
     for (const [name, value] of secrets) await writeFile(join(aside, `secret-${name}`), value);
+    for (const name of [...translation.images].flatMap(nameOfBase))
+      await this.#options.images.requireAccess(request.scope, name);
     const bases = await this.#basesFor(translation.images, aside, log);
     const words = [
       ...BUILD,
@@ -304,7 +306,7 @@ async function inheritsUnkeyedTrigger(
 }
 
 /** None for what is no name of an image. buildah says so. */
-function nameOfBase(base: string): readonly BaseImage[] {
+function nameOfBase(base: string): readonly ReturnType<typeof readImageName>[] {
   try {
     return [readImageName(base)];
   } catch (error) {

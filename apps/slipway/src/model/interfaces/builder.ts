@@ -1,5 +1,6 @@
 import type { AppSettings } from "../app-settings.ts";
 import type { ImageAccount } from "../image-user.ts";
+import type { Scope } from "../scope.ts";
 import type { Worker } from "../workers.ts";
 import type { Tree } from "./tree-store.ts";
 
@@ -9,6 +10,8 @@ export interface BuildRequest {
   readonly project?: string;
   /** Name of its project, and so of an image that is built. */
   readonly projectName?: string;
+  /** The projects whose images the Dockerfile may name. */
+  readonly scope?: Scope;
   /** Digest of the source tree. */
   readonly source: string;
   /** Constant over all executions of this build. */
