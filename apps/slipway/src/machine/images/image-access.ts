@@ -46,7 +46,7 @@ export class ImageAccess {
   }
 
   /**
-   * Returns a part of the manifest that no project of the scope has. Nested manifests are checked too: anybody can upload a blob whose
+   * Returns a part of the manifest that no project of the scope has. Nested manifests are checked too: a client can upload a blob whose
    * content is a manifest with the layers of another project.
    */
   async hiddenPart(scope: Scope, manifest: Manifest): Promise<string | undefined> {

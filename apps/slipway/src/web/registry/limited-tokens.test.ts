@@ -50,7 +50,12 @@ async function open() {
   assert.equal((await pushImage(`${url}/v2/vault`, "latest", secret, as(ADMIN))).status, 201);
   await settle();
   return {
-    ...{ world, host, images, time, settle, admin },
+    world,
+    host,
+    images,
+    time,
+    settle,
+    admin,
     team: new SlipwayClient({ url, token }),
     ask: (method, path, body, password = token) =>
       fetch(new URL(path, `${url}/v2/`), { method, body, headers: as(password) }),
