@@ -301,9 +301,12 @@ for (const kind of [POSTGRES, MARIADB])
       const work = async (tx) => {
         await tx.query("INSERT INTO ledger SELECT LENGTH('in use') FROM (SELECT 1) one");
         await tx.query("UPDATE ledger\nUSE INDEX () SET cents = 1");
-        return (await tx.execute("SELECT ROW_COUNT() AS count"))[0][0].count;
+        const [[first]] = await tx.execute("SELECT ROW_COUNT() AS count");
+        await tx.query("UPDATE ledger SET cents = LENGTH('expired; use the new card')");
+        const [[second]] = await tx.query("SELECT ROW_COUNT() AS count");
+        return [first.count, second.count];
       };
-      assert.equal(await outcome((ctx) => transaction(ctx, db, "work", work, ONCE)), 1);
+      assert.deepEqual(await outcome((ctx) => transaction(ctx, db, "work", work, ONCE)), [1, 1]);
     });
 
     it("closes the connection after LOCK TABLES has ended the transaction", async (t) => {

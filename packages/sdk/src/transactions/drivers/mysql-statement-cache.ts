@@ -9,6 +9,7 @@ const MAY_SWITCH =
 
 /** A parameter at the start of the text can be any statement. */
 const IS_PARAMETER = /^\s*\?/;
+const ONLY_USE = /^\s*use\b[^;]*(?:;\s*)?$/i;
 
 let unnamedCount = 0;
 
@@ -38,9 +39,8 @@ export class StatementCacheKeys {
   async send(name: string, query: unknown, send: (query: unknown) => unknown): Promise<unknown> {
     if (name !== "query") this.#comment ??= await this.#readComment();
     const result = await send(this.argumentFor(name, query));
-    // A stream may follow. After EXECUTE the query waits until it is needed, because it resets ROW_COUNT().
-    if (this.#comment === undefined && /\buse\b/i.test(textOf(query)))
-      this.#comment = await this.#readComment();
+    // A stream may follow, which cannot wait. After any other statement the query is deferred, because it resets ROW_COUNT().
+    if (ONLY_USE.test(textOf(query))) this.#comment = await this.#readComment();
     return result;
   }
 
