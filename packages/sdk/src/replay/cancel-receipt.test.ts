@@ -99,11 +99,6 @@ const waits: Readonly<Record<string, Handler>> = {
     await timer();
     await ctx.signal("never");
   },
-  "a signal while another wait is in the background": async (ctx) => {
-    ctx.signal("stop").catch(() => {});
-    await timer();
-    await ctx.signal("never");
-  },
   "the loser of a race": async (ctx) => {
     const signal = ctx.signal("never");
     await Promise.race([signal, ctx.sleep("1s")]);
@@ -197,6 +192,37 @@ test("a replay of the cleanup has received the same signals as the first run", a
     waitsBeforeCancel: 8,
   } as const;
   assert.equal(valueOf(await replay(handler, [INPUT, item, item, item, CANCEL, release]).run()), 3);
+});
+
+test("cleanup that begins with a timer may wait for a signal if no race could have absorbed the error", async () => {
+  const handler: Handler = (ctx) =>
+    ctx.signal("never").catch(() => timer().then(() => ctx.signal("acknowledged")));
+  assert.equal((await replay(handler, [INPUT, CANCEL]).run()).kind, "suspended");
+});
+
+test("a wait in the background does not absorb the cancellation in a replay of the cleanup", async () => {
+  const handler = withCleanup(async (ctx) => {
+    ctx.signal("stop").catch(() => {});
+    await timer();
+    await ctx.signal("never");
+  });
+  const { journal } = await cancelLive(handler);
+  const engine = replay(handler, journal.slice(0, journal.indexOf(CANCEL) + 2));
+  assert.equal(valueOf(await engine.run()), "cleaned up");
+});
+
+test("a replay that reaches its recorded undo step with fewer waits runs that step", async () => {
+  let undone = 0;
+  const handlerThat =
+    (wait: Handler): Handler =>
+    async (ctx) => {
+      await ctx.run("reserve", () => {}, { undo: () => void (undone += 1) });
+      await wait(ctx);
+    };
+  const { journal } = await cancelLive(handlerThat((ctx) => ctx.signal("approval")));
+  const changed = handlerThat(() => Promise.reject(new TerminalError("withdrawn")));
+  const end = await replay(changed, journal.slice(0, journal.indexOf(CANCEL) + 2)).run();
+  assert.deepEqual([failureIn(end).message, undone], ["withdrawn", 2]);
 });
 
 test("the commands after a cancellation record the waits that preceded it", async () => {

@@ -15,7 +15,7 @@ import { queueMicrotask, type Turns } from "./turns.ts";
  * - pending: the handler has awaited no rejected operation. New operations are rejected.
  * - uncertain: the error went to a sleep that looks like the timeout of a decided race, or some code has read the aborted signal.
  *   Steps and calls may be cleanup, and run. The next wait is rejected, because the invocation might otherwise never end.
- * - presumed: the error went to another receiver, which may be in the background. The next operation is rejected only if it is
+ * - presumed: the error went to another receiver that may have lost a race. The next operation is rejected only if it is
  *   `ctx.signal`. That wait has no command, so the first replay cannot hold the cancellation until the handler has reached it.
  */
 type State = "pending" | "uncertain" | "presumed" | "received";
@@ -27,8 +27,8 @@ const MESSAGES: ReadonlySet<OperationKind> = new Set(["send", "settle", "resched
 /** The loser of a race cannot be told from the rest of a `Promise.all`: both were awaited before the last outcome was received. */
 function stateAfterRejecting(awaited: readonly Operation[], receipts: number): State {
   if (awaited.length === 0) return "pending";
-  const mayAllHaveLost = awaited.every(({ exposed }) => exposed.receiptsBefore < receipts);
-  return mayAllHaveLost && awaited.some(({ kind }) => kind === "sleep") ? "uncertain" : "presumed";
+  if (awaited.some(({ exposed }) => exposed.receiptsBefore === receipts)) return "received";
+  return awaited.some(({ kind }) => kind === "sleep") ? "uncertain" : "presumed";
 }
 
 export class CancelReceipt {

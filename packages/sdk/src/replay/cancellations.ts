@@ -123,9 +123,10 @@ export class Cancellations {
   /** Call when a cancellation is the next notification. Returns true if it has to wait. */
   hold(): boolean {
     const { commandsBefore = 0, waitsBefore = 0 } = this.#queued[0] ?? {};
-    this.isHeld =
-      !this.isEnding &&
-      (this.#commands.replayed < commandsBefore || this.#operations.waitsWithoutCommand < waitsBefore);
+    const { replayed } = this.#commands;
+    // A replay that has issued a later command with fewer waits will never begin the rest of them.
+    const lacksWaits = replayed === commandsBefore && this.#operations.waitsWithoutCommand < waitsBefore;
+    this.isHeld = !this.isEnding && (replayed < commandsBefore || lacksWaits);
     return this.isHeld;
   }
 

@@ -230,6 +230,7 @@ export class OperationTable {
     operation.round = this.round;
     operation.promise.receipts = this.receipts;
     const { awaits } = operation;
+    if (awaits.kind !== "completion") this.waitsWithoutCommand += 1;
     if (awaits.kind === "completion") this.#addCompletion(awaits.id, operation);
     else if (awaits.kind === "signal") this.#addSignal(awaits.index, operation);
     else this.named.add(awaits.name, operation);

@@ -484,7 +484,6 @@ export class Session implements SdkEnd {
   /** Starts an operation without a command: another party settles it. */
   expect<Value>(kind: OperationKind, name: string, awaits: Awaited, read: Reader<Value>): Operation<Value> {
     const operation = new Operation(kind, name, awaits, read);
-    if (awaits.kind !== "completion") this.#operations.waitsWithoutCommand += 1;
     if (!this.#isOver && this.#cancellations?.rejects(operation as Operation) !== true) {
       this.#operations.add(operation as Operation);
       if (awaits.kind !== "completion") this.#continueDeliveries();
