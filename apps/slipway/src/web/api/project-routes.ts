@@ -16,9 +16,8 @@ const rollBackBody = z.strictObject({
 });
 
 /** Routes of projects and their environments. */
-export function projectRoutes({ views, environments, deletions }: Product): readonly Route[] {
-  const idOf = async ({ project, environment }: Required<PlaceName>, scope: Scope): Promise<string> =>
-    (await views.within(scope).place(project, environment)).environmentId;
+export function projectRoutes(product: Product): readonly Route[] {
+  const { views, deletions } = product;
   return [
     route({
       method: "GET",
@@ -50,6 +49,14 @@ export function projectRoutes({ views, environments, deletions }: Product): read
       scope: "project",
       handle: ({ params, actor }) => deletions.restore(params.project, actor),
     }),
+    ...environmentRoutes(product),
+  ];
+}
+
+function environmentRoutes({ views, environments }: Product): readonly Route[] {
+  const idOf = async ({ project, environment }: Required<PlaceName>, scope: Scope): Promise<string> =>
+    (await views.within(scope).place(project, environment)).environmentId;
+  return [
     route({
       method: "POST",
       path: "/v1/projects/{project}/environments/{environment}/rollback",
