@@ -9,8 +9,8 @@ import { UNDER_WAY } from "../model/deployment-status.ts";
 import type { Machine } from "./machine.ts";
 import { until, whileFirst, type Claim, type Condition } from "./precedence.ts";
 
-/** How long a release command may run before a later request stops it, unless `releaseGrace` is set. */
-const RELEASE_GRACE_MS = 15_000;
+/** Default of `releaseGrace`. It is long, because stopping a migration that is merely slow does more harm than waiting. */
+const RELEASE_GRACE_MS = 15 * 60_000;
 
 /** Runs the command, and aborts its signal when it has to make way. Settles only after the command has ended. */
 export type RunCommand = (

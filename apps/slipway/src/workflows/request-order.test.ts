@@ -152,7 +152,7 @@ describe(
       const keepsFiles = round % 2 === 1;
       it(`with the seed ${SEED}, round ${round}`, async () => {
         await using world = await World.open();
-        world.machine.builder.settings = { keepsFiles };
+        world.machine.builder.settings = { releaseGraceMs: 15_000, keepsFiles };
         world.machine.builder.release = "migrate";
         await new Run(world, `${SEED}-${round}`).play();
         const { history } = world.machine.regions[0];

@@ -108,9 +108,9 @@ for (const keepsFiles of [false, true]) {
   });
 
   describe(`a hanging release command of an application that keeps ${keepsFiles ? "" : "no "}files`, () => {
-    async function hangingRelease(world: World) {
+    async function hangingRelease(world: World, settings = { releaseGraceMs: 60_000 }) {
       const [region] = world.machine.regions;
-      world.machine.builder.settings = { keepsFiles, releaseGraceMs: 60_000 };
+      world.machine.builder.settings = { keepsFiles, ...settings };
       const [first] = [await world.deploy(), await world.deploy()];
       world.machine.builder.release = "migrate";
       const hanging = await world.begin();
@@ -131,6 +131,16 @@ for (const keepsFiles of [false, true]) {
       const { status, failure } = (await world.views.deployment(hanging)) ?? {};
       assert.equal(status, "superseded");
       assert.match(failure?.message ?? "", /was stopped for a later request.*releaseGrace/);
+    });
+
+    it("is not stopped by default while it may be a slow migration", async () => {
+      await using world = await World.open();
+      const { region, hanging } = await hangingRelease(world, {});
+      const fix = await world.deploy();
+      await world.advance("10m");
+      assert.deepEqual([...region.releasing], [hanging]);
+      await world.advance("5m");
+      await assertServes(world, fix);
     });
 
     it("does not block a rollback", async () => {
