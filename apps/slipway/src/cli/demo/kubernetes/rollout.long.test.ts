@@ -162,7 +162,9 @@ describe("a rollout in a cluster", { skip }, () => {
       const stable = await begin("stable", {}, ofApp({}, { minReadySeconds: 10 }));
       await eventually(async () => /minReadySeconds/.test((await detailOf(stable)).notes?.join()));
       assert.equal(await resultOf(stable), "live");
-      const id = await begin("stable", {}, ofApp({}, { minReadySeconds: 120 }));
+      // The delay extends the health timeout, which the kubelet's pauses between restarts would otherwise exhaust.
+      const livenessProbe = { tcpSocket: { port: PORT }, initialDelaySeconds: 180 };
+      const id = await begin("stable", {}, ofApp({ livenessProbe }, { minReadySeconds: 120 }));
       for (let crashes = 0; crashes < 3; crashes++) {
         const { address } = await eventually(async () =>
           (await detailOf(id)).instances.find(
