@@ -382,6 +382,20 @@ describe("the journal of an older SDK replays", () => {
     assert.equal(valueOf(await drive(handler, { engine: { journal } }).engine.attempt()), "released");
   });
 
+  test("if its cleanup is waiting for a signal after a timer", async () => {
+    const signal = { type: MessageType.Signal, signalName: "ack", result: { kind: "void" } } as const;
+    const handler: Handler = (ctx) =>
+      Promise.all([ctx.run("a", () => {}), ctx.signal("never")]).catch(async () => {
+        await timer();
+        await ctx.signal("ack");
+        return ctx.run("refund", () => "refunded");
+      });
+    assert.equal(
+      valueOf(await replay(handler, [INPUT, step(1, "a"), ran, CANCEL, signal]).run()),
+      "refunded",
+    );
+  });
+
   test("if the loser of a race absorbed the cancellation", async () => {
     const signal = { type: MessageType.Signal, signalName: "late", result: { kind: "void" } } as const;
     const engine = replay(

@@ -31,6 +31,12 @@ function stateAfterRejecting(awaited: readonly Operation[], receipts: number): S
   return awaited.some(({ kind }) => kind === "sleep") ? "uncertain" : "presumed";
 }
 
+interface Circumstances {
+  /** `ctx.cancelSignal` exists, so its abort may resume the handler. */
+  readonly hasSignal: boolean;
+  readonly beganOnOlderSdk: boolean;
+}
+
 export class CancelReceipt {
   /** Older SDKs rejected exactly one new operation if none was awaited at the delivery. True until that operation. */
   isPendingForOlderSdk: boolean;
@@ -42,14 +48,23 @@ export class CancelReceipt {
   #hasListenerTakenReason = false;
   #isListenerRemoved = false;
 
-  /** Rejects the operations in flight. `hasSignal`: `ctx.cancelSignal` exists, so its abort may resume the handler. */
-  constructor(error: CancelledError, operations: OperationTable, turns: Turns, hasSignal: boolean) {
+  /** Rejects the operations in flight. */
+  constructor(
+    error: CancelledError,
+    operations: OperationTable,
+    turns: Turns,
+    { hasSignal, beganOnOlderSdk }: Circumstances,
+  ) {
     this.#error = error;
     this.#turns = turns;
     this.isPendingForOlderSdk = operations.awaited().length === 0;
     const unsettled = operations.unsettled();
     const awaited = unsettled.filter(({ exposed }) => exposed.awaited);
-    this.#state = stateAfterRejecting(awaited, operations.receipts.count);
+    // Older SDKs counted any awaited operation as the receiver, and the handler may already be in its cleanup.
+    this.#state =
+      beganOnOlderSdk && awaited.length > 0
+        ? "received"
+        : stateAfterRejecting(awaited, operations.receipts.count);
     if (hasSignal || awaited.length > 0) this.#turn = turns.touch();
     for (const operation of unsettled) this.#reject(operation);
   }

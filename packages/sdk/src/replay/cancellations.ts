@@ -156,7 +156,10 @@ export class Cancellations {
   interrupt(): void {
     const error = new CancelledError();
     const { turns } = this.#steps.environment;
-    this.#receipt = new CancelReceipt(error, this.#operations, turns, this.#controller !== undefined);
+    this.#receipt = new CancelReceipt(error, this.#operations, turns, {
+      hasSignal: this.#controller !== undefined,
+      beganOnOlderSdk: this.#commands.beganOnOlderSdk,
+    });
     this.#isAborting = true;
     this.#steps.drop(error);
     this.#abortSignal(error);
