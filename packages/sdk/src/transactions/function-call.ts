@@ -58,8 +58,6 @@ export async function callFunction(plan: TransactionPlan, open: OpenTransaction)
     return value;
   } catch (error) {
     const cause = await gate.abandon();
-    // The function could not release what it had committed, such as a role or the locks of LOCK TABLES.
-    if (gate.hasEndedEarly) db.discard?.(tx);
     // In MySQL a rollback does not restore the settings.
     if (db.dialect === "mysql") await restoreSettings(db, tx, settings).catch(() => db.discard?.(tx));
     // Any other error is likely to be a consequence, such as "current transaction is aborted".
@@ -67,6 +65,8 @@ export async function callFunction(plan: TransactionPlan, open: OpenTransaction)
       terminalErrorOf(error) !== undefined || isPauseError(error) || isRetryableError(error);
     throw isDeliberate && !isPauseError(cause) ? error : (cause ?? error);
   } finally {
+    // The function could not release what it had committed, such as a role or the locks of LOCK TABLES.
+    if (gate.hasEndedEarly) db.discard?.(tx);
     step.signal.removeEventListener("abort", abort);
   }
 }

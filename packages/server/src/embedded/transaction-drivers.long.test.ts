@@ -277,7 +277,7 @@ for (const kind of [POSTGRES, MARIADB])
         tx.query("PREPARE s FROM ?", [sql]).then(() => tx.query("EXECUTE s")),
       "a raw parameter": (tx, sql) => tx.query("?", [{ toSqlString: () => sql }]),
       "a stream": (tx, sql) => once(tx.connection.query(sql), "end"),
-      "USE after a line comment": (tx, sql) => tx.query(`-- tenant\n  ${sql}`),
+      "USE after a line comment": (tx, sql) => tx.query(`-- the tenant's database\n  ${sql}`),
     }).entries())
       it(`follows ${form} into another tenant's database`, async (t) => {
         const { db, run, ledger, outcome } = await open(t);
@@ -303,7 +303,7 @@ for (const kind of [POSTGRES, MARIADB])
         await tx.query("UPDATE ledger\nUSE INDEX () SET cents = 1");
         const [[first]] = await tx.execute("SELECT ROW_COUNT() AS count");
         await tx.query("UPDATE ledger SET cents = LENGTH('expired; use the new card')");
-        const [[second]] = await tx.query("SELECT ROW_COUNT() AS count");
+        const [[second]] = await tx.execute("SELECT ROW_COUNT() AS count");
         return [first.count, second.count];
       };
       assert.deepEqual(await outcome((ctx) => transaction(ctx, db, "work", work, ONCE)), [1, 1]);

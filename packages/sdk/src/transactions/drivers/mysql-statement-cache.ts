@@ -3,12 +3,14 @@
  * may have sent USE, a comment gives each database its own text.
  */
 
-/** USE or EXECUTE where a statement can begin. A false match costs one query before the next prepared statement. */
+/** USE or EXECUTE where a statement can begin. A match causes a query before the next prepared statement. */
 const MAY_SWITCH =
   /(?:^|;|\*\/|\/\*M?!\d*)[ \t\f\v]*(?:use\b(?!\s+(?:index|key)\s*(?:\(|for\b))|execute\b)/im;
 
 /** A parameter at the start of the text can be any statement. */
 const IS_PARAMETER = /^\s*\?/;
+/** A string, or a comment or quoted name, in which a quotation mark does not begin a string. */
+const QUOTED = /(\/\*[^]*?\*\/|(?:--\s|#).*|`[^`]*`)|'(?:[^'\\]+|\\[^])*'?|"(?:[^"\\]+|\\[^])*"?/g;
 const ONLY_USE = /^\s*use\b[^;]*(?:;\s*)?$/i;
 
 let unnamedCount = 0;
@@ -32,7 +34,8 @@ export class StatementCacheKeys {
   /** Call before a statement is sent: a text with several statements can switch the database and then fail. */
   noteSending(query: unknown): void {
     const text = textOf(query);
-    if (MAY_SWITCH.test(text) || IS_PARAMETER.test(text)) this.#comment = undefined;
+    const maySwitch = MAY_SWITCH.test(text) && MAY_SWITCH.test(text.replaceAll(QUOTED, "$1"));
+    if (maySwitch || IS_PARAMETER.test(text)) this.#comment = undefined;
   }
 
   /** Calls `send` with the first argument for the driver's method `name`. It does so synchronously if the database is known. */
