@@ -81,8 +81,7 @@ export class Routing {
     this.#choice.keep(deployments.flatMap(([, { targets }]) => targets));
     this.#traffic.keep(new Set(this.#hosts.keys()));
     this.#underWay.take(this.#hosts, this.#deployments);
-    for (const [deployment, { unresponsive = [] }] of deployments)
-      this.#underWay.abandon(deployment, unresponsive);
+    for (const [deployment, targets] of deployments) this.#underWay.abandon(deployment, targets);
     for (const look of this.#waiting) look();
   }
 
@@ -134,7 +133,8 @@ export class Routing {
         "X-Slipway-Region": target.region,
         ...(cookie === undefined ? {} : { "Set-Cookie": cookie }),
       };
-      const passage = this.#underWay.begin(host, deployment, target.address);
+      const isRetryable = sent + 1 < SENT_MAX && mayRepeat(request);
+      const passage = this.#underWay.begin(host, deployment, target.address, isRetryable);
       const outcome = await attempt({ target, additions, passage, leave }).finally(() =>
         this.#underWay.end(passage),
       );
@@ -150,7 +150,7 @@ export class Routing {
       sent += 1;
       silent.add(target.id);
       arrived = performance.now(); // The time at an instance was no waiting.
-      if (sent < SENT_MAX && mayRepeat(request) && outcome.isBrokenOff) continue;
+      if (isRetryable && outcome.isBrokenOff) continue;
       if (outcome.reason === "silence" && !request.complete) return pages.uploadStalled();
       return pages.instanceFailed(deployment, target.region, outcome.reason);
     }

@@ -13,6 +13,8 @@ export interface DeploymentTargets {
   readonly targets: readonly Target[];
   /** Instances that have stopped responding. Absent in the snapshots of an older Slipway. */
   readonly unresponsive?: readonly Address[];
+  /** See `Instance.isStalled`. */
+  readonly stalled?: readonly Address[];
   /** The state of all its instances in words, for a page. Undefined when no region has one. */
   readonly states: string | undefined;
   /** None of its instances becomes healthy, and waiting does not help. */
@@ -36,12 +38,27 @@ export type RegionView = Pick<Region, "name" | "list"> & Partial<Pick<Region, "o
 export function targetsOf(regions: readonly RegionView[]): ReadonlyMap<string, DeploymentTargets> {
   const found = new Map<
     string,
-    { targets: Target[]; unresponsive: Address[]; states: string[]; isBroken: boolean }
+    { targets: Target[]; unresponsive: Address[]; stalled: Address[]; states: string[]; isBroken: boolean }
   >();
   for (const region of regions) {
-    for (const { deployment, worker, index, status, address, trouble, isUnresponsive } of region.list()) {
+    for (const {
+      deployment,
+      worker,
+      index,
+      status,
+      address,
+      trouble,
+      isUnresponsive,
+      isStalled,
+    } of region.list()) {
       if (worker !== undefined) continue;
-      const entry = found.get(deployment) ?? { targets: [], unresponsive: [], states: [], isBroken: true };
+      const entry = found.get(deployment) ?? {
+        targets: [],
+        unresponsive: [],
+        stalled: [],
+        states: [],
+        isBroken: true,
+      };
       found.set(deployment, entry);
       entry.isBroken &&= trouble?.kind === "start";
       entry.states.push(`${region.name}: ${status}`);
@@ -49,6 +66,7 @@ export function targetsOf(regions: readonly RegionView[]): ReadonlyMap<string, D
       if (status === "healthy")
         entry.targets.push({ id: `${region.name}-${index}`, region: region.name, address });
       else if (isUnresponsive === true) entry.unresponsive.push(address);
+      else if (isStalled === true) entry.stalled.push(address);
     }
   }
   return new Map(

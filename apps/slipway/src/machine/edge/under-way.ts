@@ -3,6 +3,7 @@ import type { EventEmitter } from "node:events";
 import type { DrainOptions, EdgeRoute } from "../../model/interfaces/edge.ts";
 import type { Address } from "../../model/interfaces/region.ts";
 import type { CloseStream } from "./relay.ts";
+import type { DeploymentTargets } from "./snapshot.ts";
 
 /** A request is long from this age on, ms. No visitor waits for a long one. */
 const LONG_MS = 1_000;
@@ -21,6 +22,8 @@ export interface Passage {
   cut: () => void;
   /** The instance. Undefined for a stream that is being closed. */
   readonly address: Address | undefined;
+  /** The request is sent to another instance if this attempt is abandoned. */
+  readonly isRetryable: boolean;
   /** Fails the attempt as a broken connection, unless the response has begun. Set together with `cut`. */
   abandon: (reason: string) => void;
 }
@@ -58,16 +61,29 @@ export class UnderWay {
     }
   }
 
-  /** Gives up the requests that await a response from one of these instances. */
-  abandon(deployment: string, unresponsive: readonly Address[]): void {
-    if (unresponsive.length === 0) return;
-    for (const { address, abandon } of this.#requests.get(deployment) ?? [])
-      if (unresponsive.some(({ host, port }) => host === address?.host && port === address.port))
+  /** Gives up the requests that await a response from an unresponsive instance, and the retryable ones at a stalled instance. */
+  abandon(deployment: string, { unresponsive = [], stalled = [] }: DeploymentTargets): void {
+    const all = [...unresponsive, ...stalled];
+    if (all.length === 0) return;
+    for (const { address, isRetryable, abandon } of this.#requests.get(deployment) ?? [])
+      if (
+        (isRetryable ? all : unresponsive).some(
+          ({ host, port }) => host === address?.host && port === address.port,
+        )
+      )
         abandon("it has stopped responding to health checks");
   }
 
-  begin(host: string, deployment: string, address?: Address): Passage {
-    const passage = { host, deployment, address, since: performance.now(), cut: nothing, abandon: nothing };
+  begin(host: string, deployment: string, address?: Address, isRetryable = false): Passage {
+    const passage = {
+      host,
+      deployment,
+      address,
+      isRetryable,
+      since: performance.now(),
+      cut: nothing,
+      abandon: nothing,
+    };
     const requests = this.#requests.get(deployment);
     if (requests === undefined) this.#requests.set(deployment, new Set([passage]));
     else requests.add(passage);

@@ -59,6 +59,18 @@ for (const protocol of [undefined, "h2c"])
       assert.equal(await text(download), "begun, finished");
     });
 
+    it("are retried but not ended when it may just be busy", async (t) => {
+      const { pending, report, send } = await open(t, protocol);
+      const post = send("POST");
+      await until(() => pending.length === 1);
+      const get = send("GET");
+      await until(() => pending.length === 2);
+      report({ status: "restarting", isStalled: true });
+      assert.equal(await text(await get), "GET at the second");
+      pending[0].end("slow");
+      assert.equal(await text(await post), "slow");
+    });
+
     it("continue when it only loses new traffic", async (t) => {
       const { pending, report, send } = await open(t, protocol);
       const post = send("POST");

@@ -79,30 +79,44 @@ describe("traffic to a pod", () => {
 });
 
 describe("a pod that fails its health checks", () => {
-  async function failing(t, handle) {
+  async function failing(t, handle, ...others) {
     t.mock.timers.enable({ apis: ["Date"] });
     const server = createServer(handle).listen(0, "127.0.0.1");
     await once(server, "listening");
     t.after(() => server.close());
     const { instances, report, first } = open(server.address().port);
-    report(pod("a"));
+    report(pod("a"), ...others);
     return async (ms) => {
       t.mock.timers.tick(ms);
       const { misses } = first();
       instances.check();
       await until(() => first().misses > misses);
-      return viewOf(first()).isUnresponsive === true;
+      const { isUnresponsive, isStalled } = viewOf(first());
+      return isUnresponsive ? "unresponsive" : isStalled ? "stalled" : "kept";
     };
   }
 
   it("keeps its requests while it responds with an error", async (t) => {
     const check = await failing(t, (_, response) => response.writeHead(503).end());
-    assert.deepEqual([await check(0), await check(60_000), await check(60_000)], [false, false, false]);
+    assert.deepEqual([await check(0), await check(60_000), await check(60_000)], ["kept", "kept", "kept"]);
   });
 
   it("keeps its requests for a while if it accepts connections without responding", async (t) => {
     const check = await failing(t, ({ socket }) => socket.destroy());
-    assert.deepEqual([await check(0), await check(29_000), await check(1_000)], [false, false, true]);
+    assert.deepEqual(
+      [await check(0), await check(29_000), await check(1_000)],
+      ["kept", "kept", "unresponsive"],
+    );
+  });
+
+  it("loses only its retryable requests at first if another pod can take them", async (t) => {
+    const withoutChecks = pod("b");
+    delete withoutChecks.status.podIP;
+    const check = await failing(t, ({ socket }) => socket.destroy(), withoutChecks);
+    assert.deepEqual(
+      [await check(0), await check(9_000), await check(1_000), await check(19_000), await check(1_000)],
+      ["kept", "kept", "stalled", "stalled", "unresponsive"],
+    );
   });
 });
 
@@ -181,6 +195,15 @@ describe("the wait for a new pod", () => {
       return wait(10_000)?.stage;
     });
     assert.deepEqual(stages, ["stable", "stable", "stable", "stable", undefined]);
+  });
+
+  it("ends although the cluster keeps replacing the pod", () => {
+    const patience = new Patience({ rollout: 600_000, health: 60_000 });
+    const results = Array.from({ length: 15 }, (_, index) =>
+      patience.judge({ stage: "health", pod: String(index), reason: "unready" }, 50_000 * index),
+    );
+    assert.deepEqual(results.filter(Boolean), [results.at(-1)]);
+    assert.match(results.at(-1), /^within 660 s, during which its pods were replaced: unready$/);
   });
 
   it("gives each pod its own time", () => {

@@ -14,11 +14,10 @@ const CHECK_MS = 2_000;
 /** A pod loses its traffic after this many consecutive failed checks, or immediately if nothing listens. */
 const MISSES_MAX = 2;
 const CONNECT_MS_MAX = 2_000;
-/**
- * A pod that accepts connections without responding may be busy with a long request. It keeps its requests for this long, ms:
- * `shared` if another pod can take them, and `alone` otherwise.
- */
-const SILENCE_MS_MAX = { shared: 10_000, alone: 30_000 };
+/** A pod that accepts connections without responding may be busy with a long request. No request fails before this time, ms. */
+const UNRESPONSIVE_MS = 30_000;
+/** After this time, another pod gets those of its requests that can be retried, ms. */
+const STALLED_MS = 10_000;
 /** An address that has not answered for this long may have gone to another pod. Only the cluster can say that it has not, ms. */
 const DOUBT_MS = 30_000;
 /** Number of ends after which a program counts as broken. */
@@ -40,6 +39,7 @@ export interface PodInstance {
   hasServed: boolean;
   /** See `Instance`. */
   isUnresponsive: boolean;
+  isStalled: boolean;
   /** What the last health check found, if it failed. */
   reason: string | undefined;
   misses: number;
@@ -144,7 +144,8 @@ export class PodInstances {
 
   #judge(instance: PodInstance, check: Check): void {
     const { result, begunAt, isReachable } = check;
-    const stateOf = (): string => [instance.isAnswering, instance.isUnresponsive, instance.reason].join();
+    const stateOf = (): string =>
+      [instance.isAnswering, instance.isUnresponsive, instance.isStalled, instance.reason].join();
     const before = stateOf();
     const now = Date.now();
     const isDoubtful =
@@ -162,10 +163,10 @@ export class PodInstances {
     // An error status or a closed port shows that the pod is alive. It may still finish its requests.
     instance.silentSince = result.kind === "silent" ? (instance.silentSince ?? begunAt) : undefined;
     const isShared = this.of(instance.program).some((other) => other !== instance && other.isServing);
-    instance.isUnresponsive =
-      instance.silentSince !== undefined &&
-      instance.misses >= MISSES_MAX &&
-      (!isReachable || now - instance.silentSince >= SILENCE_MS_MAX[isShared ? "shared" : "alone"]);
+    const silentMs = now - (instance.silentSince ?? now);
+    const isSilent = instance.silentSince !== undefined && instance.misses >= MISSES_MAX;
+    instance.isUnresponsive = isSilent && (!isReachable || silentMs >= UNRESPONSIVE_MS);
+    instance.isStalled = isSilent && isShared && silentMs >= STALLED_MS;
     instance.checkAt = now + (instance.isAnswering && instance.misses === 0 ? CHECK_MS : 0);
     if (before !== stateOf()) this.#onChange();
   }
@@ -222,6 +223,7 @@ function newInstance(
     servingSince,
     hasServed,
     isUnresponsive: false,
+    isStalled: false,
     reason: undefined,
     misses: 0,
     silentSince: undefined,
@@ -264,7 +266,7 @@ export function statusOf({ program, pod, isServing, hasServed }: PodInstance): I
 }
 
 export function viewOf(instance: PodInstance): Instance {
-  const { program, index, pod, hasServed, isUnresponsive } = instance;
+  const { program, index, pod, hasServed, isUnresponsive, isStalled } = instance;
   const { deployment, worker, memoryBytes } = program.spec;
   const { restartCount: restarts = 0, state } = containerOf(pod) ?? {};
   const lastExit = lastExitOf(pod, memoryBytes);
@@ -280,6 +282,7 @@ export function viewOf(instance: PodInstance): Instance {
     status: statusOf(instance),
     address: hasServed ? addressOf(instance) : undefined,
     ...(isUnresponsive && { isUnresponsive }),
+    ...(isStalled && { isStalled }),
     restarts,
     startedAt: Date.parse(state?.running?.startedAt ?? "") || undefined,
     lastExit,

@@ -172,9 +172,9 @@ export function waitOfCommand(
 /** Counts the time spent in each stage of a wait. Waiting for the cluster has no limit. */
 export class Patience {
   readonly #limits: { readonly rollout: number; readonly health: number };
-  /** By stage and pod, ms. */
+  /** By stage, and by stage and pod, ms. */
   readonly #spent = new Map<string, number>();
-  #last: { readonly key: string; readonly at: number } | undefined = undefined;
+  #last: { readonly keys: ReadonlySet<string>; readonly at: number } | undefined = undefined;
 
   constructor(limits: { readonly rollout: number; readonly health: number }) {
     this.#limits = limits;
@@ -188,14 +188,19 @@ export class Patience {
   /** Returns why the wait has to be given up, if it has to. */
   judge(wait: Wait | undefined, now: number): string | undefined {
     const last = this.#last;
-    if (last !== undefined) this.#spent.set(last.key, (this.#spent.get(last.key) ?? 0) + now - last.at);
+    const spentIn = (key: string): number => this.#spent.get(key) ?? 0;
+    if (last !== undefined) for (const key of last.keys) this.#spent.set(key, spentIn(key) + now - last.at);
     this.#last = undefined;
     if (wait === undefined) return undefined;
     const key = `${wait.stage}${wait.pod ?? ""}`;
-    this.#last = { key, at: now };
+    this.#last = { keys: new Set([key, wait.stage]), at: now };
     if (wait.isFinal === true) return wait.reason;
     const name = STAGES[wait.stage];
     const limit = name === undefined ? Infinity : this.#limits[name] + (wait.extraMs ?? 0);
-    return (this.#spent.get(key) ?? 0) < limit ? undefined : `within ${limit / 1_000} s: ${wait.reason}`;
+    if (spentIn(key) >= limit) return `within ${limit / 1_000} s: ${wait.reason}`;
+    // Each pod has its own time, so pods that the cluster keeps replacing need a common limit.
+    const total = limit + this.#limits.rollout;
+    if (spentIn(wait.stage) < total) return undefined;
+    return `within ${total / 1_000} s, during which its pods were replaced: ${wait.reason}`;
   }
 }

@@ -75,8 +75,8 @@ export interface CheckRequest {
   readonly release?: string | undefined;
   /** The live version stops first, which frees its share of a quota. */
   readonly replacesLive: boolean;
-  /** Whether the deployment can continue without a verdict from this region. */
-  readonly isDispensable: () => boolean;
+  /** Whether the deployment can continue without this region, which is unreachable or has no room yet. */
+  readonly isDispensable: (state: "unreachable" | "full") => boolean;
 }
 
 /** Each entry is a sentence without its final period. */
