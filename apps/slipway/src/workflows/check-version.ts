@@ -3,7 +3,7 @@
 import { TerminalError, type Context } from "@holdfast/sdk";
 
 import { withWarnings } from "../model/image-warnings.ts";
-import type { CheckResult, Region } from "../model/interfaces/region.ts";
+import type { CheckRequest, CheckResult, Region } from "../model/interfaces/region.ts";
 import { parsePlan, type Plan } from "../model/plan.ts";
 import { webSpecOf, workerSpecsOf } from "./desired-state.ts";
 import { shownStep, type Machine } from "./machine.ts";
@@ -60,13 +60,16 @@ export async function checkVersion(
   const results = new Map<string, CheckResult>();
   const hasProblems = (): boolean => [...results.values()].some(({ problems }) => problems.length > 0);
   const isOptional = plan.settings.ready === "all but one" && plan.regions.length > 1;
-  // After a rejection the deployment fails anyway, so no unreachable region is worth waiting for.
-  const isDispensable = (): boolean =>
-    hasProblems() || (isOptional && results.size === plan.regions.length - 1);
   await Promise.all(
     plan.regions.map(async (name, index) => {
       // Only the first region runs workers and the release command.
       const programs = index === 0 ? { workers: workerSpecsOf(web, plan), release } : { workers: [] };
+      const isDispensable: CheckRequest["isDispensable"] = (state) => {
+        if (hasProblems()) return true; // The deployment fails anyway.
+        // The release command has to wait for its region, and must not run there without a dry run.
+        if (state === "unreachable" && programs.release !== undefined) return false;
+        return isOptional && results.size === plan.regions.length - 1;
+      };
       const request = { web, ...programs, replacesLive, isDispensable };
       const result = await regionNamed(machine.regions, name).check?.(request, signal);
       results.set(name, result ?? { problems: [], warnings: [] });

@@ -31,6 +31,8 @@ export interface DryRunOptions {
   readonly rolloutMs: number;
   /** How long a deployment that can do without the region waits for it. */
   readonly dispensableMs: number;
+  /** Whether an unfinished request for the same environment uses part of the quota. It yields only after this dry run. */
+  readonly hasRival: () => boolean;
   readonly signal: AbortSignal;
   /** Called with the reason for each wait. */
   readonly onWait: (note: string) => void;
@@ -63,7 +65,7 @@ export async function dryRun(request: CheckRequest, options: DryRunOptions): Pro
     const outcome = await attempt(wanted, request, options).catch((error: unknown) => reasonOf(error));
     signal.throwIfAborted();
     if (typeof outcome === "string") {
-      if (Date.now() - begun > options.dispensableMs && isDispensable())
+      if (Date.now() - begun > options.dispensableMs && isDispensable("unreachable"))
         return { problems: [], warnings: [`The dry run was skipped: ${outcome}`] };
       onWait(`waits for the cluster: ${outcome}`);
       continue;
@@ -75,7 +77,7 @@ export async function dryRun(request: CheckRequest, options: DryRunOptions): Pro
     ];
     if (problems.length > 0) return { problems: [...problems, ...delays], warnings };
     if (delays.length === 0) return { problems, warnings };
-    if (delayedMs >= options.dispensableMs && isDispensable())
+    if (delayedMs >= options.dispensableMs && isDispensable("full"))
       return { problems, warnings: [...warnings, ...delays] };
     if (delayedMs >= options.rolloutMs) return { problems: delays, warnings };
     delayedMs += RETRY_MS;
@@ -90,9 +92,10 @@ async function attempt(
   options: DryRunOptions,
 ): Promise<Findings> {
   const findings: Findings = { problems: new Map(), warnings: new Map(), delays: new Map() };
-  const missing = await missingGrants(options.namespace, web);
+  const missing = await missingGrants(options.namespace, web, options.signal);
   for (const { reason } of missing) findings.problems.set(reason, []);
   const lacksAccount = missing.some(({ kind }) => kind === "ServiceAccount");
+  const mayGetRoom = replacesLive || options.hasRival();
   const submitted = new Set<string>();
   for (const [{ role, spec }, objects] of wanted) {
     const owner = role === "release" ? "the release command" : (spec.worker ?? "web");
@@ -100,7 +103,7 @@ async function attempt(
       const key = `${object.kind} ${object.metadata.name}`;
       if (submitted.has(key)) continue;
       submitted.add(key);
-      const report = reporter(findings, object, owner, role === "web" && !replacesLive);
+      const report = reporter(findings, object, owner, role === "web" && !mayGetRoom);
       const verdict = await submit(object, options);
       report(object.kind, verdict);
       // The pods of an invalid object would repeat its errors. The pods of an existing object have been admitted.

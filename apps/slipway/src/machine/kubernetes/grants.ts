@@ -30,6 +30,7 @@ export function isGranted(grant: string | undefined, place: string): boolean {
 export async function missingGrants(
   namespace: Namespace,
   { cluster }: InstanceSpec,
+  signal?: AbortSignal,
 ): Promise<MissingGrant[]> {
   const { patch = [], place = "" } = cluster ?? {};
   const missing: MissingGrant[] = [];
@@ -40,7 +41,7 @@ export async function missingGrants(
       continue;
     }
     const object = await namespace.api
-      .call<ClusterObject>(namespace.pathOf(kind, name))
+      .call<ClusterObject>(namespace.pathOf(kind, name), { ...(signal && { signal }) })
       .catch((error: unknown) => (hasStatus(error, 404) ? undefined : Promise.reject(error)));
     const grant = object && annotationOf(object, "grant");
     if (isGranted(grant, place)) continue;

@@ -50,6 +50,8 @@ const IDLE_MS = 1_000;
 const DISPENSABLE_MS = 10_000;
 /** How long the last lines of a command that has ended are waited for, ms. */
 const LAST_LINES_MS = 5_000;
+/** Pods of one program that are listed although they do not exist yet. An autoscaler's `minReplicas` can be any number. */
+const MISSING_PODS_MAX = 100;
 
 export interface KubernetesRegionOptions extends Omit<ClusterSettings, "name"> {
   /** See `Site`. */
@@ -195,8 +197,10 @@ export class KubernetesRegion implements Region {
         status: "starting",
         restarts: 0,
       } as const;
-      for (let index = 0; views.length < this.#capacity.replicasOf(program); index++)
-        if (!views.some((view) => view.index === index))
+      const taken = new Set(views.map(({ index }) => index));
+      const length = Math.min(this.#capacity.replicasOf(program), views.length + MISSING_PODS_MAX);
+      for (let index = 0; views.length < length; index++)
+        if (!taken.has(index))
           views.push({ ...missing, index, address: undefined, startedAt: undefined, lastExit: undefined });
       return views;
     });
@@ -333,6 +337,7 @@ export class KubernetesRegion implements Region {
         images,
         rolloutMs: 1_000 * rolloutTimeout,
         dispensableMs: DISPENSABLE_MS,
+        hasRival: () => this.#hasRival(request.web),
         signal: AbortSignal.any([signal, this.#closing.signal]),
         onWait: (note) => {
           this.#checkNotes.set(deployment, note);
@@ -376,6 +381,17 @@ export class KubernetesRegion implements Region {
 
   #isAwaited(deployment: string): boolean {
     return [...this.#awaited].some((each) => each.deployment === deployment);
+  }
+
+  /** Whether another version of the environment is starting, or runs its release command. */
+  #hasRival({ files, deployment }: InstanceSpec): boolean {
+    const isInFlight = (program: Program): boolean =>
+      program.role === "release" ||
+      (this.#isAwaited(program.spec.deployment) && !this.#capacity.isLive(program));
+    return [...this.#programs, ...this.#commands.keys()].some(
+      (program) =>
+        program.spec.files === files && program.spec.deployment !== deployment && isInFlight(program),
+    );
   }
 
   #waitOf(program: Program): Wait | undefined {

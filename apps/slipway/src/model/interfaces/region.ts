@@ -66,7 +66,6 @@ export interface DesiredInstances {
   readonly live?: Readonly<Record<string, string>>;
 }
 
-/** "unready": a pod runs, but its kubelet reports it as not ready. */
 /** The programs that a version would run in a region. */
 export interface CheckRequest {
   readonly web: InstanceSpec;
@@ -85,6 +84,7 @@ export interface CheckResult {
   readonly warnings: readonly string[];
 }
 
+/** "unready": a pod runs, but its kubelet reports it as not ready. */
 export type InstanceStatus = "starting" | "healthy" | "unready" | "restarting" | "stopping";
 
 /** An instance that a region is running. */
@@ -99,6 +99,8 @@ export interface Instance {
   readonly address: Address | undefined;
   /** Set when it has stopped responding to health checks. The edge gives up the requests that still await its response. */
   readonly isUnresponsive?: boolean;
+  /** Set when it may be hanging or just busy. The edge gives up only the requests that it can retry. */
+  readonly isStalled?: boolean;
   /** Number of restarts. */
   readonly restarts: number;
   /** When its present process was started, ms since the Unix epoch. */

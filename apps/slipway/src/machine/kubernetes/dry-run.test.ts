@@ -1,0 +1,141 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { join } from "node:path";
+import { json } from "node:stream/consumers";
+import { describe, it } from "node:test";
+
+import { TemporaryDirectory, until } from "@holdfast/testkit";
+
+import { KubernetesRegion } from "./kubernetes-region.ts";
+
+const FULL = [403, { message: 'pods "web" is forbidden: exceeded quota: team, requested: pods=1' }];
+const specOf = (deployment, more) => ({
+  deployment,
+  host: "shop",
+  image: "registry.test/shop:1",
+  start: "/app",
+  files: "production",
+  ...more,
+});
+
+/** A region whose API server stores nothing. `api.pods` is its response to a new pod, and `api.isAway` drops all connections. */
+async function open(t, options) {
+  const api = { isAway: false, pods: undefined };
+  const respond = async (request, response) => {
+    const { pathname, searchParams } = new URL(request.url, "http://api");
+    if (api.isAway) return void request.socket.destroy();
+    if (searchParams.has("watch")) return response.flushHeaders();
+    const object = request.method === "GET" ? { metadata: {}, items: [] } : await json(request);
+    const isPod = request.method === "POST" && pathname.endsWith("/pods");
+    const [status, body] = (isPod && api.pods) || [200, object];
+    response.writeHead(status).end(JSON.stringify(body));
+  };
+  const server = createServer((request, response) => void respond(request, response)).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const root = new TemporaryDirectory().path;
+  const kubeconfig = join(root, "kubeconfig");
+  const clusters = [{ name: "eu", cluster: { server: `http://127.0.0.1:${server.address().port}` } }];
+  writeFileSync(
+    kubeconfig,
+    JSON.stringify({ clusters, contexts: [{ name: "eu", context: { cluster: "eu" } }] }),
+  );
+  const region = new KubernetesRegion("eu", {
+    namespace: "apps",
+    kubeconfig,
+    identity: root,
+    images: { pullOf: async (reference) => ({ reference }) },
+    memory: join(root, "memory.json"),
+    logPath: () => join(root, "log"),
+    environment: {},
+    healthTimeoutMs: 60_000,
+    onWarning() {},
+    ...options,
+  });
+  t.after(() => (region.close(), server.close().closeAllConnections()));
+  const check = (more, signal = t.signal) =>
+    region.check(
+      { web: specOf("shop-3"), workers: [], replacesLive: false, isDispensable: () => false, ...more },
+      signal,
+    );
+  const noted = () => until(() => region.notes().get("shop-3")?.join());
+  return { api, region, check, noted };
+}
+
+describe("a dry run", { concurrency: true }, () => {
+  it("waits for an unreachable region, and says so", async (t) => {
+    const { api, check, noted } = await open(t);
+    api.isAway = true;
+    const result = check();
+    assert.match(await noted(), /waits for the cluster: the API server .* does not answer/);
+    api.isAway = false;
+    assert.deepEqual(await result, { problems: [], warnings: [] });
+  });
+
+  it("skips an unreachable or full region that the deployment can do without, with a warning", async (t) => {
+    const resultOf = async (state, condition) => {
+      const { api, check } = await open(t);
+      Object.assign(api, condition);
+      const { problems, warnings } = await check({ isDispensable: (asked) => asked === state });
+      assert.deepEqual(problems, []);
+      return warnings.join();
+    };
+    const [away, full] = await Promise.all([
+      resultOf("unreachable", { isAway: true }),
+      resultOf("full", { pods: FULL }),
+    ]);
+    assert.match(away, /^The dry run was skipped: the API server/);
+    assert.match(full, /exceeded quota/);
+  });
+
+  it("can be cancelled while it waits", async (t) => {
+    const { api, region, check, noted } = await open(t);
+    api.isAway = true;
+    const cancel = new AbortController();
+    const result = check({}, cancel.signal);
+    await noted();
+    cancel.abort();
+    await assert.rejects(result, { name: "AbortError" });
+    assert.equal(region.notes().size, 0);
+  });
+
+  it("waits for room in a quota", async (t) => {
+    const { api, check, noted } = await open(t);
+    api.pods = FULL;
+    const result = check();
+    assert.match(await noted(), /waits: pods of web: exceeded quota/);
+    api.pods = undefined;
+    assert.deepEqual(await result, { problems: [], warnings: [] });
+  });
+
+  it("fails if a quota stays full, unless the live version stops first", async (t) => {
+    const { api, check } = await open(t, { rolloutTimeout: 1 });
+    api.pods = FULL;
+    const lines = ["pods of web: exceeded quota: team, requested: pods=1"];
+    assert.deepEqual(await check(), { problems: lines, warnings: [] });
+    assert.deepEqual(await check({ replacesLive: true }), { problems: [], warnings: lines });
+  });
+
+  it("does not wait for the room that a stuck request for the same environment holds", async (t) => {
+    const { api, region, check, noted } = await open(t);
+    api.pods = FULL;
+    region.apply({ generation: 1, instances: [specOf("shop-2"), specOf("blog-1", { files: "blog" })] });
+    const start = (deployment) => void region.whenHealthy(deployment, t.signal).catch(() => undefined);
+    start("blog-1");
+    const result = check();
+    assert.match(await noted(), /exceeded quota/);
+    start("shop-2");
+    assert.partialDeepStrictEqual(await result, { problems: [] });
+    assert.match((await result).warnings.join(), /exceeded quota/);
+  });
+});
+
+it("a huge minReplicas does not make the list of instances huge", async (t) => {
+  const { region } = await open(t);
+  const patch = [
+    { kind: "HorizontalPodAutoscaler", spec: { minReplicas: 2_000_000_000, maxReplicas: 2_000_000_000 } },
+  ];
+  region.apply({ generation: 1, instances: [specOf("shop-1", { cluster: { patch } })] });
+  assert.equal(region.list().length, 100);
+});
