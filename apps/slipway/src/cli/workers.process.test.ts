@@ -63,7 +63,12 @@ function run(data, words, input) {
 describe("programs beside the web process", { concurrency: 2 }, () => {
   it("a worker never runs twice, whether its region changes or Slipway is killed", async () => {
     await using data = new TestData();
-    const app = application({ keepsFiles: false, processes: { mail: "echo no mailbox; exit 3" } });
+    // The old worker has to outlast a restart of Slipway, however long that takes.
+    const app = application({
+      keepsFiles: false,
+      grace: "1h",
+      processes: { mail: "echo no mailbox; exit 3" },
+    });
     const { slipway, client, served, first } = await open(data, app.path);
     await app.untilNoted(`clock ${first} begins`);
     await until(async () => (await client.deployment(first)).unwell?.worker === "mail");
