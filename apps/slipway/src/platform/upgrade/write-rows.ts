@@ -15,6 +15,8 @@ import type { OldStep } from "./old-ledger.ts";
 
 /** How long a replaced or failed deployment was kept. */
 const REMOVAL_DELAY_MS = 3 * 24 * 3_600_000;
+/** An overdue deployment is kept this long after the upgrade, so that a rollback does not race with its removal. */
+const OVERDUE_DELAY_MS = 3_600_000;
 const ACTOR = "local";
 
 /** Old deployments with what is known about them beside the engine. */
@@ -111,7 +113,7 @@ function statusOf(domain: OldDomain, { deployment, status, tree }: Known): Deplo
 }
 
 function deploymentRow(
-  { regions }: Parts,
+  { regions, at }: Parts,
   environmentId: string,
   domain: OldDomain,
   known: Known,
@@ -149,7 +151,10 @@ function deploymentRow(
     createdAt,
     endedAt: isUnderWay ? null : lastAt,
     liveAt: wasLive ? (domain.history.findLast(({ to }) => to === id)?.at ?? lastAt) : null,
-    removeAt: status === "ready" || isUnderWay ? null : (replacedAt ?? lastAt) + REMOVAL_DELAY_MS,
+    removeAt:
+      status === "ready" || isUnderWay
+        ? null
+        : Math.max((replacedAt ?? lastAt) + REMOVAL_DELAY_MS, at + OVERDUE_DELAY_MS),
     invocationId: null,
   };
 }
