@@ -32,6 +32,8 @@ export interface LocalSourcesParts {
   /** For files that are only there for a moment. */
   readonly workDirectory: string;
   readonly dataDirectory: string;
+  /** See `SourceOptions`. */
+  readonly buildsImages?: boolean;
 }
 
 /** Sources in folders of this machine, those that were pushed with Git, and those that were sent from other machines. */
@@ -127,12 +129,12 @@ export class LocalSources implements Uploads {
     directory: string,
     commit?: { readonly notes: readonly string[] },
   ): Promise<Tree> {
-    const { store, recorder, dataDirectory } = this.#parts;
+    const { store, recorder, dataDirectory, buildsImages } = this.#parts;
     const notes = [...(commit?.notes ?? [])];
     return recorder.record(
       { deployment, name: "upload", key: `upload:${deployment}` },
       async () => {
-        const source = findSource(directory, dataDirectory, commit !== undefined);
+        const source = findSource(directory, dataDirectory, { isCommit: commit !== undefined, buildsImages });
         const tree = await store.put(source.root, deployment, source.leaveOut);
         notes.push(...source.notices);
         return tree;
@@ -143,8 +145,8 @@ export class LocalSources implements Uploads {
 
   /** Digest of the folder's present source. */
   digestOf(directory: string): Promise<string> {
-    const { store, dataDirectory } = this.#parts;
-    const { root, leaveOut } = findSource(directory, dataDirectory);
+    const { store, dataDirectory, buildsImages } = this.#parts;
+    const { root, leaveOut } = findSource(directory, dataDirectory, { buildsImages });
     return store.digestOf(root, leaveOut);
   }
 }

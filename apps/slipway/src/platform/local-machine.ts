@@ -112,6 +112,7 @@ export async function openMachine(config: Config, events: PlatformEvents): Promi
     repositories,
     workDirectory,
     dataDirectory: owner,
+    buildsImages: canRun,
   });
   const own = { database, secrets, store, recorder, regions, builder, ...front, desired, workspace, uploads };
   return {

@@ -108,6 +108,20 @@ describe("the source of an application", () => {
     assert.match(source.notices.join(), /lists them: \.env, src\/a\.gen\. /);
   });
 
+  it("omits the rest of a virtual environment in which a Dockerfile's pattern may match", (t) => {
+    const root = folder(t, { Dockerfile: "FROM a\nCOPY */requirements.txt /", "venv/pyvenv.cfg": "" });
+    const { leaveOut } = findSource(root, "/data");
+    assert.equal(leaveOut("venv", true), false);
+    assert.equal(leaveOut("venv/bin", true), true);
+  });
+
+  it("does not depend on a Dockerfile that the server does not build", (t) => {
+    const root = folder(t, { ...app, Dockerfile: "FROM a\nCOPY dist . /", ".gitignore": "dist\nlog" });
+    const source = findSource(root, "/data", { buildsImages: false });
+    assert.ok(source.leaveOut("dist", true) && source.leaveOut("log", false));
+    assert.deepEqual(source.notices, []);
+  });
+
   it("is uploaded whole when the repository ignores all of it: a site that was built here", (t) => {
     const repository = folder(t, {
       ".git/HEAD": "",

@@ -33,13 +33,20 @@ export interface Source {
   readonly notices: readonly string[];
 }
 
+export interface SourceOptions {
+  /** The directory holds the files of a commit, so `.gitignore` and the parent directories do not apply. */
+  readonly isCommit?: boolean;
+  /** False if the server does not build Dockerfiles. A Dockerfile then adds no files to the source. Default: true. */
+  readonly buildsImages?: boolean | undefined;
+}
+
 /**
- * Looks at an application before it is uploaded. `ownData` is Slipway's data directory, which may be inside of it. With `isCommit`
- * the directory has the files of a commit: Git has left out what `.gitignore` means, and no folder above belongs to it.
+ * Looks at an application before it is uploaded. `ownData` is Slipway's data directory, which may be inside of it.
  *
  * @throws TerminalError that says what is wrong, if it certainly cannot be deployed.
  */
-export function findSource(directory: string, ownData: string, isCommit = false): Source {
+export function findSource(directory: string, ownData: string, options: SourceOptions = {}): Source {
+  const { isCommit = false, buildsImages = true } = options;
   requireDirectory(directory);
   if (readdirSync(directory).length === 0) throw notFound(`The directory ${directory} is empty.`);
 
@@ -54,13 +61,18 @@ export function findSource(directory: string, ownData: string, isCommit = false)
   const examples = EXAMPLES.map((example) => posix.join(folder ?? "", example));
   const own = relative(root, ownData).replaceAll("\\", "/");
   const upload =
-    dockerfile === undefined ? undefined : new DockerfileUpload(root, posix.join(folder ?? "", dockerfile));
+    dockerfile === undefined || !buildsImages
+      ? undefined
+      : new DockerfileUpload(root, posix.join(folder ?? "", dockerfile));
+  // A generated directory is entered if the Dockerfile may need something in it. Its other contents are still omitted.
+  const generated = new Set<string>();
   const leaveOut: LeaveOut = (path, isFolder) => {
     if (path === own) return true;
-    // The parent of a path is one of these only if the Dockerfile needs something in it.
     const isGenerated =
-      path.split("/").some((part) => NOT_SOURCE.has(part)) ||
+      NOT_SOURCE.has(posix.basename(path)) ||
+      generated.has(posix.dirname(path)) ||
       (isFolder && existsSync(join(root, path, PYTHON_ENVIRONMENT)));
+    if (isGenerated && isFolder) generated.add(path);
     const isOmitted = isGenerated || (examples.includes(path) ? ownRules : rules).ignores(path, isFolder);
     return (
       isOmitted && (ownRules.ignores(path, isFolder) || upload?.needs(path, isFolder, !isGenerated) !== true)
