@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 
 const TIMEOUT_MS = 30_000;
 
-/** The first minor version of buildah 1 with each feature. */
+/** The first minor version of buildah 1 with each feature, according to buildah's changelog. */
 export const FEATURES = {
   "a relative mount target without an absolute WORKDIR": 29,
   "RUN --network=none": 30,

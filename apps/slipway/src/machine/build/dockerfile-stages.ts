@@ -62,9 +62,13 @@ export function resolveStages(
   const used = new Set(all.slice(-1));
   for (const stage of used) {
     if (stage.parent !== undefined) used.add(stage.parent);
-    for (const from of stage.instructions.flatMap(originsOf)) {
-      const other = named.get(expand(from, globals).toLowerCase()) ?? all[/^\d+$/.test(from) ? +from : -1];
-      if (other !== undefined) used.add(other);
+    const values = new Map(globals);
+    for (const instruction of stage.instructions) {
+      declareArgs(instruction, values, given);
+      for (const from of originsOf(instruction).map((origin) => expand(origin, values))) {
+        const other = named.get(from.toLowerCase()) ?? all[/^\d+$/.test(from) ? +from : -1];
+        if (other !== undefined) used.add(other);
+      }
     }
   }
   return { preamble, globals, all, used };

@@ -35,6 +35,8 @@ const DIRECTIVE = /^\s*#\s*(syntax|escape|check)\s*=(.+)$/i;
 const BLANK_OR_COMMENT = /^\s*(#|$)/;
 const WORD = /(?:\\.|"(?:\\.|[^"\\])*"|'[^']*'|\S)+/g;
 const HEREDOC = /^\d*<<(-?)([^<]+)$/;
+/** A heredoc operator that a space separates from its delimiter, or else any word. */
+const SPACED_HEREDOC = new RegExp(String.raw`(\d*<<-?)\s+(${WORD.source})|${WORD.source}`, "g");
 const VARIABLE = /\$(?:(\w+)|\{(\w+)(?:(:?[-+?])((?:[^{}]|\{[^{}]*\})*))?\})/g;
 
 /** `text` has line feeds as line ends. Never throws: invalid instructions are returned as written. */
@@ -49,6 +51,10 @@ export function parseDockerfile(text: string): Dockerfile {
   const escape = directives.get("escape") ?? "\\";
   const instructions: Instruction[] = [];
   let next = 0;
+  const unindented = new Set(lines.map((line) => line.replace(/^\t+/, "")));
+  // buildah may not accept `<< EOF`. Without a line that ends the heredoc, the operator is a shift, as in `$((1 << 2))`.
+  const removeSpace = (all: string, operator?: string, name = ""): string =>
+    operator !== undefined && unindented.has(unquote(name)) ? operator + name : all;
   const readHeredoc = (word: string): readonly Heredoc[] => {
     const [, dash, name] = HEREDOC.exec(word) ?? [];
     if (name === undefined) return [];
@@ -67,8 +73,9 @@ export function parseDockerfile(text: string): Dockerfile {
     if (continues) continue;
     const head = splitInstruction(joined.trim());
     const takesHeredocs = ["RUN", "COPY", "ADD"].includes(head.keyword) && !jsonForm(head.rest);
-    const heredocs = takesHeredocs ? wordsOf(head.rest).flatMap(readHeredoc) : [];
-    if (head.keyword !== "") instructions.push({ line: first, ...head, heredocs });
+    const rest = takesHeredocs ? head.rest.replaceAll(SPACED_HEREDOC, removeSpace) : head.rest;
+    const heredocs = takesHeredocs ? wordsOf(rest).flatMap(readHeredoc) : [];
+    if (head.keyword !== "") instructions.push({ line: first, ...head, rest, heredocs });
     [joined, first] = ["", 0];
   }
   return { directives, instructions };

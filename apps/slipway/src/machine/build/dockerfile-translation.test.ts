@@ -34,10 +34,47 @@ FROM scratch
 COPY --from=$OTHER/certificates / /
 COPY --from=1 / /`;
   const variables = { OTHER: "o.example", TWO: "2", ONE: "1", THREE: "3", TOKEN: "t", NPMRC: "n" };
-  const { args, secrets, images, warnings } = translate(text, 43, variables);
+  const { args, secrets, images, bases, warnings } = translate(text, 43, variables);
   assert.deepEqual([...args.keys(), ...secrets.keys()], ["OTHER", "TWO", "TOKEN", "NPMRC"]);
-  assert.deepEqual([...images], ["r.example/go:1", "m.example/b", "o.example/certificates"]);
+  assert.deepEqual([...images], ["m.example/b", "o.example/certificates", "r.example/go:1"]);
+  assert.deepEqual([...bases], ["r.example/go:1"]);
   assert.match(warnings.join(), /^ARG ONE gets no value[^,]*, because/);
+});
+
+it("translates a stage that is selected by an ARG of a later stage", () => {
+  const { args, bases } = translate("FROM a AS s\nARG TWO\nFROM b\nARG S=s\nCOPY --from=$S / /", 43, {
+    TWO: "2",
+  });
+  assert.deepEqual([...args.keys(), ...bases], ["TWO", "a", "b"]);
+});
+
+it("accepts a space before the delimiter of a heredoc", () => {
+  const { instructions } = translate(`FROM a\nRUN echo "<< END" && cat <<  'END' > /f\ntext\nEND`);
+  assert.deepEqual(instructions.slice(1).map(printInstruction), [
+    `RUN echo "<< END" && cat <<'END' > /f\ntext\nEND`,
+  ]);
+});
+
+it("warns if buildah substitutes the variables of a script", () => {
+  const script = (delimiter: string): string => `FROM a\nRUN <<${delimiter}\nA=1\necho $A\nEND`;
+  assert.match(translate(script("END"), 33).warnings.join(), /line 2: buildah before 1\.36/);
+  assert.deepEqual(
+    [...translate(script("END"), 36).warnings, ...translate(script("'END'"), 33).warnings],
+    [],
+  );
+});
+
+it("locks only the last cache mount of a RUN with buildah 1.28", () => {
+  const text = "FROM a\nRUN --mount=type=cache,target=/a,sharing=locked --mount=type=cache,target=/b x";
+  const locks = (minor: number) =>
+    translate(text, minor).instructions[1]?.flags.map(({ value }) => value?.includes("locked"));
+  assert.deepEqual(
+    [locks(28), locks(29)],
+    [
+      [false, true],
+      [true, false],
+    ],
+  );
 });
 
 it("passes other instructions through unchanged", () => {

@@ -47,6 +47,8 @@ export interface Translation extends Dockerfile {
   readonly secrets: ReadonlyMap<string, string>;
   /** The images that FROM, `--from` and `--mount=from=` name. */
   readonly images: ReadonlySet<string>;
+  /** The images that FROM names. Only their ONBUILD triggers run. */
+  readonly bases: ReadonlySet<string>;
   readonly warnings: readonly string[];
 }
 
@@ -65,6 +67,10 @@ const NEWEST_TESTED = 43;
 /** Older versions keep the writes to a bind mount, and discard the writes to a VOLUME. */
 const ISOLATES_WRITES_SINCE = 39;
 const KEEPS_VOLUME_WRITES_SINCE = 37;
+/** Older versions release only the lock of a RUN's last cache mount, so a later RUN waits forever for any other. */
+const RELEASES_ALL_LOCKS_SINCE = 29;
+/** Older versions substitute variables in the heredoc of a RUN before the shell reads it. */
+const KEEPS_HEREDOCS_SINCE = 36;
 const FEATURE_OF_FLAG: ReadonlyMap<string, Feature> = new Map([
   ["network", "RUN --network=none"],
   ["checksum", "ADD --checksum"],
@@ -94,6 +100,7 @@ class Translator {
   readonly #args = new Map<string, string>();
   readonly #secrets = new Map<string, string>();
   readonly #images = new Set<string>();
+  readonly #bases = new Set<string>();
   readonly #warnings = new Set<string>();
   readonly #problems = new Set<string>();
   /** Each stage's working directory so far. Undefined while it depends on a base image. */
@@ -136,7 +143,8 @@ class Translator {
       warnings,
       args: this.#args,
       secrets: this.#secrets,
-      images: this.#images,
+      images: new Set([...this.#images, ...this.#bases]),
+      bases: this.#bases,
     };
   }
 
@@ -152,7 +160,7 @@ class Translator {
     [this.#stage, this.#line, this.#values, this.#hasVolume] = [stage, from.line, new Map(globals), false];
     this.#workdirs.set(stage, stage.base === "scratch" ? "/" : this.#workdirs.get(stage.parent));
     if (stage.base === "") this.#reject("FROM names no image. Set its ARG with env set --plain.");
-    if (stage.parent === undefined && stage.base !== "scratch") this.#images.add(stage.base);
+    if (stage.parent === undefined && stage.base !== "scratch") this.#bases.add(stage.base);
     return [from, ...stage.instructions.map((instruction) => this.#instruction(instruction))];
   }
 
@@ -160,14 +168,25 @@ class Translator {
     const { keyword, heredocs } = instruction;
     this.#line = instruction.line;
     if (!KEYWORDS.has(keyword)) this.#reject(`${keyword.slice(0, 40)} is not an instruction.`);
-    if (heredocs.length > 0) this.#require("heredocs");
-    if (heredocs.some(({ end }) => end === undefined)) this.#reject("the heredoc is not terminated.");
+    if (heredocs.length > 0) this.#checkHeredocs(instruction);
     this.#track(instruction);
     const exports: string[] = [];
-    const flags = withContextExcludes(instruction).flatMap((flag) => this.#flag(flag, exports));
+    const translated = withContextExcludes(instruction).flatMap((flag) => this.#flag(flag, exports));
+    const flags = this.#input.version.minor < RELEASES_ALL_LOCKS_SINCE ? withOneLock(translated) : translated;
     for (const origin of originsOf({ ...instruction, flags }))
       if (!this.#stageNames.has(origin) && !/^\d+$/.test(origin)) this.#images.add(origin);
     return withExports({ ...instruction, flags }, exports.join(""));
+  }
+
+  #checkHeredocs({ keyword, rest, heredocs }: Instruction): void {
+    this.#require("heredocs");
+    if (heredocs.some(({ end }) => end === undefined)) this.#reject("the heredoc is not terminated.");
+    const isExpanded =
+      keyword === "RUN" && /<<-?\w/.test(rest) && this.#input.version.minor < KEEPS_HEREDOCS_SINCE;
+    if (isExpanded && heredocs.some(({ body }) => body.some((line) => line.includes("$"))))
+      this.#warn(
+        `buildah before 1.${KEEPS_HEREDOCS_SINCE} substitutes variables in a heredoc before the shell runs, so variables that the script sets are empty. Upgrade buildah.`,
+      );
   }
 
   #track(instruction: Instruction): void {
@@ -217,10 +236,7 @@ class Translator {
     const mount = mountOptions(value ?? "");
     this.#mount(mount);
     if (mount.get("type") === "secret") this.#secret(mount, exports);
-    const fields = [...mount].map(([key, option]) =>
-      key === "ro" || key === "rw" ? key : `${key}=${option}`,
-    );
-    return [{ name, value: fields.join(",") }];
+    return [mountFlag(mount)];
   }
 
   #origin(text: string): string {
@@ -288,6 +304,23 @@ class Translator {
   #warn(warning: string): void {
     this.#warnings.add(`${this.#input.name}, line ${this.#line}: ${warning}`);
   }
+}
+
+function mountFlag(mount: ReadonlyMap<string, string>): Flag {
+  const fields = [...mount].map(([key, option]) => (key === "ro" || key === "rw" ? key : `${key}=${option}`));
+  return { name: "mount", value: fields.join(",") };
+}
+
+/** Replaces the locks of a RUN's cache mounts with one lock on the last of them. */
+function withOneLock(flags: readonly Flag[]): readonly Flag[] {
+  const mounts = flags.map(({ name, value = "" }) => mountOptions(name === "mount" ? value : ""));
+  const caches = mounts.filter((mount) => mount.get("type") === "cache");
+  if (!caches.some((mount) => mount.get("sharing") === "locked")) return flags;
+  return flags.map((flag, index) => {
+    const mount = mounts[index];
+    if (mount?.get("type") !== "cache") return flag;
+    return mountFlag(mount.set("sharing", mount === caches.at(-1) ? "locked" : "shared"));
+  });
 }
 
 /** Docker matches `--exclude` relative to each source, and buildah relative to the context. With `--parents`, both use the context. */

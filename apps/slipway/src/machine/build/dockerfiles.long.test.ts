@@ -153,6 +153,20 @@ RUN --mount=source=d,target=/d echo $(cat /d/a) $(test -x /d/a && echo x) > made
       assert.deepEqual(seen, ["a", "b", "c", "a d"]);
     });
 
+    it("releases the locks of several cache mounts for the next RUN", async () => {
+      const own = await open();
+      const run =
+        "RUN --mount=type=cache,target=/a,sharing=locked --mount=type=cache,target=/b,sharing=locked";
+      const Dockerfile = `${BASE}${run} echo 1 > /a/f\n${run} cat /a/f > made`;
+      assert.equal(await own.made({ Dockerfile }), "1");
+    });
+
+    it("builds once if a trigger copies from a stage of another Dockerfile", async () => {
+      const own = await open();
+      await own.build({ Dockerfile: "FROM scratch\nCOPY slipway.json /\nONBUILD COPY --from=assets / /" });
+      assert.doesNotMatch(own.output.join(), /Building again/);
+    });
+
     it("applies Dockerfile.dockerignore instead of .dockerignore, also to bind mounts", async () => {
       const own = await open();
       const files = {

@@ -198,7 +198,7 @@ export class ImageBuilds {
       const isFresh = request.isFresh === true || hasUnkeyedTrigger(translation);
       await run(command, ...words, ...(isFresh ? ["--no-cache"] : []), root);
       // The triggers of base images are known only after the build has pulled the images.
-      if (!isFresh && (await inheritsUnkeyedTrigger(translation.images, options, environment))) {
+      if (!isFresh && (await inheritsUnkeyedTrigger(translation.bases, options, environment))) {
         log.write([
           "A base image has an ONBUILD instruction that cannot be cached. Building again without the cache.",
         ]);
