@@ -65,3 +65,12 @@ it("reads limits and the time to end, and refuses them without a unit or out of 
   const wrong = ['"memory": 512', '"memory": "1MB"', '"cpus": 0', '"grace": "2h"', '"grace": 5', '"port": 0'];
   for (const setting of wrong) assert.throws(() => parseSettings(`{ ${setting} }`), /has to be/);
 });
+
+it("rejects commands that cannot be started, and shortens what it quotes", () => {
+  const long = "a".repeat(300_000);
+  for (const settings of [{ release: long }, { start: "a\0b" }, { processes: { a: "a\0b" } }, { [long]: 1 }])
+    assert.throws(() => parseSettings(JSON.stringify(settings)), {
+      code: "settings_invalid",
+      message: /^.{1,1100} See line 1\.$/,
+    });
+});

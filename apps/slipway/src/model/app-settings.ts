@@ -84,6 +84,9 @@ const MEGABYTE = 1024 * 1024;
 const MEMORY_BYTES_MIN = 16 * MEGABYTE;
 const CPUS_MIN = 0.01;
 const CPUS_MAX = 1_024;
+/** Linux's limit for one argument of a program. */
+const COMMAND_BYTES_MAX = 128 * 1024;
+const MESSAGE_CHARACTERS_MAX = 1_000;
 
 export const DEFAULT_SETTINGS: AppSettings = {
   regions: undefined,
@@ -109,11 +112,10 @@ interface Setting<Value> {
   readonly expected: string;
 }
 
-const text = (expected: string): Setting<string> => ({
-  read: (value) => (typeof value === "string" ? value.trim() : undefined),
-  expected,
-});
-const command = text('a command line, such as "npm run build"');
+const command: Setting<string> = {
+  read: (value, fault) => (typeof value === "string" ? checkedCommand(value, fault) : undefined),
+  expected: 'a command line, such as "npm run build"',
+};
 const duration: Setting<number> = {
   read: (value) => (typeof value === "string" ? parseDuration(value) : undefined),
   expected: 'a duration with its unit, such as "30m"',
@@ -295,7 +297,15 @@ function readProcess(name: string, value: unknown, fault: Fault): ProcessSetting
     throw refuse('has to have a command line, such as "node worker.js"');
   if (count !== undefined && !isCount(count))
     throw refuse(`has to have a whole number of instances from 0 to ${INSTANCES_MAX}`);
-  return { name, start: start?.trim(), count };
+  return { name, start: start && checkedCommand(start, (reason) => fault(reason, name)), count };
+}
+
+function checkedCommand(value: string, fault: Fault): string {
+  const line = value.trim();
+  if (line.includes("\0")) throw fault("a command cannot contain a zero byte.");
+  if (new TextEncoder().encode(line).length >= COMMAND_BYTES_MAX)
+    throw fault("a command must be shorter than 128 KB. Move it into a script.");
+  return line;
 }
 
 /** In bytes. As for Docker, a megabyte has 1024 × 1024 of them, however it is spelled. */
@@ -353,6 +363,10 @@ function isNames(value: unknown): value is readonly string[] {
   );
 }
 
+/** A reason may quote a key or value of any length. Its end has the line number. */
 function invalid(reason: string): TerminalError {
-  return new TerminalError(`${SETTINGS_FILE}: ${reason}`, { code: "settings_invalid", status: 400 });
+  const half = MESSAGE_CHARACTERS_MAX / 2;
+  const shown =
+    reason.length > MESSAGE_CHARACTERS_MAX ? `${reason.slice(0, half)}…${reason.slice(-half)}` : reason;
+  return new TerminalError(`${SETTINGS_FILE}: ${shown}`, { code: "settings_invalid", status: 400 });
 }
