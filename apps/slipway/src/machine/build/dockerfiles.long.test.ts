@@ -142,6 +142,17 @@ RUN --mount=source=d,target=/d echo $(cat /d/a) $(test -x /d/a && echo x) > made
           );
       });
 
+    it("applies a changed ARG to instructions other than RUN", async () => {
+      const own = await open();
+      for (const [global, local, given] of ["111", "211", "221", "222"]) {
+        const Dockerfile = `ARG A=${global}\nARG B=$A\nFROM scratch\nCOPY slipway.json /
+ARG B\nARG C=${local}\nARG D\nENV ALL=$B$C$D`;
+        const built = await own.build({ Dockerfile }, { variables: { D: given }, plain: ["D"] });
+        const { config } = JSON.parse((await own.partsOf(built))[0]);
+        assert.equal(config.Env.at(-1), `ALL=${global}${local}${given}`);
+      }
+    });
+
     it("keeps a cache mount between the builds of one project's production", async () => {
       const own = await open();
       const seen = [];

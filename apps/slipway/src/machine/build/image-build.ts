@@ -170,7 +170,10 @@ export class ImageBuilds {
   ): Promise<void> {
     const secrets = [...translation.secrets].toSorted(([a], [b]) => (a < b ? -1 : 1));
     const [file, ignoreFile, id] = [join(aside, "Dockerfile"), join(aside, "ignore"), join(aside, "id")];
-    await writeFile(file, await printWithKeys(translation, { root, source: request.source }));
+    await writeFile(
+      file,
+      await printWithKeys(translation, { root, source: request.source, args: translation.args }),
+    );
     await writeFile(ignoreFile, ""); // The context is already pruned.
     for (const [name, value] of secrets) await writeFile(join(aside, `secret-${name}`), value);
     for (const name of [...translation.images].flatMap(nameOfBase))

@@ -1,6 +1,7 @@
 /**
  * Adds to buildah's cache key what buildah leaves out of it. Depending on its version, buildah reuses the layer of a RUN although a bind
- * mount or a heredoc has changed. Every version includes the build arguments, so an ARG with a digest of those inputs precedes the RUN.
+ * mount or a heredoc has changed. Every version reuses `ENV A=$B` although the value of the ARG B has changed. The names of build
+ * arguments are always part of the key, so an ARG whose name has a digest of the omitted inputs precedes the instruction.
  */
 
 import { createHash, randomUUID, type Hash } from "node:crypto";
@@ -8,7 +9,7 @@ import { createReadStream } from "node:fs";
 import { lstat, readdir, realpath } from "node:fs/promises";
 import { join } from "node:path";
 
-import { contextPathsOf, originsOf } from "./dockerfile-stages.ts";
+import { argsOf, contextPathsOf, originsOf } from "./dockerfile-stages.ts";
 import { mountsOf, printInstruction, type Dockerfile, type Instruction } from "./dockerfile-syntax.ts";
 
 const KEY_CHARACTERS = 32;
@@ -17,14 +18,23 @@ export interface KeyedContext {
   readonly root: string;
   /** Digest of the whole source, which determines the context. */
   readonly source: string;
+  /** Values for `--build-arg`. */
+  readonly args: ReadonlyMap<string, string>;
 }
 
 /** The text that buildah builds. */
 export async function printWithKeys(file: Dockerfile, context: KeyedContext): Promise<string> {
   const lines = file.directives.get("escape") === "`" ? ["# escape=`"] : [];
+  const globals = new Map<string, string>();
+  let isInStage = false;
   for (const instruction of file.instructions) {
-    const key = instruction.isTrigger ? undefined : await keyOf(instruction, context);
-    if (key !== undefined) lines.push(`ARG SLIPWAY_CACHE_KEY_${key.slice(0, KEY_CHARACTERS)}=1`);
+    isInStage ||= instruction.keyword === "FROM";
+    const isArg = instruction.keyword === "ARG";
+    const key = isArg ? keyOfArg(instruction, context.args, globals) : await keyOf(instruction, context);
+    if (key !== undefined) {
+      if (isInStage) lines.push(`ARG SLIPWAY_CACHE_KEY_${key.slice(0, KEY_CHARACTERS)}=1`);
+      else for (const [name] of argsOf(instruction)) globals.set(name, key);
+    }
     lines.push(printInstruction(instruction));
   }
   return `${lines.join("\n")}\n`;
@@ -42,8 +52,20 @@ function needsKey(instruction: Instruction): boolean {
   return instruction.heredocs.length > 0 || hasPaths || mountsOf(instruction).some(reads);
 }
 
+/** Covers the defaults, and the value of every argument that the instruction names. `globals` has the keys of the ARGs before the first FROM. */
+function keyOfArg(
+  { rest }: Instruction,
+  args: KeyedContext["args"],
+  globals: ReadonlyMap<string, string>,
+): string {
+  const values = [...new Set(rest.match(/\w+/g))].map((name) => [args.get(name), globals.get(name)]);
+  return createHash("sha256")
+    .update(JSON.stringify([rest, values]))
+    .digest("hex");
+}
+
 async function keyOf(instruction: Instruction, { root, source }: KeyedContext): Promise<string | undefined> {
-  if (!needsKey(instruction)) return undefined;
+  if (instruction.isTrigger || !needsKey(instruction)) return undefined;
   const hash = createHash("sha256").update(printInstruction(instruction));
   // The contents of another stage or image are unknown before the build.
   if (originsOf(instruction).length > 0) return hash.update(randomUUID()).digest("hex");
