@@ -24,7 +24,7 @@ import { PulledImages, type PulledImage } from "./pulled-images.ts";
 import { ENGINE_FILE, findContainers, labelsOf, removeStrays } from "./strays.ts";
 import { UNSAVED_FILE, unsavedFilesOf } from "./unsaved-files.ts";
 import { DATA_DIR, VolumeLayout } from "./volume-layout.ts";
-import { mountVolumes, type VolumeRequest } from "./volume-mounts.ts";
+import { hiddenImageFilesWarnings, mountVolumes, type VolumeRequest } from "./volume-mounts.ts";
 
 /** A file in the folder of an instance that has had a container. */
 const CONTAINER_MARK = "container";
@@ -112,7 +112,11 @@ export class Containers {
         ? undefined
         : new EnvironmentFiles(join(dataDirectory, "files"), version.files);
     const layout = files && new VolumeLayout(files.path, Object.keys(image.Config.Volumes ?? {}));
-    return [...warnings, healthcheckWarning(version, network) ?? [], (await layout?.warnings()) ?? []].flat();
+    const ofVolumes = layout && [
+      ...(await layout.warnings()),
+      ...(await hiddenImageFilesWarnings(layout, contents)),
+    ];
+    return [...warnings, healthcheckWarning(version, network) ?? [], ofVolumes ?? []].flat();
   }
 
   /** See `Region.unsavedFiles`. */

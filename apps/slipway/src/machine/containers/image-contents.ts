@@ -1,4 +1,5 @@
 import { execFile, spawn } from "node:child_process";
+import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { realpath } from "node:fs/promises";
 import { posix } from "node:path";
@@ -8,11 +9,12 @@ import { pipeline } from "node:stream/promises";
 import { promisify } from "node:util";
 
 import type { AccountFiles } from "../../model/image-user.ts";
-import { readerOf, readHeader } from "../store/tar-header.ts";
+import { padded, readerOf, readHeader } from "../store/tar-header.ts";
 import { isMissing, LIBPOD, type ContainerEngine } from "./container-engine.ts";
 import { isRealFolder } from "./volume-layout.ts";
 
 const ACCOUNT_BYTES_MAX = 1024 * 1024;
+const PIECE_BYTES = 64 * 1024;
 const LINKS_MAX = 4;
 
 /** The files of an image that the engine has. They can be read only through a container, which is created when needed and never started. */
@@ -54,6 +56,27 @@ export class ImageContents implements AsyncDisposable {
     if (tar.exitCode !== 0 || !archive.complete) {
       const reason = errors.split("\n")[0] || failure?.message;
       throw new Error(`the image's files at ${path} could not be copied to the volume: ${reason}`);
+    }
+  }
+
+  /** Identifies the names and contents of the files in a folder. Empty files, such as `.keep`, do not count. Empty if none remain. */
+  async digestOf(path: string): Promise<string> {
+    const archive: Readable | undefined = await this.#archive("GET", `${path}/.`);
+    if (archive === undefined) return "";
+    try {
+      const read = readerOf(archive[Symbol.asyncIterator]());
+      const hash = createHash("sha256");
+      let isEmpty = true;
+      for (let entry = await readHeader(read); entry !== undefined; entry = await readHeader(read)) {
+        if (entry.size === 0 && entry.target.length === 0) continue;
+        isEmpty = false;
+        hash.update(JSON.stringify([entry.path.toString(), entry.target.toString(), entry.size]));
+        for (let left = padded(entry.size); left > 0; left -= PIECE_BYTES)
+          hash.update(await read(Math.min(left, PIECE_BYTES)));
+      }
+      return isEmpty ? "" : hash.digest("hex");
+    } finally {
+      archive.destroy();
     }
   }
 

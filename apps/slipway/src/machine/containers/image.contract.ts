@@ -165,13 +165,17 @@ function userTests(open: Open): void {
 }
 
 function volumeTests(open: Open): void {
-  it("fills a new VOLUME from the image once, with owners and modes", async (t) => {
-    const { root, specOf, start } = await open(t);
+  it("fills a new VOLUME from the image once, with owners and modes, and warns when it hides changed files", async (t) => {
+    const { root, specOf, start, region } = await open(t);
     const files = { "var/db/rows": { text: "seed", mode: 0o640, uid: 1234 }, "var/db/fixed/schema": "v1" };
     const config = { User: "shop", Volumes: { "/var/db": {} } };
     const take = await start(await specOf({ files, config }, { count: 2 }));
     await take("append=/var/db/rows");
-    const next = await start(await specOf({ files: { ...files, "var/db/fixed/schema": "v2" }, config }));
+    const unchanged = await specOf({ files: { ...files, other: "v2" }, config });
+    assert.deepEqual(await region.imageWarnings(unchanged), []);
+    const changed = await specOf({ files: { ...files, "var/db/fixed/schema": "v2" }, config });
+    assert.match((await region.imageWarnings(changed)).join(), /new or changed files in \/var\/db,/);
+    const next = await start(changed);
     assert.deepEqual(
       [await next("read=/var/db/rows"), await next("read=/var/db/fixed/schema")],
       ["seedx", "v1"],

@@ -4,6 +4,7 @@
  *   volumes/NAME        the volume
  *   incoming/NAME.part  an incomplete copy of the image's files. The next attempt deletes it.
  *   incoming/NAME       the complete initial contents, which move into the volume entry by entry. The next attempt resumes that.
+ *   volume-seeds/NAME   the digest of the image's files with which the volume was filled
  *   volume-users/NAME   the user for whom the owners in the volume are right
  *
  * No container starts while `incoming/` has an entry for one of its volumes, so none sees a partly filled volume after a crash. The
@@ -35,7 +36,7 @@ export interface VolumeRequest {
   readonly version: string;
   readonly declared: readonly string[];
   readonly account: Pick<ImageAccount, "uid" | "gid">;
-  readonly contents: Pick<ImageContents, "copy">;
+  readonly contents: Pick<ImageContents, "copy" | "digestOf">;
 }
 
 /** Returns the mounts in the engine's format. The caller allows one call at a time for each environment. */
@@ -48,8 +49,8 @@ export async function mountVolumes(request: VolumeRequest): Promise<readonly obj
   const isFirstStart = !existsSync(done);
   for (const path of paths) {
     const folder = layout.folderOf(path);
-    const { incoming, userFile } = placesOf(folder);
-    for (const each of [folder, dirname(incoming), dirname(userFile)]) await mkdir(each, PRIVATE);
+    const { incoming, userFile, seedFile } = placesOf(folder);
+    for (const each of [folder, ...[incoming, userFile, seedFile].map(dirname)]) await mkdir(each, PRIVATE);
     if (!existsSync(incoming) && !(await hasFile(`${folder}/.`))) {
       const inParent = await layout.filesInParent(path);
       if (inParent !== undefined) await takeFromParent(inParent, folder);
@@ -69,9 +70,28 @@ export async function mountVolumes(request: VolumeRequest): Promise<readonly obj
   return folders.map(([Target, Source]) => ({ Type: "bind", Source, Target }));
 }
 
-function placesOf(folder: string): { readonly incoming: string; readonly userFile: string } {
+/** A volume is filled only once. If it holds code or assets, a new version would otherwise serve the old ones unnoticed. */
+export async function hiddenImageFilesWarnings(
+  layout: VolumeLayout,
+  contents: VolumeRequest["contents"],
+): Promise<readonly string[]> {
+  const warnings: string[] = [];
+  for (const path of await layout.mounts()) {
+    const folder = layout.folderOf(path);
+    if ((await entriesOf(folder)).length === 0 && (await layout.filesInParent(path)) === undefined) continue;
+    const digest = await contents.digestOf(path);
+    if (digest === "" || digest === readIfThere(placesOf(folder).seedFile)) continue;
+    warnings.push(
+      `The image has new or changed files in ${path}, but this version sees the files that are already stored in that volume. ` +
+        "If the files are code or assets, remove the VOLUME or limit it to the folder with the data.",
+    );
+  }
+  return warnings;
+}
+
+function placesOf(folder: string): Readonly<Record<"incoming" | "userFile" | "seedFile", string>> {
   const place = (kind: string): string => join(dirname(dirname(folder)), kind, basename(folder));
-  return { incoming: place("incoming"), userFile: place("volume-users") };
+  return { incoming: place("incoming"), userFile: place("volume-users"), seedFile: place("volume-seeds") };
 }
 
 async function copyFromImage(
@@ -80,11 +100,12 @@ async function copyFromImage(
   folder: string,
   mounts: readonly string[],
 ): Promise<void> {
-  const { incoming, userFile } = placesOf(folder);
+  const { incoming, userFile, seedFile } = placesOf(folder);
   const part = `${incoming}.part`;
   await rm(part, DELETE);
   await mkdir(part, PRIVATE);
   await contents.copy(path, part);
+  await writeFile(seedFile, await contents.digestOf(path));
   // These files belong to the nested volumes.
   for (const nested of mounts.filter((each) => isWithin(path, each))) {
     const copy = join(await realpath(part), posix.relative(path, nested));

@@ -30,7 +30,7 @@ function open(stored = {}) {
         version,
         declared,
         account,
-        contents: { copy },
+        contents: { copy, digestOf: async () => "" },
       });
       return Object.fromEntries(mounts.map(({ Target, Source }) => [Target, Source]));
     },

@@ -2,7 +2,7 @@
  * The files of an environment, which survive its deployments:
  *
  *   data/     known to instances as DATA_DIR. It stays where it is.
- *   volumes/  a folder for each VOLUME of an image, named by its path. They stay, too. `volume-mounts.ts` has two more folders for them.
+ *   volumes/  a folder for each VOLUME of an image, named by its path. They stay, too. `volume-mounts.ts` lists their other folders.
  *   app/      what versions have created in the folder that they run in, while none of them runs
  *   owner     the deployment whose files `app` has, or had last
  *   aside/    files of versions that ran beside the one whose files went on. Nothing deletes them but a person.
