@@ -251,13 +251,25 @@ export class Containers {
   }
 
   /** The instances of a deployment start concurrently, and share their volumes. */
-  #mount(request: VolumeRequest): Promise<readonly object[]> {
+  #mount(wanted: Omit<VolumeRequest, "vacate">): Promise<readonly object[]> {
+    const request = { ...wanted, vacate: (folder: string) => this.#vacate(folder) };
     const mounts = (this.#mounting.get(request.data) ?? Promise.resolve()).then(() => mountVolumes(request));
     const settled: Promise<unknown> = Promise.allSettled([mounts]).then(
       () => this.#mounting.get(request.data) === settled && this.#mounting.delete(request.data),
     );
     this.#mounting.set(request.data, settled);
     return mounts;
+  }
+
+  async #vacate(folder: string): Promise<void> {
+    const ids = await findContainers(this.#engine, this.#options.dataDirectory, (_, { Mounts }) =>
+      (Mounts ?? []).some(({ Source }) => Source === folder),
+    );
+    const stop = (id: string): Promise<unknown> =>
+      this.#engine.read("POST", `/containers/${id}/stop`).catch((error: unknown) => {
+        if (!isMissing(error)) throw error;
+      });
+    await Promise.all(ids.map(stop));
   }
 
   async #gateway(): Promise<string> {

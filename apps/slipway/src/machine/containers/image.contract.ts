@@ -204,6 +204,16 @@ function volumeTests(open: Open): void {
       /stored in the volume \/shop\/data\./,
     );
   });
+
+  it("leaves the live version its files when a release command moves VOLUME down and fails", async (t) => {
+    const { specOf, start, region } = await open(t);
+    const live = await specOf({ files: { "shop/data/orders": "7" }, config: { Volumes: { "/shop": {} } } });
+    await start(live);
+    const next = await specOf({ config: { Volumes: { "/shop/data": {} } } });
+    await region.runOnce(next, "/app append=/shop/data/orders exit=1", signal).catch(() => undefined);
+    const address = await region.whenHealthy(live.deployment, signal);
+    assert.equal(await get(address, "/?read=/shop/data/orders"), "7x");
+  });
 }
 
 function healthcheckTests(open: Open): void {

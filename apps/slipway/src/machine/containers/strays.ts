@@ -13,19 +13,25 @@ export function labelsOf(dataDirectory: string, home: string): Readonly<Record<s
   return { [DATA_LABEL]: dataDirectory, [HOME_LABEL]: home };
 }
 
-/** The ids of a data directory's containers whose instance folder matches. */
+interface ListedContainer {
+  readonly Id: string;
+  readonly Labels: Readonly<Record<string, string>>;
+  readonly Mounts?: readonly { readonly Source: string }[] | null;
+}
+
+/** The ids of a data directory's containers that match. `home` is the folder of a container's instance. */
 export async function findContainers(
   engine: ContainerEngine,
   dataDirectory: string,
-  matches: (home: string) => boolean,
+  matches: (home: string, container: ListedContainer) => boolean,
 ): Promise<readonly string[]> {
   const filters = encodeURIComponent(JSON.stringify({ label: [`${DATA_LABEL}=${dataDirectory}`] }));
-  const containers = await engine.call<readonly { Id: string; Labels: Record<string, string> }[]>(
+  const containers = await engine.call<readonly ListedContainer[]>(
     "GET",
     `/containers/json?all=1&filters=${filters}`,
     { silenceMs: LIST_MS },
   );
-  return containers.filter(({ Labels }) => matches(Labels[HOME_LABEL] ?? "")).map(({ Id }) => Id);
+  return containers.filter((each) => matches(each.Labels[HOME_LABEL] ?? "", each)).map(({ Id }) => Id);
 }
 
 /** `isStray` gets the folder of each container's instance. The caller holds the lock on the data directory. */

@@ -40,9 +40,14 @@ export class VolumeLayout {
     return paths.toSorted(childrenFirst);
   }
 
+  /** The path of the closest stored volume that contains this path. */
+  async parentOf(path: string): Promise<string | undefined> {
+    return parentAmong(await this.#stored(), path);
+  }
+
   /** The folder in a stored parent volume that has files at this path, if there is one. */
   async filesInParent(path: string): Promise<string | undefined> {
-    const parent = parentAmong(await this.#stored(), path);
+    const parent = await this.parentOf(path);
     return parent === undefined ? undefined : this.#filesAt(parent, path);
   }
 

@@ -37,6 +37,8 @@ export interface VolumeRequest {
   readonly declared: readonly string[];
   readonly account: Pick<ImageAccount, "uid" | "gid">;
   readonly contents: Pick<ImageContents, "copy" | "digestOf">;
+  /** Stops the containers that have this folder mounted. */
+  readonly vacate: (folder: string) => Promise<void>;
 }
 
 /** Returns the mounts in the engine's format. The caller allows one call at a time for each environment. */
@@ -53,8 +55,11 @@ export async function mountVolumes(request: VolumeRequest): Promise<readonly obj
     for (const each of [folder, ...[incoming, userFile, seedFile].map(dirname)]) await mkdir(each, PRIVATE);
     if (!existsSync(incoming) && !(await hasFile(`${folder}/.`))) {
       const inParent = await layout.filesInParent(path);
-      if (inParent !== undefined) await takeFromParent(inParent, folder);
-      else if (isFirstStart && (await entriesOf(folder)).length === 0)
+      if (inParent !== undefined) {
+        // The live version would lose the files while it runs. Its restart waits for this call, and then mounts the new volume too.
+        await request.vacate(layout.folderOf((await layout.parentOf(path)) ?? path));
+        await takeFromParent(inParent, folder);
+      } else if (isFirstStart && (await entriesOf(folder)).length === 0)
         await copyFromImage(request, path, folder, paths);
     }
     if (existsSync(incoming)) await moveIn(incoming, folder);

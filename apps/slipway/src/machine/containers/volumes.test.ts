@@ -31,6 +31,7 @@ function open(stored = {}) {
         declared,
         account,
         contents: { copy, digestOf: async () => "" },
+        vacate: async () => {},
       });
       return Object.fromEntries(mounts.map(({ Target, Source }) => [Target, Source]));
     },
