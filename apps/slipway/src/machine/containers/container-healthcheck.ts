@@ -16,7 +16,7 @@ export const PASSED_FILE = "healthcheck-passed";
 const OUTPUT_CHARACTERS = 200;
 /** As shells and container runtimes report a program that the image lacks. */
 const MISSING_PROGRAM =
-  /: (command )?not found$|executable file not found|OCI runtime .*(no such file|not found)/m;
+  /(sh|\d): \S+: (command )?not found$|executable file not found|OCI runtime .*(no such file|not found)/m;
 const LOOPBACK = /localhost|127\.0\.0\.1|0\.0\.0\.0|\[::1?\]/;
 
 export interface CheckResult {
@@ -27,15 +27,20 @@ export interface CheckResult {
 
 /** Why the HEALTHCHECK of an image is not used. Undefined if it is used, or if there is none. */
 export function healthcheckWarning(
-  { imageConfig, health }: Pick<InstanceSpec, "imageConfig" | "health">,
+  { imageConfig, health, port }: Pick<InstanceSpec, "imageConfig" | "health" | "port">,
   network: string,
 ): string | undefined {
   const command = imageConfig?.healthcheck?.command.join(" ");
   if (command === undefined) return undefined;
   if (health !== undefined)
     return `The image's HEALTHCHECK is not run, because "health" in slipway.json replaces it.`;
-  if (network !== "host" || !LOOPBACK.test(command) || /\bPORT\b/.test(command)) return undefined;
-  return "The image's HEALTHCHECK is not run, because it uses a fixed port. On the host network, it has to use $PORT.";
+  if (!LOOPBACK.test(command) || /\bPORT\b/.test(command)) return undefined;
+  const skipped =
+    "The image's HEALTHCHECK is not run, because it uses a fixed port and Slipway chooses a free one.";
+  if (network === "host") return `${skipped} On the host network, the check has to use $PORT.`;
+  return (port ?? imageConfig?.port) === undefined
+    ? `${skipped} Add EXPOSE to the image, or use $PORT in the check.`
+    : undefined;
 }
 
 export class ContainerHealthcheck {

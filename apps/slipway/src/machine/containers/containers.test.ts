@@ -9,6 +9,7 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
+import { healthcheckWarning } from "./container-healthcheck.ts";
 import { ContainerProgram } from "./container-program.ts";
 import { Containers } from "./containers.ts";
 
@@ -88,4 +89,11 @@ describe("containers", { skip: process.platform === "win32" }, () => {
     const { containers } = await open(t, HAS_IT, () => Promise.reject(new Error("the helper has failed")));
     await containers.pull(IMAGE);
   });
+});
+
+it("skips a HEALTHCHECK with a fixed port on a bridge network if Slipway chooses the port", () => {
+  const healthcheck = { command: ["curl", "http://localhost:3000"] };
+  assert.match(healthcheckWarning({ imageConfig: { healthcheck } }, "bridge"), /Add EXPOSE/);
+  assert.equal(healthcheckWarning({ imageConfig: { healthcheck, port: 3000 } }, "bridge"), undefined);
+  assert.equal(healthcheckWarning({ imageConfig: { healthcheck }, port: 3000 }, "bridge"), undefined);
 });

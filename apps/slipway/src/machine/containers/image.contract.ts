@@ -225,7 +225,10 @@ function healthcheckTests(open: Open): void {
   it("sends no traffic until HEALTHCHECK passes, and reports later failures", async (t) => {
     const { root, specOf, apply, region, log } = await open(t);
     const spec = await specOf(
-      checkOf("CMD-SHELL", "cd $DATA_DIR; echo >> runs; [ -e open ] || { echo closed; exit 1; }"),
+      checkOf(
+        "CMD-SHELL",
+        "cd $DATA_DIR; echo >> runs; [ -e open ] || { echo 'error: database: not found'; exit 1; }",
+      ),
     );
     const data = join(root, "files/shop/data");
     apply(spec);
@@ -240,9 +243,19 @@ function healthcheckTests(open: Open): void {
     await until(() => region.notes().size > 0, "the note");
     assert.match(
       region.notes().get(spec.deployment)?.[0] ?? "",
-      /HEALTHCHECK is failing \(exit code 1: closed\)/,
+      /HEALTHCHECK is failing \(exit code 1: error: database: not found\)/,
     );
     assert.equal(region.list()[0]?.status, "healthy");
+  });
+
+  it("adds the start period to the time of a caller that waits before the region has its instances", async (t) => {
+    const { specOf, openRegion } = await open(t, { healthTimeoutMs: 1 });
+    const Healthcheck = { Test: ["CMD", "/app", "exit=0"], StartPeriod: 120e9 };
+    const spec = await specOf({ config: { Healthcheck } });
+    const restarted = openRegion();
+    const healthy = restarted.whenHealthy(spec.deployment, signal);
+    restarted.apply({ generation: 1, instances: [spec] });
+    await healthy;
   });
 
   it("warns about a HEALTHCHECK that cannot run or is replaced", async (t) => {

@@ -129,7 +129,11 @@ async function untilPassed(
       listener.onNote(kind === "passed" ? undefined : `The image's HEALTHCHECK cannot run (${reason}).`);
       return healthcheck.notePassed();
     }
-    if (!ended.aborted) listener.onReason(`the image's HEALTHCHECK fails (${reason})`, false);
+    if (!ended.aborted)
+      listener.onReason(
+        `the image's HEALTHCHECK fails (${reason}). To replace it, set "health" in slipway.json`,
+        false,
+      );
     await sleep(FIRST_PASS_MS);
   }
 }

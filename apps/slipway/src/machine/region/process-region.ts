@@ -89,11 +89,10 @@ export class ProcessRegion implements Region {
 
   async whenHealthy(deployment: string, signal: AbortSignal): Promise<Address> {
     const { clock } = this.#options;
-    const healthTimeoutMs = this.#webOf(deployment)[0]?.healthTimeoutMs ?? this.#options.healthTimeoutMs;
     // Its time begins when it may start. The workers of the version before have half a minute to end.
-    let deadline = Number.POSITIVE_INFINITY;
+    let begunAt = Number.POSITIVE_INFINITY;
     void Promise.allSettled(this.#webOf(deployment).map(({ mayStart }) => mayStart)).then(
-      () => (deadline = clock.now() + healthTimeoutMs),
+      () => (begunAt = clock.now()),
     );
     for (;;) {
       signal.throwIfAborted();
@@ -113,7 +112,8 @@ export class ProcessRegion implements Region {
         if (failures >= FAILURES_MAX && !ENGINE_GONE.test(reason))
           throw this.#unhealthy(deployment, `it was started ${failures} times, and ${reason}`);
       }
-      const left = deadline - clock.now();
+      const { healthTimeoutMs } = instances[0] ?? this.#options;
+      const left = begunAt + healthTimeoutMs - clock.now();
       if (left <= 0) {
         const late = instances.find(({ view }) => view.status !== "healthy");
         throw this.#unhealthy(

@@ -51,7 +51,7 @@ export interface InstanceSpec {
 /** What the folder of a deployment is made of. */
 export type VersionSpec = Pick<InstanceSpec, "deployment" | "artifact" | "image" | "files">;
 
-export type ImageVersion = VersionSpec & Pick<InstanceSpec, "imageConfig" | "health">;
+export type ImageVersion = VersionSpec & Pick<InstanceSpec, "imageConfig" | "health" | "port">;
 
 /** The complete desired state of a region. A higher generation replaces a lower one. */
 export interface DesiredInstances {
