@@ -3,6 +3,8 @@
  * commands must run through it. An application takes its arguments as options, so commands must replace it.
  */
 
+import { posix } from "node:path";
+
 /** Programs that run the command after their own options. */
 const INIT = /^(tini(-static)?(-\w+)?|dumb-init|catatonit|docker-init|env)$/;
 const SHELL = /^(ba|da|a|z|k)?sh$/;
@@ -58,8 +60,14 @@ export function programOf(entrypoint: readonly string[]): string | undefined {
 
 /** Whether the words of a command already start with the program of the ENTRYPOINT. */
 export function startsWithEntrypoint(words: readonly string[], entrypoint: readonly string[]): boolean {
-  const program = programOf(entrypoint) ?? entrypoint[0];
-  return program !== undefined && baseName(programOf(words) ?? words[0]) === baseName(program);
+  // Two inline scripts are different programs, even if the same shell runs them.
+  if (inlineScriptOf(entrypoint.slice(initLength(entrypoint))) !== undefined) return false;
+  const pathOf = (all: readonly string[]): string => programOf(all) ?? all[0] ?? "";
+  const [one, other] = [pathOf(words), pathOf(entrypoint)];
+  const endsWith = (path: string, end: string): boolean =>
+    posix.join("/", path).endsWith(posix.join("/", end));
+  // Either path may be relative to the working directory or to PATH.
+  return endsWith(one, other) || endsWith(other, one);
 }
 
 function runsArguments(script: string): boolean {

@@ -68,6 +68,14 @@ describe("ENTRYPOINT", () => {
     assert.deepEqual(await releaseOf(["start"], "start migrate", WRAPPER), ["start migrate", false]);
   });
 
+  it("also precedes a command that only has the same shell or file name", async () => {
+    const inline = ["/bin/sh", "-c", '. /env && exec "$@"', "--"];
+    assert.deepEqual(await releaseOf(inline, "a && b"), [`${inline.join(" ")} /bin/sh -c a && b`, false]);
+    const path = "/usr/local/bin/start";
+    assert.deepEqual(await releaseOf([path], "jobs/start", WRAPPER), [`${path} jobs/start`, false]);
+    assert.deepEqual(await releaseOf([path], "./bin/start up", WRAPPER), ["./bin/start up", false]);
+  });
+
   it("is a wrapper only if its script runs the arguments", async () => {
     const wrappers = [
       'if [ -z "$1" ]; then\n  set -- node "$@"\nfi\nexec "$@"',
