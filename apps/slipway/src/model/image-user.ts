@@ -52,6 +52,16 @@ export function resolveUser(text: string, files: AccountFiles): ImageAccount {
   return { uid: ownUid, gid, groups: supplementary, home: user?.[5] || "/", warnings };
 }
 
+/** For an image whose account files cannot be read. Undefined for a numeric user, which the kubelet verifies. */
+export function unverifiedAccount(text: string): ImageAccount | undefined {
+  const [name = ""] = text.split(":");
+  if (!hasAccountName(name)) return undefined;
+  const warning =
+    `Slipway could not read the image's /etc/passwd to verify that USER "${name}" is not root. ` +
+    `The program runs as user ${SUBSTITUTE_ID}. Use a numeric USER.`;
+  return { uid: SUBSTITUTE_ID, gid: SUBSTITUTE_ID, groups: [], home: "/", warnings: [warning] };
+}
+
 /** Whether USER has a name that only the image's files can resolve. */
 export function hasAccountName(text: string): boolean {
   return text.split(":").some((part) => !/^(\d*|root)$/.test(part));

@@ -4,10 +4,12 @@ import type { Plan } from "./plan.ts";
 /** The fields of an image that have another effect in a cluster than under Docker. */
 export function clusterImageWarnings({ imageConfig = {}, settings }: Plan): readonly string[] {
   const { user = "", account, healthcheck, volumes } = imageConfig;
-  const known = account ?? (hasAccountName(user) ? undefined : resolveUser(user, { passwd: "", group: "" }));
+  const [name = ""] = user.split(":");
+  // Only a plan of an earlier release has a user name without an account.
+  const known = account ?? (hasAccountName(name) ? undefined : resolveUser(name, { passwd: "", group: "" }));
   const warnings = [
     ...(known?.warnings ?? [
-      `Slipway could not read the image's /etc/passwd to verify that USER "${user}" is not root. Use a numeric USER.`,
+      `Slipway has not verified that the image's USER "${name}" is not root. Redeploy this version to verify it.`,
     ]),
   ];
   if (healthcheck !== undefined && settings.health === undefined)

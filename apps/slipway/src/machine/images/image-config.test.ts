@@ -160,6 +160,16 @@ describe("an image in a cluster", () => {
     }
   });
 
+  it("does not run as a user whose name cannot be verified", async () => {
+    const layers = [gzipSync(layerOf(ACCOUNTS)).subarray(0, 12)];
+    const named = await inspect({ User: "toor", Cmd: ["serve"] }, { layers });
+    assert.partialDeepStrictEqual(podOf(named).securityContext, { runAsUser: 65_532, runAsNonRoot: true });
+    assert.match(clusterImageWarnings(named).join(), /could not read.*runs as user 65532/);
+    const numeric = await inspect({ User: "1000:www-data", Cmd: ["serve"] }, { layers });
+    const { runAsUser, runAsNonRoot } = podOf(numeric).securityContext;
+    assert.deepEqual([runAsUser, runAsNonRoot, clusterImageWarnings(numeric)], [undefined, true, []]);
+  });
+
   it("gets a warning for HEALTHCHECK and VOLUME", async () => {
     const how = await inspect({
       Cmd: ["serve"],

@@ -6,7 +6,7 @@ import { z } from "zod";
 
 import { commandWords } from "../../model/command-words.ts";
 import { entrypointUse, programOf, startsWithEntrypoint } from "../../model/entrypoint.ts";
-import { hasAccountName, resolveUser, type ImageAccount } from "../../model/image-user.ts";
+import { hasAccountName, resolveUser, unverifiedAccount, type ImageAccount } from "../../model/image-user.ts";
 import type { ImageConfig, ImageHealthcheck } from "../../model/interfaces/builder.ts";
 import { signalNumber } from "../../model/stop-signal.ts";
 import { exposedPort } from "./exposed-port.ts";
@@ -80,10 +80,8 @@ export async function imageConfigOf(
 async function accountOf(user: string, files: ImageFiles): Promise<ImageAccount | undefined> {
   if (!hasAccountName(user) && !user.includes(":")) return undefined;
   const texts = await files.read(hasAccountName(user) ? ["/etc/passwd", "/etc/group"] : []);
-  return (
-    texts &&
-    resolveUser(user, { passwd: texts.get("/etc/passwd") ?? "", group: texts.get("/etc/group") ?? "" })
-  );
+  if (texts === undefined) return unverifiedAccount(user);
+  return resolveUser(user, { passwd: texts.get("/etc/passwd") ?? "", group: texts.get("/etc/group") ?? "" });
 }
 
 async function wrapperOf(config: Config, files: ImageFiles, { commandLines, entrypoint: setting }: ImageUse) {

@@ -37,7 +37,7 @@ export interface ImageConfig {
   /** The one that it exposes. */
   readonly port?: number;
   readonly user?: string;
-  /** Set if `user` has a name or a group, unless the image's files could not be read. */
+  /** For a cluster. Set unless the kubelet can verify and apply `user` itself. */
   readonly account?: ImageAccount;
   /** The words of ENTRYPOINT that precede every command. Default: commands replace ENTRYPOINT. */
   readonly wrapper?: readonly string[];
