@@ -276,10 +276,11 @@ export function parseSettings(content: string | undefined): SettingsFile {
   return { app, build };
 }
 
-/** The settings of a `slipway.json` as it has them. Throws as `parseSettings` does. */
+/** The settings of a `slipway.json` as it has them, but without the data of Secrets in "kubernetes". Throws as `parseSettings` does. */
 export function settingsIn(content: string | undefined): Readonly<Record<string, unknown>> {
-  parseSettings(content);
-  return content === undefined ? {} : { ...parseObject(content.replace(/^\uFEFF/, "")) };
+  const { kubernetes } = parseSettings(content).app;
+  if (content === undefined) return {};
+  return { ...parseObject(content.replace(/^\uFEFF/, "")), ...(kubernetes && { kubernetes }) };
 }
 
 /** A command line, a number of instances, or an object with either or both. */

@@ -1,6 +1,6 @@
 import { z } from "zod";
 
-import { parseSettings } from "../../model/app-settings.ts";
+import { parseSettings, settingsIn } from "../../model/app-settings.ts";
 import { imageText, readImageName } from "../../model/image-name.ts";
 import { includesRole } from "../../model/roles.ts";
 import type { Scope } from "../../model/scope.ts";
@@ -69,10 +69,11 @@ async function answerBegun(
 /** `ownHost`: where the caller reaches Slipway, and so its registry. */
 function imageSource(
   text: string,
-  settings: Readonly<Record<string, unknown>> = {},
+  given: Readonly<Record<string, unknown>> = {},
   ownHost: string,
 ): Pick<NewDeployment, "name" | "origin" | "source"> {
   const named = readImageName(text);
+  const settings = settingsIn(JSON.stringify(given));
   const { registry, repository } = named;
   const plain = (host: string): string => host.replace(/^localhost\b/, "127.0.0.1");
   const isOwn = plain(registry) === plain(ownHost) && !repository.includes("/");

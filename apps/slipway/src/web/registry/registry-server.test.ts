@@ -170,6 +170,20 @@ describe("a push", () => {
     });
   });
 
+  it("does not store the data of a Secret in the settings of a request", async () => {
+    await using own = await open();
+    await own.push("latest", one);
+    const secret = { apiVersion: "v1", kind: "Secret", metadata: { name: "a" }, data: { key: "hunter2" } };
+    const image = `${new URL(own.rig.url).host}/shop`;
+    await own.rig.client.deploy({ image, settings: { kubernetes: [secret] } });
+    await own.settle();
+    const rows = JSON.stringify(
+      await own.world.machine.database.read.selectFrom("deployment").selectAll().execute(),
+    );
+    assert.match(rows, /Secret/);
+    assert.doesNotMatch(rows, /hunter2/);
+  });
+
   it("is refused with the reason if the image cannot run", async () => {
     await using own = await open();
     for (const [image, reason] of [
