@@ -132,7 +132,7 @@ describe("a region in a cluster", { skip }, () => {
       region.apply({ generation: 1, instances: [spec] });
       await assert.rejects(
         region.whenHealthy("shop-1", signal),
-        /names the Secret bank, .* annotate --overwrite secret bank slipway\/for=blog,shop\/preview,shop\/production\.$/,
+        /names the Secret bank, .* annotate --overwrite secret bank slipway\/for=blog,shop\/preview,shop\/production\nThen try again\.$/,
       );
       assert.equal(await kubectl("get pods --output=name"), "");
       await kubectl("annotate --overwrite secret bank slipway/for=blog,shop");

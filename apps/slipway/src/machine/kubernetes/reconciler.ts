@@ -233,7 +233,9 @@ export class Reconciler {
 
   async #requireGrants({ spec }: Program): Promise<void> {
     const missing = await missingGrants(this.#options.namespace, spec);
-    if (missing.length > 0) throw new NotGranted(missing.map(({ reason }) => reason).join("\n"));
+    // Callers append a period, which must not become part of the last command.
+    if (missing.length > 0)
+      throw new NotGranted([...missing.map(({ reason }) => reason), "Then try again"].join("\n"));
   }
 
   async #sweep(
