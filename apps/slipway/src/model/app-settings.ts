@@ -33,7 +33,7 @@ export interface AppSettings {
   readonly keepsFiles: boolean | undefined;
   /** Between SIGTERM and the kill, ms. Default: half a minute. */
   readonly graceMs?: number;
-  /** How long the release command may run before a later request stops it, ms. Default: 15 seconds. */
+  /** How long the release command may run before a later request stops it, ms. Default: 15 minutes. */
   readonly releaseGraceMs?: number;
   /** Limits of each container. Default: none. */
   readonly memoryBytes?: number;

@@ -12,8 +12,6 @@ export const APP_CONTAINER = "app";
 export const APP_IMAGE = "<app>";
 /** Name of the application's port. Probes and hooks can use it even if the patch renames the port. */
 export const APP_PORT = "web";
-/** User and group of a container that would otherwise run as root. */
-export const NON_ROOT_ID = 65_532;
 export const PROBES = ["livenessProbe", "readinessProbe", "startupProbe"] as const;
 /** Fields of the application's container that describe the server, and would harm a worker or a command. */
 export const SERVER_FIELDS = [...PROBES, "ports", "command", "args", "lifecycle"] as const;

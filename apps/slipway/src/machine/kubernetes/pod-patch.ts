@@ -6,12 +6,12 @@ import {
   documentsFor,
   fieldsAt,
   itemsOf,
-  NON_ROOT_ID,
   PROBES,
   SERVER_FIELDS,
   without,
   type PatchDocument,
 } from "../../model/cluster-patch.ts";
+import { SUBSTITUTE_ID } from "../../model/image-user.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import { mapFields } from "../../model/patch/translate.ts";
 import { withStopHook } from "./image-in-pod.ts";
@@ -124,7 +124,7 @@ function withoutRoot(pod: Fields, base: Fields): Fields {
       return isChecked ? { ...container, securityContext: { ...own, runAsNonRoot: true } } : container;
     return {
       ...container,
-      securityContext: { ...own, runAsUser: runAsUser ?? NON_ROOT_ID, runAsNonRoot: true },
+      securityContext: { ...own, runAsUser: runAsUser ?? SUBSTITUTE_ID, runAsNonRoot: true },
     };
   });
 }

@@ -6,10 +6,10 @@ import {
   fieldsAt,
   isFields,
   itemsOf,
-  NON_ROOT_ID,
   without,
   type Fields,
 } from "../cluster-patch.ts";
+import { SUBSTITUTE_ID } from "../image-user.ts";
 
 /** Collects complete sentences about one document. */
 export interface Findings {
@@ -191,9 +191,9 @@ function asSidecar(container: Fields, app: Fields | undefined, pod: Fields, { wa
   if (runAsUser !== undefined || runAsNonRoot === true || !isFields(securityContext)) return container;
   // Its image may run as root, and the kubelet would then not start it.
   warnings.push(
-    `${subject} runs as user ${NON_ROOT_ID}. To use another user, set its securityContext.runAsUser.`,
+    `${subject} runs as user ${SUBSTITUTE_ID}. To use another user, set its securityContext.runAsUser.`,
   );
-  return { ...container, securityContext: { ...securityContext, runAsUser: NON_ROOT_ID } };
+  return { ...container, securityContext: { ...securityContext, runAsUser: SUBSTITUTE_ID } };
 }
 
 function withoutImplied(fields: Fields, implied: Readonly<Record<string, readonly unknown[]>>): Fields {
