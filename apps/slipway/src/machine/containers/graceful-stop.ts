@@ -8,7 +8,7 @@
  * A suspended init reaps nothing, so the ids of its children cannot be reused. SIGKILL still ends it, and with it the container.
  */
 
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 
 import { findAllWithin } from "../process/leftovers.ts";
@@ -32,6 +32,8 @@ export async function stopGracefully(home: string, signal: number, graceMs: numb
       for (const pid of live.filter((each) => !signalled.has(each))) {
         // The main process may need a daemon while it shuts down.
         if (daemons.includes(pid) && live.includes(main)) continue;
+        // In `app | tee`, the program would die of SIGPIPE at its next output.
+        if (live.some((other) => other !== pid && isPiped(other, pid))) continue;
         // Many programs abort at a second signal. A process that has not run since the first one was sent has not received it.
         const mayHaveSignal = forwarded.has(pid) && forwarded.get(pid) !== activityOf(pid);
         if (mayHaveSignal && performance.now() < halfTime) continue;
@@ -61,6 +63,15 @@ function forwardingTargetsOf(pid: number, signal: number, isInGroup = false): re
     ...(hasHandler || signalsGroup ? [child] : []),
     ...forwardingTargetsOf(child, signal, signalsGroup),
   ]);
+}
+
+function isPiped(writer: number, reader: number): boolean {
+  try {
+    const input = readlinkSync(`/proc/${reader}/fd/0`);
+    return input.startsWith("pipe:") && input === readlinkSync(`/proc/${writer}/fd/1`);
+  } catch {
+    return false; // A process has exited, or has closed the descriptor.
+  }
 }
 
 /** Changes whenever the process's main thread has run. */

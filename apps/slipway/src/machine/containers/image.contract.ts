@@ -62,6 +62,9 @@ function signalTests(open: Open): void {
   const cases: Readonly<Record<string, TestImage>> = {
     "in an image without a shell": { config: { Cmd: PATIENT.split(" ") } },
     "behind two shells and a restart loop": script(`while :; do sh -c '${PATIENT}; :'; done`),
+    "whose output is piped to another": script(
+      `F=/slipway/data/signals; ${PATIENT} | { trap 'read -r s <$F; [ "$s" = "terminated done" ] || printf early >>$F' TERM; while read -r s; do :; done; }`,
+    ),
     "behind a launcher that signals only its shell, as npm does": script(
       `trap 'kill $!' TERM; sh -c '${PATIENT}; :' & wait`,
     ),
