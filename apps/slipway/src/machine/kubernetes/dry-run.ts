@@ -14,6 +14,7 @@ import { missingGrants } from "./grants.ts";
 import { KINDS, type ClusterObject } from "./kinds.ts";
 import type { Namespace } from "./namespace.ts";
 import { objectsOf, programOf, type Program, type Site, type WantedObject } from "./objects.ts";
+import { overrideWarnings } from "./overrides.ts";
 
 const RETRY_MS = 2_000;
 /** Admission has rejected the object. Other responses with status 403 are about Slipway's rights or the namespace. */
@@ -94,6 +95,9 @@ async function attempt(
   const findings: Findings = { problems: new Map(), warnings: new Map(), delays: new Map() };
   const missing = await missingGrants(options.namespace, web, options.signal);
   for (const { reason } of missing) findings.problems.set(reason, []);
+  if (missing.length === 0)
+    for (const warning of await overrideWarnings(options.namespace, web, options.signal))
+      findings.warnings.set(warning, []);
   const lacksAccount = missing.some(({ kind }) => kind === "ServiceAccount");
   const mayGetRoom = replacesLive || options.hasRival();
   const submitted = new Set<string>();

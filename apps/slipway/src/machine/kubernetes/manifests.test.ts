@@ -12,6 +12,7 @@ import { clusterTermsOf, planOf, termsOf } from "../../model/plan.ts";
 import { settingsOfImage } from "../build/settings-of-image.ts";
 import { missingGrants } from "./grants.ts";
 import { objectsOf, programOf } from "./objects.ts";
+import { overrideWarnings } from "./overrides.ts";
 import { TEAM_MANIFESTS } from "./testing/team-manifests.ts";
 
 const SITE = { region: "eu", identity: "secret", graceMs: 30_000 };
@@ -236,6 +237,23 @@ describe("a partial patch", () => {
       [undefined, undefined, "kubectl -n apps annotate --overwrite secret ok 'slipway/for=a;b,shop/test'"],
     );
   });
+});
+
+it("warns about the variables and pull secrets of referenced objects that Slipway overrides", async () => {
+  const stored = {
+    data: { REGION: "a", PORT: "1", OTHER: "b" },
+    imagePullSecrets: [{ name: "a" }, { name: "b" }],
+  };
+  const namespace = { pathOf: () => "", api: { call: async () => stored } };
+  const envFrom = [{ configMapRef: { name: "shop" } }, { prefix: "DB_", secretRef: { name: "db" } }];
+  const patch = [
+    inApp({ envFrom, env: [{ name: "PORT", value: "1" }] }),
+    ofPods({ serviceAccountName: "shop", imagePullSecrets: [{ name: "a" }] }),
+  ];
+  assert.match(
+    (await overrideWarnings(namespace, { cluster: { patch } })).join("\n"),
+    /^Slipway overrides REGION from the ConfigMap shop\..*\n.*ServiceAccount shop\. If a container needs b,.*$/,
+  );
 });
 
 describe("the patch file", () => {
