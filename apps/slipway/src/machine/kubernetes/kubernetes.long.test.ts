@@ -86,7 +86,9 @@ describe("a region in a cluster", { skip }, () => {
       assert.equal(await get(address, "/?tell=$PASSWORD"), "$(PORT) é");
       assert.doesNotMatch(await kubectl("get deployments,pods --output=json"), /PASSWORD/);
       await get(address, "/?eat=200");
-      await until(() => region.list()[0].lastExit !== undefined, "its end");
+      await until(() => region.list()[0].lastExit !== undefined, "its end").catch(async (error) =>
+        assert.fail(`${error.message}\n${JSON.stringify(region.list())}\n${await kubectl("describe pods")}`),
+      );
       assert.match(region.list()[0].lastExit.reason, /^it was killed.* for memory: its limit is 64 MB/);
       await region.whenHealthy("shop-1", signal);
     });
