@@ -100,6 +100,24 @@ describe("a dry run", { concurrency: true }, () => {
     assert.equal(region.notes().size, 0);
   });
 
+  it("warns of a required anti-affinity that keeps two versions apart", async (t) => {
+    const { check } = await open(t);
+    const warningsOf = async (term) => {
+      const affinity = { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [term] } };
+      const template = { metadata: { labels: { app: "shop" } }, spec: { affinity } };
+      const cluster = { patch: [{ kind: "Deployment", spec: { template } }] };
+      return (await check({ web: specOf("shop-3", { cluster }) })).warnings.join();
+    };
+    const labelSelector = { matchLabels: { app: "shop" } };
+    const among = (...values) => ({
+      labelSelector: { matchExpressions: [{ key: "app", operator: "In", values }] },
+    });
+    for (const term of [{ labelSelector }, among("blog", "shop")])
+      assert.match(await warningsOf(term), /podAntiAffinity.*matchLabelKeys/);
+    for (const term of [{ labelSelector, matchLabelKeys: ["slipway/deployment"] }, among("blog")])
+      assert.equal(await warningsOf(term), "");
+  });
+
   it("waits for room in a quota", async (t) => {
     const { api, check, noted } = await open(t);
     api.pods = FULL;

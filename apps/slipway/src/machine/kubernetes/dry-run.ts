@@ -8,6 +8,7 @@ import { reasonOf } from "@holdfast/protocol";
 import { without } from "../../model/cluster-patch.ts";
 import type { Images } from "../../model/interfaces/images.ts";
 import type { CheckRequest, CheckResult } from "../../model/interfaces/region.ts";
+import { ANTI_AFFINITY_WARNING, repelsOtherVersions } from "./anti-affinity.ts";
 import { missingIn } from "./changes-by-hand.ts";
 import { ApiError, hasStatus } from "./cluster-api.ts";
 import { missingGrants } from "./grants.ts";
@@ -112,7 +113,10 @@ async function attempt(
       report(object.kind, verdict);
       // The pods of an invalid object would repeat its errors. The pods of an existing object have been admitted.
       if (object.spec?.["template"] === undefined || verdict.isSettled) continue;
-      const pod = await submit(podOf(object, lacksAccount), options);
+      const sample = podOf(object, lacksAccount);
+      if (role === "web" && !replacesLive && repelsOtherVersions(sample))
+        findings.warnings.set(ANTI_AFFINITY_WARNING, ["pods of web"]);
+      const pod = await submit(sample, options);
       // Pod Security reports the same violation as a warning for a template, and as an error for a pod.
       report("pods", { ...pod, warnings: verdict.warnings.length > 0 ? [] : pod.warnings });
     }
