@@ -186,6 +186,13 @@ describe("the wait for a new pod", () => {
   ])
     it(name, () => assert.match(failureOf(containers), expected));
 
+  it("suggests the path of a readiness probe that succeeds while the default health check fails", () => {
+    const { report, wait, first } = open();
+    report(pod("new", { app: { readinessProbe: HTTP } }));
+    first().reason = "it answers its health check with 503";
+    assert.match(wait().reason, /with 503\. .*\/healthz.*To check \/readyz instead, set "health"/);
+  });
+
   it("counts minReadySeconds again if the pod was unready between two reports", (t) => {
     t.mock.timers.enable({ apis: ["Date"] });
     const { report, wait } = open();

@@ -1,6 +1,6 @@
 /** Reads a pod's probes: how much time they allow, and which one is failing. */
 
-import { conditionOf, type ClusterObject, type ContainerStatus } from "./kinds.ts";
+import { conditionOf, CONTAINER, type ClusterObject, type ContainerStatus } from "./kinds.ts";
 
 /** The defaults of Kubernetes. */
 const PERIOD_S = 10;
@@ -57,6 +57,12 @@ export function readinessDelayMs(pod: ClusterObject): number {
     return delay + (checks > PERIOD_S ? checks : 0); // The health timeout covers one ordinary period.
   });
   return 1_000 * Math.max(0, ...seconds);
+}
+
+/** The path of the application's readiness probe, if that uses HTTP. */
+export function readinessPathOf(pod: ClusterObject): string | undefined {
+  const { httpGet } = containersOf(pod).find(({ name }) => name === CONTAINER)?.readinessProbe ?? {};
+  return httpGet && (httpGet.path ?? "/");
 }
 
 /** Names the startup probe that a running container has not passed yet. */

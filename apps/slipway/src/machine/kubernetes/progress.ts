@@ -10,6 +10,7 @@ import {
   failingProbeOf,
   pendingStartupOf,
   readinessDelayMs,
+  readinessPathOf,
   startupAllowanceMs,
   suspectProbesOf,
 } from "./probes.ts";
@@ -140,8 +141,20 @@ function waitOfInstance(instance: PodInstance): Wait {
   };
 }
 
-function findingsOfHealth({ pod, reason, isAnswering }: PodInstance): readonly (string | undefined)[] {
+function findingsOfHealth({
+  program,
+  pod,
+  reason,
+  isAnswering,
+}: PodInstance): readonly (string | undefined)[] {
   const probe = failingProbeOf(pod);
+  const path = program.spec.health === undefined ? readinessPathOf(pod) : undefined;
+  if (probe === undefined && reason !== undefined && path !== undefined)
+    return [
+      reason,
+      "Its readinessProbe succeeds, but Slipway's own health check requests /healthz, or / if that returns 404",
+      `To check ${path} instead, set "health" to that path in slipway.json`,
+    ];
   if (probe === undefined)
     return [
       reason ?? (isAnswering ? "the cluster does not report its pod as ready" : "it has not answered yet"),

@@ -20,6 +20,10 @@ describe("what a cluster reports", () => {
       obstacleOf(waiting("ErrImagePull", 'pull "localhost:7070/a": connection refused')).reason,
       /--registry$/,
     );
+    assert.match(
+      obstacleOf(waiting("ErrImagePull", 'pull "localhost:7070/a": 401 Unauthorized')).reason,
+      /Unauthorized$/,
+    );
   });
 
   it("names who has changed which fields, but no controller", () => {

@@ -38,9 +38,10 @@ export function obstacleOf(pod: ClusterObject): Obstacle | undefined {
     const { reason = "", message: said = reason } = state?.waiting ?? {};
     if (PULLING.has(reason)) {
       const isLocal = /"(localhost|127\.[\d.]+|\[::1\])[:/]/.test(said);
-      const hint = isLocal
-        ? ". A node cannot reach a registry on Slipway's loopback: name another with --registry"
-        : "";
+      const hint =
+        isLocal && !NEVER_PULLED.test(said)
+          ? ". A node cannot reach a registry on Slipway's loopback: name another with --registry"
+          : "";
       return {
         code: "image_pull_failed",
         reason: `its image cannot be pulled: ${trimmed(said)}${hint}`,
