@@ -137,13 +137,16 @@ export async function conclude(
   at: number,
 ): Promise<Activation> {
   const { id, kind, deployment } = request;
-  if ((await findRequest(change, id))?.endedAs === "cancelled") {
+  const endedAs = (await findRequest(change, id))?.endedAs;
+  if (endedAs === "cancelled") {
     const message = `The request to start ${deployment} was cancelled.`;
     throw new TerminalError(message, { code: "cancelled_by_user", status: 409 });
   }
   const { liveId, routeVersion } = await environmentRow(change, environment);
   const result = { to: deployment, routeVersion, ...(liveId === null ? {} : { from: liveId }) };
-  if (liveId === deployment) return { ...result, outcome: "unchanged" };
+  // The target of a restart is still the live version after a stop.
+  const isOverruled = kind === "wake" && endedAs === "superseded";
+  if (liveId === deployment && !isOverruled) return { ...result, outcome: "unchanged" };
   if (kind !== "deploy") return { outcome: "superseded", to: liveId ?? deployment, routeVersion };
   const isSuperseded = (await foresee(change, environment, request)) === "superseded";
   const isConcluded = await transition(

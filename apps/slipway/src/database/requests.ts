@@ -13,6 +13,9 @@ import { appendEvent } from "./event-log.ts";
 import type { RequestTable } from "./tables.ts";
 import { transition } from "./transition.ts";
 
+/** A start that takes longer may lack room that an earlier start is using, such as a cluster's quota. Earlier starts then yield. */
+const CONCURRENT_START_MS = 30_000;
+
 export type RequestRow = Selectable<RequestTable>;
 type Position = Pick<RequestRow, "afterNumber" | "sequence">;
 
@@ -43,15 +46,17 @@ export function findRequest(reader: Reader, id: string): Promise<RequestRow | un
   return reader.selectFrom("request").selectAll().where("id", "=", id).executeTakeFirst();
 }
 
-/** The promotions, rollbacks and restarts in flight that would start the deployment. */
-export function requestsToStart(reader: Reader, deployment: string): Promise<readonly RequestRow[]> {
-  return reader
+/** The promotions, rollbacks and restarts in flight that would start the deployment, or are running its release command. */
+export async function requestsToStart(reader: Reader, deployment: string): Promise<readonly RequestRow[]> {
+  const rows = await reader
     .selectFrom("request")
     .selectAll()
     .where("deploymentId", "=", deployment)
     .where("kind", "!=", "deploy")
-    .where("endedAs", "is", null)
     .execute();
+  return rows.filter(
+    (row) => row.endedAs === null || (row.endedAs === "superseded" && row.releasingSince !== null),
+  );
 }
 
 /**
@@ -65,7 +70,8 @@ export async function acceptRequest(change: Change, wanted: NewRequest, at: numb
     .select("latestNumber")
     .where("id", "=", environmentId)
     .executeTakeFirstOrThrow();
-  const newest = (await pendingRequests(change, environmentId)).at(-1);
+  const requests = await requestsOf(change, environmentId);
+  const newest = requests.findLast(({ endedAs }) => endedAs === null);
   if (newest?.kind === kind && newest.deploymentId === deploymentId && newest.afterNumber === afterNumber)
     return newest.id;
   await change
@@ -73,7 +79,8 @@ export async function acceptRequest(change: Change, wanted: NewRequest, at: numb
     .values({
       ...wanted,
       afterNumber,
-      sequence: (newest?.sequence ?? 0) + 1,
+      // Also after requests that have ended, because their release commands may still be running.
+      sequence: (requests.at(-1)?.sequence ?? 0) + 1,
       acceptedAt: at,
       claimsAt: kind === "wake" ? null : at,
       isQueued: kind === "stop" || kind === "remove" ? 1 : 0,
@@ -104,6 +111,15 @@ export async function updateRequest(
   await change.updateTable("request").set(values).where("id", "=", id).execute();
 }
 
+/** Records that a deployment is starting, which fixes when earlier requests yield to it. Other requests get that time when accepted. */
+export async function noteStart(change: Change, id: string, now: number, needsRoom = false): Promise<void> {
+  const row = await findRequest(change, id);
+  if (row?.kind !== "deploy") return;
+  await updateRequest(change, id, {
+    claimsAt: needsRoom ? now : (row.claimsAt ?? now + CONCURRENT_START_MS),
+  });
+}
+
 /** Their workflows notice this, clean up, and delete the rows. */
 export async function endRequests(
   change: Change,
@@ -132,11 +148,10 @@ export async function supersedeEarlier(
   change: Change,
   environment: string,
   position: Position,
+  kinds: readonly RequestRow["kind"][] = ["promote", "rollback", "wake", "stop"],
 ): Promise<void> {
   const pending = await pendingRequests(change, environment);
-  const earlier = pending.filter(
-    (row) => row.kind !== "deploy" && row.kind !== "remove" && isLater(position, row),
-  );
+  const earlier = pending.filter((row) => kinds.includes(row.kind) && isLater(position, row));
   await endRequests(change, earlier, "superseded");
 }
 
@@ -145,12 +160,14 @@ export async function overruleEarlier(
   change: Change,
   environment: string,
   position: Position,
+  kinds?: readonly RequestRow["kind"][],
 ): Promise<void> {
-  await supersedeEarlier(change, environment, position);
+  await supersedeEarlier(change, environment, position, kinds);
   await change
     .updateTable("environment")
     .set({ overruledUpTo: position.afterNumber })
     .where("id", "=", environment)
+    .where("overruledUpTo", "<", position.afterNumber)
     .execute();
 }
 

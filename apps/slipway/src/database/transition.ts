@@ -1,7 +1,7 @@
 import { isFinal, mayFollow, RUNNING, type DeploymentStatus } from "../model/deployment-status.ts";
 import type { FailureCode } from "../model/failure-codes.ts";
 import { parsePlan } from "../model/plan.ts";
-import type { Change } from "./database.ts";
+import type { Change, Reader } from "./database.ts";
 import { appendEvent } from "./event-log.ts";
 
 export interface DeploymentFailure {
@@ -44,7 +44,10 @@ export async function transition(change: Change, wanted: Transition): Promise<bo
   if (!from.includes(row.status)) return false;
 
   const isReleased =
-    isFinal(to) && RUNNING.includes(row.status) && parsePlan(row.plan)?.release !== undefined;
+    isFinal(to) &&
+    parsePlan(row.plan)?.release !== undefined &&
+    // A deployment that has yielded to a later request is "building" again.
+    (RUNNING.includes(row.status) || (await hasReleased(change, deployment)));
   const reason = wanted.supersededBy === undefined ? wanted.failure : replacedBy(wanted.supersededBy);
   const failure = isReleased ? afterRelease(reason) : reason;
   const isEnd = isFinal(to) || to === "ready";
@@ -72,6 +75,28 @@ export async function transition(change: Change, wanted: Transition): Promise<bo
     detail: { from: row.status, to, ...(failure === undefined ? {} : { code: failure.code }) },
   });
   return true;
+}
+
+/** Traffic restarts a stopped deployment once per status version. A restart that ended before it changed the status needs a new one. */
+export async function allowWake(change: Change, deployment: string): Promise<void> {
+  await change
+    .updateTable("deployment")
+    .set((row) => ({ statusVersion: row("statusVersion", "+", 1) }))
+    .where("id", "=", deployment)
+    .where("status", "=", "stopped")
+    .execute();
+}
+
+/** Whether the deployment's release command has succeeded. */
+export async function hasReleased(reader: Reader, deployment: string): Promise<boolean> {
+  const step = await reader
+    .selectFrom("step")
+    .select("attempt")
+    .where("deploymentId", "=", deployment)
+    .where("name", "=", "release")
+    .where("status", "=", "done")
+    .executeTakeFirst();
+  return step !== undefined;
 }
 
 function replacedBy(newer: string): DeploymentFailure {

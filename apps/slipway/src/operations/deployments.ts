@@ -3,7 +3,7 @@ import type { Change } from "../database/database.ts";
 import { appendEvent } from "../database/event-log.ts";
 import { linksFor } from "../database/links.ts";
 import { forgetTag, storeTag } from "../database/pushed-images.ts";
-import { endRequests, requestsToStart } from "../database/requests.ts";
+import { endRequests, requestsToStart, updateRequest } from "../database/requests.ts";
 import { transition, type DeploymentFailure } from "../database/transition.ts";
 import { variablesOf } from "../database/variables-of.ts";
 import { newDeploymentId } from "../model/deployment-id.ts";
@@ -211,7 +211,7 @@ export class Deployments {
       const at = clock.now();
       const requests = await requestsToStart(change, id);
       if (requests.length > 0 || (found.liveAt !== null && UNDER_WAY.includes(found.status))) {
-        await endRequests(change, requests, "cancelled");
+        for (const request of requests) await updateRequest(change, request.id, { endedAs: "cancelled" });
         await transition(change, { deployment: id, from: ["deploying", "verifying"], to: "stopped", at });
         await recordDeed(change, { at, actor, action: "cancel", target: id });
         return { invocationId: null };

@@ -208,8 +208,9 @@ export class Environments {
       const isLive = row.liveId === deployment;
       if (kind === "wake" && isLive && row.status === "ready" && row.isStopped === 0) return undefined;
       if (isLive && (kind === "rollback" || (kind === "promote" && row.heldUpTo === null))) {
-        // There is nothing to switch, but earlier requests must not switch away afterwards.
-        await overruleEarlier(change, environmentId, { afterNumber: row.latestNumber, sequence: Infinity });
+        // There is nothing to switch, but earlier requests must not switch away afterwards. Stops and restarts continue.
+        const position = { afterNumber: row.latestNumber, sequence: Infinity };
+        await overruleEarlier(change, environmentId, position, ["promote", "rollback"]);
         return undefined;
       }
       const wanted = { id: own, environmentId, kind, deploymentId: deployment, actor };

@@ -3,7 +3,7 @@
 import { standingOf } from "../database/activate.ts";
 import type { Reader } from "../database/database.ts";
 import { requestsOf, type RequestRow } from "../database/requests.ts";
-import { releaseAhead } from "../workflows/release-turn.ts";
+import { exclusiveRelease, releaseAhead } from "../workflows/release-turn.ts";
 import type { Core } from "./core.ts";
 
 export interface RequestView {
@@ -45,9 +45,11 @@ export async function waitsFor(
     own.wantsRelease === 1
       ? releaseAhead(requests, own.id)
       : own.isQueued === 1
-        ? requests.find((row) => row.releasingSince !== null && row.isQueued === 1)
+        ? exclusiveRelease(requests)
         : undefined;
-  return ahead && { ...viewOf(ahead), for: "release" };
+  if (ahead === undefined) return undefined;
+  const isReleasing = ahead.releasingSince !== null || ahead.wantsRelease === 1;
+  return { ...viewOf(ahead), for: isReleasing ? "release" : "result" };
 }
 
 function viewOf({ kind, deploymentId, actor, acceptedAt }: RequestRow): RequestView {

@@ -4,8 +4,8 @@ import { reasonOf } from "@holdfast/protocol";
 import { TerminalError, type Context, type RetryOptions, type StepContext } from "@holdfast/sdk";
 
 import type { Change, Reader } from "../database/database.ts";
-import { earlierStarts, findRequest, suspendStart, updateRequest } from "../database/requests.ts";
-import { transition } from "../database/transition.ts";
+import { earlierStarts, noteStart, suspendStart } from "../database/requests.ts";
+import { hasReleased, transition } from "../database/transition.ts";
 import { RUNNING } from "../model/deployment-status.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { Address, Region } from "../model/interfaces/region.ts";
@@ -27,14 +27,12 @@ export const UNPACK_RETRY: RetryOptions = { attempts: PULL_ATTEMPTS_MAX, max: "1
 /** For the request alone. As a limit of the step, it would also count the wait for a database that is away. */
 const VISIT_MS = 60_000;
 const STATUS_SERVER_ERROR = 500;
-/** A start that takes longer may lack room that an earlier start is using, such as a cluster's quota. Earlier starts then yield. */
-const CONCURRENT_START_MS = 30_000;
 
 interface Facts {
   readonly plan: Plan;
   readonly host: string;
   readonly environment: string;
-  /** It has never run: its release command is due. */
+  /** It has never been live, and no release command of it has succeeded. */
   readonly isFirstTime: boolean;
 }
 
@@ -69,14 +67,7 @@ async function factsOf({ database, baseDomain, instancesMax }: Machine, { reques
     .executeTakeFirst();
   const plan = parsePlan(row?.plan ?? null);
   if (row === undefined || plan === undefined) throw gone(deployment);
-  const released = await database.read
-    .selectFrom("step")
-    .select("attempt")
-    .where("deploymentId", "=", deployment)
-    .where("name", "=", "release")
-    .where("status", "=", "done")
-    .executeTakeFirst();
-  const isFirstTime = row.liveAt === null && released === undefined;
+  const isFirstTime = row.liveAt === null && !(await hasReleased(database.read, deployment));
   // `start` looks, too. But what a release command changes stays changed, so it should not run for nothing.
   if (isFirstTime && plan.release !== undefined) {
     const yielding = (await earlierStarts(database.read, request.id)).map((each) => each.deployment);
@@ -218,15 +209,13 @@ async function claimRoom(
   { clock, instancesMax }: Machine,
   { request }: Claim,
 ): Promise<void> {
-  const { id, kind, deployment } = request;
+  const { id, deployment } = request;
   const now = clock.now();
   const isFull = (await lackOfRoom(change, deployment, instancesMax)) !== undefined;
   if (isFull) for (const earlier of await earlierStarts(change, id)) await suspendStart(change, earlier, now);
   const lack = isFull ? await lackOfRoom(change, deployment, instancesMax) : undefined;
   if (lack !== undefined) throw lack;
-  if (kind !== "deploy") return;
-  const claimsAt = (await findRequest(change, id))?.claimsAt ?? now + CONCURRENT_START_MS;
-  await updateRequest(change, id, { claimsAt: isFull ? now : claimsAt });
+  await noteStart(change, id, now, isFull);
 }
 
 async function lackOfRoom(

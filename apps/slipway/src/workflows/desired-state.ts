@@ -87,7 +87,8 @@ export class DesiredState {
               .select("deploymentId")
               .where("releasingSince", "is not", null)
               .where("kind", "!=", "deploy")
-              .where("endedAs", "is", null),
+              // A later request that succeeds does not stop the command.
+              .where((row) => row("endedAs", "is", null).or("endedAs", "=", "superseded")),
           ),
         ]),
       )

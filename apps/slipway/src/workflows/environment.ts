@@ -3,7 +3,7 @@ import { CancelledError, object, TerminalError, type Duration, type ObjectContex
 import { activate, interrupted, type Activation, type ActivationRequest } from "../database/activate.ts";
 import { nameOfEnvironment, recordDeed } from "../database/audit.ts";
 import { findRequest, overruleEarlier, requestsToStart } from "../database/requests.ts";
-import { transition } from "../database/transition.ts";
+import { allowWake, transition } from "../database/transition.ts";
 import { RUNNING, type DeploymentStatus } from "../model/deployment-status.ts";
 import { bringUp, unpack, UNPACK_RETRY } from "./bring-up.ts";
 import { checkVersion } from "./check-version.ts";
@@ -101,7 +101,11 @@ async function look(machine: Machine, claim: Claim): Promise<View> {
   const { database, regions } = machine;
   const { environment, request } = claim;
   const found = await standing(machine, claim);
-  if (found.state !== "first" && request.kind !== "wake") await standDown(machine, claim, interrupted());
+  if (found.state !== "first") {
+    // A restart has started nothing yet, and another request may be starting the same deployment.
+    if (request.kind === "wake") await database.change((change) => allowWake(change, request.deployment));
+    else await standDown(machine, claim, interrupted());
+  }
   requireFirst(found);
   const rows = await database.read
     .selectFrom("deployment")

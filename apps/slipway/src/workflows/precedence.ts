@@ -5,6 +5,7 @@ import { TerminalError } from "@holdfast/sdk";
 import { interrupted, standingOf, type ActivationRequest, type Standing } from "../database/activate.ts";
 import type { Reader } from "../database/database.ts";
 import { findRequest, isLater, requestsToStart, suspendStart, updateRequest } from "../database/requests.ts";
+import { allowWake } from "../database/transition.ts";
 import { failureOf, giveUp } from "./give-up.ts";
 import type { Machine } from "./machine.ts";
 
@@ -114,6 +115,7 @@ export async function standDown(
       .where("id", "=", environment)
       .executeTakeFirst();
     if (!isTakenOver || place?.replacingId === deployment) await suspendStart(change, request, clock.now());
+    if (request.kind === "wake") await allowWake(change, deployment);
   });
   await desired.apply();
 }

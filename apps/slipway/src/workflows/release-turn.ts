@@ -3,11 +3,18 @@
 import { TerminalError, type Context } from "@holdfast/sdk";
 
 import type { Reader } from "../database/database.ts";
-import { findRequest, isLater, requestsOf, updateRequest, type RequestRow } from "../database/requests.ts";
+import {
+  findRequest,
+  isLater,
+  noteStart,
+  requestsOf,
+  updateRequest,
+  type RequestRow,
+} from "../database/requests.ts";
 import { transition } from "../database/transition.ts";
 import { UNDER_WAY } from "../model/deployment-status.ts";
 import type { Machine } from "./machine.ts";
-import { until, whileFirst, type Claim, type Condition } from "./precedence.ts";
+import { requireFirst, standing, until, whileFirst, type Claim, type Condition } from "./precedence.ts";
 
 /** Default of `releaseGrace`. It is long, because stopping a migration that is merely slow does more harm than waiting. */
 const RELEASE_GRACE_MS = 15 * 60_000;
@@ -46,7 +53,10 @@ export async function inReleaseTurn(
     throw error;
   }
   await ctx.run("end release turn", () =>
-    machine.database.change((change) => updateRequest(change, claim.request.id, { releasingSince: null })),
+    machine.database.change(async (change) => {
+      await updateRequest(change, claim.request.id, { releasingSince: null });
+      await noteStart(change, claim.request.id, machine.clock.now());
+    }),
   );
 }
 
@@ -60,6 +70,7 @@ async function takeTurn(machine: Machine, claim: Claim, signal: AbortSignal): Pr
     await until(machine, signal, async () => ({ isMet: await isFree(database.read) }));
     isTaken = await database.change(async (change) => {
       signal.throwIfAborted();
+      requireFirst(await standing(machine, claim, change));
       if (!(await isFree(change))) return false;
       await updateRequest(change, id, { wantsRelease: 0, releasingSince: clock.now() });
       return true;
@@ -67,14 +78,24 @@ async function takeTurn(machine: Machine, claim: Claim, signal: AbortSignal): Pr
   }
 }
 
-/** The request whose release command runs before that of the request `id`. Of those that wait, the newest goes first. */
+/**
+ * The request that the release command of the request `id` has to wait for. Of the commands that wait, the newest goes first. None begins
+ * while a later request is starting, because an older migration could undo a newer one.
+ */
 export function releaseAhead(requests: readonly RequestRow[], id: string): RequestRow | undefined {
   const own = requests.find((row) => row.id === id);
   if (own === undefined || own.releasingSince !== null) return undefined;
   return (
     requests.find((row) => row.releasingSince !== null) ??
-    requests.find((row) => row.wantsRelease === 1 && row.endedAs === null && isLater(row, own))
+    requests.find(
+      (row) => (row.wantsRelease === 1 || row.claimsAt !== null) && row.endedAs === null && isLater(row, own),
+    )
   );
+}
+
+/** The request whose release command is running in the environment's exclusive handler. */
+export function exclusiveRelease(requests: readonly RequestRow[]): RequestRow | undefined {
+  return requests.find((row) => row.releasingSince !== null && row.isQueued === 1);
 }
 
 async function runStoppably(

@@ -26,6 +26,18 @@ async function stuckRollback(world: World, keepsFiles: boolean) {
   return { region, first, second, environment, rollback, unblock };
 }
 
+/** The environment was stopped, and its restart is waiting for instances that do not become healthy. */
+async function stuckRestart(world: World) {
+  const [region] = world.machine.regions;
+  const live = await world.deploy();
+  const { id: environment } = await world.production();
+  await world.environments.stop(environment, "ada");
+  region.slow.add(live);
+  const restart = world.environments.wake(environment, ADA);
+  await world.advance("1s");
+  return { region, live, environment, restart };
+}
+
 async function assertServes(world: World, deployment: string): Promise<void> {
   const { live, requests, awaited } = await world.production();
   assert.deepEqual(
@@ -218,7 +230,45 @@ describe("requests", () => {
     await assertServes(world, await world.deploy());
     assert.equal((await restart).outcome, "superseded");
   });
+});
 
+describe("requests and restarts", () => {
+  it("report a restart as superseded when a later stop ends it", async () => {
+    await using world = await World.open();
+    const { environment, restart } = await stuckRestart(world);
+    await world.environments.stop(environment, "ada");
+    assert.equal((await restart).outcome, "superseded");
+  });
+
+  it("continue a restart when the live version is promoted", async () => {
+    await using world = await World.open();
+    const { region, live, restart } = await stuckRestart(world);
+    await world.environments.promote(live, ADA);
+    region.slow.clear();
+    region.changed();
+    await restart;
+    await assertServes(world, live);
+  });
+
+  it("let traffic restart a sleeping version after they have interrupted such a restart and failed", async () => {
+    await using world = await World.open();
+    const [region] = world.machine.regions;
+    world.machine.builder.settings = { keepsFiles: true };
+    const live = await world.deploy();
+    await world.engine.call(world.core.services.environment.stop, (await world.production()).id, "idle");
+    const stuck = await world.begin();
+    region.slow.add(stuck);
+    await world.advance("1s");
+    await world.environments.wakeForVisitor(live);
+    for (const id of [await world.begin(), stuck]) region.broken.set(id, "it crashes");
+    await world.advance("10s");
+    await world.environments.wakeForVisitor(live);
+    await world.advance("1s");
+    await assertServes(world, live);
+  });
+});
+
+describe("interrupted requests", () => {
   it("are carried out after a crash between their row and their workflow", async () => {
     await using world = await World.open();
     const [first] = [await world.deploy(), await world.deploy()];

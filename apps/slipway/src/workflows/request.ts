@@ -2,13 +2,20 @@ import { workflow, type Context } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { conclude, type Activation, type ActivationRequest } from "../database/activate.ts";
-import { deleteRequest, enterDeployment, findRequest, updateRequest } from "../database/requests.ts";
+import {
+  deleteRequest,
+  enterDeployment,
+  findRequest,
+  requestsOf,
+  updateRequest,
+} from "../database/requests.ts";
 import { bringUp, unpack, UNPACK_RETRY } from "./bring-up.ts";
 import { storedPlan } from "./long-requests.ts";
 import { shownStep, type Machine } from "./machine.ts";
 import { isInterruption, standDown, standing, until, whileFirst, type Claim } from "./precedence.ts";
 import { environmentActivate, environmentRemove, environmentSettle, environmentStop } from "./references.ts";
 import { hasToEndFirst } from "./regions.ts";
+import { exclusiveRelease } from "./release-turn.ts";
 
 const input = z.object({ id: z.string() });
 
@@ -110,6 +117,7 @@ async function awaitTurn(
 }
 
 async function prepareSwitch(ctx: Context, machine: Machine, claim: Claim, what: Preparation): Promise<void> {
+  const { database } = machine;
   const { id, deployment } = claim.request;
   try {
     if (what === "start") await bringUp(ctx, machine, claim);
@@ -123,9 +131,15 @@ async function prepareSwitch(ctx: Context, machine: Machine, claim: Claim, what:
           whileFirst(machine, claim, signal, () => unpack(machine, deployment, attempt)),
       );
     }
-    await ctx.run("queue", () =>
-      machine.database.change((change) => updateRequest(change, id, { isQueued: 1 })),
-    );
+    await ctx.run("queue", async ({ signal }) => {
+      await database.change((change) => updateRequest(change, id, { isQueued: 1 }));
+      // A call that is waiting for the exclusive handler would not notice a cancellation until the release command there has ended.
+      await whileFirst(machine, claim, signal, (inner) =>
+        until(machine, inner, async () => ({
+          isMet: exclusiveRelease(await requestsOf(database.read, claim.environment)) === undefined,
+        })),
+      );
+    });
   } catch (error) {
     await ctx.run("stand down", () => standDown(machine, claim, error));
     throw error;

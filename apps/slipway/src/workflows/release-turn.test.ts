@@ -1,0 +1,134 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { DatabaseRecorder } from "../database/database-recorder.ts";
+import type { AppSettings } from "../model/app-settings.ts";
+import type { DesiredInstances } from "../model/interfaces/region.ts";
+import { World } from "../testing/world.ts";
+
+const ADA = { actor: "ada" };
+
+/** Two versions without a release command, then one for every later deployment. Steps are stored, as they are in production. */
+async function withRelease(world: World, settings: Partial<AppSettings> = {}) {
+  Object.assign(world.machine, { recorder: new DatabaseRecorder(world.machine) });
+  const [region] = world.machine.regions;
+  world.machine.builder.settings = settings;
+  const [first, second] = [await world.deploy(), await world.deploy()];
+  world.machine.builder.release = "migrate";
+  const begin = async (...sets: readonly Set<string>[]): Promise<string> => {
+    const id = await world.begin();
+    for (const set of sets) set.add(id);
+    await world.advance("1s");
+    return id;
+  };
+  const unblock = async (set: Set<string>): Promise<void> => {
+    set.clear();
+    region.changed();
+    await world.advance("1s");
+  };
+  const released = (): readonly string[] => region.releases.map((line) => line.replace(": migrate", ""));
+  return { region, first, second, begin, unblock, released, environment: (await world.production()).id };
+}
+
+/** A deployment that was built but held, so that its promotion runs the release command. */
+async function heldDeployment(world: World, live: string): Promise<string> {
+  const id = await world.begin({ tree: undefined });
+  await world.environments.promote(live, ADA);
+  await world.deployments.sourceArrived(id, { digest: "sha256:held", files: 1, bytes: 1 });
+  await world.advance("1s");
+  assert.equal(await world.statusOf(id), "stopped");
+  return id;
+}
+
+describe("a release command", () => {
+  it("does not run after that of a newer deployment that goes live", async () => {
+    await using world = await World.open();
+    const { region, begin, unblock, released } = await withRelease(world);
+    const running = await begin(region.hangingReleases);
+    const older = await begin();
+    const newer = await begin(region.slow);
+    await unblock(region.hangingReleases);
+    assert.equal((await world.views.deployment(older))?.waitsFor?.for, "result");
+    await unblock(region.slow);
+    assert.deepEqual(released(), [running, newer]);
+    assert.deepEqual([(await world.production()).live, await world.statusOf(older)], [newer, "superseded"]);
+  });
+
+  for (const keepsFiles of [false, true]) {
+    it(`runs once across a yield and a crash, with keepsFiles ${keepsFiles}`, async () => {
+      await using world = await World.open();
+      const { region, first, begin, unblock, released } = await withRelease(world, { keepsFiles });
+      const deployment = await begin(region.slow);
+      region.slow.add(first);
+      world.environments.promote(first, ADA).catch(() => undefined);
+      await world.advance("1s");
+      assert.ok(!region.running.includes(deployment));
+      await world.restart();
+      await world.deployments.cancel(first, "ada");
+      await unblock(region.slow);
+      assert.deepEqual([(await world.production()).live, released()], [deployment, [deployment]]);
+    });
+  }
+
+  it("is mentioned when its deployment is superseded after yielding", async () => {
+    await using world = await World.open();
+    const { region, begin } = await withRelease(world);
+    const overtaken = await begin(region.slow);
+    await begin();
+    const { status, failure } = (await world.views.deployment(overtaken)) ?? {};
+    assert.equal(status, "superseded");
+    assert.match(failure?.message ?? "", /Its release command had run/);
+  });
+
+  it("does not delay the cancellation of a rollback that waits for it", async () => {
+    await using world = await World.open();
+    const { region, first, begin, environment } = await withRelease(world, { keepsFiles: true });
+    const hanging = await begin(region.hangingReleases);
+    let code: unknown;
+    world.environments.rollBack(environment, ADA).catch((error: { code: string }) => (code = error.code));
+    await world.advance("1s");
+    await world.deployments.cancel(first, "ada");
+    await world.advance("1s");
+    assert.deepEqual([code, [...region.releasing]], ["cancelled_by_user", [hanging]]);
+  });
+});
+
+describe("the release command of a promotion that has been superseded", () => {
+  async function superseded(world: World) {
+    const { region, first, second } = await withRelease(world, { releaseGraceMs: 60_000 });
+    const [held, other] = [await heldDeployment(world, second), await heldDeployment(world, second)];
+    region.hangingReleases.add(held);
+    world.environments.promote(held, ADA).catch(() => undefined);
+    await world.advance("1s");
+    await world.environments.promote(first, ADA);
+    assert.deepEqual([...region.releasing], [held]);
+    return { region, held, other };
+  }
+
+  it("keeps its Job in a cluster", async (t) => {
+    await using world = await World.open();
+    const { region, held } = await superseded(world);
+    Object.assign(region, { takes: "images" });
+    const apply = t.mock.method(region, "apply");
+    await world.machine.desired.apply();
+    const desired: DesiredInstances | undefined = apply.mock.calls.at(-1)?.arguments[0];
+    assert.deepEqual(desired?.releasing, [held]);
+  });
+
+  it("can be cancelled", async () => {
+    await using world = await World.open();
+    const { region, held } = await superseded(world);
+    await world.deployments.cancel(held, "ada");
+    await world.advance("1s");
+    assert.deepEqual([[...region.releasing], await world.statusOf(held)], [[], "stopped"]);
+  });
+
+  it("is stopped for a later promotion after its grace period", async () => {
+    await using world = await World.open();
+    const { other } = await superseded(world);
+    world.environments.promote(other, ADA).catch(() => undefined);
+    await world.advance("1s");
+    await world.advance("61s");
+    assert.equal((await world.production()).live, other);
+  });
+});
