@@ -77,7 +77,13 @@ function portAddress({ url, data, controlPort = "" }: ConnectionOptions): string
   return port === 0 ? undefined : `http://127.0.0.1:${port}`;
 }
 
-/** Whether a request failed because there is nobody to answer it: nothing has been done then. */
+/** Whether the connection broke before the response arrived. Slipway may have accepted the request. */
+export function isConnectionLost(error: unknown): boolean {
+  const { code } = ((error instanceof TypeError && error.cause) || {}) as { readonly code?: unknown };
+  return code === "UND_ERR_SOCKET" || code === "ECONNRESET";
+}
+
+/** Whether a request failed because no Slipway responded. Unless `isConnectionLost`, it has had no effect. */
 export function isNotRunning(error: unknown): boolean {
   if (error instanceof NotRunningError) return true;
   if (error instanceof SlipwayError) return error.status === STATUS_SOMEBODY_ELSE;

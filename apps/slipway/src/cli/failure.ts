@@ -6,7 +6,7 @@ import { dataDirectoryOf, UsageError } from "../platform/config.ts";
 import { shownMessage } from "../text/report.ts";
 import { SlipwayError } from "../web/api/client.ts";
 import type { CommandContext } from "./command-context.ts";
-import { isNotRunning, namedAddress, NotRunningError } from "./connection.ts";
+import { isConnectionLost, isNotRunning, namedAddress, NotRunningError } from "./connection.ts";
 import { ExitCode } from "./exit-code.ts";
 
 /** Prints why a command could not be carried out, and what helps. */
@@ -24,7 +24,11 @@ export async function explainFailure(error: unknown, context: CommandContext): P
   }
   if (isNotRunning(error)) {
     const where = namedAddress(options, caller.environment);
-    const message = error instanceof NotRunningError ? error.message : `Slipway does not run${at(where)}.`;
+    const absent = isConnectionLost(error)
+      ? `The connection to Slipway${at(where)} was lost. A deployment, rollback or promotion that it had accepted continues, also after a restart. ` +
+        `Before you repeat the command, check with: ${context.command("status")}`
+      : `Slipway does not run${at(where)}.`;
+    const message = error instanceof NotRunningError ? error.message : absent;
     const { program, flags } = context.words;
     const start = flags === "" ? program.replace(/ --$/, "") : `${program}${flags}`;
     say(

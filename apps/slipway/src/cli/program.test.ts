@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { describe, it } from "node:test";
 
 import { freePort, until } from "@holdfast/testkit";
@@ -48,6 +51,16 @@ describe("the command line", () => {
     assert.match(errors, new RegExp(`does not run at ${url}`));
     const { errors: forPrograms } = await rig.run("list", "--url", url, "--json");
     assert.equal(JSON.parse(forPrograms).code, "not_running");
+  });
+
+  it("says that a request may be in flight when the connection is lost", async () => {
+    await using rig = await CommandRig.open();
+    await using server = createServer((request) => request.socket.destroy()).listen(0, "127.0.0.1");
+    await once(server, "listening");
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const { code, errors } = await rig.run("rollback", "--url", url);
+    assert.equal(code, 4);
+    assert.match(errors, /was lost.*had accepted continues.*slipway status --url/);
   });
 
   it("says that a token is missing", async () => {
