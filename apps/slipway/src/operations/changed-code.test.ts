@@ -37,3 +37,23 @@ it("a deployment under way begins again when Slipway's code has changed, and is 
   assert.equal(await world.statusOf(id), "ready");
   assert.equal((await world.production()).live, id);
 });
+
+it("the live version stays stopped while a restarted deployment returns to its replacement", async () => {
+  await using world = await World.open();
+  const [region] = world.machine.regions;
+  const { database, builder } = world.machine;
+  builder.settings = { keepsFiles: true };
+  const live = await world.deploy();
+  // The rows of a replacement whose workflow is at its first step again.
+  const next = await world.begin({ tree: undefined });
+  await database.change(async (change) => {
+    await change.updateTable("environment").set({ replacingId: next }).execute();
+    await change.updateTable("deployment").set({ status: "stopped" }).where("id", "=", live).execute();
+  });
+  await world.machine.desired.apply();
+  await world.look();
+  await world.advance("1s");
+  await world.deployments.sourceArrived(next, { digest: "sha256:next", files: 1, bytes: 1 });
+  await world.advance("1s");
+  assert.deepEqual(region.history, [[live], [], [next]]);
+});

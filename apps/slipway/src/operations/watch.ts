@@ -94,7 +94,9 @@ export class Watch {
           .on("deployment.liveAt", "is not", null)
           .on("deployment.status", "in", ["deploying", "verifying"]),
       )
+      .leftJoin("deployment as next", "next.id", "environment.replacingId")
       .select(["environment.id", "environment.routeVersion", "deployment.statusVersion"])
+      .select(["next.status as nextStatus", "next.liveAt as nextLiveAt"])
       .where((where) =>
         where.or([
           where("replacingId", "is not", null),
@@ -103,7 +105,9 @@ export class Watch {
         ]),
       )
       .execute();
-    for (const { id, routeVersion, statusVersion } of rows) {
+    for (const { id, routeVersion, statusVersion, nextStatus, nextLiveAt } of rows) {
+      // A workflow that restarts after an upgrade continues its replacement. The live version must not start on half-migrated files meanwhile.
+      if (nextStatus !== null && nextLiveAt === null && UNDER_WAY.includes(nextStatus)) continue;
       const idempotencyKey = `settle:${id}:${routeVersion}:${statusVersion ?? 0}`;
       await engine.send(services.environment.settle, id, undefined, { idempotencyKey });
     }
