@@ -46,7 +46,7 @@ export function findRequest(reader: Reader, id: string): Promise<RequestRow | un
   return reader.selectFrom("request").selectAll().where("id", "=", id).executeTakeFirst();
 }
 
-/** The promotions, rollbacks and restarts in flight that would start the deployment, or are running its release command. */
+/** The promotions, rollbacks and restarts in flight that would start the deployment. */
 export async function requestsToStart(reader: Reader, deployment: string): Promise<readonly RequestRow[]> {
   const rows = await reader
     .selectFrom("request")
@@ -54,9 +54,12 @@ export async function requestsToStart(reader: Reader, deployment: string): Promi
     .where("deploymentId", "=", deployment)
     .where("kind", "!=", "deploy")
     .execute();
-  return rows.filter(
-    (row) => row.endedAs === null || (row.endedAs === "superseded" && row.releasingSince !== null),
-  );
+  return rows.filter(isInFlight);
+}
+
+/** A request that has been superseded stays in flight until its release command has ended. */
+export function isInFlight({ endedAs, releasingSince }: RequestRow): boolean {
+  return endedAs === null || (endedAs === "superseded" && releasingSince !== null);
 }
 
 /**

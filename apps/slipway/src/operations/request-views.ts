@@ -2,7 +2,7 @@
 
 import { standingOf } from "../database/activate.ts";
 import type { Reader } from "../database/database.ts";
-import { requestsOf, type RequestRow } from "../database/requests.ts";
+import { isInFlight, requestsOf, type RequestRow } from "../database/requests.ts";
 import { exclusiveRelease, releaseAhead } from "../workflows/release-turn.ts";
 import type { Core } from "./core.ts";
 
@@ -20,11 +20,10 @@ export async function pendingViews(reader: Reader): Promise<ReadonlyMap<string, 
     .selectFrom("request")
     .selectAll()
     .where("kind", "in", ["rollback", "promote", "wake"])
-    .where("endedAs", "is", null)
     .orderBy("afterNumber")
     .orderBy("sequence")
     .execute();
-  const groups = Map.groupBy(rows, ({ environmentId }) => environmentId);
+  const groups = Map.groupBy(rows.filter(isInFlight), ({ environmentId }) => environmentId);
   return new Map([...groups].map(([environment, own]) => [environment, own.map(viewOf)]));
 }
 

@@ -118,6 +118,7 @@ describe("the release command of a promotion that has been superseded", () => {
   it("can be cancelled", async () => {
     await using world = await World.open();
     const { region, held } = await superseded(world);
+    assert.equal((await world.production()).requests?.[0]?.deployment, held);
     await world.deployments.cancel(held, "ada");
     await world.advance("1s");
     assert.deepEqual([[...region.releasing], await world.statusOf(held)], [[], "stopped"]);
