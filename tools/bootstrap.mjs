@@ -207,8 +207,10 @@ function run(node, nodeArgs) {
   const npm = process.env.npm_command === undefined ? undefined : parentOfShell(parent);
   const watch = setInterval(() => {
     if (isTold) return;
-    if (process.ppid !== parent) tell("SIGTERM");
-    else if (npm !== undefined && (parentOfShell(parent) ?? npm) !== npm)
+    if (process.ppid !== parent) {
+      console.error("Stopping, because the process that started this program has exited.");
+      tell("SIGTERM");
+    } else if (npm !== undefined && (parentOfShell(parent) ?? npm) !== npm)
       tell(verb === "start" ? "SIGKILL" : "SIGTERM");
   }, PARENT_POLL_MS);
 
