@@ -191,6 +191,8 @@ describe("the wait for a new pod", () => {
     report(pod("new", { app: { readinessProbe: HTTP } }));
     first().reason = "it answers its health check with 503";
     assert.match(wait().reason, /with 503\. .*\/healthz.*To check \/readyz instead, set "health"/);
+    first().silentSince = 0;
+    assert.doesNotMatch(wait().reason, /"health"/);
   });
 
   it("counts minReadySeconds again if the pod was unready between two reports", (t) => {

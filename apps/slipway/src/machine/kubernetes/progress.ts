@@ -146,10 +146,11 @@ function findingsOfHealth({
   pod,
   reason,
   isAnswering,
+  silentSince,
 }: PodInstance): readonly (string | undefined)[] {
   const probe = failingProbeOf(pod);
   const path = program.spec.health === undefined ? readinessPathOf(pod) : undefined;
-  if (probe === undefined && reason !== undefined && path !== undefined)
+  if (probe === undefined && reason !== undefined && silentSince === undefined && path !== undefined)
     return [
       reason,
       "Its readinessProbe succeeds, but Slipway's own health check requests /healthz, or / if that returns 404",
