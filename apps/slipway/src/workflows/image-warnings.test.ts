@@ -15,6 +15,7 @@ async function openWithImages() {
   builder.build = async (request, signal) => ({
     ...(await build(request, signal)),
     image: request.deployment,
+    imageConfig: { urlVariables: ["AUTH_URL", "OTHER_URL"] },
     warnings: ["From the build."],
   });
   return world;
@@ -36,6 +37,17 @@ it("shows the warnings about an image in the steps of a deployment", async () =>
 
   world.machine.builder.settings = { keepsFiles: false };
   assert.equal((await notesOf(await world.deploy())).pull, "Warning: From the region.");
+});
+
+it("warns when the link to another project replaces a variable of the image", async () => {
+  await using world = await openWithImages();
+  await world.deploy({ project: "auth" });
+  await world.machine.database.change((change) =>
+    change.updateTable("environment").set({ port: 1 }).execute(),
+  );
+  const { steps } = await world.views.deployment(await world.deploy());
+  const { note } = steps.find(({ name }) => name === "pull");
+  assert.deepEqual(note.match(/image's \w+_URL/g), ["image's AUTH_URL"]);
 });
 
 it("keeps the images of the live version and the two before it", async () => {

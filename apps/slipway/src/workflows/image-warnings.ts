@@ -1,5 +1,8 @@
 /** Warnings about how an image runs in its regions. They appear in the descriptions of steps, and never in the journal. */
 
+import type { Reader } from "../database/database.ts";
+import { linksFor } from "../database/links.ts";
+import { variablesOf } from "../database/variables-of.ts";
 import { clusterImageWarnings } from "../model/image-warnings.ts";
 import { parsePlan, termsOf, type Plan } from "../model/plan.ts";
 import { unsavedFilesText } from "../model/unsaved-files-text.ts";
@@ -32,11 +35,29 @@ export async function warningsBeforeStart(machine: Machine, deployment: string):
   const local = regions.find(({ takes }) => takes !== "images");
   return [
     ...(regions.some(({ takes }) => takes === "images") ? clusterImageWarnings(plan) : []),
+    ...(await linkWarnings(machine.database.read, row.environmentId, plan)),
     ...((await local?.imageWarnings?.(version)) ?? []),
     ...(row.liveId === null || row.liveId === deployment
       ? []
       : await unsavedFilesWarning(machine, row.liveId, plan)),
   ];
+}
+
+async function linkWarnings(
+  reader: Reader,
+  environmentId: string,
+  { imageConfig }: Plan,
+): Promise<readonly string[]> {
+  const names = new Set(imageConfig?.urlVariables);
+  if (names.size === 0) return [];
+  for (const { name } of await variablesOf(reader, environmentId)) names.delete(name);
+  return (await linksFor(reader, environmentId))
+    .filter(([name]) => names.has(name))
+    .map(
+      ([name]) =>
+        `The image's ${name} is replaced by the link to the project of that name. ` +
+        `To use another value, run: slipway env set ${name}=VALUE`,
+    );
 }
 
 /** What the release command and the first containers have shown. */

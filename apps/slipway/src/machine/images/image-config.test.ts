@@ -216,3 +216,11 @@ it("reads HEALTHCHECK with the image's SHELL and Docker's defaults", async () =>
     retries: 3,
   });
 });
+
+it("records the names of the variables that a link to another project could replace", async () => {
+  const { imageConfig } = await inspect({
+    Cmd: ["/app"],
+    Env: ["AUTH_URL=https://a", "MODE=X_URL=1", "A_URLS="],
+  });
+  assert.deepEqual(imageConfig.urlVariables, ["AUTH_URL"]);
+});

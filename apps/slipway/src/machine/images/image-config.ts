@@ -63,6 +63,7 @@ export async function imageConfigOf(
   const port = exposedPort(config.ExposedPorts);
   const volumes = Object.keys(config.Volumes ?? {});
   const healthcheck = healthcheckOf(config);
+  const urlVariables = (config.Env ?? []).flatMap((entry) => /^\w+_URL(?==)/.exec(entry) ?? []);
   const imageConfig = {
     ...(port !== undefined && { port }),
     ...(user !== "" && { user }),
@@ -71,6 +72,7 @@ export async function imageConfigOf(
     ...(stopSignal !== undefined && { stopSignal }),
     ...(healthcheck && { healthcheck }),
     ...(volumes.length > 0 && { volumes }),
+    ...(urlVariables.length > 0 && { urlVariables }),
     ...((await files.hasShell()) === true && { hasShell: true }),
   };
   return { imageConfig, warnings };

@@ -45,6 +45,8 @@ export interface ImageConfig {
   readonly stopSignal?: number;
   readonly healthcheck?: ImageHealthcheck;
   readonly volumes?: readonly string[];
+  /** Names in ENV that end in _URL, which a link to another project may replace. */
+  readonly urlVariables?: readonly string[];
   /** Set if the image is known to have /bin/sh. */
   readonly hasShell?: boolean;
 }
