@@ -44,7 +44,7 @@ export async function waitsFor(
     own.wantsRelease === 1
       ? releaseAhead(requests, own.id)
       : own.isQueued === 1
-        ? exclusiveRelease(requests)
+        ? exclusiveRelease(requests, own.id)
         : undefined;
   if (ahead === undefined) return undefined;
   const isReleasing = ahead.releasingSince !== null || ahead.wantsRelease === 1;

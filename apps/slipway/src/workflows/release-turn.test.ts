@@ -70,6 +70,23 @@ describe("a release command", () => {
     });
   }
 
+  it("does not block its own deployment when that restarts after an upgrade", async () => {
+    await using world = await World.open();
+    const { region, begin, unblock } = await withRelease(world, { keepsFiles: true });
+    const deployment = await begin(region.hangingReleases);
+    const { engine } = world.engine;
+    const [id, invocation] =
+      [...engine.tables.invocations.all()].find(
+        ([, each]) => each.target.service === "deployment" && each.target.key === deployment,
+      ) ?? assert.fail("no workflow");
+    await engine.propose({ kind: "kill", id });
+    const newId = engine.invocationIdFor({ ...invocation.target, idempotencyKey: undefined, isRun: false });
+    await engine.propose({ kind: "restart", id, newId, fromCommand: 0, deployment: undefined });
+    await world.advance("1s");
+    await unblock(region.hangingReleases);
+    assert.equal((await world.production()).live, deployment);
+  });
+
   it("is mentioned when its deployment is superseded after yielding", async () => {
     await using world = await World.open();
     const { region, begin } = await withRelease(world);

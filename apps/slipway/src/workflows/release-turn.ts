@@ -93,9 +93,12 @@ export function releaseAhead(requests: readonly RequestRow[], id: string): Reque
   );
 }
 
-/** The request whose release command is running in the environment's exclusive handler. */
-export function exclusiveRelease(requests: readonly RequestRow[]): RequestRow | undefined {
-  return requests.find((row) => row.releasingSince !== null && row.isQueued === 1);
+/**
+ * Another request whose release command is running in the environment's exclusive handler. The request `id` can hold the turn itself if
+ * its workflow was restarted during the command.
+ */
+export function exclusiveRelease(requests: readonly RequestRow[], id: string): RequestRow | undefined {
+  return requests.find((row) => row.id !== id && row.releasingSince !== null && row.isQueued === 1);
 }
 
 async function runStoppably(

@@ -136,7 +136,7 @@ async function prepareSwitch(ctx: Context, machine: Machine, claim: Claim, what:
       // A call that is waiting for the exclusive handler would not notice a cancellation until the release command there has ended.
       await whileFirst(machine, claim, signal, (inner) =>
         until(machine, inner, async () => ({
-          isMet: exclusiveRelease(await requestsOf(database.read, claim.environment)) === undefined,
+          isMet: exclusiveRelease(await requestsOf(database.read, claim.environment), id) === undefined,
         })),
       );
     });
