@@ -70,3 +70,27 @@ export async function advance(
   const isOver = status === "cancelled" || status === "superseded" || status === "failed";
   if (isOver) throw new TerminalError(`${deployment} is ${status}.`, { code: "ended", status: 409 });
 }
+
+/** Supersedes a deployment whose build slot `later` needs. Returns false if `later` has ended in the queue, or the build has finished. */
+export async function supersedeBuild(
+  change: Change,
+  earlier: string,
+  later: string,
+  at: number,
+): Promise<boolean> {
+  const rows = await change
+    .selectFrom("deployment")
+    .select("id")
+    .where("id", "in", [earlier, later])
+    .where("status", "in", ["queued", "building"])
+    .where("plan", "is", null)
+    .execute();
+  if (rows.length < 2) return false;
+  return transition(change, {
+    deployment: earlier,
+    from: ["queued", "building"],
+    to: "superseded",
+    at,
+    supersededBy: later,
+  });
+}

@@ -15,7 +15,7 @@ import { parseScope } from "../model/scope.ts";
 import { adoptImage } from "./adopt-image.ts";
 import { fetchArtifact, unpack, UNPACK_RETRY } from "./bring-up.ts";
 import { check, needsCheck } from "./check-version.ts";
-import { advance, notePlan } from "./deployment-rows.ts";
+import { advance, notePlan, supersedeBuild } from "./deployment-rows.ts";
 import { readVariables } from "./desired-state.ts";
 import { failureOf, giveUp } from "./give-up.ts";
 import { warningsBeforeStart } from "./image-warnings.ts";
@@ -170,7 +170,12 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
         .innerJoin("project", "project.id", "environment.projectId")
         .select(["deployment.sourceDigest", "deployment.source", "deployment.variables"])
         .select(["deployment.trigger", "environment.id as environment", "environment.name"])
-        .select(["environment.projectId", "project.name as projectName", "deployment.scope"])
+        .select([
+          "environment.projectId",
+          "project.name as projectName",
+          "deployment.scope",
+          "deployment.number",
+        ])
         .where("deployment.id", "=", deployment)
         .executeTakeFirstOrThrow();
       const { folder } = JSON.parse(row.source) as DeploymentSource;
@@ -197,6 +202,12 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
           priority: row.name === PRODUCTION ? "production" : "preview",
           onBegin: () =>
             database.change((change) => advance(change, deployment, "queued", "building", clock.now())),
+          succession: {
+            environment: row.environment,
+            number: row.number,
+            supersede: (earlier) =>
+              database.change((change) => supersedeBuild(change, earlier, deployment, clock.now())),
+          },
           ...(folder === undefined ? {} : { folder }),
         },
         signal,

@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { describe, it } from "node:test";
 
 import { acceptRequest } from "../database/requests.ts";
+import { BuildQueue } from "../machine/build/build-queue.ts";
+import type { BuildRequest } from "../model/interfaces/builder.ts";
 import { World } from "../testing/world.ts";
 import { waitForRequest } from "../text/waiting.ts";
 
@@ -229,6 +232,31 @@ describe("requests", () => {
     await world.advance("1s");
     await assertServes(world, await world.deploy());
     assert.equal((await restart).outcome, "superseded");
+  });
+});
+
+describe("hanging builds", () => {
+  it("do not block a later deployment of their environment", async (t) => {
+    await using world = await World.open();
+    const { builder } = world.machine;
+    const queue = new BuildQueue({ atOnce: 2, atMost: 10, turnMs: 0, hasRoom: () => true });
+    const build = builder.build.bind(builder);
+    t.mock.method(builder, "build", (request: BuildRequest, cancelled: AbortSignal) =>
+      queue.run(request, cancelled, async (signal) => {
+        const built = await build(request);
+        if (builder.builds.length <= 2) await once(signal, "abort");
+        signal.throwIfAborted();
+        return built;
+      }),
+    );
+    const [oldest, second, fix] = [await world.deploy(), await world.deploy(), await world.deploy()];
+    await assertServes(world, fix);
+    assert.deepEqual(
+      [await world.statusOf(oldest), await world.statusOf(second)],
+      ["building", "superseded"],
+    );
+    const ended = builder.builds[2]?.succession;
+    assert.equal(await ended?.supersede(oldest), false, "only a waiting deployment takes over a slot");
   });
 });
 

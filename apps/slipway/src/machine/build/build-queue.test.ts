@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { describe, it } from "node:test";
 
 import { BuildQueue } from "./build-queue.ts";
@@ -86,6 +87,40 @@ describe("the queue of builds", () => {
     await Promise.all([first, last]);
     assert.deepEqual(begun, ["a", "c"]);
     await assert.rejects(add("d", "production", abort.signal), /cancelled/);
+  });
+
+  it("gives the slot of an environment's newest long build to a later deployment", async (t) => {
+    t.mock.timers.enable({ apis: ["setTimeout"] });
+    const { queue, machine } = rig(2);
+    const events: string[] = [];
+    const add = (environment: string, number: number, isWanted = true): void => {
+      const deployment = `${environment}${number}`;
+      const succession = { environment, number, supersede: () => Promise.resolve(isWanted) };
+      const hang = async (signal: AbortSignal): Promise<void> => {
+        events.push(`${deployment} begins`);
+        await once(signal, "abort");
+        throw new Error("killed");
+      };
+      queue
+        .run({ deployment, project: "shop", priority: "preview", succession }, never, hang)
+        .catch((error: { code: string }) => events.push(`${deployment} ${error.code}`));
+    };
+    const eventsAfter = async (ms: number): Promise<readonly string[]> => {
+      machine.now += ms;
+      t.mock.timers.tick(1_000);
+      await new Promise(setImmediate);
+      return events.splice(0).toSorted();
+    };
+    for (const number of [2, 3, 1]) add("a", number);
+    add("b", 9);
+    add("a", 4, false);
+    assert.deepEqual(await eventsAfter(100), ["a2 begins", "a3 begins"]);
+    assert.deepEqual(await eventsAfter(100), [], "not for an older, unrelated or ended deployment");
+    add("a", 5);
+    assert.deepEqual(await eventsAfter(0), ["a3 superseded_by_newer", "a5 begins"]);
+    add("a", 6);
+    assert.deepEqual(await eventsAfter(99), [], "not during the turn of a build");
+    assert.deepEqual(await eventsAfter(1), ["a5 superseded_by_newer", "a6 begins"]);
   });
 
   it("gives the turn to the next one when a build fails", async () => {

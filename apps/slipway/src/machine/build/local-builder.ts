@@ -80,12 +80,12 @@ export class LocalBuilder implements Builder {
   async build(request: BuildRequest, signal: AbortSignal): Promise<Built> {
     const known = await this.#findEarlier(request);
     if (known !== undefined) return known;
-    return this.#queue.run(request, signal, async () => {
+    return this.#queue.run(request, signal, async (whileWanted) => {
       // The same may have been built while this waited.
       const built = await this.#findEarlier(request);
       if (built !== undefined) return built;
       await request.onBegin?.();
-      return this.#options.caches.use(request, () => this.#buildNow(request, signal));
+      return this.#options.caches.use(request, () => this.#buildNow(request, whileWanted));
     });
   }
 

@@ -30,6 +30,16 @@ export interface BuildRequest {
   readonly priority?: "production" | "preview";
   /** Called when the build's turn has come, before it begins. When it throws, the build does not begin. */
   readonly onBegin?: () => void | Promise<void>;
+  /** Lets the build take over the slot of an earlier build of its environment. */
+  readonly succession?: Succession;
+}
+
+export interface Succession {
+  readonly environment: string;
+  /** The deployment's number in the environment. */
+  readonly number: number;
+  /** Called before the build of `earlier` is stopped. Returns false if that build has to continue. */
+  readonly supersede: (earlier: string) => Promise<boolean>;
 }
 
 /** What an image declares about how it runs. Plans of earlier versions of Slipway have only `port` and `user`. */
