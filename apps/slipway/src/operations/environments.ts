@@ -4,7 +4,7 @@ import { stopUnvisited, type Activation } from "../database/activate.ts";
 import { nameOfEnvironment, recordDeed } from "../database/audit.ts";
 import type { Reader } from "../database/database.ts";
 import { appendEvent } from "../database/event-log.ts";
-import { acceptRequest, overruleEarlier, type NewRequest } from "../database/requests.ts";
+import { acceptRequest, overruleEarlier, pendingRequests, type NewRequest } from "../database/requests.ts";
 import { obstacle, type DeploymentAction } from "../model/gate.ts";
 import { PRODUCTION } from "../model/production.ts";
 import { RefusedError, type Core } from "./core.ts";
@@ -206,7 +206,10 @@ export class Environments {
         .executeTakeFirstOrThrow();
       if (seen !== undefined && row.liveId !== seen) return undefined;
       const isLive = row.liveId === deployment;
-      if (kind === "wake" && isLive && row.status === "ready" && row.isStopped === 0) return undefined;
+      if (kind === "wake" && isLive && row.status === "ready" && row.isStopped === 0) {
+        const pending = await pendingRequests(change, environmentId);
+        if (!pending.some((request) => request.kind === "stop")) return undefined;
+      }
       if (isLive && (kind === "rollback" || (kind === "promote" && row.heldUpTo === null))) {
         // There is nothing to switch, but earlier requests must not switch away afterwards. Stops and restarts continue.
         const position = { afterNumber: row.latestNumber, sequence: Infinity };

@@ -268,6 +268,18 @@ describe("requests and restarts", () => {
     assert.equal((await restart).outcome, "superseded");
   });
 
+  it("let a restart override an earlier stop that has not begun", async () => {
+    await using world = await World.open();
+    const live = await world.deploy();
+    const { id: environmentId } = await world.production();
+    const stop = { ...ADA, id: "delayed", environmentId, kind: "stop", deploymentId: null } as const;
+    await world.machine.database.change((change) => acceptRequest(change, stop, 0));
+    await world.environments.wake(environmentId, ADA);
+    await world.look();
+    await world.advance("20s");
+    await assertServes(world, live);
+  });
+
   it("continue a restart when the live version is promoted", async () => {
     await using world = await World.open();
     const { region, live, restart } = await stuckRestart(world);
