@@ -4,7 +4,7 @@
  */
 
 import { lstat, realpath } from "node:fs/promises";
-import { join, posix } from "node:path";
+import { basename, dirname, join, posix } from "node:path";
 import { unescape } from "node:querystring";
 
 import { entriesOf } from "../region/created-files.ts";
@@ -34,7 +34,10 @@ export class VolumeLayout {
     const paths = [...this.#declared];
     for (const path of (await this.#stored()).toReversed()) {
       const parent = parentAmong(paths, path);
-      if (paths.includes(path) || parent === undefined || !(await hasFile(this.folderOf(path)))) continue;
+      if (paths.includes(path) || parent === undefined) continue;
+      const folder = this.folderOf(path);
+      // After a crash, all its files may still be waiting to move in.
+      if (!(await hasFile(folder)) && !(await hasFile(placesOf(folder).incoming))) continue;
       if ((await this.#filesAt(parent, path)) === undefined) paths.push(path);
     }
     return paths.toSorted(childrenFirst);
@@ -85,6 +88,12 @@ export class VolumeLayout {
     const folder = join(root, posix.relative(parent, path));
     return (await isRealFolder(folder)) && (await hasFile(folder)) ? folder : undefined;
   }
+}
+
+/** The paths that belong to the folder of a volume. `volume-mounts.ts` describes them. */
+export function placesOf(folder: string): Readonly<Record<"incoming" | "userFile" | "seedFile", string>> {
+  const place = (kind: string): string => join(dirname(dirname(folder)), kind, basename(folder));
+  return { incoming: place("incoming"), userFile: place("volume-users"), seedFile: place("volume-seeds") };
 }
 
 /** Whether the absolute path is a folder and has no link in it. */

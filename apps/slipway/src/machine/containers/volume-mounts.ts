@@ -23,7 +23,7 @@ import { entriesOf } from "../region/created-files.ts";
 import { hasFile } from "../region/files-within.ts";
 import { readIfThere } from "../region/version-folder.ts";
 import type { ImageContents } from "./image-contents.ts";
-import { DATA_DIR, isRealFolder, isWithin, VolumeLayout } from "./volume-layout.ts";
+import { DATA_DIR, isRealFolder, isWithin, placesOf, VolumeLayout } from "./volume-layout.ts";
 
 const PRIVATE = { recursive: true, mode: 0o700 };
 const DELETE = { recursive: true, force: true };
@@ -92,11 +92,6 @@ export async function hiddenImageFilesWarnings(
     );
   }
   return warnings;
-}
-
-function placesOf(folder: string): Readonly<Record<"incoming" | "userFile" | "seedFile", string>> {
-  const place = (kind: string): string => join(dirname(dirname(folder)), kind, basename(folder));
-  return { incoming: place("incoming"), userFile: place("volume-users"), seedFile: place("volume-seeds") };
 }
 
 async function copyFromImage(

@@ -63,6 +63,12 @@ describe("volumes", { skip: process.platform === "win32" }, () => {
       assert.equal(readFileSync(join((await mount(declared))["/shop/data"], "orders"), "utf8"), "7");
   });
 
+  it("keep their files for the live version after a crash during the move to a child volume", async () => {
+    const { files, mount } = open({ "volumes/%2Fshop/notes": "", "incoming/%2Fshop%2Fdata/orders": "7" });
+    mkdirSync(join(files, "volumes/%2Fshop%2Fdata"));
+    assert.equal(readFileSync(join((await mount(["/shop"]))["/shop/data"], "orders"), "utf8"), "7");
+  });
+
   it("are not hidden by the image's files in a new parent volume", async () => {
     const { mount, warnings } = open({ "volumes/%2Fshop%2Fdata/orders": "7" });
     await mount(["/shop"], async (_, target) => write(target, { "data/orders": "0", notes: "" }));
