@@ -4,6 +4,7 @@ import type { ImageConfig } from "./interfaces/builder.ts";
 /** A word that a shell would take as it stands, but for its quotes. */
 const WORD = /(?:[\w@%+=:,./-]|'[^']*'|"[^"$`\\]*"|\\[^\n])+/gu;
 const QUOTED = /'([^']*)'|"([^"]*)"|\\(.)/gu;
+const VARIABLE = /\$(?:\w+|\{\w+(?::?-[\w.]*)?\})/gu;
 
 /** The program and arguments for a command line in an image. Only a line that needs a shell gets one, since many images have none. */
 export function commandWords(commandLine: string): readonly string[] {
@@ -22,6 +23,9 @@ export function commandWords(commandLine: string): readonly string[] {
 /** The words that replace ENTRYPOINT and CMD, in containers and in pods. Empty for the image's own command. */
 export function containerCommand(commandLine: string, { wrapper = [] }: ImageConfig = {}): readonly string[] {
   const words = commandWords(commandLine);
-  // A command that names the wrapper itself must not run it twice.
-  return words.length === 0 || startsWithEntrypoint(words, wrapper) ? words : [...wrapper, ...words];
+  // A command that names the wrapper itself must not run it twice, even if its variables need a shell.
+  const namesWrapper = [words, commandWords(commandLine.replaceAll(VARIABLE, "0"))].some((each) =>
+    startsWithEntrypoint(each, wrapper),
+  );
+  return words.length === 0 || namesWrapper ? words : [...wrapper, ...words];
 }

@@ -68,6 +68,12 @@ describe("ENTRYPOINT", () => {
     assert.deepEqual(await releaseOf(["start"], "start migrate", WRAPPER), ["start migrate", false]);
   });
 
+  it("runs once if a command names it and has variables", async () => {
+    for (const line of ["start serve --port $PORT", 'exec start serve -b ":${PORT:-80}"'])
+      assert.deepEqual(await releaseOf(["start"], line, WRAPPER), [`/bin/sh -c ${line}`, false]);
+    assert.deepEqual(await releaseOf(["start"], "up $A", WRAPPER), ["start /bin/sh -c up $A", false]);
+  });
+
   it("also precedes a command that only has the same shell or file name", async () => {
     const inline = ["/bin/sh", "-c", '. /env && exec "$@"', "--"];
     assert.deepEqual(await releaseOf(inline, "a && b"), [`${inline.join(" ")} /bin/sh -c a && b`, false]);
