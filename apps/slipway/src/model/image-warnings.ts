@@ -4,7 +4,7 @@ import type { Plan } from "./plan.ts";
 /** The fields of an image that have another effect in a cluster than under Docker. */
 export function clusterImageWarnings({ imageConfig = {}, settings }: Plan): readonly string[] {
   const { user = "", account, healthcheck, volumes } = imageConfig;
-  const [name = ""] = user.split(":");
+  const [name = "", group = ""] = user.split(":");
   // Only a plan of an earlier release has a user name without an account.
   const known = account ?? (hasAccountName(name) ? undefined : resolveUser(name, { passwd: "", group: "" }));
   const warnings = [
@@ -12,6 +12,10 @@ export function clusterImageWarnings({ imageConfig = {}, settings }: Plan): read
       `Slipway has not verified that the image's USER "${name}" is not root. Redeploy this version to verify it.`,
     ]),
   ];
+  if (account === undefined && group !== "")
+    warnings.push(
+      `The group "${group}" of the image's USER may not apply in a cluster. Set securityContext.runAsGroup in the patch.`,
+    );
   if (healthcheck !== undefined && settings.health === undefined)
     warnings.push(
       'Kubernetes does not run the image\'s HEALTHCHECK. Set "health" in slipway.json, or add a probe.',

@@ -173,7 +173,8 @@ describe("an image in a cluster", () => {
     assert.match(clusterImageWarnings(named).join(), /could not read.*runs as user 65532/);
     const numeric = await inspect({ User: "1000:www-data", Cmd: ["serve"] }, { layers });
     const { runAsUser, runAsNonRoot } = podOf(numeric).securityContext;
-    assert.deepEqual([runAsUser, runAsNonRoot, clusterImageWarnings(numeric)], [undefined, true, []]);
+    assert.deepEqual([runAsUser, runAsNonRoot], [undefined, true]);
+    assert.match(clusterImageWarnings(numeric).join(), /^The group "www-data" of the image's USER may not/);
   });
 
   it("gets a warning for HEALTHCHECK and VOLUME", async () => {
