@@ -63,7 +63,7 @@ export function resolveStages(
   for (const stage of used) {
     if (stage.parent !== undefined) used.add(stage.parent);
     const values = new Map(globals);
-    for (const instruction of stage.instructions) {
+    for (const instruction of [...inheritedArgs(stage), ...stage.instructions]) {
       declareArgs(instruction, values, given);
       for (const from of originsOf(instruction).map((origin) => expand(origin, values))) {
         const other = named.get(from.toLowerCase()) ?? all[/^\d+$/.test(from) ? +from : -1];
@@ -72,6 +72,17 @@ export function resolveStages(
     }
   }
   return { preamble, globals, all, used };
+}
+
+/** The ARG instructions of the stages that a stage is based on, in the order in which they run. */
+export function inheritedArgs({ parent }: Stage): readonly Instruction[] {
+  const ancestors: Stage[] = [];
+  for (let stage = parent; stage !== undefined; stage = stage.parent) ancestors.push(stage);
+  return ancestors
+    .toReversed()
+    .flatMap(({ instructions }) =>
+      instructions.filter(({ keyword, isTrigger }) => keyword === "ARG" && !isTrigger),
+    );
 }
 
 /** Applies an ARG instruction to `values`. `given` overrides the defaults. */

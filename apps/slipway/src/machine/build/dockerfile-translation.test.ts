@@ -48,6 +48,14 @@ it("translates a stage that is selected by an ARG of a later stage", () => {
   assert.deepEqual([...args.keys(), ...bases], ["TWO", "a", "b"]);
 });
 
+it("resolves --from with an inherited ARG, and repeats the ARG for buildah 1.28", () => {
+  const text = "FROM a AS s\nFROM b AS parent\nARG S=s\nFROM parent\nCOPY --from=$S / /";
+  const last = (minor: number) => translate(text, minor).instructions.slice(-2).map(printInstruction);
+  assert.deepEqual(last(28), ["ARG S=s", "COPY --from=s / /"]);
+  assert.deepEqual(last(43), ["FROM parent", "COPY --from=s / /"]);
+  assert.deepEqual([...translate(text).images], ["a", "b"]);
+});
+
 it("accepts a space before the delimiter of a heredoc", () => {
   const { instructions } = translate(`FROM a\nRUN echo "<< END" && cat <<  'END' > /f\ntext\nEND`);
   assert.deepEqual(instructions.slice(1).map(printInstruction), [

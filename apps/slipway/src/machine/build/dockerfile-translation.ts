@@ -10,6 +10,7 @@ import { FEATURES, type BuildahVersion, type Feature } from "./buildah-version.t
 import {
   argsOf,
   declareArgs,
+  inheritedArgs,
   originsOf,
   resolveStages,
   sourcesOf,
@@ -71,6 +72,8 @@ const KEEPS_VOLUME_WRITES_SINCE = 37;
 const RELEASES_ALL_LOCKS_SINCE = 29;
 /** Older versions substitute variables in the heredoc of a RUN before the shell reads it. */
 const KEEPS_HEREDOCS_SINCE = 36;
+/** In older versions, a stage does not inherit the ARGs of the stage that it is based on. */
+const INHERITS_ARGS_SINCE = 41;
 const FEATURE_OF_FLAG: ReadonlyMap<string, Feature> = new Map([
   ["network", "RUN --network=none"],
   ["checksum", "ADD --checksum"],
@@ -161,7 +164,10 @@ class Translator {
     this.#workdirs.set(stage, stage.base === "scratch" ? "/" : this.#workdirs.get(stage.parent));
     if (stage.base === "") this.#reject("FROM names no image. Set its ARG with env set --plain.");
     if (stage.parent === undefined && stage.base !== "scratch") this.#bases.add(stage.base);
-    return [from, ...stage.instructions.map((instruction) => this.#instruction(instruction))];
+    const inherited = inheritedArgs(stage);
+    for (const instruction of inherited) declareArgs(instruction, this.#values, this.#given);
+    const repeated = this.#input.version.minor < INHERITS_ARGS_SINCE ? inherited : [];
+    return [from, ...repeated, ...stage.instructions.map((instruction) => this.#instruction(instruction))];
   }
 
   #instruction(instruction: Instruction): Instruction {

@@ -153,6 +153,14 @@ ARG B\nARG C=${local}\nARG D\nENV ALL=$B$C$D`;
       }
     });
 
+    it("passes an ARG to the stages that are based on its stage", async () => {
+      const own = await open();
+      const Dockerfile = `FROM scratch AS a\nCOPY shell/ /\nARG A=default B C=arg\nENV C=env
+FROM a AS b\nFROM b\nRUN echo $A $B $C > made`;
+      for (const B of ["1", "2"])
+        assert.equal(await own.made({ Dockerfile }, { variables: { B }, plain: ["B"] }), `default ${B} env`);
+    });
+
     it("keeps a cache mount between the builds of one project's production", async () => {
       const own = await open();
       const seen = [];
