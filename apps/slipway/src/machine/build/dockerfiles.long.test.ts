@@ -180,10 +180,41 @@ FROM a AS b\nFROM b\nRUN echo $A $B $C > made`;
       assert.equal(await own.made({ Dockerfile }), "1");
     });
 
-    it("builds once if a trigger copies from a stage of another Dockerfile", async () => {
+    it("uses the cache if a trigger copies from a stage of another Dockerfile", async () => {
       const own = await open();
-      await own.build({ Dockerfile: "FROM scratch\nCOPY slipway.json /\nONBUILD COPY --from=assets / /" });
-      assert.doesNotMatch(own.output.join(), /Building again/);
+      const files = { Dockerfile: "FROM scratch\nCOPY slipway.json /\nONBUILD COPY --from=assets / /" };
+      await own.build(files);
+      await own.build(files);
+      assert.match(own.output.join(), /Using cache/);
+    });
+
+    it("follows a base image in which only the configuration has changed", async () => {
+      const parts = new Map();
+      const add = (mediaType, content) => {
+        const digest = `sha256:${createHash("sha256").update(content).digest("hex")}`;
+        parts.set(digest, content);
+        return { mediaType: `application/vnd.oci.image.${mediaType}`, digest, size: content.length };
+      };
+      await using registry = createServer(({ url }, response) => {
+        response.setHeader("content-type", "application/vnd.oci.image.manifest.v1+json");
+        response.end(parts.get(url.split("/").at(-1)));
+      });
+      await once(registry.listen(0, "127.0.0.1"), "listening");
+      const own = await open();
+      const Dockerfile = `FROM 127.0.0.1:${registry.address().port}/base\nCOPY slipway.json /`;
+      const layer = add("layer.v1.tar", Buffer.alloc(1024));
+      const [os, architecture] = PLATFORM.split("/");
+      const created = "2000-01-01T00:00:00Z";
+      const rootfs = { type: "layers", diff_ids: [layer.digest] };
+      const fixed = { os, architecture, created, rootfs, history: [{ created }] };
+      for (const variable of ["V=1", "V=2", "V=2"]) {
+        assert.doesNotMatch(own.output.join(), /Using cache/);
+        const config = add("config.v1+json", JSON.stringify({ ...fixed, config: { Env: [variable] } }));
+        parts.set("latest", JSON.stringify({ schemaVersion: 2, config, layers: [layer] }));
+        const [text] = await own.partsOf(await own.build({ Dockerfile }));
+        assert.ok(JSON.parse(text).config.Env.includes(variable), variable);
+      }
+      assert.match(own.output.join(), /Using cache/);
     });
 
     it("applies Dockerfile.dockerignore instead of .dockerignore, also to bind mounts", async () => {
@@ -217,7 +248,7 @@ FROM a AS b\nFROM b\nRUN echo $A $B $C > made`;
           await own.build({ Dockerfile });
           assert.ok(own.output.includes(line), line);
         }
-        assert.doesNotMatch(own.output.join(), /Building again/);
+        assert.match(own.output.join(), /Using cache/);
         await publish("base", "", "ONBUILD RUN --mount=target=/s echo triggered $(cat /s/a)");
         for (const a of ["1", "2"]) await own.build({ Dockerfile: head, a });
         assert.ok(own.output.includes("triggered 2"));

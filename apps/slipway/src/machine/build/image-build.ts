@@ -39,11 +39,8 @@ import { unsetVariablesWarning } from "./unset-variables.ts";
 /** Only Docker's format keeps SHELL, HEALTHCHECK and ONBUILD. Tags move, so every build resolves them again. */
 const BUILD = ["build", "--layers", "--force-rm", "--format=docker", "--network=host", "--pull=always"];
 const PUSH = ["push", "--quiet", "--format=v2s2", "--disable-compression=false"];
-const INSPECT = [
-  "inspect",
-  "--type=image",
-  "--format={{range .Docker.Config.OnBuild}}ONBUILD {{println .}}{{end}}",
-];
+const PULL = ["pull", "--policy=always", "--"];
+const INSPECT = ["inspect", "--type=image", "--format={{.Config}}", "--"];
 /** buildah's default for open files and processes. */
 const RESOURCE_LIMIT_MAX = 1024 * 1024;
 const DOCKERFILE_BYTES_MAX = 1024 * 1024;
@@ -170,10 +167,6 @@ export class ImageBuilds {
   ): Promise<void> {
     const secrets = [...translation.secrets].toSorted(([a], [b]) => (a < b ? -1 : 1));
     const [file, ignoreFile, id] = [join(aside, "Dockerfile"), join(aside, "ignore"), join(aside, "id")];
-    await writeFile(
-      file,
-      await printWithKeys(translation, { root, source: request.source, args: translation.args }),
-    );
     await writeFile(ignoreFile, ""); // The context is already pruned.
     for (const [name, value] of secrets) await writeFile(join(aside, `secret-${name}`), value);
     for (const name of [...translation.images].flatMap(nameOfBase))
@@ -197,16 +190,22 @@ export class ImageBuilds {
         const commandLine = ["buildah", ...options, ...more].map(quote).join(" ");
         return runStep({ command, commandLine, directory: root, environment, log, watch, signal });
       };
-      const command = `buildah build --file ${path}`;
-      const isFresh = request.isFresh === true || hasUnkeyedTrigger(translation);
-      await run(command, ...words, ...(isFresh ? ["--no-cache"] : []), root);
-      // The triggers of base images are known only after the build has pulled the images.
-      if (!isFresh && (await inheritsUnkeyedTrigger(translation.bases, options, environment))) {
-        log.write([
-          "A base image has an ONBUILD instruction that cannot be cached. Building again without the cache.",
-        ]);
-        await run(command, ...words, "--no-cache", root);
+      const configs = new Map<string, string | undefined>();
+      for (const base of translation.bases) {
+        // If the pull fails, the build pulls again and reports the reason.
+        const isPulled = await run(`buildah pull ${base}`, ...PULL, base).then(
+          () => true,
+          () => false,
+        );
+        configs.set(base, isPulled ? await configOf(base, options, environment) : undefined);
       }
+      const context = { root, source: request.source, args: translation.args, configs };
+      await writeFile(file, await printWithKeys(translation, context));
+      const isFresh =
+        request.isFresh === true ||
+        hasUnkeyedTrigger(translation) ||
+        [...configs.values()].some(preventsCaching);
+      await run(`buildah build --file ${path}`, ...words, ...(isFresh ? ["--no-cache"] : []), root);
       const image = (await readFile(id, "utf8")).trim().replace("sha256:", "");
       await run("buildah push", ...PUSH, image, `dir:${join(aside, "layout")}`);
     });
@@ -293,19 +292,28 @@ async function resourceLimits(): Promise<readonly string[]> {
   return [option("nofile", "open files", Infinity), option("nproc", "processes", pids || Infinity)];
 }
 
-/** An image that cannot be inspected counts as having such a trigger. */
-async function inheritsUnkeyedTrigger(
-  images: ReadonlySet<string>,
+/** The JSON configuration of a pulled image. Undefined if the image cannot be inspected. */
+function configOf(
+  image: string,
   options: readonly string[],
   env: Readonly<Record<string, string>>,
-): Promise<boolean> {
-  for (const image of images) {
-    const result = await promisify(execFile)("buildah", [...options, ...INSPECT, image], { env }).catch(
-      () => undefined,
+): Promise<string | undefined> {
+  return promisify(execFile)("buildah", [...options, ...INSPECT, image], { env }).then(
+    ({ stdout }) => stdout,
+    () => undefined,
+  );
+}
+
+/** Whether a base image has an ONBUILD trigger that cannot be cached. An unknown configuration may have one. */
+function preventsCaching(text = ""): boolean {
+  try {
+    const { config } = JSON.parse(text) as { readonly config?: { readonly OnBuild?: readonly string[] } };
+    return hasUnkeyedTrigger(
+      parseDockerfile((config?.OnBuild ?? []).map((line) => `ONBUILD ${line}`).join("\n")),
     );
-    if (result === undefined || hasUnkeyedTrigger(parseDockerfile(result.stdout))) return true;
+  } catch {
+    return true;
   }
-  return false;
 }
 
 /** None for what is no name of an image. buildah says so. */

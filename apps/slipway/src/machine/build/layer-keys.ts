@@ -1,7 +1,8 @@
 /**
  * Adds to buildah's cache key what buildah leaves out of it. Depending on its version, buildah reuses the layer of a RUN although a bind
- * mount or a heredoc has changed. Every version reuses `ENV A=$B` although the value of the ARG B has changed. The names of build
- * arguments are always part of the key, so an ARG whose name has a digest of the omitted inputs precedes the instruction.
+ * mount or a heredoc has changed. Every version reuses `ENV A=$B` although the value of the ARG B has changed, and identifies a base
+ * image by its layers and history, without its configuration. The names of build arguments are always part of the key, so an ARG whose
+ * name has a digest of the omitted inputs precedes the instruction, or follows the FROM.
  */
 
 import { createHash, randomUUID, type Hash } from "node:crypto";
@@ -10,7 +11,13 @@ import { lstat, readdir, realpath } from "node:fs/promises";
 import { join } from "node:path";
 
 import { argsOf, contextPathsOf, originsOf } from "./dockerfile-stages.ts";
-import { mountsOf, printInstruction, type Dockerfile, type Instruction } from "./dockerfile-syntax.ts";
+import {
+  mountsOf,
+  printInstruction,
+  wordsOf,
+  type Dockerfile,
+  type Instruction,
+} from "./dockerfile-syntax.ts";
 
 const KEY_CHARACTERS = 32;
 
@@ -20,6 +27,8 @@ export interface KeyedContext {
   readonly source: string;
   /** Values for `--build-arg`. */
   readonly args: ReadonlyMap<string, string>;
+  /** The configuration of each base image, by its name in FROM. */
+  readonly configs: ReadonlyMap<string, string | undefined>;
 }
 
 /** The text that buildah builds. */
@@ -32,12 +41,19 @@ export async function printWithKeys(file: Dockerfile, context: KeyedContext): Pr
     const isArg = instruction.keyword === "ARG";
     const key = isArg ? keyOfArg(instruction, context.args, globals) : await keyOf(instruction, context);
     if (key !== undefined) {
-      if (isInStage) lines.push(`ARG SLIPWAY_CACHE_KEY_${key.slice(0, KEY_CHARACTERS)}=1`);
+      if (isInStage) lines.push(printKey(key));
       else for (const [name] of argsOf(instruction)) globals.set(name, key);
     }
     lines.push(printInstruction(instruction));
+    const config =
+      instruction.keyword === "FROM" ? context.configs.get(wordsOf(instruction.rest)[0] ?? "") : undefined;
+    if (config !== undefined) lines.push(printKey(createHash("sha256").update(config).digest("hex")));
   }
   return `${lines.join("\n")}\n`;
+}
+
+function printKey(key: string): string {
+  return `ARG SLIPWAY_CACHE_KEY_${key.slice(0, KEY_CHARACTERS)}=1`;
 }
 
 /** Whether an ONBUILD trigger reads such inputs. No key can precede a trigger, so its build cannot use the cache. */
