@@ -66,6 +66,8 @@ export function startsWithEntrypoint(words: readonly string[], entrypoint: reado
   const [one, other] = [pathOf(words), pathOf(entrypoint)];
   const endsWith = (path: string, end: string): boolean =>
     posix.join("/", path).endsWith(posix.join("/", end));
+  if (posix.isAbsolute(one) && posix.isAbsolute(other))
+    return posix.normalize(one) === posix.normalize(other);
   // Either path may be relative to the working directory or to PATH.
   return endsWith(one, other) || endsWith(other, one);
 }
