@@ -36,8 +36,8 @@ export const cancelMutants: readonly Mutant[] = [
     breaks:
       "A replay delivers the cancellation while the handler waits for a timer before its recorded steps.",
     file: CANCELLATIONS,
-    find: "!this.isEnding && this.#commands.replayed <",
-    replace: "false && this.#commands.replayed <",
+    find: "this.isHeld = !this.isEnding &&",
+    replace: "this.isHeld = false &&",
   },
   {
     name: "pending-cancellation-rejects-undo",
