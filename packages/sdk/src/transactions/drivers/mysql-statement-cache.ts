@@ -10,7 +10,7 @@ const MAY_SWITCH =
 /** A parameter at the start of the text can be any statement. */
 const IS_PARAMETER = /^\s*\?/;
 /** A string, or a comment or quoted name, in which a quotation mark does not begin a string. */
-const QUOTED = /(\/\*[^]*?\*\/|(?:--\s|#).*|`[^`]*`)|'(?:[^'\\]+|\\[^])*'?|"(?:[^"\\]+|\\[^])*"?/g;
+const QUOTED = /(\/\*[^]*?\*\/|(?:--(?=\s)|#).*|`[^`]*`)|'[^']*'|"[^"]*"/g;
 const ONLY_USE = /^\s*use\b[^;]*(?:;\s*)?$/i;
 
 let unnamedCount = 0;
@@ -18,6 +18,11 @@ let unnamedCount = 0;
 /** Tagged templates also have a `text`, which is for PostgreSQL. */
 function textOf(query: unknown): string {
   return String((Object(query) as { readonly sql?: unknown }).sql ?? query);
+}
+
+/** With a backslash, the end of a string depends on NO_BACKSLASH_ESCAPES, so such a text is kept whole. */
+function withoutStrings(text: string): string {
+  return text.includes("\\") ? text : text.replaceAll(QUOTED, "$1");
 }
 
 /** Tracks the current database of one transaction. */
@@ -34,7 +39,7 @@ export class StatementCacheKeys {
   /** Call before a statement is sent: a text with several statements can switch the database and then fail. */
   noteSending(query: unknown): void {
     const text = textOf(query);
-    const maySwitch = MAY_SWITCH.test(text) && MAY_SWITCH.test(text.replaceAll(QUOTED, "$1"));
+    const maySwitch = MAY_SWITCH.test(text) && MAY_SWITCH.test(withoutStrings(text));
     if (maySwitch || IS_PARAMETER.test(text)) this.#comment = undefined;
   }
 
