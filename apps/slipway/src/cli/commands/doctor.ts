@@ -106,7 +106,7 @@ async function findTool({ subject, command, without }: (typeof TOOLS)[number]): 
 
 async function findBuildah(): Promise<Finding> {
   const version = await buildahVersion(process.env).catch(() => undefined);
-  const text = version ? describeBuildah(version) : "there is no buildah: install it to build Dockerfiles";
+  const text = version ? describeBuildah(version) : "buildah was not found: install it to build Dockerfiles";
   return { subject: "Dockerfiles", isFine: version !== undefined, text };
 }
 

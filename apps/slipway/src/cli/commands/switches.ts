@@ -181,7 +181,7 @@ async function toCancel(
     ...new Set([...open.map(({ id }) => id), ...requests.flatMap(({ deployment }) => deployment ?? [])]),
   ];
   const [only] = ids;
-  if (only === undefined) throw new UsageError("No deployment is under way.");
+  if (only === undefined) throw new UsageError("No deployment is in flight.");
   if (ids.length === 1) return found(only);
   throw new UsageError(`Which one? There are: ${ids.join(", ")}.`);
 }
