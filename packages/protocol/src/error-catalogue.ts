@@ -225,6 +225,12 @@ export const errorCatalogue = {
     message: "The server failed to handle this request",
     hint: "This is a defect of the server. Please report it, with the details from the server's log.",
   },
+  "document-unreadable": {
+    status: 500,
+    source: "admin",
+    message: 'The stored {name} "{key}" cannot be read: {reason}',
+    hint: "The document is left unchanged. Restore a backup if you need its content, and report this error.",
+  },
   "disk-full": {
     status: 507,
     source: "ingress",

@@ -29,6 +29,7 @@ test("every entry keeps to the grammar", () => {
       "outcome-unknown",
       "disk-full",
       "internal-error",
+      "document-unreadable",
       "authentication-unavailable",
       "query-failed",
       "query-unavailable",

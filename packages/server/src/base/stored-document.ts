@@ -1,0 +1,152 @@
+/**
+ * Versioned JSON documents. A document is written as `{ "version": N, ...fields }`, and is upgraded and validated when it is read.
+ * A document without `version` is version 1: release 0.1.0 wrote those, some of them as bare arrays.
+ *
+ * To change a format, append an upgrade, change the shape, and keep the fixtures of the earlier versions.
+ *
+ * A caller that gets `document-unreadable` must report the error and must neither overwrite nor delete that key, because a newer
+ * server or a repair may still need its content.
+ */
+
+import { HoldfastError } from "@holdfast/protocol";
+
+/** Returns the path of the first invalid part of a value ("" for the value itself), or undefined if the value is a valid `T`. */
+export type Shape<T> = ((value: unknown) => string | undefined) & { readonly type?: T };
+
+export type DocumentFormat<T> = {
+  /** What the document holds, for error messages: "bulk job". */
+  readonly name: string;
+  /** The current version, without the field `version`. */
+  readonly shape: Shape<T>;
+  /**
+   * `upgrades[0]` converts version 1 to version 2, and so on. The current version is `upgrades.length + 1`. An upgrade gets
+   * unvalidated input: if it throws, the document is reported as damaged.
+   */
+  readonly upgrades?: ReadonlyArray<(older: never) => unknown>;
+};
+
+/** `T` is an object type that has no field `version` of its own. */
+export class StoredDocument<T extends object> {
+  readonly #format: DocumentFormat<T>;
+  readonly #version: number;
+
+  constructor(format: DocumentFormat<T>) {
+    this.#format = format;
+    this.#version = (format.upgrades?.length ?? 0) + 1;
+  }
+
+  write(value: T): string {
+    return JSON.stringify({ version: this.#version, ...value });
+  }
+
+  /** Throws `document-unreadable`. `key` only appears in that error. */
+  read(key: string, text: string): T {
+    const result = this.tryRead(key, text);
+    if (result instanceof HoldfastError) throw result;
+    return result;
+  }
+
+  /** Like `read`, but returns the error, so that one unreadable document does not hide the others. */
+  tryRead(key: string, text: string): T | HoldfastError {
+    const { name, shape, upgrades = [] } = this.#format;
+    const unreadable = (reason: string, options?: { hint: string }): HoldfastError =>
+      new HoldfastError("document-unreadable", { name, key, reason }, options);
+    let stored: unknown;
+    try {
+      stored = JSON.parse(text);
+    } catch {
+      return unreadable("it is not valid JSON");
+    }
+    const [version, content] = splitVersion(stored);
+    if (typeof version !== "number" || !Number.isSafeInteger(version) || version < 1)
+      return unreadable('the field "version" is invalid');
+    if (version > this.#version)
+      return unreadable(`it has version ${version}, and this server reads versions up to ${this.#version}`, {
+        hint: "A newer version of Holdfast wrote the document, which is left unchanged. Upgrade this server.",
+      });
+    let value = content;
+    try {
+      for (const upgrade of upgrades.slice(version - 1)) value = upgrade(value as never);
+    } catch {
+      return unreadable(`its content is not valid for version ${version}`);
+    }
+    const path = shape(value);
+    if (path === undefined) return value as T;
+    return unreadable(
+      path === "" ? "its content has the wrong type" : `the field "${path}" is missing or invalid`,
+    );
+  }
+}
+
+function splitVersion(stored: unknown): readonly [version: unknown, content: unknown] {
+  if (!isObject(stored)) return [1, stored];
+  const { version = 1, ...content } = stored;
+  return [version, content];
+}
+
+function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+function matching<T>(isValid: (value: unknown) => boolean): Shape<T> {
+  return (value) => (isValid(value) ? undefined : "");
+}
+
+function firstInvalid(
+  parts: Iterable<readonly [name: string | number, value: unknown]>,
+  shapeOf: (name: string | number) => Shape<unknown> | undefined,
+): string | undefined {
+  for (const [name, value] of parts) {
+    const path = shapeOf(name)?.(value);
+    if (path !== undefined) return path === "" ? String(name) : `${name}.${path}`;
+  }
+  return undefined;
+}
+
+/** Building blocks of shapes. The compiler rejects an `object` that omits a field of its type, so a renamed field is noticed. */
+export const shape = {
+  string: matching<string>((value) => typeof value === "string"),
+  number: matching<number>((value) => typeof value === "number"),
+  boolean: matching<boolean>((value) => typeof value === "boolean"),
+
+  oneOf: <const T>(...values: readonly T[]): Shape<T> => matching((value) => values.includes(value as T)),
+
+  optional:
+    <T>(present: Shape<T>): Shape<T | undefined> =>
+    (value) =>
+      value === undefined ? undefined : present(value),
+
+  either: <T extends readonly unknown[]>(...shapes: { [K in keyof T]: Shape<T[K]> }): Shape<T[number]> =>
+    matching((value) => shapes.some((one) => one(value) === undefined)),
+
+  array:
+    <T>(item: Shape<T>): Shape<T[]> =>
+    (value) =>
+      Array.isArray(value) ? firstInvalid(value.entries(), () => item) : "",
+
+  tuple:
+    <T extends readonly unknown[]>(...items: { [K in keyof T]: Shape<T[K]> }): Shape<T> =>
+    (value) =>
+      Array.isArray(value) && value.length === items.length
+        ? firstInvalid(value.entries(), (index) => items[Number(index)])
+        : "",
+
+  record:
+    <T>(item: Shape<T>): Shape<Record<string, T>> =>
+    (value) =>
+      isObject(value) ? firstInvalid(Object.entries(value), () => item) : "",
+
+  /** Fields that `fields` does not name are kept without validation. */
+  object:
+    <T extends object>(fields: { readonly [K in keyof Required<T>]: Shape<T[K]> }): Shape<T> =>
+    (value) =>
+      isObject(value)
+        ? firstInvalid(
+            Object.keys(fields).map((name) => [name, value[name]] as const),
+            (name) => fields[name as keyof T],
+          )
+        : "",
+
+  /** Any object. For data that is only passed on to clients, where no logic of the server depends on its fields. */
+  opaque: <T extends object>(): Shape<T> => matching(isObject),
+};
