@@ -135,6 +135,11 @@ export const FAILURES = {
     hint: 'Keep them in DATA_DIR, with a version that is no image ("dockerfile": false in slipway.json). Or go without them: "keepsFiles": false.',
     isRetryable: false,
   },
+  volume_in_use: {
+    meaning: "The image moves a VOLUME to a child folder while a command uses that volume.",
+    hint: "Wait until `slipway run` or the other release command has finished, and deploy again.",
+    isRetryable: true,
+  },
   release_failed: {
     meaning: "The release command failed, for example a migration. The version before goes on.",
     hint: "The log says why. What the command had changed by then stays changed, and has to work with the version before.",

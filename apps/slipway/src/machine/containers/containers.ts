@@ -21,8 +21,9 @@ import { ContainerHealthcheck, healthcheckWarning, PASSED_FILE } from "./contain
 import type { ContainerRun } from "./container-run.ts";
 import { ImageContents } from "./image-contents.ts";
 import { PulledImages, type PulledImage } from "./pulled-images.ts";
-import { ENGINE_FILE, findContainers, labelsOf, removeStrays } from "./strays.ts";
+import { COMMAND_LABEL, ENGINE_FILE, findContainers, labelsOf, removeStrays } from "./strays.ts";
 import { UNSAVED_FILE, unsavedFilesOf } from "./unsaved-files.ts";
+import { vacateVolume } from "./vacate-volume.ts";
 import { DATA_DIR, VolumeLayout } from "./volume-layout.ts";
 import { hiddenImageFilesWarnings, mountVolumes, type VolumeRequest } from "./volume-mounts.ts";
 
@@ -123,9 +124,10 @@ export class Containers {
   async unsavedFiles(deployment: string): Promise<readonly string[]> {
     const folder = this.#folderOf(deployment);
     // One container of each program is enough.
-    const isFirst = (home: string): boolean => dirname(home) === folder && basename(home).endsWith(".0");
-    const ids = await findContainers(this.#engine, this.#options.dataDirectory, isFirst).catch(() => []);
-    const running = await Promise.all(ids.map((id) => unsavedFilesOf(this.#engine, id)));
+    const isFirst = ({ home }: { readonly home: string }): boolean =>
+      dirname(home) === folder && basename(home).endsWith(".0");
+    const found = await findContainers(this.#engine, this.#options.dataDirectory, isFirst).catch(() => []);
+    const running = await Promise.all(found.map(({ Id }) => unsavedFilesOf(this.#engine, Id)));
     const exited = jsonIn(Buffer.from(readIfThere(join(folder, UNSAVED_FILE)) ?? "")) as string[] | undefined;
     return [...new Set([...running.flat(), ...(exited ?? [])])];
   }
@@ -171,7 +173,7 @@ export class Containers {
       ...(program === undefined ? {} : { Entrypoint: [program], Cmd: words }),
       Env: Object.entries(variables).map(([name, value]) => `${name}=${value}`),
       User: `${account.uid}:${account.gid}`,
-      Labels: labelsOf(dataDirectory, home),
+      Labels: { ...labelsOf(dataDirectory, home), ...((hasInput || needsCode) && { [COMMAND_LABEL]: "1" }) },
       OpenStdin: hasInput,
       StdinOnce: hasInput,
       // For an engine that shuts down, in seconds. Otherwise Slipway sends the signals.
@@ -187,7 +189,7 @@ export class Containers {
         Mounts:
           data === undefined
             ? []
-            : await this.#mount({ data, version: dirname(home), declared, account, contents }),
+            : await this.#mount({ data, version: dirname(home), declared, account, contents }, wish.graceMs),
         GroupAdd: account.groups.map(String),
         CapDrop: ["ALL"],
         SecurityOpt: ["no-new-privileges"],
@@ -251,25 +253,16 @@ export class Containers {
   }
 
   /** The instances of a deployment start concurrently, and share their volumes. */
-  #mount(wanted: Omit<VolumeRequest, "vacate">): Promise<readonly object[]> {
-    const request = { ...wanted, vacate: (folder: string) => this.#vacate(folder) };
+  #mount(wanted: Omit<VolumeRequest, "vacate">, graceMs: number): Promise<readonly object[]> {
+    const vacate = (folder: string) =>
+      vacateVolume(this.#engine, this.#options.dataDirectory, folder, graceMs);
+    const request = { ...wanted, vacate };
     const mounts = (this.#mounting.get(request.data) ?? Promise.resolve()).then(() => mountVolumes(request));
     const settled: Promise<unknown> = Promise.allSettled([mounts]).then(
       () => this.#mounting.get(request.data) === settled && this.#mounting.delete(request.data),
     );
     this.#mounting.set(request.data, settled);
     return mounts;
-  }
-
-  async #vacate(folder: string): Promise<void> {
-    const ids = await findContainers(this.#engine, this.#options.dataDirectory, (_, { Mounts }) =>
-      (Mounts ?? []).some(({ Source }) => Source === folder),
-    );
-    const stop = (id: string): Promise<unknown> =>
-      this.#engine.read("POST", `/containers/${id}/stop`).catch((error: unknown) => {
-        if (!isMissing(error)) throw error;
-      });
-    await Promise.all(ids.map(stop));
   }
 
   async #gateway(): Promise<string> {

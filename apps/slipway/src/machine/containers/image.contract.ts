@@ -26,6 +26,7 @@ export function imageContract(setup: Setup): void {
   commandTests(open);
   userTests(open);
   volumeTests(open);
+  volumeMoveTests(open);
   healthcheckTests(open);
   pruneTests(open);
 }
@@ -216,6 +217,23 @@ function volumeTests(open: Open): void {
     await region.runOnce(next, "/app append=/shop/data/orders exit=1", signal).catch(() => undefined);
     const address = await region.whenHealthy(live.deployment, signal);
     assert.equal(await get(address, "/?read=/shop/data/orders"), "7x");
+  });
+}
+
+function volumeMoveTests(open: Open): void {
+  it("stops the live version gracefully when VOLUME moves down, and never stops a one-off command", async (t) => {
+    const { specOf, start, region, signals } = await open(t);
+    const config = { Volumes: { "/shop": {} }, Cmd: ["/bin/sh", "-c", `${PATIENT}; :`] };
+    const live = await specOf({ hasShell: true, files: { "shop/data/orders": "7" }, config });
+    await start(live);
+    const next = await specOf({ config: { Volumes: { "/shop/data": {} } } });
+    const command = await region.startCommand(live.deployment, "echo ready; read line; exit 7");
+    await command?.output[Symbol.asyncIterator]().next();
+    await assert.rejects(region.runOnce(next, "/app exit=0", signal), { code: "volume_in_use" });
+    command?.input.end("\n");
+    assert.deepEqual([await command?.exited, signals()], [7, ""]);
+    await region.runOnce(next, "/app exit=0", signal);
+    assert.equal(signals(), "terminated done");
   });
 }
 

@@ -8,6 +8,8 @@ export const ENGINE_FILE = "container-engine";
 const LIST_MS = 30_000;
 const DATA_LABEL = "slipway.data";
 const HOME_LABEL = "slipway.instance";
+/** Marks the container of a release command or of `slipway run`. */
+export const COMMAND_LABEL = "slipway.command";
 
 export function labelsOf(dataDirectory: string, home: string): Readonly<Record<string, string>> {
   return { [DATA_LABEL]: dataDirectory, [HOME_LABEL]: home };
@@ -15,23 +17,28 @@ export function labelsOf(dataDirectory: string, home: string): Readonly<Record<s
 
 interface ListedContainer {
   readonly Id: string;
+  /** The folder of its instance. */
+  readonly home: string;
+  readonly State: string;
   readonly Labels: Readonly<Record<string, string>>;
   readonly Mounts?: readonly { readonly Source: string }[] | null;
 }
 
-/** The ids of a data directory's containers that match. `home` is the folder of a container's instance. */
+/** A data directory's containers that match. */
 export async function findContainers(
   engine: ContainerEngine,
   dataDirectory: string,
-  matches: (home: string, container: ListedContainer) => boolean,
-): Promise<readonly string[]> {
+  matches: (container: ListedContainer) => boolean,
+): Promise<readonly ListedContainer[]> {
   const filters = encodeURIComponent(JSON.stringify({ label: [`${DATA_LABEL}=${dataDirectory}`] }));
-  const containers = await engine.call<readonly ListedContainer[]>(
+  const containers = await engine.call<readonly Omit<ListedContainer, "home">[]>(
     "GET",
     `/containers/json?all=1&filters=${filters}`,
     { silenceMs: LIST_MS },
   );
-  return containers.filter((each) => matches(each.Labels[HOME_LABEL] ?? "", each)).map(({ Id }) => Id);
+  return containers
+    .map((each) => ({ ...each, home: each.Labels[HOME_LABEL] ?? "" }))
+    .filter((each) => matches(each));
 }
 
 /** `isStray` gets the folder of each container's instance. The caller holds the lock on the data directory. */
@@ -40,5 +47,6 @@ export async function removeStrays(
   dataDirectory: string,
   isStray: (home: string) => boolean,
 ): Promise<void> {
-  for (const id of await findContainers(engine, dataDirectory, isStray)) await engine.remove(id);
+  for (const { Id } of await findContainers(engine, dataDirectory, ({ home }) => isStray(home)))
+    await engine.remove(Id);
 }
