@@ -1,3 +1,5 @@
+import { reasonOf } from "@holdfast/protocol";
+
 import { hasAccountName, resolveUser } from "./image-user.ts";
 import type { Plan } from "./plan.ts";
 
@@ -26,6 +28,11 @@ export function clusterImageWarnings({ imageConfig = {}, settings }: Plan): read
     );
   }
   return warnings;
+}
+
+/** Replaces the warnings of a check that has failed. */
+export function checkFailed(error: unknown): readonly string[] {
+  return [`Slipway could not check for warnings: ${reasonOf(error)}`];
 }
 
 /** The description of a step, followed by its warnings. */

@@ -2,7 +2,11 @@ const SHOWN_MAX = 3;
 
 /** Completes a sentence whose subject has written these files in a container. */
 export function unsavedFilesText(paths: readonly string[]): string {
+  return `wrote files that are lost when the container stops: ${listPaths(paths)}. To keep data, write it to DATA_DIR or a VOLUME`;
+}
+
+/** Quotes the first few paths for a message. */
+export function listPaths(paths: readonly string[]): string {
   const shown = paths.slice(0, SHOWN_MAX).map((path) => JSON.stringify(path));
-  const list = `${shown.join(", ")}${paths.length > SHOWN_MAX ? " and more" : ""}`;
-  return `wrote files that are lost when the container stops: ${list}. To keep data, write it to DATA_DIR or a VOLUME`;
+  return `${shown.join(", ")}${paths.length > SHOWN_MAX ? " and more" : ""}`;
 }

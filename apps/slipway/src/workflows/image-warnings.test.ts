@@ -37,6 +37,10 @@ it("shows the warnings about an image in the steps of a deployment", async () =>
 
   world.machine.builder.settings = { keepsFiles: false };
   assert.equal((await notesOf(await world.deploy())).pull, "Warning: From the region.");
+
+  world.machine.builder.settings = {};
+  world.machine.regions[0].imageWarnings = () => Promise.reject(new Error("timeout"));
+  assert.match((await notesOf(await world.deploy())).pull, /could not check .*timeout.* wrote files/);
 });
 
 it("warns when the link to another project replaces a variable of the image", async () => {

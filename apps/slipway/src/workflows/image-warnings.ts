@@ -3,7 +3,7 @@
 import type { Reader } from "../database/database.ts";
 import { linksFor } from "../database/links.ts";
 import { variablesOf } from "../database/variables-of.ts";
-import { clusterImageWarnings } from "../model/image-warnings.ts";
+import { checkFailed, clusterImageWarnings } from "../model/image-warnings.ts";
 import { parsePlan, termsOf, type Plan } from "../model/plan.ts";
 import { unsavedFilesText } from "../model/unsaved-files-text.ts";
 import type { Machine } from "./machine.ts";
@@ -36,7 +36,7 @@ export async function warningsBeforeStart(machine: Machine, deployment: string):
   return [
     ...(regions.some(({ takes }) => takes === "images") ? clusterImageWarnings(plan) : []),
     ...(await linkWarnings(machine.database.read, row.environmentId, plan)),
-    ...((await local?.imageWarnings?.(version)) ?? []),
+    ...((await local?.imageWarnings?.(version).catch(checkFailed)) ?? []),
     ...(row.liveId === null || row.liveId === deployment
       ? []
       : await unsavedFilesWarning(machine, row.liveId, plan)),

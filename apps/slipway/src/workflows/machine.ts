@@ -1,8 +1,7 @@
-import { reasonOf } from "@holdfast/protocol";
 import type { Context, RunOptions, StepContext } from "@holdfast/sdk";
 
 import type { Database } from "../database/database.ts";
-import { withWarnings } from "../model/image-warnings.ts";
+import { checkFailed, withWarnings } from "../model/image-warnings.ts";
 import type { Builder } from "../model/interfaces/builder.ts";
 import type { Caches } from "../model/interfaces/caches.ts";
 import type { Certificates } from "../model/interfaces/certificates.ts";
@@ -72,9 +71,7 @@ export function shownStep<Result>(
       { deployment, name, key: isOnce ? `once:${name}` : step.idempotencyKey },
       async () => {
         const result = await work(step);
-        warnings = await warn?.().catch((error: unknown) => [
-          `Slipway could not check for warnings: ${reasonOf(error)}`,
-        ]);
+        warnings = await warn?.().catch(checkFailed);
         return result;
       },
       warn === undefined ? describe : (result) => withWarnings(describe?.(result) ?? "", warnings),

@@ -9,9 +9,11 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
+import { ContainerEngine } from "./container-engine.ts";
 import { healthcheckWarning } from "./container-healthcheck.ts";
 import { ContainerProgram } from "./container-program.ts";
 import { Containers } from "./containers.ts";
+import { unsavedFilesOf } from "./unsaved-files.ts";
 
 const IMAGE = `registry.example/api@sha256:${"1".repeat(64)}`;
 const HAS_IT = { [`/images/${IMAGE}/json`]: { Id: "sha256:1", Config: {} } };
@@ -83,6 +85,20 @@ describe("containers", { skip: process.platform === "win32" }, () => {
     const { code, reason } = await new ContainerProgram(run, { onOutput() {}, onNote() {} }).exited;
     assert.equal(code, undefined);
     assert.match(reason, /exit code is unknown, because the container engine .* does not answer/);
+  });
+
+  it("do not report nginx's temporary folders as unsaved files", async (t) => {
+    const paths = [
+      "/var/lib/nginx/body",
+      "/var/lib/nginx/proxy/1",
+      "/var/cache/nginx/client_temp",
+      "/var/lib/shop.db",
+    ];
+    const { socket } = await open(t, {
+      "/containers/1/json": { Config: {} },
+      "/containers/1/changes": paths.map((Path) => ({ Path, Kind: 1 })),
+    });
+    assert.deepEqual(await unsavedFilesOf(new ContainerEngine(socket), "1"), ["/var/lib/shop.db"]);
   });
 
   it("need no login for an image that the engine has", async (t) => {

@@ -25,7 +25,8 @@ import { COMMAND_LABEL, ENGINE_FILE, findContainers, labelsOf, removeStrays } fr
 import { UNSAVED_FILE, unsavedFilesOf } from "./unsaved-files.ts";
 import { vacateVolume } from "./vacate-volume.ts";
 import { DATA_DIR, VolumeLayout } from "./volume-layout.ts";
-import { hiddenImageFilesWarnings, mountVolumes, type VolumeRequest } from "./volume-mounts.ts";
+import { mountVolumes, type VolumeRequest } from "./volume-mounts.ts";
+import { hiddenImageFilesWarnings } from "./volume-seeds.ts";
 
 /** A file in the folder of an instance that has had a container. */
 const CONTAINER_MARK = "container";

@@ -16,6 +16,7 @@ import { isRealFolder } from "./volume-layout.ts";
 const ACCOUNT_BYTES_MAX = 1024 * 1024;
 const PIECE_BYTES = 64 * 1024;
 const LINKS_MAX = 4;
+const EXECUTABLE = 0o100;
 
 /** The files of an image that the engine has. They can be read only through a container, which is created when needed and never started. */
 export class ImageContents implements AsyncDisposable {
@@ -59,22 +60,24 @@ export class ImageContents implements AsyncDisposable {
     }
   }
 
-  /** Identifies the names and contents of the files in a folder. Empty files, such as `.keep`, do not count. Empty if none remain. */
-  async digestOf(path: string): Promise<string> {
+  /** A digest of each file and link within a folder, by its path in the image. Empty placeholders, such as `.keep`, are omitted. */
+  async digestsOf(path: string): Promise<ReadonlyMap<string, string>> {
+    const digests = new Map<string, string>();
     const archive: Readable | undefined = await this.#archive("GET", `${path}/.`);
-    if (archive === undefined) return "";
+    if (archive === undefined) return digests;
     try {
       const read = readerOf(archive[Symbol.asyncIterator]());
-      const hash = createHash("sha256");
-      let isEmpty = true;
       for (let entry = await readHeader(read); entry !== undefined; entry = await readHeader(read)) {
-        if (entry.size === 0 && entry.target.length === 0) continue;
-        isEmpty = false;
-        hash.update(JSON.stringify([entry.path.toString(), entry.target.toString(), entry.size]));
+        const [file, target] = [posix.join(path, entry.path.toString()), entry.target.toString()];
+        const hash = createHash("sha256").update(
+          JSON.stringify([target, entry.mode & EXECUTABLE, entry.size]),
+        );
         for (let left = padded(entry.size); left > 0; left -= PIECE_BYTES)
           hash.update(await read(Math.min(left, PIECE_BYTES)));
+        const isPlaceholder = entry.size === 0 && target === "" && posix.basename(file).startsWith(".");
+        if (entry.type !== "5" && !isPlaceholder) digests.set(file, hash.digest("base64"));
       }
-      return isEmpty ? "" : hash.digest("hex");
+      return digests;
     } finally {
       archive.destroy();
     }

@@ -178,7 +178,19 @@ function volumeTests(open: Open): void {
     const unchanged = await specOf({ files: { ...files, other: "v2" }, config });
     assert.deepEqual(await region.imageWarnings(unchanged), []);
     const changed = await specOf({ files: { ...files, "var/db/fixed/schema": "v2" }, config });
-    assert.match((await region.imageWarnings(changed)).join(), /new or changed files in \/var\/db,/);
+    assert.match(
+      (await region.imageWarnings(changed)).join(),
+      /image's changes to "\/var\/db\/fixed\/schema"\. If/,
+    );
+    const edited = {
+      "var/db/rows": { ...files["var/db/rows"], mode: 0o750 },
+      "var/db/__init__.py": "",
+      "var/db/.keep": "",
+    };
+    assert.match(
+      (await region.imageWarnings(await specOf({ files: edited, config }))).join(),
+      /changes to "\/var\/db\/__init__.py", "\/var\/db\/rows", "\/var\/db\/fixed\/schema"\. If/,
+    );
     const next = await start(changed);
     assert.deepEqual(
       [await next("read=/var/db/rows"), await next("read=/var/db/fixed/schema")],

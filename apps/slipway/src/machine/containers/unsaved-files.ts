@@ -11,7 +11,7 @@ export const UNSAVED_FILE = "unsaved-files";
 const COMPARE_MS = 5_000;
 const PATHS_MAX = 20;
 const DELETED = 2;
-const SYSTEM = /^\/(dev|proc|sys|etc|run|var\/(run|lock)|(usr\/)?sbin\/docker-init)(\/|$)/;
+const SYSTEM = /^\/(dev|proc|sys|etc|run|var\/(run|lock|lib\/nginx)|(usr\/)?sbin\/docker-init)(\/|$)/;
 const DISPOSABLE =
   /\/(\.?te?mp|\.?cache|logs?|__pycache__|\.npm|\.gunicorn|\w+_temp)(\/|$)|\.(pid|sock|lock|log|pyc)$/;
 

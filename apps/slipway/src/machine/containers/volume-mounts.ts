@@ -4,7 +4,7 @@
  *   volumes/NAME        the volume
  *   incoming/NAME.part  an incomplete copy of the image's files. The next attempt deletes it.
  *   incoming/NAME       the complete initial contents, which move into the volume entry by entry. The next attempt resumes that.
- *   volume-seeds/NAME   the digest of the image's files with which the volume was filled
+ *   volume-seeds/NAME   the image's files with which the volume was filled (`volume-seeds.ts`)
  *   volume-users/NAME   the user for whom the owners in the volume are right
  *
  * No container starts while `incoming/` has an entry for one of its volumes, so none sees a partly filled volume after a crash. The
@@ -24,6 +24,7 @@ import { hasFile } from "../region/files-within.ts";
 import { readIfThere } from "../region/version-folder.ts";
 import type { ImageContents } from "./image-contents.ts";
 import { DATA_DIR, isRealFolder, isWithin, placesOf, VolumeLayout } from "./volume-layout.ts";
+import { ownFiles, writeSeed } from "./volume-seeds.ts";
 
 const PRIVATE = { recursive: true, mode: 0o700 };
 const DELETE = { recursive: true, force: true };
@@ -36,7 +37,7 @@ export interface VolumeRequest {
   readonly version: string;
   readonly declared: readonly string[];
   readonly account: Pick<ImageAccount, "uid" | "gid">;
-  readonly contents: Pick<ImageContents, "copy" | "digestOf">;
+  readonly contents: Pick<ImageContents, "copy" | "digestsOf">;
   /** Stops the containers that have this folder mounted. */
   readonly vacate: (folder: string) => Promise<void>;
 }
@@ -75,25 +76,6 @@ export async function mountVolumes(request: VolumeRequest): Promise<readonly obj
   return folders.map(([Target, Source]) => ({ Type: "bind", Source, Target }));
 }
 
-/** A volume is filled only once. If it holds code or assets, a new version would otherwise serve the old ones unnoticed. */
-export async function hiddenImageFilesWarnings(
-  layout: VolumeLayout,
-  contents: VolumeRequest["contents"],
-): Promise<readonly string[]> {
-  const warnings: string[] = [];
-  for (const path of await layout.mounts()) {
-    const folder = layout.folderOf(path);
-    if ((await entriesOf(folder)).length === 0 && (await layout.filesInParent(path)) === undefined) continue;
-    const digest = await contents.digestOf(path);
-    if (digest === "" || digest === readIfThere(placesOf(folder).seedFile)) continue;
-    warnings.push(
-      `The image has new or changed files in ${path}, but this version sees the files that are already stored in that volume. ` +
-        "If the files are code or assets, remove the VOLUME or limit it to the folder with the data.",
-    );
-  }
-  return warnings;
-}
-
 async function copyFromImage(
   { contents, account }: VolumeRequest,
   path: string,
@@ -105,7 +87,7 @@ async function copyFromImage(
   await rm(part, DELETE);
   await mkdir(part, PRIVATE);
   await contents.copy(path, part);
-  await writeFile(seedFile, await contents.digestOf(path));
+  await writeSeed(seedFile, ownFiles(await contents.digestsOf(path), path, mounts));
   // These files belong to the nested volumes.
   for (const nested of mounts.filter((each) => isWithin(path, each))) {
     const copy = join(await realpath(part), posix.relative(path, nested));
@@ -124,8 +106,8 @@ async function copyFromImage(
 
 /** Renames through an open folder, so that a running container cannot redirect the move with a link. */
 async function takeFromParent(source: string, folder: string): Promise<void> {
-  const { incoming, userFile } = placesOf(folder);
-  await rm(userFile, DELETE);
+  const { incoming, userFile, seedFile } = placesOf(folder);
+  for (const file of [userFile, seedFile]) await rm(file, DELETE);
   if (process.platform !== "linux") return rename(source, incoming);
   await using parent = await open(dirname(source));
   const opened = `/proc/self/fd/${parent.fd}`;

@@ -7,6 +7,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { VolumeLayout } from "./volume-layout.ts";
 import { mountVolumes } from "./volume-mounts.ts";
+import { hiddenImageFilesWarnings } from "./volume-seeds.ts";
 
 function write(root, files) {
   for (const [name, text] of Object.entries(files)) {
@@ -23,14 +24,14 @@ function open(stored = {}) {
     files,
     warnings: async (...declared) => (await new VolumeLayout(files, declared).warnings()).join("\n"),
     /** Starts a new version. Resolves with the folders of its volumes, by path. */
-    async mount(declared, copy = async () => {}) {
+    async mount(declared, copy = async () => {}, image = {}) {
       const version = new TemporaryDirectory().path;
       const mounts = await mountVolumes({
         data: join(files, "data"),
         version,
         declared,
         account,
-        contents: { copy, digestOf: async () => "" },
+        contents: { copy, digestsOf: async () => new Map(Object.entries(image)) },
         vacate: async () => {},
       });
       return Object.fromEntries(mounts.map(({ Target, Source }) => [Target, Source]));
@@ -84,6 +85,34 @@ describe("volumes", { skip: process.platform === "win32" }, () => {
     assert.equal((await mount(["/shop"]))["/shop/data"], undefined);
     assert.match(await warnings("/shop"), /remain in \S+%2Fshop%2Fdata /);
     assert.match(await warnings("/shop", "/shop/data"), /remain in \S+%2Fshop\/data /);
+  });
+
+  it("warn about exactly the files that the image has changed, also after VOLUME has moved", async () => {
+    const { files, mount } = open();
+    const first = { "/shop/main.js": "1", "/shop/data/orders": "0" };
+    const changes = async (declared, image) => {
+      const contents = { digestsOf: async () => new Map(Object.entries(image)) };
+      const warnings = await hiddenImageFilesWarnings(new VolumeLayout(files, declared), contents);
+      return warnings.map((warning) => warning.match(/(?<=")\/[^"]+/g).join());
+    };
+    assert.deepEqual(await changes(["/shop"], first), []);
+    await mount(["/shop"], async (_, target) => write(target, { "main.js": "1", "data/orders": "0" }), first);
+    const second = { ...first, "/shop/main.js": "2" };
+    assert.deepEqual(await changes(["/shop"], first), []);
+    assert.deepEqual(await changes(["/shop"], second), ["/shop/main.js"]);
+    assert.deepEqual(await changes(["/shop"], {}), ["/shop/main.js,/shop/data/orders"]);
+    assert.deepEqual(await changes(["/shop/data"], second), []);
+    await mount(["/shop/data"]);
+    assert.deepEqual(await changes(["/shop/data"], second), []);
+    assert.deepEqual(await changes(["/shop"], { ...first, "/shop/data/orders": "1" }), ["/shop/data/orders"]);
+  });
+
+  it("are still checked when the image's files for another volume cannot be read", async () => {
+    const { files } = open({ "volumes/%2Flong/file": "", "volumes/%2Fb/file": "" });
+    const digestsOf = async (path) =>
+      path === "/b" ? new Map([["/b/new", "1"]]) : Promise.reject(new Error("timeout"));
+    const warnings = await hiddenImageFilesWarnings(new VolumeLayout(files, ["/long", "/b"]), { digestsOf });
+    assert.match(warnings.join(), /could not check whether the volume \/long .*timeout.*"\/b\/new"/);
   });
 
   it("follow no link in a parent volume", async () => {
