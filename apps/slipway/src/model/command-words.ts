@@ -1,4 +1,4 @@
-import { startsWithEntrypoint } from "./entrypoint.ts";
+import { startsWithEntrypoint, type ProgramLookup } from "./entrypoint.ts";
 import type { ImageConfig } from "./interfaces/builder.ts";
 
 /** A word that a shell would take as it stands, but for its quotes. */
@@ -21,11 +21,20 @@ export function commandWords(commandLine: string): readonly string[] {
 }
 
 /** The words that replace ENTRYPOINT and CMD, in containers and in pods. Empty for the image's own command. */
-export function containerCommand(commandLine: string, { wrapper = [] }: ImageConfig = {}): readonly string[] {
+export function containerCommand(
+  commandLine: string,
+  { wrapper = [], lookup = {} }: ImageConfig = {},
+): readonly string[] {
   const words = commandWords(commandLine);
-  // A command that names the wrapper itself must not run it twice, even if its variables need a shell.
-  const namesWrapper = [words, commandWords(commandLine.replaceAll(VARIABLE, "0"))].some((each) =>
-    startsWithEntrypoint(each, wrapper),
-  );
-  return words.length === 0 || namesWrapper ? words : [...wrapper, ...words];
+  // A command that names the wrapper itself must not run it twice.
+  return words.length === 0 || namesEntrypoint(commandLine, wrapper, lookup) ? words : [...wrapper, ...words];
+}
+
+/** Whether a command line starts with the program of the ENTRYPOINT, even if its variables need a shell. */
+export function namesEntrypoint(
+  commandLine: string,
+  entrypoint: readonly string[],
+  lookup: ProgramLookup,
+): boolean {
+  return startsWithEntrypoint(commandWords(commandLine.replaceAll(VARIABLE, "0")), entrypoint, lookup);
 }

@@ -3,7 +3,11 @@ import { it } from "node:test";
 
 import { startsWithEntrypoint } from "./entrypoint.ts";
 
-it("takes two absolute paths for the same program only if they are equal", () => {
-  const isWrapper = (program) => startsWithEntrypoint([program, "migrate"], ["/usr/local/bin/start"]);
-  assert.deepEqual(["/usr/local/bin/start", "start", "/start"].map(isWrapper), [true, true, false]);
+it("resolves a command's program with the image's WORKDIR and PATH", () => {
+  const commands = ["/opt/start", "start", "./start", "/start", "sh start"];
+  const matching = (lookup) =>
+    commands.filter((command) => startsWithEntrypoint(command.split(" "), ["/opt/start"], lookup));
+  assert.deepEqual(matching({}), ["/opt/start"]);
+  assert.deepEqual(matching({ workingDir: "/opt" }), ["/opt/start", "./start", "sh start"]);
+  assert.deepEqual(matching({ searchPath: "/bin:/opt" }), ["/opt/start", "start", "sh start"]);
 });

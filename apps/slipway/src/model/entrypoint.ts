@@ -5,6 +5,7 @@
 
 import { posix } from "node:path";
 
+const DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 /** Programs that run the command after their own options. */
 const INIT = /^(tini(-static)?(-\w+)?|dumb-init|catatonit|docker-init|env)$/;
 const SHELL = /^(ba|da|a|z|k)?sh$/;
@@ -19,12 +20,18 @@ const PREPENDS_PROGRAM = /^set -- [^"$]/m;
 const SWITCHES_USER = /\b(gosu|su-exec) /;
 const CHECKS_USER = /\bid -u|\$\{?E?UID\b|\bwhoami\b/;
 
+/** The image's WORKDIR and PATH. */
+export interface ProgramLookup {
+  readonly workingDir?: string;
+  readonly searchPath?: string;
+}
+
 export interface EntrypointFacts {
   readonly entrypoint: readonly string[];
   readonly cmd: readonly string[];
   /** The "entrypoint" setting. */
   readonly setting: boolean | undefined;
-  /** The text of the file that `programOf` names, if it is a script and could be read. */
+  /** The text of the file that ENTRYPOINT runs, if it is a script and could be read. */
   readonly script: string | undefined;
 }
 
@@ -51,25 +58,41 @@ export function entrypointUse({ entrypoint, cmd, setting, script }: EntrypointFa
   return isWrapper ? { wrapper: entrypoint, isCertain: true } : { wrapper: init, isCertain: false };
 }
 
-/** The file that ENTRYPOINT runs, after any init process or shell. Undefined if it runs no file. */
-export function programOf(entrypoint: readonly string[]): string | undefined {
-  const rest = entrypoint.slice(initLength(entrypoint));
+/** The places where a container looks for the file that a command runs, in order. */
+export function programPathsOf(words: readonly string[], lookup: ProgramLookup): readonly string[] {
+  const program = programOf(words);
+  if (program === undefined) return [];
+  // A shell also finds its script in the working directory.
+  return pathsOf(program, lookup, program !== words[initLength(words)]);
+}
+
+/** Whether the words of a command already start with the program of the ENTRYPOINT. */
+export function startsWithEntrypoint(
+  words: readonly string[],
+  entrypoint: readonly string[],
+  lookup: ProgramLookup,
+): boolean {
+  // Two inline scripts are different programs, even if the same shell runs them.
+  if (inlineScriptOf(entrypoint.slice(initLength(entrypoint))) !== undefined) return false;
+  const candidatesOf = (all: readonly string[]): readonly string[] =>
+    programOf(all) === undefined
+      ? all.slice(0, 1).flatMap((word) => pathsOf(word, lookup))
+      : programPathsOf(all, lookup);
+  const own = candidatesOf(entrypoint);
+  return candidatesOf(words).some((path) => own.includes(path));
+}
+
+/** The file that a command runs, after any init process or shell. Undefined if it runs no file. */
+function programOf(words: readonly string[]): string | undefined {
+  const rest = words.slice(initLength(words));
   if (!SHELL.test(baseName(rest[0]))) return rest[0];
   return rest.some(isCommandOption) ? undefined : rest.slice(1).find((word) => !word.startsWith("-"));
 }
 
-/** Whether the words of a command already start with the program of the ENTRYPOINT. */
-export function startsWithEntrypoint(words: readonly string[], entrypoint: readonly string[]): boolean {
-  // Two inline scripts are different programs, even if the same shell runs them.
-  if (inlineScriptOf(entrypoint.slice(initLength(entrypoint))) !== undefined) return false;
-  const pathOf = (all: readonly string[]): string => programOf(all) ?? all[0] ?? "";
-  const [one, other] = [pathOf(words), pathOf(entrypoint)];
-  const endsWith = (path: string, end: string): boolean =>
-    posix.join("/", path).endsWith(posix.join("/", end));
-  if (posix.isAbsolute(one) && posix.isAbsolute(other))
-    return posix.normalize(one) === posix.normalize(other);
-  // Either path may be relative to the working directory or to PATH.
-  return endsWith(one, other) || endsWith(other, one);
+function pathsOf(program: string, lookup: ProgramLookup, isScript = false): readonly string[] {
+  const { workingDir = "", searchPath = DEFAULT_PATH } = lookup;
+  const folders = program.includes("/") ? ["."] : [...(isScript ? ["."] : []), ...searchPath.split(":", 100)];
+  return [...new Set(folders.map((folder) => posix.resolve("/", workingDir, folder, program)))];
 }
 
 function runsArguments(script: string): boolean {

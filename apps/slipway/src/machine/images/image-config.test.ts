@@ -49,12 +49,16 @@ function podOf({ imageConfig, start }, patch, role = "web") {
 describe("ENTRYPOINT", () => {
   async function releaseOf(Entrypoint, release, script, settings = {}) {
     const layers = script === undefined ? [] : [{ "usr/local/bin/start": script }];
-    const how = await inspect({ Entrypoint }, { layers, settings: { release, ...settings } });
+    const how = await inspect(
+      { Entrypoint, WorkingDir: "/usr/local" },
+      { layers, settings: { release, ...settings } },
+    );
     return [containerCommand(release, how.imageConfig).join(" "), how.warnings !== undefined];
   }
 
   it("is replaced if it is the application, with a warning unless the command names it", async () => {
     assert.deepEqual(await releaseOf(["/app"], "/app migrate"), ["/app migrate", false]);
+    assert.deepEqual(await releaseOf(["/app"], "/app up $A"), ["/bin/sh -c /app up $A", false]);
     assert.deepEqual(await releaseOf(["/server"], "/migrate"), ["/migrate", true]);
     assert.deepEqual(await releaseOf(["/bin/sh", "-c", 'serve "$@"'], "/migrate"), ["/migrate", true]);
     assert.deepEqual(await releaseOf(["tini", "--", "/app"], "/app up"), ["tini -- /app up", false]);
@@ -79,6 +83,8 @@ describe("ENTRYPOINT", () => {
     assert.deepEqual(await releaseOf(inline, "a && b"), [`${inline.join(" ")} /bin/sh -c a && b`, false]);
     const path = "/usr/local/bin/start";
     assert.deepEqual(await releaseOf([path], "jobs/start", WRAPPER), [`${path} jobs/start`, false]);
+    for (const word of [path, "start"])
+      assert.deepEqual(await releaseOf([word], "./start", WRAPPER), [`${word} ./start`, false]);
     assert.deepEqual(await releaseOf([path], "./bin/start up", WRAPPER), ["./bin/start up", false]);
   });
 

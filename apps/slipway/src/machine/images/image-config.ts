@@ -1,18 +1,15 @@
 /** Turns the configuration of an image into the `ImageConfig` that is stored in a plan. */
 
-import { posix } from "node:path";
-
 import { z } from "zod";
 
-import { commandWords } from "../../model/command-words.ts";
-import { entrypointUse, programOf, startsWithEntrypoint } from "../../model/entrypoint.ts";
+import { namesEntrypoint } from "../../model/command-words.ts";
+import { entrypointUse, programPathsOf, type ProgramLookup } from "../../model/entrypoint.ts";
 import { hasAccountName, resolveUser, unverifiedAccount, type ImageAccount } from "../../model/image-user.ts";
 import type { ImageConfig, ImageHealthcheck } from "../../model/interfaces/builder.ts";
 import { signalNumber } from "../../model/stop-signal.ts";
 import { exposedPort } from "./exposed-port.ts";
 import type { ImageFiles } from "./image-files.ts";
 
-const DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 const NS_PER_MS = 1_000_000;
 const DURATION_MS_MAX = 24 * 3_600_000;
 /** Docker's defaults. */
@@ -68,7 +65,7 @@ export async function imageConfigOf(
     ...(port !== undefined && { port }),
     ...(user !== "" && { user }),
     ...(account && { account }),
-    ...(wrapper.length > 0 && { wrapper }),
+    ...(wrapper.length > 0 && { wrapper, lookup: lookupOf(config) }),
     ...(stopSignal !== undefined && { stopSignal }),
     ...(healthcheck && { healthcheck }),
     ...(volumes.length > 0 && { volumes }),
@@ -88,15 +85,14 @@ async function accountOf(user: string, files: ImageFiles): Promise<ImageAccount 
 
 async function wrapperOf(config: Config, files: ImageFiles, { commandLines, entrypoint: setting }: ImageUse) {
   const entrypoint = config.Entrypoint?.[0] ? config.Entrypoint : [];
-  const program = setting === undefined ? programOf(entrypoint) : undefined;
-  const paths = program === undefined ? [] : pathsOf(program, config);
+  const lookup = lookupOf(config);
+  const paths = setting === undefined ? programPathsOf(entrypoint, lookup) : [];
   const texts = await files.read(paths, 1);
   const text = paths.map((path) => texts?.get(path)).find((each) => each !== undefined);
   // A binary or a script in another language cannot be judged by its text.
   const script = text !== undefined && /^(#!.*sh\b|(?!#!)[^\0]*$)/.test(text) ? text : undefined;
   const { wrapper, isCertain } = entrypointUse({ entrypoint, cmd: config.Cmd ?? [], setting, script });
-  const skips = (line: string): boolean =>
-    line !== "" && !startsWithEntrypoint(commandWords(line), entrypoint);
+  const skips = (line: string): boolean => line !== "" && !namesEntrypoint(line, entrypoint, lookup);
   const warnings: string[] = [];
   if (!isCertain && commandLines.some(skips)) {
     warnings.push(
@@ -107,12 +103,9 @@ async function wrapperOf(config: Config, files: ImageFiles, { commandLines, entr
   return { wrapper, warnings };
 }
 
-/** The places where a container would look for the program, in order. */
-function pathsOf(program: string, { Env, WorkingDir }: Config): readonly string[] {
-  const search = Env?.findLast((each) => each.startsWith("PATH="))?.slice("PATH=".length) ?? DEFAULT_PATH;
-  // The working directory is for a script that is the argument of a shell.
-  const folders = program.includes("/") ? ["."] : [...search.split(":", 100), "."];
-  return [...new Set(folders.map((folder) => posix.resolve("/", WorkingDir ?? "", folder, program)))];
+function lookupOf({ Env, WorkingDir }: Config): ProgramLookup {
+  const searchPath = Env?.findLast((each) => each.startsWith("PATH="))?.slice("PATH=".length);
+  return { ...(WorkingDir && { workingDir: WorkingDir }), ...(searchPath && { searchPath }) };
 }
 
 function healthcheckOf({ Healthcheck: check, Shell }: Config): ImageHealthcheck | undefined {

@@ -1,4 +1,5 @@
 import type { AppSettings } from "../app-settings.ts";
+import type { ProgramLookup } from "../entrypoint.ts";
 import type { ImageAccount } from "../image-user.ts";
 import type { Scope } from "../scope.ts";
 import type { Worker } from "../workers.ts";
@@ -51,6 +52,8 @@ export interface ImageConfig {
   readonly account?: ImageAccount;
   /** The words of ENTRYPOINT that precede every command. Default: commands replace ENTRYPOINT. */
   readonly wrapper?: readonly string[];
+  /** Set with `wrapper`, to recognize a command that names it. */
+  readonly lookup?: ProgramLookup;
   /** A signal number of Linux. Default: SIGTERM. */
   readonly stopSignal?: number;
   readonly healthcheck?: ImageHealthcheck;
