@@ -11,6 +11,7 @@ import {
   wordsOf,
   type Instruction,
 } from "./dockerfile-syntax.ts";
+import { detectFailed } from "./manifest.ts";
 
 export interface Stage {
   /** In lower case, because Docker ignores the case of stage names. */
@@ -20,6 +21,8 @@ export interface Stage {
   readonly parent: Stage | undefined;
   readonly from: Instruction;
   readonly instructions: Instruction[];
+  /** The ARG instructions of its ancestors and then its own, in the order in which they run. */
+  readonly args: Instruction[];
 }
 
 export interface Stages {
@@ -33,8 +36,14 @@ export interface Stages {
 }
 
 const VALUE_CHARACTERS_MAX = 4_096;
+/** Every stage gets a copy of the ARGs that it inherits, so their total can grow with the square of the file's size. */
+const INHERITED_CHARACTERS_MAX = 1_000_000;
 
-/** `given` has the build arguments. `predefined` has the variables that need no ARG before the first FROM. */
+/**
+ * `given` has the build arguments. `predefined` has the variables that need no ARG before the first FROM.
+ *
+ * @throws TerminalError "build_detect_failed" if the stages inherit too many ARGs.
+ */
 export function resolveStages(
   instructions: readonly Instruction[],
   given: ReadonlyMap<string, string> = new Map(),
@@ -44,26 +53,34 @@ export function resolveStages(
   const globals = new Map(predefined);
   const all: Stage[] = [];
   const named = new Map<string | undefined, Stage>();
+  let inherited = 0;
   for (const instruction of instructions) {
     if (instruction.keyword === "FROM" && !instruction.isTrigger) {
       const [image = "", , name] = wordsOf(instruction.rest);
       const base = expand(unquote(image), globals);
       const parent = named.get(base.toLowerCase());
       const stage = { name: name?.toLowerCase(), base: parent?.name ?? base, parent, from: instruction };
-      const complete = { ...stage, instructions: [] };
+      const args = [...(parent?.args ?? [])];
+      inherited += args.reduce((sum, { rest }) => sum + "ARG ".length + rest.length, globals.size);
+      if (inherited > INHERITED_CHARACTERS_MAX)
+        throw detectFailed(
+          "The Dockerfile's stages inherit more than 1 MB of ARG instructions in total. Use fewer stages or ARGs.",
+        );
+      const complete = { ...stage, instructions: [], args };
       all.push(complete);
       named.set(stage.name, complete);
       continue;
     }
     (all.at(-1)?.instructions ?? preamble).push(instruction);
     if (all.length === 0) declareArgs(instruction, globals, given);
+    if (instruction.keyword === "ARG" && !instruction.isTrigger) all.at(-1)?.args.push(instruction);
   }
   // A Set also iterates over the members that are added during the loop.
   const used = new Set(all.slice(-1));
   for (const stage of used) {
     if (stage.parent !== undefined) used.add(stage.parent);
     const values = new Map(globals);
-    for (const instruction of [...inheritedArgs(stage), ...stage.instructions]) {
+    for (const instruction of [...(stage.parent?.args ?? []), ...stage.instructions]) {
       declareArgs(instruction, values, given);
       for (const from of originsOf(instruction).map((origin) => expand(origin, values))) {
         const other = named.get(from.toLowerCase()) ?? all[/^\d+$/.test(from) ? +from : -1];
@@ -72,17 +89,6 @@ export function resolveStages(
     }
   }
   return { preamble, globals, all, used };
-}
-
-/** The ARG instructions of the stages that a stage is based on, in the order in which they run. */
-export function inheritedArgs({ parent }: Stage): readonly Instruction[] {
-  const ancestors: Stage[] = [];
-  for (let stage = parent; stage !== undefined; stage = stage.parent) ancestors.push(stage);
-  return ancestors
-    .toReversed()
-    .flatMap(({ instructions }) =>
-      instructions.filter(({ keyword, isTrigger }) => keyword === "ARG" && !isTrigger),
-    );
 }
 
 /** Applies an ARG instruction to `values`. `given` overrides the defaults. */

@@ -56,6 +56,17 @@ it("resolves --from with an inherited ARG, and repeats the ARG for buildah 1.28"
   assert.deepEqual([...translate(text).images], ["a", "b"]);
 });
 
+it("bounds the work for a long chain of stages", () => {
+  const chain = (length: number, body: string): string =>
+    Array.from({ length }, (_, index) => `FROM s${index} AS s${index + 1}\n${body}`).join("\n");
+  assert.equal(translate(chain(30_000, "USER 1"), 28).instructions.length, 60_000);
+  assert.equal(translate(chain(100, "ARG A=1"), 28).instructions.length, 100 + 5_050);
+  assert.throws(() => translate(chain(30_000, "ARG A=1")), {
+    code: "build_detect_failed",
+    message: /inherit/,
+  });
+});
+
 it("accepts a space before the delimiter of a heredoc", () => {
   const { instructions } = translate(`FROM a\nRUN echo "<< END" && cat <<  'END' > /f\ntext\nEND`);
   assert.deepEqual(instructions.slice(1).map(printInstruction), [

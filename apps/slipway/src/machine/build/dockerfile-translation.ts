@@ -10,7 +10,6 @@ import { FEATURES, type BuildahVersion, type Feature } from "./buildah-version.t
 import {
   argsOf,
   declareArgs,
-  inheritedArgs,
   originsOf,
   resolveStages,
   sourcesOf,
@@ -164,7 +163,7 @@ class Translator {
     this.#workdirs.set(stage, stage.base === "scratch" ? "/" : this.#workdirs.get(stage.parent));
     if (stage.base === "") this.#reject("FROM names no image. Set its ARG with env set --plain.");
     if (stage.parent === undefined && stage.base !== "scratch") this.#bases.add(stage.base);
-    const inherited = inheritedArgs(stage);
+    const inherited = stage.parent?.args ?? [];
     for (const instruction of inherited) declareArgs(instruction, this.#values, this.#given);
     const repeated = this.#input.version.minor < INHERITS_ARGS_SINCE ? inherited : [];
     return [from, ...repeated, ...stage.instructions.map((instruction) => this.#instruction(instruction))];
