@@ -41,6 +41,8 @@ export interface TranslationInput {
 }
 
 export interface Translation extends Dockerfile {
+  /** The values that an ARG can take: the plain variables and the platform. */
+  readonly given: ReadonlyMap<string, string>;
   /** Values for `--build-arg`. */
   readonly args: ReadonlyMap<string, string>;
   /** The variables that are mounted as secrets. */
@@ -143,6 +145,7 @@ class Translator {
       directives,
       instructions,
       warnings,
+      given: this.#given,
       args: this.#args,
       secrets: this.#secrets,
       images: new Set([...this.#images, ...this.#bases]),
@@ -276,8 +279,7 @@ class Translator {
   /** buildah has no `env=`, so the secret is mounted as a file, and `exports` gets shell commands that read the file. */
   #secret(mount: Map<string, string>, exports: string[]): void {
     const [variable, target] = [mount.get("env"), mount.get("target")];
-    const named = mount.get("source") ?? mount.get("id") ?? posix.basename(target ?? variable ?? "");
-    const id = expand(named, this.#values);
+    const id = expand(secretIdOf(mount), this.#values);
     const value = Object.hasOwn(this.#input.variables, id) ? this.#input.variables[id] : undefined;
     mount.set("id", id).delete("source");
     mount.delete("env");
@@ -309,6 +311,12 @@ class Translator {
   #warn(warning: string): void {
     this.#warnings.add(`${this.#input.name}, line ${this.#line}: ${warning}`);
   }
+}
+
+export function secretIdOf(mount: ReadonlyMap<string, string>): string {
+  return (
+    mount.get("source") ?? mount.get("id") ?? posix.basename(mount.get("target") ?? mount.get("env") ?? "")
+  );
 }
 
 function mountFlag(mount: ReadonlyMap<string, string>): Flag {

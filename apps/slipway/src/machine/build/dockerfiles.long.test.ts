@@ -190,29 +190,35 @@ FROM a AS b\nFROM b\nRUN echo $A $B $C > made`;
 
     it("follows a base image in which only the configuration has changed", async () => {
       const parts = new Map();
-      const add = (mediaType, content) => {
+      const mediaType = "application/vnd.docker.distribution.manifest.v2+json";
+      const add = (type, content) => {
         const digest = `sha256:${createHash("sha256").update(content).digest("hex")}`;
         parts.set(digest, content);
-        return { mediaType: `application/vnd.oci.image.${mediaType}`, digest, size: content.length };
+        return { mediaType: `application/vnd.docker.${type}`, digest, size: content.length };
       };
       await using registry = createServer(({ url }, response) => {
-        response.setHeader("content-type", "application/vnd.oci.image.manifest.v1+json");
+        response.setHeader("content-type", mediaType);
         response.end(parts.get(url.split("/").at(-1)));
       });
       await once(registry.listen(0, "127.0.0.1"), "listening");
       const own = await open();
       const Dockerfile = `FROM 127.0.0.1:${registry.address().port}/base\nCOPY slipway.json /`;
-      const layer = add("layer.v1.tar", Buffer.alloc(1024));
+      const layer = add("image.rootfs.diff.tar", Buffer.alloc(1024));
       const [os, architecture] = PLATFORM.split("/");
       const created = "2000-01-01T00:00:00Z";
       const rootfs = { type: "layers", diff_ids: [layer.digest] };
       const fixed = { os, architecture, created, rootfs, history: [{ created }] };
-      for (const variable of ["V=1", "V=2", "V=2"]) {
-        assert.doesNotMatch(own.output.join(), /Using cache/);
-        const config = add("config.v1+json", JSON.stringify({ ...fixed, config: { Env: [variable] } }));
-        parts.set("latest", JSON.stringify({ schemaVersion: 2, config, layers: [layer] }));
+      const trigger = ["COPY slipway.json /early"];
+      for (const [variable, OnBuild] of [["V=3", trigger], ["V=4", trigger], ["V=1"], ["V=2"], ["V=2"]]) {
+        const earlier = own.output.join();
+        const config = add(
+          "container.image.v1+json",
+          JSON.stringify({ ...fixed, config: { Env: [variable], OnBuild } }),
+        );
+        parts.set("latest", JSON.stringify({ schemaVersion: 2, mediaType, config, layers: [layer] }));
         const [text] = await own.partsOf(await own.build({ Dockerfile }));
         assert.ok(JSON.parse(text).config.Env.includes(variable), variable);
+        assert.doesNotMatch(earlier, /Using cache/);
       }
       assert.match(own.output.join(), /Using cache/);
     });
@@ -252,6 +258,26 @@ FROM a AS b\nFROM b\nRUN echo $A $B $C > made`;
         await publish("base", "", "ONBUILD RUN --mount=target=/s echo triggered $(cat /s/a)");
         for (const a of ["1", "2"]) await own.build({ Dockerfile: head, a });
         assert.ok(own.output.includes("triggered 2"));
+      },
+    );
+
+    it(
+      "passes plain variables and allowed secrets to the triggers of a base image",
+      { skip: registryMissing() },
+      async () => {
+        await using registry = await startRegistry("basic");
+        const own = await open({ registry: `${registry.host}/team`, registryAuth: registry.authFile });
+        const triggers = `ONBUILD ARG A=default\nONBUILD ARG S\nONBUILD RUN --mount=type=secret,id=S echo seen $A $S $(cat /run/secrets/S)`;
+        await own.build({ Dockerfile: BASE + triggers }, { project: "base", deployment: "base" });
+        const [from, more] = [
+          `FROM ${registry.host}/team/shop:base\n`,
+          { variables: { A: "a", S: "s" }, plain: ["A"] },
+        ];
+        const { warnings } = await own.build({ Dockerfile: from }, more);
+        assert.ok(own.output.includes("seen a"));
+        assert.match(warnings.join(), /ONBUILD ARG S .* gets no value.* does not get the secret S/);
+        await own.build({ Dockerfile: from + /RUN .*/.exec(warnings.at(-1))[0] }, more);
+        assert.ok(own.output.includes("seen a s"));
       },
     );
 

@@ -19,13 +19,13 @@ import { unavailable } from "../images/registry-session.ts";
 import { childEnvironment } from "../process/child-environment.ts";
 import { piecesOf } from "../store/folder-blobs.ts";
 import { baseLogins } from "./base-logins.ts";
+import { baseTriggers } from "./base-triggers.ts";
 import { BUILD_VARIABLE, cacheScope } from "./build-environment.ts";
 import type { BuildLog } from "./build-log.ts";
 import type { Build } from "./build.ts";
 import { BuildahStorages } from "./buildah-storages.ts";
 import { buildahVersion } from "./buildah-version.ts";
 import { DockerIgnore } from "./docker-ignore.ts";
-import { parseDockerfile } from "./dockerfile-syntax.ts";
 import { translateDockerfile, type Translation } from "./dockerfile-translation.ts";
 import { hasUnkeyedTrigger, printWithKeys } from "./layer-keys.ts";
 import { detectFailed } from "./manifest.ts";
@@ -113,7 +113,7 @@ export class ImageBuilds {
     try {
       await mkdir(aside, { mode: PRIVATE_FOLDER });
       const signal = AbortSignal.any([build.signal, build.watch.signal]);
-      await this.#patiently(log, signal, "The build begins again", () =>
+      const ofBases = await this.#patiently(log, signal, "The build begins again", () =>
         this.#runBuildah(build, { path, translation, aside }).catch(throwWithBase),
       );
       const layout = new Layout(join(aside, "layout"));
@@ -124,7 +124,7 @@ export class ImageBuilds {
       const image = imageText({ ...name, reference: manifest.digest });
       log.write([`The image is ${image}`]);
       const run = await images.withLoginWarnings(how, name);
-      const warnings = [...early, ...(run.warnings ?? [])];
+      const warnings = [...early, ...ofBases, ...(run.warnings ?? [])];
       return {
         ...run,
         ...(warnings.length > 0 && { warnings }),
@@ -161,10 +161,11 @@ export class ImageBuilds {
     });
   }
 
+  /** Returns the warnings about the base images. */
   async #runBuildah(
     { request, root, log, watch, signal }: Build,
     { path, translation, aside }: Prepared,
-  ): Promise<void> {
+  ): Promise<readonly string[]> {
     const secrets = [...translation.secrets].toSorted(([a], [b]) => (a < b ? -1 : 1));
     const [file, ignoreFile, id] = [join(aside, "Dockerfile"), join(aside, "ignore"), join(aside, "id")];
     await writeFile(ignoreFile, ""); // The context is already pruned.
@@ -175,7 +176,6 @@ export class ImageBuilds {
     const words = [
       ...BUILD,
       ...(await resourceLimits()),
-      ...[...translation.args].map(([name, value]) => `--build-arg=${name}=${value}`),
       ...secrets.map(([name]) => `--secret=id=${name},src=${join(aside, `secret-${name}`)}`),
       `--iidfile=${id}`,
       `--ignorefile=${ignoreFile}`,
@@ -184,7 +184,7 @@ export class ImageBuilds {
     // buildah's cache key omits secrets, so each set of values has a storage of its own.
     const digest = createHash("sha256").update(JSON.stringify(secrets)).digest("hex");
     const storage = `${cacheScope(request)}-${digest.slice(0, NAME_CHARACTERS)}`;
-    await this.#storages.use(storage, async ({ options, temporary }) => {
+    return this.#storages.use(storage, async ({ options, temporary }) => {
       const environment = { ...bases, ...this.#environment, TMPDIR: temporary, [BUILD_VARIABLE]: root };
       const run = (command: string, ...more: readonly string[]): Promise<void> => {
         const commandLine = ["buildah", ...options, ...more].map(quote).join(" ");
@@ -199,15 +199,25 @@ export class ImageBuilds {
         );
         configs.set(base, isPulled ? await configOf(base, options, environment) : undefined);
       }
-      const context = { root, source: request.source, args: translation.args, configs };
-      await writeFile(file, await printWithKeys(translation, context));
-      const isFresh =
-        request.isFresh === true ||
-        hasUnkeyedTrigger(translation) ||
-        [...configs.values()].some(preventsCaching);
-      await run(`buildah build --file ${path}`, ...words, ...(isFresh ? ["--no-cache"] : []), root);
+      const triggers = baseTriggers(configs, translation, request.variables ?? {});
+      log.write(triggers.warnings.map((warning) => `Warning: ${warning}`));
+      const args = new Map([...translation.args, ...triggers.args]);
+      await writeFile(
+        file,
+        await printWithKeys(translation, { root, source: request.source, args, configs }),
+      );
+      const isFresh = request.isFresh === true || hasUnkeyedTrigger(translation) || !triggers.allowsCache;
+      const values = [...args].map(([name, value]) => `--build-arg=${name}=${value}`);
+      await run(
+        `buildah build --file ${path}`,
+        ...words,
+        ...values,
+        ...(isFresh ? ["--no-cache"] : []),
+        root,
+      );
       const image = (await readFile(id, "utf8")).trim().replace("sha256:", "");
       await run("buildah push", ...PUSH, image, `dir:${join(aside, "layout")}`);
+      return triggers.warnings;
     });
   }
 
@@ -233,12 +243,12 @@ export class ImageBuilds {
   }
 
   /** Tries again while a registry is away. `again` says so in the log. */
-  async #patiently(
+  async #patiently<Result>(
     log: BuildLog,
     signal: AbortSignal,
     again: string,
-    work: () => Promise<void>,
-  ): Promise<void> {
+    work: () => Promise<Result>,
+  ): Promise<Result> {
     const until = performance.now() + this.#options.registryMs;
     for (let pauseMs = 1_000; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
       try {
@@ -302,18 +312,6 @@ function configOf(
     ({ stdout }) => stdout,
     () => undefined,
   );
-}
-
-/** Whether a base image has an ONBUILD trigger that cannot be cached. An unknown configuration may have one. */
-function preventsCaching(text = ""): boolean {
-  try {
-    const { config } = JSON.parse(text) as { readonly config?: { readonly OnBuild?: readonly string[] } };
-    return hasUnkeyedTrigger(
-      parseDockerfile((config?.OnBuild ?? []).map((line) => `ONBUILD ${line}`).join("\n")),
-    );
-  } catch {
-    return true;
-  }
 }
 
 /** None for what is no name of an image. buildah says so. */

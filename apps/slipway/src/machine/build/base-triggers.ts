@@ -1,0 +1,56 @@
+/** The ONBUILD triggers of base images. buildah runs them as they are, because they are not part of the translated Dockerfile. */
+
+import { argsOf } from "./dockerfile-stages.ts";
+import { mountsOf, parseDockerfile, type Instruction } from "./dockerfile-syntax.ts";
+import { secretIdOf, type Translation } from "./dockerfile-translation.ts";
+
+const WARNINGS_MAX = 20;
+
+export interface BaseTriggers {
+  /** False if a base has triggers, or may have some. They run before the cache key that covers its configuration. */
+  readonly allowsCache: boolean;
+  /** Values for `--build-arg`. */
+  readonly args: ReadonlyMap<string, string>;
+  readonly warnings: readonly string[];
+}
+
+/** `configs` has the JSON configuration of each base image, if it is known. `variables` includes the secrets. */
+export function baseTriggers(
+  configs: ReadonlyMap<string, string | undefined>,
+  { given, secrets }: Pick<Translation, "given" | "secrets">,
+  variables: Readonly<Record<string, string>>,
+): BaseTriggers {
+  const args = new Map<string, string>();
+  const warnings = new Set<string>();
+  let allowsCache = true;
+  for (const [base, config] of configs) {
+    const triggers = triggersIn(config);
+    allowsCache &&= triggers?.length === 0;
+    for (const [name] of triggers?.flatMap(argsOf) ?? []) {
+      const value = given.get(name);
+      if (value !== undefined) args.set(name, value);
+      else if (Object.hasOwn(variables, name))
+        warnings.add(
+          `ONBUILD ARG ${name} in ${base} gets no value, because the variable is a secret. Use env set --plain.`,
+        );
+    }
+    for (const mount of triggers?.flatMap(mountsOf) ?? []) {
+      const id = secretIdOf(mount);
+      // A base image must not choose which of the project's secrets it can read.
+      if (mount.get("type") === "secret" && !secrets.has(id))
+        warnings.add(
+          `An ONBUILD instruction in ${base} does not get the secret ${id}. To allow it, set the variable and add this line to your Dockerfile: RUN --mount=type=secret,id=${id} true`,
+        );
+    }
+  }
+  return { allowsCache, args, warnings: [...warnings].slice(0, WARNINGS_MAX) };
+}
+
+function triggersIn(text = ""): readonly Instruction[] | undefined {
+  try {
+    const { config } = JSON.parse(text) as { readonly config?: { readonly OnBuild?: readonly string[] } };
+    return parseDockerfile((config?.OnBuild ?? []).join("\n")).instructions;
+  } catch {
+    return undefined;
+  }
+}
