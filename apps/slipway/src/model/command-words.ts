@@ -36,5 +36,7 @@ export function namesEntrypoint(
   entrypoint: readonly string[],
   lookup: ProgramLookup,
 ): boolean {
-  return startsWithEntrypoint(commandWords(commandLine.replaceAll(VARIABLE, "0")), entrypoint, lookup);
+  return [commandLine, commandLine.replaceAll(VARIABLE, "0")].some((line) =>
+    startsWithEntrypoint(commandWords(line), entrypoint, lookup),
+  );
 }
