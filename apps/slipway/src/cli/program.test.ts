@@ -3,9 +3,10 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { join } from "node:path";
 import { describe, it } from "node:test";
 
-import { freePort, until } from "@holdfast/testkit";
+import { freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { CommandContext } from "./command-context.ts";
 import { CommandRig } from "./testing/command-rig.ts";
@@ -41,6 +42,20 @@ describe("the command line", () => {
     const { code, errors } = await rig.run("deploy", import.meta.filename, "--image", "r.example/api");
     assert.match(errors, /is a file\. Name the directory/);
     assert.equal(code, 1);
+  });
+
+  it("warns about a duplicate key in the settings for an image", async () => {
+    await using rig = await CommandRig.open();
+    const folder = new TemporaryDirectory().path;
+    writeFileSync(join(folder, "slipway.json"), '{ "port": 1, "port": 2 }');
+    const { errors } = await rig.run(
+      "deploy",
+      folder,
+      "--image",
+      `127.0.0.1:${await freePort()}/api`,
+      "--detach",
+    );
+    assert.match(errors, /Warning: slipway.json, line 1: the duplicate key "port"/);
   });
 
   it("says that Slipway does not run", async () => {

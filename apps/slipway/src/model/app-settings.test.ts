@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { DEFAULT_SETTINGS, parseSettings } from "./app-settings.ts";
+import { DEFAULT_SETTINGS, duplicateKeyWarnings, parseSettings } from "./app-settings.ts";
 
 describe("slipway.json", () => {
   it("may be missing or empty: every setting has a default", () => {
@@ -57,6 +57,19 @@ describe("slipway.json", () => {
       );
     }
   });
+});
+
+it("warns about duplicate keys at any depth, and uses the last value", () => {
+  const text = `\uFEFF{ "start": "a", // "start"
+    "processes": { "one": { "start": "b" }, "two": "c",
+      "two": "d" },
+    "st\\u0061rt": "e", }`;
+  assert.equal(parseSettings(text).build.start, "e");
+  assert.deepEqual(
+    duplicateKeyWarnings(text).map((warning) => /line (\d).*"(\w+)"/.exec(warning).slice(1).join()),
+    ["3,two", "4,start"],
+  );
+  assert.deepEqual(duplicateKeyWarnings(undefined), []);
 });
 
 it("reads limits and the time to end, and refuses them without a unit or out of range", () => {

@@ -1,6 +1,6 @@
 import { closestName, parseDuration } from "@holdfast/protocol";
 import { TerminalError } from "@holdfast/sdk";
-import { findNodeAtLocation, parse, parseTree } from "jsonc-parser";
+import { findNodeAtLocation, parse, parseTree, visit } from "jsonc-parser";
 
 import type { PatchDocument } from "./cluster-patch.ts";
 import { jsonFault, jsonLimitFault } from "./json-fault.ts";
@@ -87,6 +87,8 @@ const CPUS_MAX = 1_024;
 /** Linux's limit for one argument of a program. */
 const COMMAND_BYTES_MAX = 128 * 1024;
 const MESSAGE_CHARACTERS_MAX = 1_000;
+const DUPLICATES_SHOWN = 5;
+const KEY_CHARACTERS_SHOWN = 60;
 
 export const DEFAULT_SETTINGS: AppSettings = {
   regions: undefined,
@@ -281,6 +283,24 @@ export function settingsIn(content: string | undefined): Readonly<Record<string,
   const { kubernetes } = parseSettings(content).app;
   if (content === undefined) return {};
   return { ...parseObject(content.replace(/^\uFEFF/, "")), ...(kubernetes && { kubernetes }) };
+}
+
+/** Warnings about a text that `parseSettings` has accepted. Of two equal keys in an object, the last one applies. */
+export function duplicateKeyWarnings(content = ""): readonly string[] {
+  const warnings: string[] = [];
+  const objects: Set<string>[] = [];
+  visit(content.replace(/^\uFEFF/, ""), {
+    onObjectBegin: () => void objects.push(new Set()),
+    onObjectEnd: () => void objects.pop(),
+    onObjectProperty(key, _offset, _length, line) {
+      if (objects.at(-1)?.has(key) === true && warnings.length < DUPLICATES_SHOWN)
+        warnings.push(
+          `${SETTINGS_FILE}, line ${line + 1}: the duplicate key ${JSON.stringify(key.slice(0, KEY_CHARACTERS_SHOWN))} replaces its earlier value. Remove one of them.`,
+        );
+      objects.at(-1)?.add(key);
+    },
+  });
+  return warnings;
 }
 
 /** A command line, a number of instances, or an object with either or both. */

@@ -55,7 +55,10 @@ async function begin(
   };
   if (image !== undefined) {
     const { settingsOfFolder } = await import("../../machine/build/source.ts");
-    return send(context, { image, settings: await settingsOfFolder(directory), ...place });
+    const settings = await settingsOfFolder(directory, (text) =>
+      context.caller.printError(`Warning: ${text}`),
+    );
+    return send(context, { image, settings, ...place });
   }
   if (isHere) return send(context, { directory, ...place });
   const { sendFolder } = await import("../send-folder.ts");

@@ -47,6 +47,15 @@ describe("the builder, for images", { skip: notLinux ?? noBuildah }, () => {
     return { ...own, sourceOf };
   });
 
+  it("warns about a duplicate key in slipway.json, with and without a Dockerfile", async () => {
+    const own = await open();
+    for (const files of [{}, { Dockerfile: BASE }]) {
+      const source = await own.put({ ...files, "slipway.json": '{ "start": "a", "start": "b" }' });
+      const { warnings } = await own.builder.build(wanted(source), signal);
+      assert.match(warnings.join(), /duplicate key "start"/);
+    }
+  });
+
   it("keeps secrets and ignored files out of the image, and what was made with a secret from those with another", async () => {
     const own = await open();
     const source = await own.put({

@@ -8,6 +8,7 @@ import { promisify } from "node:util";
 
 import { TerminalError } from "@holdfast/sdk";
 
+import { duplicateKeyWarnings, SETTINGS_FILE } from "../../model/app-settings.ts";
 import { imageText, isLoopback, readImageName } from "../../model/image-name.ts";
 import type { Built } from "../../model/interfaces/builder.ts";
 import { RegistryUnavailableError } from "../../model/interfaces/images.ts";
@@ -102,6 +103,7 @@ export class ImageBuilds {
     const translation = await this.#translate(build, path);
     const ignore = new DockerIgnore(root, path);
     const early = [
+      ...duplicateKeyWarnings(readText(join(directory, SETTINGS_FILE))),
       ...translation.warnings,
       ...unusedIgnoreFiles(root, path, ignore),
       ...(unset ? [unset] : []),

@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { parseSettings, SETTINGS_FILE } from "../../model/app-settings.ts";
+import { duplicateKeyWarnings, parseSettings, SETTINGS_FILE } from "../../model/app-settings.ts";
 import type { Builder, BuildRequest, Built, QueuePlace } from "../../model/interfaces/builder.ts";
 import type { TreeStore } from "../../model/interfaces/tree-store.ts";
 import type { LocalImages } from "../images/local-images.ts";
@@ -138,12 +138,17 @@ export class LocalBuilder implements Builder {
     const { folder = "" } = request;
     const { store, workDirectory, images } = this.#options;
     const directory = join(root, folder);
-    const settings = parseSettings(readText(join(directory, SETTINGS_FILE)));
+    const text = readText(join(directory, SETTINGS_FILE));
+    const settings = parseSettings(text);
     const dockerfile = images && findDockerfile(directory, settings.build);
     if (images !== undefined && dockerfile !== undefined) return this.#buildImage(build, dockerfile, images);
     const plan = planBuild({ root, folder, settings: settings.build });
     const unset = unsetVariablesWarning(directory, Object.keys(request.variables ?? {}));
-    const warnings = unset === undefined ? plan.warnings : [...plan.warnings, unset];
+    const warnings = [
+      ...duplicateKeyWarnings(text),
+      ...plan.warnings,
+      ...(unset === undefined ? [] : [unset]),
+    ];
     warn(log, warnings);
     const recoded = [root, directory].flatMap(recodeForTools);
     if (recoded.length > 0) log.write([`Converted to plain UTF-8 for this build: ${recoded.join(", ")}`]);

@@ -3,7 +3,7 @@ import { basename, join, posix, relative, resolve } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { parseSettings, SETTINGS_FILE } from "../../model/app-settings.ts";
+import { duplicateKeyWarnings, parseSettings, SETTINGS_FILE } from "../../model/app-settings.ts";
 import type { LeaveOut } from "../../model/interfaces/tree-store.ts";
 import { DockerfileUpload } from "./dockerfile-upload.ts";
 import { findDockerfile } from "./dockerfile.ts";
@@ -98,11 +98,16 @@ export function requirePlan(directory: string): void {
   planBuild({ root: directory, folder: "", settings: build });
 }
 
-/** See `settingsOfImage`. */
-export async function settingsOfFolder(directory: string): Promise<Readonly<Record<string, unknown>>> {
+/** See `settingsOfImage`. Only the parsed settings reach the server, so the caller has to show the warnings. */
+export async function settingsOfFolder(
+  directory: string,
+  onWarning: (warning: string) => void,
+): Promise<Readonly<Record<string, unknown>>> {
   requireDirectory(directory);
   const { settingsOfImage } = await import("./settings-of-image.ts");
-  return settingsOfImage(directory);
+  const settings = settingsOfImage(directory);
+  for (const warning of duplicateKeyWarnings(readText(join(directory, SETTINGS_FILE)))) onWarning(warning);
+  return settings;
 }
 
 function requireDirectory(directory: string): void {

@@ -237,3 +237,8 @@ it("records the names of the variables that a link to another project could repl
   });
   assert.deepEqual(imageConfig.urlVariables, ["AUTH_URL"]);
 });
+
+it("warns about a duplicate key in the label slipway.json", async () => {
+  const { warnings } = await inspect({ Cmd: ["serve"], Labels: { "slipway.json": '{"port":1,"port":2}' } });
+  assert.match(warnings.join(), /^The image's label slipway.json, line 1: the duplicate key "port"/);
+});

@@ -1,7 +1,7 @@
 import { TerminalError } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { parseSettings, settingsIn, SETTINGS_FILE } from "../../model/app-settings.ts";
+import { duplicateKeyWarnings, parseSettings, settingsIn, SETTINGS_FILE } from "../../model/app-settings.ts";
 import type { Built } from "../../model/interfaces/builder.ts";
 import type { WantedImage } from "../../model/interfaces/images.ts";
 import type { Procfile } from "../build/procfile.ts";
@@ -62,7 +62,11 @@ export async function inspectImage(
     commandLines,
     entrypoint: build.entrypoint,
   });
-  const all = web !== undefined && start === "" ? [...warnings, IGNORED_WEB] : warnings;
+  const all = [
+    ...duplicateKeyWarnings(config?.Labels?.[SETTINGS_FILE]).map((text) => `The image's label ${text}`),
+    ...warnings,
+    ...(web !== undefined && start === "" ? [IGNORED_WEB] : []),
+  ];
   const isFromProcfile = workers.some(({ name }) => procfile.has(name));
   const externalSettings = {
     ...Object.fromEntries(
