@@ -44,17 +44,28 @@ export async function bringUp(ctx: Context, machine: Machine, claim: Claim): Pro
   const { deployment } = claim.request;
   const facts = await ctx.run(`look at ${deployment}`, () => factsOf(machine, claim));
   const { plan } = facts;
-  if (facts.isFirstTime && plan.release !== undefined) {
-    await inReleaseTurn(ctx, machine, claim, plan.settings.releaseGraceMs, (run) =>
-      release(ctx, machine, deployment, facts, run),
-    );
-  }
+  if (facts.isFirstTime && plan.release !== undefined) await releaseInTurn(ctx, machine, claim, facts);
   const describe = (): string => plan.regions.join(", ");
   await shownStep(ctx, machine, { deployment, name: "start", retry: UNPACK_RETRY, describe }, (step) =>
     start(machine, claim, step),
   );
   await untilHealthy(ctx, machine, claim, plan);
   await visit(ctx, machine, claim, facts);
+}
+
+/**
+ * Finishes the release command of a workflow that was restarted while it held the turn. Later requests wait for the turn, so the request
+ * cannot yield before that. It cannot give up the turn either, because the command may still be running in a cluster.
+ */
+export async function resumeRelease(ctx: Context, machine: Machine, claim: Claim): Promise<void> {
+  const facts = await ctx.run(`look at ${claim.request.deployment}`, () => factsOf(machine, claim));
+  await releaseInTurn(ctx, machine, claim, facts);
+}
+
+function releaseInTurn(ctx: Context, machine: Machine, claim: Claim, facts: Facts): Promise<void> {
+  return inReleaseTurn(ctx, machine, claim, facts.plan.settings.releaseGraceMs, (run) =>
+    release(ctx, machine, claim.request.deployment, facts, run),
+  );
 }
 
 async function factsOf({ database, baseDomain, instancesMax }: Machine, { request }: Claim): Promise<Facts> {

@@ -49,7 +49,7 @@ export function defineEnvironment(machine: Machine) {
   return object("environment", {
     /** Leads the environment's visitors to a deployment, which is started for that if it does not run. */
     activate: async (ctx, request: ActivationRequest): Promise<Activation> => {
-      const claim = { environment: ctx.key, request, isExclusive: true };
+      const claim = { environment: ctx.key, request };
       for (let starts = 0; ; starts++) {
         const view = await ctx.run("look", () => look(machine, claim));
         if (!view.isUp || view.ending !== undefined) await replace(ctx, machine, claim, view);
@@ -304,7 +304,7 @@ async function stopReady({ database, desired, clock }: Machine, deployment: stri
 async function revive(ctx: ObjectContext, machine: Machine, live: string): Promise<void> {
   const { database, desired, clock } = machine;
   const request = { id: `revive:${live}`, kind: "wake", deployment: live, actor: "slipway" } as const;
-  const claim = { environment: ctx.key, request, isExclusive: true };
+  const claim = { environment: ctx.key, request };
   try {
     await bringUp(ctx, machine, claim);
   } catch (error) {

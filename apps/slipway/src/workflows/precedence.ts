@@ -13,8 +13,6 @@ import type { Machine } from "./machine.ts";
 export interface Claim {
   readonly environment: string;
   readonly request: ActivationRequest;
-  /** The steps run in the environment's exclusive handler, so no other request can switch meanwhile. */
-  readonly isExclusive: boolean;
 }
 
 export interface Condition {

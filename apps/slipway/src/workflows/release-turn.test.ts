@@ -40,6 +40,19 @@ async function heldDeployment(world: World, live: string): Promise<string> {
   return id;
 }
 
+/** Restarts a deployment's workflow from its input, as an upgrade does if the journal is incompatible. */
+async function restartWorkflow(world: World, deployment: string): Promise<void> {
+  const { engine } = world.engine;
+  const [id, invocation] =
+    [...engine.tables.invocations.all()].find(
+      ([, each]) => each.target.service === "deployment" && each.target.key === deployment,
+    ) ?? assert.fail("no workflow");
+  await engine.propose({ kind: "kill", id });
+  const newId = engine.invocationIdFor({ ...invocation.target, idempotencyKey: undefined, isRun: false });
+  await engine.propose({ kind: "restart", id, newId, fromCommand: 0, deployment: undefined });
+  await world.advance("1s");
+}
+
 describe("a release command", () => {
   it("does not run after that of a newer deployment that goes live", async () => {
     await using world = await World.open();
@@ -74,18 +87,31 @@ describe("a release command", () => {
     await using world = await World.open();
     const { region, begin, unblock } = await withRelease(world, { keepsFiles: true });
     const deployment = await begin(region.hangingReleases);
-    const { engine } = world.engine;
-    const [id, invocation] =
-      [...engine.tables.invocations.all()].find(
-        ([, each]) => each.target.service === "deployment" && each.target.key === deployment,
-      ) ?? assert.fail("no workflow");
-    await engine.propose({ kind: "kill", id });
-    const newId = engine.invocationIdFor({ ...invocation.target, idempotencyKey: undefined, isRun: false });
-    await engine.propose({ kind: "restart", id, newId, fromCommand: 0, deployment: undefined });
-    await world.advance("1s");
+    await restartWorkflow(world, deployment);
     await unblock(region.hangingReleases);
     assert.equal((await world.production()).live, deployment);
   });
+
+  for (const keepsFiles of [false, true]) {
+    for (const end of ["finishes", "exceeds its grace period"]) {
+      it(`${end} before a waiting promotion after an upgrade, with keepsFiles ${keepsFiles}`, async () => {
+        await using world = await World.open();
+        const settings = { keepsFiles, releaseGraceMs: 60_000 };
+        const { region, second, begin, unblock, released } = await withRelease(world, settings);
+        const held = await heldDeployment(world, second);
+        const deployment = await begin(region.hangingReleases);
+        world.environments.promote(held, ADA).catch(() => undefined);
+        await world.advance("1s");
+        await restartWorkflow(world, deployment);
+        assert.ok(!released().includes(held));
+        await (end === "finishes" ? unblock(region.hangingReleases) : world.advance("61s"));
+        assert.deepEqual(
+          [(await world.production()).live, await world.statusOf(deployment)],
+          [held, end === "finishes" ? "stopped" : "superseded"],
+        );
+      });
+    }
+  }
 
   it("is mentioned when its deployment is superseded after yielding", async () => {
     await using world = await World.open();

@@ -37,9 +37,10 @@ export async function inReleaseTurn(
   graceMs: number | undefined,
   step: (run: RunCommand) => Promise<void>,
 ): Promise<void> {
-  await ctx.run("wait for other release commands", ({ signal }) =>
-    whileFirst(machine, claim, signal, (inner) => takeTurn(machine, claim, inner)),
-  );
+  await ctx.run("wait for other release commands", async ({ signal }) => {
+    if (await holdsReleaseTurn(machine, claim)) return;
+    await whileFirst(machine, claim, signal, (inner) => takeTurn(machine, claim, inner));
+  });
   let running: Promise<unknown> = Promise.resolve();
   try {
     await step((signal, command) => {
@@ -58,6 +59,11 @@ export async function inReleaseTurn(
       await noteStart(change, claim.request.id, machine.clock.now());
     }),
   );
+}
+
+export async function holdsReleaseTurn({ database }: Machine, { request }: Claim): Promise<boolean> {
+  const own = await findRequest(database.read, request.id);
+  return own !== undefined && own.releasingSince !== null;
 }
 
 async function takeTurn(machine: Machine, claim: Claim, signal: AbortSignal): Promise<void> {
@@ -93,10 +99,7 @@ export function releaseAhead(requests: readonly RequestRow[], id: string): Reque
   );
 }
 
-/**
- * Another request whose release command is running in the environment's exclusive handler. The request `id` can hold the turn itself if
- * its workflow was restarted during the command.
- */
+/** A request other than `id` whose release command is running in the environment's exclusive handler. */
 export function exclusiveRelease(requests: readonly RequestRow[], id: string): RequestRow | undefined {
   return requests.find((row) => row.id !== id && row.releasingSince !== null && row.isQueued === 1);
 }
@@ -144,7 +147,7 @@ async function runStoppably(
 /** Returns the error if the command has to stop now, or the time at which it will have to. */
 async function reasonToStop(
   { database, clock }: Machine,
-  { environment, request, isExclusive }: Claim,
+  { environment, request }: Claim,
   graceMs: number,
 ): Promise<TerminalError | number | undefined> {
   const own = await findRequest(database.read, request.id);
@@ -154,7 +157,7 @@ async function reasonToStop(
     return new TerminalError(message, { code: "cancelled_by_user", status: 409 });
   }
   const isBlocked = (row: RequestRow): boolean =>
-    row.wantsRelease === 1 || (isExclusive && (row.isQueued === 1 || row.claimsAt !== null));
+    row.wantsRelease === 1 || (own.isQueued === 1 && (row.isQueued === 1 || row.claimsAt !== null));
   const later = (await requestsOf(database.read, environment)).find(
     (row) => row.endedAs === null && isLater(row, own) && isBlocked(row),
   );

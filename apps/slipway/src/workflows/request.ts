@@ -9,13 +9,13 @@ import {
   requestsOf,
   updateRequest,
 } from "../database/requests.ts";
-import { bringUp, unpack, UNPACK_RETRY } from "./bring-up.ts";
+import { bringUp, resumeRelease, unpack, UNPACK_RETRY } from "./bring-up.ts";
 import { storedPlan } from "./long-requests.ts";
 import { shownStep, type Machine } from "./machine.ts";
 import { isInterruption, standDown, standing, until, whileFirst, type Claim } from "./precedence.ts";
 import { environmentActivate, environmentRemove, environmentSettle, environmentStop } from "./references.ts";
 import { hasToEndFirst } from "./regions.ts";
-import { exclusiveRelease } from "./release-turn.ts";
+import { exclusiveRelease, holdsReleaseTurn } from "./release-turn.ts";
 
 const input = z.object({ id: z.string() });
 
@@ -62,7 +62,7 @@ export async function carryOut(
 ): Promise<Activation> {
   const { database, desired, clock } = machine;
   const request = { ...wanted, isRecorded: true };
-  const claim = { environment, request, isExclusive: false };
+  const claim = { environment, request };
   for (;;) {
     const next = await ctx.run("wait for later requests", ({ signal }) => awaitTurn(machine, claim, signal));
     if (next === "conclude") {
@@ -74,14 +74,15 @@ export async function carryOut(
     }
     try {
       await prepareSwitch(ctx, machine, claim, next);
-      return await ctx.call(environmentActivate, environment, request);
+      if (next !== "release") return await ctx.call(environmentActivate, environment, request);
     } catch (error) {
       if (!isInterruption(error)) throw error;
     }
   }
 }
 
-type Preparation = "start" | "fetch" | "none";
+/** "release": the request only finishes its release command, and then waits for later requests. */
+type Preparation = "release" | "start" | "fetch" | "none";
 
 async function awaitTurn(
   machine: Machine,
@@ -90,6 +91,7 @@ async function awaitTurn(
 ): Promise<Preparation | "conclude"> {
   const { database, regions } = machine;
   const { id, kind, deployment } = claim.request;
+  if (await holdsReleaseTurn(machine, claim)) return "release";
   await database.change(async (change) => {
     if (kind === "deploy") await enterDeployment(change, deployment);
     await updateRequest(change, id, { isQueued: 0 });
@@ -120,6 +122,7 @@ async function prepareSwitch(ctx: Context, machine: Machine, claim: Claim, what:
   const { database } = machine;
   const { id, deployment } = claim.request;
   try {
+    if (what === "release") return await resumeRelease(ctx, machine, claim);
     if (what === "start") await bringUp(ctx, machine, claim);
     if (what === "fetch") {
       // Retries in the exclusive handler would delay later requests by their backoff.
