@@ -93,6 +93,24 @@ describe("a region in a cluster", { skip }, () => {
       await region.whenHealthy("shop-1", signal);
     });
 
+    it("fails a denied pull only after the kubelet has retried it", async (t) => {
+      const images = { pullOf: (reference) => Promise.resolve({ reference }) };
+      const { region, appOf, kubectl } = openClusterRig(t, site, { images });
+      const spec = await appOf("shop-1", "serve");
+      // The node may already have the image.
+      const containers = [{ name: "app", imagePullPolicy: "Always" }];
+      region.apply({ generation: 1, instances: [patched(spec, ofPods({ containers }))] });
+      await assert.rejects(region.whenHealthy("shop-1", signal), {
+        code: "image_pull_failed",
+        message: /in fra: its image cannot be pulled: .*(401|no basic auth)/,
+      });
+      const attempts = () =>
+        kubectl("get events --field-selector=reason=Pulling --output=jsonpath={.items[*].count}");
+      await until(async () => Number(await attempts()) >= 2, "the event of a second attempt", {
+        pauseMs: 1_000,
+      });
+    });
+
     it("fails with the pod's own reason", async (t) => {
       const { region, appOf } = openClusterRig(t, site, { rolloutTimeout: 25 });
       const spec = await appOf("shop-1", "serve");

@@ -272,7 +272,8 @@ export function viewOf(instance: PodInstance): Instance {
   const lastExit = lastExitOf(pod, memoryBytes);
   const named = worker === undefined ? {} : { worker };
   const obstacle = obstacleOf(pod);
-  const reason = (obstacle?.isFinal === true ? obstacle : endsOf(instance))?.reason;
+  const isStuck = obstacle?.isFinal === true || obstacle?.pull?.isDenied === true;
+  const reason = (isStuck ? obstacle : endsOf(instance))?.reason;
   const kind: InstanceTrouble["kind"] =
     hasServed || (worker !== undefined && lastExit !== undefined) ? "end" : "start";
   return {

@@ -188,6 +188,8 @@ export class Patience {
   readonly #limits: { readonly rollout: number; readonly health: number };
   /** By stage, and by stage and pod, ms. */
   readonly #spent = new Map<string, number>();
+  /** Containers whose image the kubelet has failed to pull at least once. */
+  readonly #backedOff = new Set<string>();
   #last: { readonly keys: ReadonlySet<string>; readonly at: number } | undefined = undefined;
 
   constructor(limits: { readonly rollout: number; readonly health: number }) {
@@ -208,7 +210,7 @@ export class Patience {
     if (wait === undefined) return undefined;
     const key = `${wait.stage}${wait.pod ?? ""}`;
     this.#last = { keys: new Set([key, wait.stage]), at: now };
-    if (wait.isFinal === true) return wait.reason;
+    if (wait.isFinal === true || this.#isDeniedAgain(wait)) return wait.reason;
     const name = STAGES[wait.stage];
     const limit = name === undefined ? Infinity : this.#limits[name] + (wait.extraMs ?? 0);
     if (spentIn(key) >= limit) return `within ${limit / 1_000} s: ${wait.reason}`;
@@ -216,5 +218,15 @@ export class Patience {
     const total = limit + this.#limits.rollout;
     if (spentIn(wait.stage) < total) return undefined;
     return `within ${total / 1_000} s, during which its pods were replaced: ${wait.reason}`;
+  }
+
+  /**
+   * A kubelet waits one second for a pull secret, and then pulls without it. The first denial therefore proves nothing. A pod's status
+   * does not count attempts, but an error that follows a backoff comes from a retry.
+   */
+  #isDeniedAgain({ pull }: Wait): boolean {
+    if (pull === undefined) return false;
+    if (pull.isBackingOff) this.#backedOff.add(pull.container);
+    return pull.isDenied && !pull.isBackingOff && this.#backedOff.has(pull.container);
   }
 }

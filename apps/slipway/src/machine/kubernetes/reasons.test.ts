@@ -5,13 +5,24 @@ import { changesByHand } from "./changes-by-hand.ts";
 import { Patience } from "./progress.ts";
 import { obstacleOf } from "./reasons.ts";
 
-const waiting = (reason, message) => ({
+const waiting = (reason, message, uid = "1") => ({
+  metadata: { uid },
   status: { containerStatuses: [{ name: "app", state: { waiting: { reason, message } } }] },
 });
 
 describe("what a cluster reports", () => {
-  it("is final for an image that is denied, and not for a registry that is away", () => {
-    assert.equal(obstacleOf(waiting("ErrImagePull", 'pull "r.example/a": 401 Unauthorized')).isFinal, true);
+  it("is final for a denied pull only after the kubelet has retried it", () => {
+    const patience = new Patience({ rollout: 600_000, health: 5_000 });
+    const judge = (reason, uid) =>
+      patience.judge({ ...obstacleOf(waiting(reason, "401 Unauthorized", uid)), stage: "rollout" }, 0);
+    for (const reason of ["ErrImagePull", "ErrImagePull", "ImagePullBackOff", "ImagePullBackOff"])
+      assert.equal(judge(reason, "1"), undefined);
+    assert.equal(judge("ErrImagePull", "2"), undefined, "the first attempt of another pod");
+    assert.equal(judge("ErrImagePull", "1"), "its image cannot be pulled: 401 Unauthorized");
+  });
+
+  it("is final for a missing image, and not for an unavailable registry", () => {
+    assert.equal(obstacleOf(waiting("ErrImagePull", 'pull "r.example/a": not found')).isFinal, true);
     assert.partialDeepStrictEqual(
       obstacleOf(waiting("ImagePullBackOff", 'pull "r.example/a@sha256:401": i/o timeout')),
       { isFinal: false },

@@ -8,9 +8,10 @@ import { pendingStartupOf } from "./probes.ts";
 const LINES_MAX = 20;
 const KILLED = 137;
 const PULLING = new Set(["ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"]);
-/** What a registry or a runtime says of an image that no further try will get. */
+/** Errors of a registry or a runtime that a retry does not fix. */
 const NEVER_PULLED =
-  /not ?found|manifest unknown|unauthorized|denied|authoriz|no basic auth|no match for platform|HTTP response to HTTPS|couldn't parse image/i;
+  /not ?found|manifest unknown|no match for platform|HTTP response to HTTPS|couldn't parse image/i;
+const DENIED = /denied|authoriz|no basic auth/i;
 const PASSING = /timeout|connection re|no such host|\b(429|5\d\d) [A-Z]/;
 const ON_ITS_WAY = new Set(["ContainerCreating", "PodInitializing", "CrashLoopBackOff"]);
 
@@ -23,6 +24,16 @@ export interface Obstacle {
   readonly isFinal?: boolean;
   /** The pod waits for an init container. */
   readonly isInitializing?: boolean;
+  readonly pull?: FailedPull;
+}
+
+interface FailedPull {
+  /** The pod's uid and the container's name. */
+  readonly container: string;
+  /** The registry has rejected the credentials, or the kubelet has sent none. */
+  readonly isDenied: boolean;
+  /** The kubelet is pausing before its next attempt. */
+  readonly isBackingOff: boolean;
 }
 
 /** Undefined once the application's container has been started. */
@@ -36,18 +47,7 @@ export function obstacleOf(pod: ClusterObject): Obstacle | undefined {
   const { containerStatuses = [], initContainerStatuses = [], phase, message } = pod.status ?? {};
   for (const { name, state, lastState, restartCount } of [...initContainerStatuses, ...containerStatuses]) {
     const { reason = "", message: said = reason } = state?.waiting ?? {};
-    if (PULLING.has(reason)) {
-      const isLocal = /"(localhost|127\.[\d.]+|\[::1\])[:/]/.test(said);
-      const hint =
-        isLocal && !NEVER_PULLED.test(said)
-          ? ". A node cannot reach a registry on Slipway's loopback: name another with --registry"
-          : "";
-      return {
-        code: "image_pull_failed",
-        reason: `its image cannot be pulled: ${trimmed(said)}${hint}`,
-        isFinal: NEVER_PULLED.test(said) && !PASSING.test(said),
-      };
-    }
+    if (PULLING.has(reason)) return obstacleOfPull(`${pod.metadata.uid} ${name}`, reason, said);
     const ended = state?.terminated ?? (state?.waiting && lastState?.terminated);
     if (name !== containerOf(pod)?.name && ended !== undefined && ended.exitCode !== 0)
       return {
@@ -71,6 +71,25 @@ export function obstacleOf(pod: ClusterObject): Obstacle | undefined {
   const reason =
     scheduled === undefined ? "it has no node yet" : "its node is getting its image and its volumes";
   return { code: "region_unhealthy", reason };
+}
+
+function obstacleOfPull(container: string, reason: string, message: string): Obstacle {
+  const [isDenied, isMissing, isPassing] = [
+    DENIED.test(message),
+    NEVER_PULLED.test(message),
+    PASSING.test(message),
+  ];
+  const isLocal = /"(localhost|127\.[\d.]+|\[::1\])[:/]/.test(message);
+  const hint =
+    isLocal && !isDenied && !isMissing
+      ? ". A node cannot reach a registry on Slipway's loopback: name another with --registry"
+      : "";
+  return {
+    code: "image_pull_failed",
+    reason: `its image cannot be pulled: ${trimmed(message)}${hint}`,
+    isFinal: isMissing && !isDenied && !isPassing,
+    pull: { container, isDenied: isDenied && !isPassing, isBackingOff: reason === "ImagePullBackOff" },
+  };
 }
 
 /** Why a Deployment has too few pods: a quota, or a policy of the cluster. */
