@@ -166,7 +166,7 @@ export class KubernetesRegion implements Region {
     }, signal).finally(() => this.#awaited.delete(call));
     if (!("stage" in result)) return result;
     const events = probeFailuresIn(
-      await eventsOf(this.#namespace, result.pod),
+      await eventsOf(this.#namespace, result.pod, AbortSignal.any([signal, this.#closing.signal])),
       result.lastLines !== undefined,
     );
     const reported = events.length === 0 ? "" : `. The kubelet reported: ${events.join("; ")}`;
@@ -268,7 +268,8 @@ export class KubernetesRegion implements Region {
         this.#logs.isWhole(ended) || this.#namespace.podsOf(program.name).length === 0 || Date.now() > latest;
       if (pod !== undefined && containerOf(pod)?.state?.terminated !== undefined)
         await this.#until(() => isLogDone(pod) || undefined, signal);
-      const outcome = await this.#releases.confirm(program.name, reported);
+      const whileOpen = AbortSignal.any([signal, this.#closing.signal]);
+      const outcome = await this.#releases.confirm(program.name, reported, whileOpen);
       if (outcome.kind === "exited" && outcome.exitCode === 0) return;
       const exit = pod && lastExitOf(pod, spec.memoryBytes);
       const reason = outcome.kind === "exited" ? (exit?.reason ?? exitReason(outcome)) : outcome.reason;

@@ -1,9 +1,13 @@
 /** What only a pod's events tell. The right to list events is optional; without it, a pod has none. */
 
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { hasStatus } from "./cluster-api.ts";
 import { CONTAINER } from "./kinds.ts";
 import type { Namespace } from "./namespace.ts";
 
-const LIST_MS_MAX = 3_000;
+const ATTEMPTS_MAX = 6;
+const PAUSE_MS = 500;
 const MESSAGE_LETTERS = 300;
 
 export interface PodEvent {
@@ -13,19 +17,29 @@ export interface PodEvent {
   readonly involvedObject?: { readonly fieldPath?: string };
 }
 
+/** Retries while the API server is slow or unavailable, because a missed event could make an evicted release command count as done. */
 export async function eventsOf(
   { api, name }: Namespace,
   uid: string | undefined,
+  signal: AbortSignal,
 ): Promise<readonly PodEvent[]> {
   if (uid === undefined) return [];
   const query = { fieldSelector: `involvedObject.uid=${uid}` };
-  const { items = [] } = await api
-    .call<{ readonly items?: readonly PodEvent[] }>(`/api/v1/namespaces/${name}/events`, {
-      query,
-      signal: AbortSignal.timeout(LIST_MS_MAX),
-    })
-    .catch(() => ({ items: [] }));
-  return items.toSorted((one, other) => (one.lastTimestamp ?? "").localeCompare(other.lastTimestamp ?? ""));
+  for (let attempt = 1; ; attempt++) {
+    try {
+      const { items = [] } = await api.call<{ readonly items?: readonly PodEvent[] }>(
+        `/api/v1/namespaces/${name}/events`,
+        { query, signal },
+      );
+      return items.toSorted((one, other) =>
+        (one.lastTimestamp ?? "").localeCompare(other.lastTimestamp ?? ""),
+      );
+    } catch (error) {
+      signal.throwIfAborted();
+      if (hasStatus(error, 403, 404) || attempt === ATTEMPTS_MAX) return [];
+      await sleep(attempt * PAUSE_MS, undefined, { signal });
+    }
+  }
 }
 
 /**

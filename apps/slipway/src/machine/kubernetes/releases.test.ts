@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
+import { ApiError } from "./cluster-api.ts";
 import { waitOfCommand } from "./progress.ts";
 import { Releases } from "./releases.ts";
 import { FakeNamespace } from "./testing/fake-namespace.ts";
@@ -105,14 +106,14 @@ it("a release command on a lost node fails after its grace period", () => {
   assert.match(outcomeAfter(states, 60), /node was lost/);
 });
 
-it("a success is checked against the pod's events, if Slipway may read them", async () => {
+it("a success is checked against the pod's events, if Slipway may read them", async (t) => {
   const namespace = new FakeNamespace();
   namespace.objects.Pod = [pod(13)];
   const releases = new Releases(namespace, {});
   releases.follow(new Map());
   const confirm = (list) => {
     namespace.api = { call: list };
-    return releases.confirm("migrate", releases.outcomeOf("migrate", false, 0));
+    return releases.confirm("migrate", releases.outcomeOf("migrate", false, 0), t.signal);
   };
   const stopped = (name) => async () => ({
     items: [
@@ -125,7 +126,11 @@ it("a success is checked against the pod's events, if Slipway may read them", as
     /evicted by its node \(The volume exceeds its limit\)/,
   );
   assert.equal((await confirm(stopped("proxy"))).exitCode, 0);
-  assert.equal((await confirm(() => Promise.reject(new Error("forbidden")))).exitCode, 0);
+  const forbidden = t.mock.fn(() => Promise.reject(new ApiError(403, "forbidden")));
+  assert.deepEqual([(await confirm(forbidden)).exitCode, forbidden.mock.callCount()], [0, 1]);
+  const busy = t.mock.fn(stopped("app"));
+  busy.mock.mockImplementationOnce(() => Promise.reject(new ApiError(504, "timeout")));
+  assert.equal((await confirm(busy)).kind, "interrupted");
 });
 
 it("a release command with a readiness gate is not taken for one on a lost node", () => {

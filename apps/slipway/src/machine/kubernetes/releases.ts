@@ -69,9 +69,9 @@ export class Releases {
   }
 
   /** Checks a success against the events of its pod. */
-  async confirm(name: string, outcome: ReleaseOutcome): Promise<ReleaseOutcome> {
+  async confirm(name: string, outcome: ReleaseOutcome, signal: AbortSignal): Promise<ReleaseOutcome> {
     if (outcome.kind !== "exited" || outcome.exitCode !== 0) return outcome;
-    const stop = stopIn(await eventsOf(this.#namespace, this.#records.get(name)?.uid));
+    const stop = stopIn(await eventsOf(this.#namespace, this.#records.get(name)?.uid, signal));
     return stop === undefined ? outcome : interrupted(`${stop}, ${INCOMPLETE}`);
   }
 
