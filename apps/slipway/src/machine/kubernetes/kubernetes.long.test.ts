@@ -85,11 +85,17 @@ describe("a region in a cluster", { skip }, () => {
       );
       assert.equal(await get(address, "/?tell=$PASSWORD"), "$(PORT) é");
       assert.doesNotMatch(await kubectl("get deployments,pods --output=json"), /PASSWORD/);
-      await get(address, "/?eat=200");
-      await until(() => region.list()[0].lastExit !== undefined, "its end").catch(async (error) =>
+      // `get` hides connection errors, so repeat the request until this process no longer responds.
+      const life = await get(address, "/");
+      assert.match(life, /^\d+$/);
+      const exitAfterEating = async () => {
+        if ((await get(address, "/", 10_000)) === life) await get(address, "/?eat=200", 10_000);
+        return region.list()[0].lastExit;
+      };
+      const exit = await until(exitAfterEating, "its exit", { pauseMs: 250 }).catch(async (error) =>
         assert.fail(`${error.message}\n${JSON.stringify(region.list())}\n${await kubectl("describe pods")}`),
       );
-      assert.match(region.list()[0].lastExit.reason, /^it was killed.* for memory: its limit is 64 MB/);
+      assert.match(exit.reason, /^it was killed.* for memory: its limit is 64 MB/);
       await region.whenHealthy("shop-1", signal);
     });
 

@@ -195,15 +195,16 @@ describe("a rollout in a cluster", { skip }, () => {
     it("names the probe that fails a deployment", async () => {
       const start = "/app unready serve";
       const [readiness, startup] = await Promise.all(
-        ["readinessProbe", "startupProbe"].map(async (probe) =>
-          resultOf(
-            await begin(
-              probe.toLowerCase(),
-              { start },
-              ofApp({ [probe]: { ...READINESS, failureThreshold: 3 } }),
-            ),
-          ),
-        ),
+        ["readinessProbe", "startupProbe"].map(async (probe) => {
+          const patch = ofApp({ [probe]: { ...READINESS, failureThreshold: 3 } });
+          const id = await begin(probe.toLowerCase(), { start }, patch);
+          // Slipway's health timeout begins when the container starts, so the wait for the result does too.
+          await eventually(async () => {
+            const { failure, instances } = await detailOf(id);
+            return failure !== undefined || instances.some((each) => each.startedAt !== undefined);
+          });
+          return resultOf(id);
+        }),
       );
       assert.match(
         readiness,
