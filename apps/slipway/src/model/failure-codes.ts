@@ -171,8 +171,8 @@ export const FAILURES = {
     isRetryable: false,
   },
   cancelled_by_user: {
-    meaning: "Somebody cancelled it.",
-    hint: "Deploy again when you want to.",
+    meaning: "A user cancelled the deployment, rollback, promotion or restart.",
+    hint: "Repeat the request if you still need it.",
     isRetryable: true,
   },
   superseded_by_newer: {
