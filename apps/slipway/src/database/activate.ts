@@ -204,11 +204,11 @@ export async function activate(
     const endEarlier = kind === "promote" && outcome === "switch" ? overruleEarlier : supersedeEarlier;
     if (request.isRecorded === true) await endEarlier(change, environment, position);
     await noteHold(change, environment, request, position.afterNumber, at);
+    await record(change, environment, request, { ...result, outcome }, at);
   } else if (request.isRecorded === true) {
     // A restart can reach the exclusive handler before an earlier stop does.
     await supersedeEarlier(change, environment, position, ["stop"]);
   }
-  if (outcome !== "unchanged") await record(change, environment, request, { ...result, outcome }, at);
   await appendEvent(change, {
     at,
     projectId: row.projectId,

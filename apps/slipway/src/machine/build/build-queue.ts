@@ -101,7 +101,7 @@ export class BuildQueue {
   }
 
   /**
-   * Stops the newest running build of the entry's environment if only builds past their turn block the entry. The oldest build continues,
+   * Stops the newest running build of the entry's environment if only builds past their turn block the entry. Any older build continues,
    * so that frequent deployments do not keep every build from finishing.
    */
   async #takeOver(entry: Waiting): Promise<void> {
