@@ -338,3 +338,21 @@ describe("the table of accepted fields", () => {
     }
   });
 });
+
+it("the pod of a command inherits no anti-affinity against the application's replicas", () => {
+  const against = (app) => ({ topologyKey: "zone", labelSelector: { matchLabels: { app } } });
+  const withRules = (kind, ...terms) => {
+    const affinity = { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: terms } };
+    return { kind, spec: { template: { metadata: { labels: { app: "shop" } }, spec: { affinity } } } };
+  };
+  const rulesOf = (role, ...patch) =>
+    podOf(planWith(patch, MAIL), role).spec.affinity.podAntiAffinity
+      .requiredDuringSchedulingIgnoredDuringExecution;
+  const shared = withRules("Deployment", against("shop"), against("database"));
+  assert.deepEqual(rulesOf("web", shared), [against("shop"), against("database")]);
+  for (const role of ["release", "run"]) assert.deepEqual(rulesOf(role, shared), [against("database")]);
+  assert.deepEqual(rulesOf("release", shared, withRules("Job", against("shop"))), [
+    against("database"),
+    against("shop"),
+  ]);
+});

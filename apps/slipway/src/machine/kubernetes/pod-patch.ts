@@ -14,6 +14,7 @@ import {
 import { SUBSTITUTE_ID } from "../../model/image-user.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import { mapFields } from "../../model/patch/translate.ts";
+import { withoutSelfRepulsion } from "./anti-affinity.ts";
 import { withStopHook } from "./image-in-pod.ts";
 import { CONTAINER, type Fields } from "./kinds.ts";
 import { legacyMerge, merge, type Merge } from "./patch.ts";
@@ -54,7 +55,12 @@ export function patchedTemplate(program: Program, base: PodTemplate, port: numbe
   }
   if (documents.length === 0) return { ...base, spec: finish(base.spec) };
   const scoped = documents.map((each) => scopedTo(program, each));
-  const merged = scoped.reduce((all, { spec }) => merge(all, spec?.template) as PodTemplate, base);
+  const isCommand = program.role === "release" || program.role === "run";
+  const merged = scoped.reduce((all, { kind, spec }) => {
+    const next = merge(all, spec?.template) as PodTemplate;
+    if (!isCommand || kind === "Job") return next;
+    return { ...next, spec: withoutSelfRepulsion(next.spec, fieldsAt(next.metadata, "labels")) };
+  }, base);
   const image = itemsOf(base.spec["containers"])[0]?.["image"];
   const pod = mapContainers(finish(withoutRoot(merged.spec, base.spec)), (each) =>
     each["image"] === APP_IMAGE ? { ...each, image } : each,
