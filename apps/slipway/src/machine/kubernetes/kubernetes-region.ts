@@ -165,6 +165,7 @@ export class KubernetesRegion implements Region {
       return reason === undefined && !isLeftOut ? undefined : { ...wait, reason: reason ?? wait.reason };
     }, signal).finally(() => this.#awaited.delete(call));
     if (!("stage" in result)) return result;
+    if (result.culprit !== undefined) await this.#logs.copyTail(result.culprit);
     const events = probeFailuresIn(
       await eventsOf(this.#namespace, result.pod, AbortSignal.any([signal, this.#closing.signal])),
       result.lastLines !== undefined,
@@ -254,14 +255,14 @@ export class KubernetesRegion implements Region {
         if (known !== undefined) return known;
         const wait = this.#waitOf(program);
         const reason = patience.judge(wait, Date.now());
-        if (reason === undefined) return undefined;
-        const hasJobFailed = failureOfJob(this.#namespace.get("Job", program.name)) !== undefined;
-        throw this.#failure(
-          deployment,
-          `${failed}: ${reason}`,
-          hasJobFailed ? { code: "release_failed" } : wait,
-        );
+        return wait === undefined || reason === undefined ? undefined : { ...wait, reason };
       }, signal);
+      if ("stage" in reported) {
+        if (reported.culprit !== undefined) await this.#logs.copyTail(reported.culprit);
+        const hasJobFailed = failureOfJob(this.#namespace.get("Job", program.name)) !== undefined;
+        const code = hasJobFailed ? "release_failed" : reported.code;
+        throw this.#failure(deployment, `${failed}: ${reported.reason}`, { code });
+      }
       const [pod] = this.#namespace.podsOf(program.name);
       const latest = Date.now() + LAST_LINES_MS;
       const isLogDone = (ended: ClusterObject): boolean =>

@@ -117,6 +117,24 @@ describe("a region in a cluster", { skip }, () => {
       });
     });
 
+    it("reports and logs the output of an init container that fails", async (t) => {
+      const { region, appOf, logOf } = openClusterRig(t, site);
+      const initContainers = [
+        { name: "wait", image: site.image, command: ["/app", "say=no-database", "exit=3"] },
+      ];
+      const spec = patched(await appOf("shop-1", "serve"), ofPods({ initContainers }));
+      const failure = { message: /container "wait"/, data: { region: "fra", lastLines: ["no-database"] } };
+      region.apply({ generation: 1, instances: [spec] });
+      await Promise.all([
+        assert.rejects(region.whenHealthy("shop-1", signal), failure),
+        assert.rejects(
+          region.runOnce({ ...spec, deployment: "shop-2" }, "/app say=migrated", signal),
+          failure,
+        ),
+      ]);
+      assert.match(textOf(logOf("shop-1")), /container "wait" follows\nno-database\n/);
+    });
+
     it("fails with the pod's own reason", async (t) => {
       const { region, appOf } = openClusterRig(t, site, { rolloutTimeout: 25 });
       const spec = await appOf("shop-1", "serve");

@@ -1,3 +1,4 @@
+import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { LimitedLog } from "../process/limited-log.ts";
@@ -5,7 +6,7 @@ import { linesOf } from "./cluster-api.ts";
 import { CONTAINER, containerOf, type ClusterObject } from "./kinds.ts";
 import type { Memory } from "./memory.ts";
 import type { Namespace } from "./namespace.ts";
-import { lastExitOf } from "./reasons.ts";
+import { lastExitOf, type PodContainer } from "./reasons.ts";
 
 const PAUSE_MS = 250;
 const PAUSE_MS_MAX = 8_000;
@@ -15,6 +16,7 @@ const QUIET_MS = 120_000;
 const LINE_BYTES_MAX = 1024 * 1024;
 const TIME = /^(\d{4}-\d\d-\d\dT\S+) /;
 const TIME_BYTES_MAX = 40;
+const TAIL = { tailLines: 100, limitBytes: LINE_BYTES_MAX };
 
 interface Copy {
   readonly path: string;
@@ -53,6 +55,21 @@ export class PodLogs {
     this.#copies.set(uid, copy);
     if (!this.#files.has(path)) this.#files.set(path, new LimitedLog(path));
     void this.#run(name, copy); // It handles its errors.
+  }
+
+  /** Appends the last lines of a container other than the application's to its pod's log, if the node still has them. */
+  async copyTail({ pod: { metadata }, name }: PodContainer): Promise<void> {
+    const copy = this.#copies.get(metadata.uid ?? "");
+    if (copy === undefined) return;
+    const path = `${this.#namespace.pathOf("Pod", metadata.name)}/log`;
+    const output = await this.#namespace.api
+      .stream(path, { query: { container: name, ...TAIL }, signal: copy.stop.signal })
+      .then(text)
+      .catch(() => "");
+    if (output === "") return;
+    const file = this.#files.get(copy.path);
+    file?.note(`${metadata.name}: the last output of its container "${name}" follows`);
+    file?.write(Buffer.from(`${output.trimEnd()}\n`));
   }
 
   isWhole(pod: ClusterObject): boolean {

@@ -25,6 +25,13 @@ export interface Obstacle {
   /** The pod waits for an init container. */
   readonly isInitializing?: boolean;
   readonly pull?: FailedPull;
+  /** The init container or sidecar whose output may explain the obstacle. */
+  readonly culprit?: PodContainer;
+}
+
+export interface PodContainer {
+  readonly pod: ClusterObject;
+  readonly name: string;
 }
 
 interface FailedPull {
@@ -54,6 +61,7 @@ export function obstacleOf(pod: ClusterObject): Obstacle | undefined {
         code: "region_unhealthy",
         reason: `in its container "${name}", ${exitReason(ended)}`,
         isFinal: restartCount >= 2 || phase === "Failed",
+        culprit: { pod, name },
       };
     if (reason !== "" && !ON_ITS_WAY.has(reason) && lastState?.terminated === undefined)
       return { code: "region_unhealthy", reason: `its container "${name}" cannot be made: ${trimmed(said)}` };
@@ -66,7 +74,7 @@ export function obstacleOf(pod: ClusterObject): Obstacle | undefined {
   const init = initContainerStatuses.findLast(({ state }) => state?.running !== undefined);
   if (init !== undefined && conditionOf(pod, "Initialized")?.status !== "True") {
     const reason = pendingStartupOf(pod) ?? `its init container "${init.name}" has not finished`;
-    return { code: "region_unhealthy", reason, isInitializing: true };
+    return { code: "region_unhealthy", reason, isInitializing: true, culprit: { pod, name: init.name } };
   }
   const reason =
     scheduled === undefined ? "it has no node yet" : "its node is getting its image and its volumes";
