@@ -113,6 +113,18 @@ describe("an existing manifest", () => {
     assert.equal(podOf(planWith(patch)).spec.serviceAccountName, "shop");
   });
 
+  it("warns when traffic bypasses a sidecar that has the port named http", () => {
+    const warningsWith = (name) => {
+      const containers = [
+        { name: "shop", image: "old", ports: [{ name, containerPort: 8080 }] },
+        { name: "auth", image: "proxy", ports: [{ name: "http", containerPort: 4180 }] },
+      ];
+      return warningsOf(planWith([complete("shop", { containers })]));
+    };
+    assert.match(warningsWith("app"), /sidecar "auth" appears to be in front/);
+    assert.doesNotMatch(warningsWith("web"), /in front/);
+  });
+
   it("maps several Deployments to processes by their names", () => {
     const named = (name) =>
       complete(name, { containers: [{ name: "main", image: "old", workingDir: `/${name}` }] });

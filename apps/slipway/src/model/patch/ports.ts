@@ -14,7 +14,7 @@ import { selects } from "./processes.ts";
 import type { ReadDocument } from "./read-patch.ts";
 import { isCompleteDeployment, mapFields } from "./translate.ts";
 
-const TRAFFIC_NAME = /^(http|web)$/;
+const TRAFFIC_NAMES: readonly unknown[] = ["http", "web"];
 const OTHER_NAME = /metric|prom|admin|manage|debug|health|jmx/;
 const PORT_MAX = 65_535;
 
@@ -44,12 +44,12 @@ export function choosePort(
     .filter(({ protocol, containerPort }) => (protocol ?? "TCP") === "TCP" && isPort(containerPort));
   const numberOf = (port: unknown): unknown =>
     declared.find(({ name, containerPort }) => name === port || containerPort === port)?.["containerPort"];
-  const named = declared.find(({ name }) => TRAFFIC_NAME.test(String(name)))?.["containerPort"];
+  const named = declared.find(({ name }) => TRAFFIC_NAMES.includes(name))?.["containerPort"];
   const variable = Number(
     apps.flatMap(({ env }) => itemsOf(env)).findLast(({ name }) => name === "PORT")?.["value"],
   );
   const targets = server === undefined ? [] : serviceTargets(skipped, server.document);
-  const proxy = proxyOf(web, targets);
+  const proxy = proxyOf(web, targets.length === 0 && named === undefined ? TRAFFIC_NAMES : targets);
   const candidates =
     server === undefined
       ? [image === undefined ? named : undefined]
@@ -77,7 +77,7 @@ export function choosePort(
     );
   if (proxy !== undefined && setting === undefined)
     warnings.push(
-      `A Service sends traffic to the sidecar ${JSON.stringify(proxy)}, but Slipway sends it directly to the application. To keep the sidecar in front, set "port" in slipway.json to the sidecar's port, and set PORT in the env of the application's container.`,
+      `The sidecar ${JSON.stringify(proxy)} appears to be in front of the application, but Slipway sends traffic directly to the application. To keep the sidecar in front, set "port" in slipway.json to the sidecar's port, and set PORT in the env of the application's container.`,
     );
   return { port, warnings };
 }
