@@ -125,6 +125,22 @@ describe("an existing manifest", () => {
     assert.doesNotMatch(warningsWith("web"), /in front/);
   });
 
+  it("keeps an env entry after those that it refers to, and warns about a repeated name", () => {
+    const env = [
+      ["AWS", "eu"],
+      ["REGION", "$(AWS)"],
+      ["URL", "$(REGION)/$(PORT)"],
+      ["P", "a"],
+      ["P", "$(P):b"],
+    ].map(([name, value]) => ({ name, value }));
+    const plan = planWith([complete("shop", { containers: [{ name: "shop", image: "old", env }] })]);
+    assert.deepEqual(
+      podOf(plan).spec.containers[0].env.map(({ name }) => name),
+      ["PORT", "DEPLOYMENT", "AWS", "REGION", "URL", "P"],
+    );
+    assert.deepEqual(warningsOf(plan).match(/"\w+" more than once/g), ['"P" more than once']);
+  });
+
   it("maps several Deployments to processes by their names", () => {
     const named = (name) =>
       complete(name, { containers: [{ name: "main", image: "old", workingDir: `/${name}` }] });

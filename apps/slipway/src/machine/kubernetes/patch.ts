@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 
+import { fieldsAt } from "../../model/cluster-patch.ts";
 import { isFields, type Fields } from "./kinds.ts";
 
 export type Merge = (base: unknown, patch: unknown, field?: string) => unknown;
@@ -53,8 +54,23 @@ function mergeLists(base: readonly unknown[], patch: readonly unknown[], field: 
         : item,
     );
   const all = new Map(base.map((item) => [idOf(item), item]));
-  for (const item of patch) all.set(idOf(item), merge(all.get(idOf(item)), item, field));
+  for (const item of patch) {
+    const merged = merge(all.get(idOf(item)), item, field);
+    if (field === "env" && all.has(idOf(item)) && refersToLater([...all.values()], item))
+      all.delete(idOf(item));
+    all.set(idOf(item), merged);
+  }
   return [...all.values()];
+}
+
+/** The kubelet expands `$(NAME)` only for earlier entries. An entry that refers to a later one cannot keep the place of the one it replaces. */
+function refersToLater(env: readonly unknown[], entry: unknown): boolean {
+  const { name, value } = fieldsAt(entry);
+  const names = env.map((each) => fieldsAt(each)["name"]);
+  const later = new Set(names.slice(names.indexOf(name) + 1));
+  return (
+    typeof value === "string" && [...value.matchAll(/\$\(([\w.-]+)\)/g)].some(([, each]) => later.has(each))
+  );
 }
 
 /** A toleration replaces an earlier one for the same taint. Without `tolerationSeconds`, it then applies indefinitely. */

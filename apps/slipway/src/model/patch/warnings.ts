@@ -112,8 +112,14 @@ function containerWarnings({ document, source }: ReadDocument, { image: deployed
       `The container ${JSON.stringify(name)} runs as a sidecar next to the application, with the image that the patch names. If this container is the application, rename it to "${APP_CONTAINER}"${swap}.`,
     ];
   });
-  const holders = [pod, ...itemsOf(pod.containers), ...itemsOf(pod.initContainers)];
-  if (holders.some((each) => fieldsAt(each, "securityContext")["runAsNonRoot"] === false))
+  const containers = [...itemsOf(pod.containers), ...itemsOf(pod.initContainers)];
+  for (const { env } of containers)
+    for (const [name, entries] of Map.groupBy(itemsOf(env), (each) => each["name"]))
+      if (entries.length > 1)
+        warnings.push(
+          `"env" sets ${JSON.stringify(name)} more than once. Slipway keeps only the last value, so $(…) cannot refer to an earlier one.`,
+        );
+  if ([pod, ...containers].some((each) => fieldsAt(each, "securityContext")["runAsNonRoot"] === false))
     warnings.push(
       '"runAsNonRoot: false" is ignored, because no container runs as root. To choose a user, set runAsUser.',
     );
