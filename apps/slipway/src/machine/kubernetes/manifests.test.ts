@@ -141,6 +141,30 @@ describe("an existing manifest", () => {
     assert.deepEqual(warningsOf(plan).match(/"\w+" more than once/g), ['"P" more than once']);
   });
 
+  it("applies the image's user and group only where it chooses no user", () => {
+    const usersWith = (securityContext) => {
+      const containers = [
+        { name: "shop", image: "old" },
+        { name: "helper", image: "helper" },
+      ];
+      const imageConfig = { account: { uid: 1000, gid: 2000 } };
+      const { spec } = podOf(planWith([complete("shop", { securityContext, containers })], { imageConfig }));
+      return spec.containers.map((each) => {
+        const {
+          runAsUser = "",
+          runAsGroup = "",
+          runAsNonRoot,
+        } = { ...spec.securityContext, ...each.securityContext };
+        assert.equal(runAsNonRoot, true);
+        return `${runAsUser}:${runAsGroup}`;
+      });
+    };
+    assert.deepEqual(usersWith({}), ["1000:2000", "65532:"]);
+    assert.deepEqual(usersWith({ runAsNonRoot: true }), ["1000:2000", ":"]);
+    assert.deepEqual(usersWith({ runAsUser: 1001 }), ["1001:", "1001:"]);
+    assert.deepEqual(usersWith({ runAsGroup: 7 }), ["1000:7", "65532:7"]);
+  });
+
   it("maps several Deployments to processes by their names", () => {
     const named = (name) =>
       complete(name, { containers: [{ name: "main", image: "old", workingDir: `/${name}` }] });

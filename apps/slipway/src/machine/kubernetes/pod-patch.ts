@@ -62,7 +62,9 @@ export function patchedTemplate(program: Program, base: PodTemplate, port: numbe
     return { ...next, spec: withoutSelfRepulsion(next.spec, fieldsAt(next.metadata, "labels")) };
   }, base);
   const image = itemsOf(base.spec["containers"])[0]?.["image"];
-  const pod = mapContainers(finish(withoutRoot(merged.spec, base.spec)), (each) =>
+  const isComplete = program.spec.cluster?.patch?.some(({ sharedWith }) => sharedWith !== undefined) === true;
+  const withUsers = isComplete ? withContainerUsers(merged.spec, base.spec, scoped) : merged.spec;
+  const pod = mapContainers(finish(withoutRoot(withUsers, base.spec)), (each) =>
     each["image"] === APP_IMAGE ? { ...each, image } : each,
   );
   if (program.role === "web") return { ...merged, spec: mapApp(pod, (app) => withPortResolved(app, port)) };
@@ -115,6 +117,37 @@ function withPortResolved(app: Fields, port: number): Fields {
 }
 
 /**
+ * Moves the user and group of the deployed image from the pod to the containers for which a complete manifest chooses no user. On the pod,
+ * they would replace a sidecar's own USER, and the group that belongs to a `runAsUser`.
+ */
+function withContainerUsers(pod: Fields, base: Fields, documents: readonly PatchDocument[]): Fields {
+  const { runAsUser, runAsGroup } = fieldsAt(base, "securityContext");
+  if (runAsUser === undefined) return pod;
+  const asked = documents.reduce<Fields>(
+    (all, { spec }) => merge(all, fieldsAt(spec, "template", "spec", "securityContext")) as Fields,
+    {},
+  );
+  const securityContext = {
+    ...without(fieldsAt(pod, "securityContext"), ["runAsUser", "runAsGroup"]),
+    ...asked,
+  };
+  return mapContainers({ ...pod, securityContext }, (container) => {
+    const own = fieldsAt(container, "securityContext");
+    const chosen = { ...asked, ...own };
+    if (chosen["runAsUser"] !== undefined || (!hasAppImage(container) && chosen["runAsNonRoot"] === true))
+      return container;
+    return {
+      ...container,
+      securityContext: { ...own, runAsUser, runAsGroup: chosen["runAsGroup"] ?? runAsGroup },
+    };
+  });
+}
+
+function hasAppImage({ name, image }: Fields): boolean {
+  return name === CONTAINER || image === APP_IMAGE;
+}
+
+/**
  * Every container gets either a user ID or `runAsNonRoot`, with which the kubelet checks the image's user. The only exception is the
  * deployed image with a user name, which the kubelet cannot check.
  */
@@ -125,8 +158,7 @@ function withoutRoot(pod: Fields, base: Fields): Fields {
     const own = fieldsAt(container, "securityContext");
     const { runAsUser, runAsNonRoot } = { ...shared, ...own };
     if (runAsNonRoot === true) return container;
-    const isApp = container["name"] === CONTAINER || container["image"] === APP_IMAGE;
-    if (isApp && runAsUser === undefined)
+    if (hasAppImage(container) && runAsUser === undefined)
       return isChecked ? { ...container, securityContext: { ...own, runAsNonRoot: true } } : container;
     return {
       ...container,
