@@ -19,6 +19,10 @@ const TOKENS_MAX = 120_000;
 const ALIASES_MAX = 500;
 /** Characters and nodes of all documents, with aliases expanded. */
 const EXPANDED_MAX = 1_000_000;
+/** kubectl reads YAML 1.1, in which `yes` and `off` are booleans. In other fields, Slipway has always read them as strings. */
+const BOOLEAN_FIELD =
+  /^(readOnly(RootFilesystem)?|optional|runAsNonRoot|privileged|allowPrivilegeEscalation|automountServiceAccountToken|enableServiceLinks|shareProcessNamespace|host(Users|Network|PID|IPC)|stdin|tty|paused)$/;
+const STRING_MAP = /^(labels|annotations|nodeSelector|matchLabels)$/;
 
 /** @throws TerminalError "settings_invalid". The message quotes nothing from the file, which may contain secrets. */
 export function parsePatchYaml(text: string): readonly unknown[] {
@@ -62,11 +66,15 @@ function checkLimits(text: string): void {
   }
 }
 
-/** Rejects duplicate keys, reads `0644` as octal as kubectl does, and returns the size with aliases expanded. */
+/** Rejects duplicate keys, reads `0644` and `yes` as kubectl does, and returns the size with aliases expanded. */
 function prepare(document: Document, invalid: (offset: number, code: string) => Error): number {
   const anchors = new Map<string, number>();
-  const sizeOf = (node: unknown): number => {
-    if (isPair(node)) return sizeOf(node.key) + sizeOf(node.value);
+  const sizeOf = (node: unknown, holder = ""): number => {
+    if (isPair(node)) {
+      const field = isScalar(node.key) ? String(node.key.value) : "";
+      if (BOOLEAN_FIELD.test(field) && !STRING_MAP.test(holder)) readAsBoolean(node.value);
+      return sizeOf(node.key) + sizeOf(node.value, field);
+    }
     if (isAlias(node)) {
       const size = anchors.get(node.source);
       if (size === undefined) throw invalid(node.range?.[0] ?? 0, "BAD_ALIAS");
@@ -84,11 +92,17 @@ function prepare(document: Document, invalid: (offset: number, code: string) => 
       node.value = Number.parseInt(node.source ?? "", 8);
     const size = isScalar(node)
       ? 1 + (node.source?.length ?? 0)
-      : node.items.reduce<number>((sum, item) => sum + sizeOf(item), 1);
+      : node.items.reduce<number>((sum, item) => sum + sizeOf(item, holder), 1);
     if (node.anchor !== undefined) anchors.set(node.anchor, size);
     return size;
   };
   return sizeOf(document.contents);
+}
+
+function readAsBoolean(node: unknown): void {
+  if (!isScalar(node) || node.type !== "PLAIN") return;
+  if (/^(y|yes|on)$/i.test(node.source ?? "")) node.value = true;
+  if (/^(n|no|off)$/i.test(node.source ?? "")) node.value = false;
 }
 
 function valueOf(document: Document): unknown {

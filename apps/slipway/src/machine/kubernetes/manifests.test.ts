@@ -324,6 +324,16 @@ describe("the patch file", () => {
       assert.throws(() => read(yaml), { code: "settings_invalid", message });
   });
 
+  it("has the booleans of YAML 1.1 in boolean fields, as for kubectl", () => {
+    const app = "{ name: app, env: [{ name: A, value: yes }], volumeMounts: [{ readOnly: yes }] }";
+    const pod = `{ enableServiceLinks: off, nodeSelector: { privileged: yes }, containers: [${app}] }`;
+    assert.deepEqual(read(`kind: Job\nspec: { template: { spec: ${pod} } }`)[0].spec.template.spec, {
+      enableServiceLinks: false,
+      nodeSelector: { privileged: "yes" },
+      containers: [{ name: "app", env: [{ name: "A", value: "yes" }], volumeMounts: [{ readOnly: true }] }],
+    });
+  });
+
   it("has octal file modes, as for kubectl", () => {
     const [{ spec }] = read(
       "kind: Job\nspec: { template: { spec: { volumes: [{ secret: { secretName: a, defaultMode: 0440 } }] } } }",
