@@ -164,6 +164,16 @@ for (const [what, recorded, now] of SAME) {
   });
 }
 
+test("the order of fields and headers is not compared, and that of list items is", () => {
+  const call = (value: unknown, headers = []) => ({ ...CALL, parameter: encodeValue(value), headers });
+  const recorded = call({ to: "ada", items: [{ a: 1, b: 2 }, 3], at: new Date(0) });
+  assert.ok(sameCommand(recorded, call({ at: new Date(0), items: [{ b: 2, a: 1 }, 3], to: "ada" })));
+  assert.ok(!sameCommand(recorded, call({ at: new Date(0), items: [3, { b: 2, a: 1 }], to: "ada" })));
+  assert.ok(!sameCommand(recorded, call({ at: new Date(0), items: [{ b: 1, a: 2 }, 3], to: "ada" })));
+  const headers = Object.entries({ a: "1", b: "2" });
+  assert.ok(sameCommand(call(1, headers), call(1, headers.toReversed())));
+});
+
 test("a difference shows both values for people", () => {
   assert.deepEqual(commandDifference(CALL, { ...CALL, parameter: utf8.encode('{"version":2}') }), {
     field: "parameter",

@@ -1,7 +1,7 @@
 /**
  * The replay comparison: is the command that the code issues now the recorded one? All fields count that decide what a command
  * does. These do not: times that depend on the clock (starts and wake-ups), answers of the engine (eager reads), the input, and
- * fields that are only informative (call site, input hash).
+ * fields that are only informative (call site, input hash). The order of an object's fields and of headers does not count either.
  */
 
 import { messageTypeName } from "./message-codec.ts";
@@ -137,8 +137,32 @@ function differentBytes(field: string, a: Uint8Array, b: Uint8Array): CommandDif
   const recorded = previewDecoder.decode(a);
   const now = previewDecoder.decode(b);
   if (recorded === now) return { field, recorded: `${a.length} bytes`, now: `${b.length} other bytes` };
-  if (withoutMarks(recorded) === withoutMarks(now)) return undefined;
+  const [first, second] = [withoutMarks(recorded), withoutMarks(now)];
+  if (first === second || differInFieldOrder(first, second)) return undefined;
   return differentText(field, recorded, now);
+}
+
+/** True if both texts are JSON, and only the order of the fields of objects differs. */
+function differInFieldOrder(a: string, b: string): boolean {
+  if (a.length !== b.length) return false;
+  try {
+    return withSortedFields(a) === withSortedFields(b);
+  } catch {
+    // A custom codec may write anything.
+    return false;
+  }
+}
+
+function withSortedFields(json: string): string {
+  return JSON.stringify(JSON.parse(json), (_key, value: unknown) =>
+    typeof value === "object" && value !== null && !Array.isArray(value)
+      ? Object.fromEntries(sortedByName(Object.entries(value)))
+      : value,
+  );
+}
+
+function sortedByName<Pair extends readonly [string, unknown]>(pairs: readonly Pair[]): Pair[] {
+  return pairs.toSorted(([a], [b]) => Number(a > b) - Number(a < b));
 }
 
 function differentPairs(
@@ -147,7 +171,7 @@ function differentPairs(
   b: readonly Header[],
 ): CommandDifference | undefined {
   if (a.length === 0 && b.length === 0) return undefined;
-  return differentText(field, JSON.stringify(a), JSON.stringify(b));
+  return differentText(field, JSON.stringify(sortedByName(a)), JSON.stringify(sortedByName(b)));
 }
 
 function differentResult(a: Result, b: Result): CommandDifference | undefined {
