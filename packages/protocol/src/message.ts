@@ -127,6 +127,11 @@ export type CommandMeta = {
    * A zero is omitted. Never part of the replay comparison.
    */
   readonly waitsBeforeCancel?: number;
+  /**
+   * How many random values, awakeables and signals the handler had used before this command. Only the SDK interprets and compares
+   * the pairs (`Positions`). Older SDKs do not set this.
+   */
+  readonly positions?: readonly Header[];
 };
 
 /** Scope and limit key of an invocation. Both take part in the replay comparison. */

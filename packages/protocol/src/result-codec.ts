@@ -19,6 +19,7 @@ const AFTER_RESULT_FIELD = 104;
 const NO_UNDO_FIELD = 105;
 const CANCELS_BEFORE_FIELD = 106;
 const WAITS_BEFORE_CANCEL_FIELD = 107;
+const POSITIONS_FIELD = 108;
 
 /** Field numbers of a result's variants in one message; 0 where the message has no such field. */
 export type ResultFields = { readonly void: number; readonly value: number; readonly failure: number };
@@ -102,6 +103,7 @@ export function writeMeta(writer: ProtobufWriter, meta: CommandMeta): void {
   if (meta.hasNoUndo === true) writer.bool(NO_UNDO_FIELD, true);
   if (meta.cancelsBefore !== undefined) writer.presentUint32(CANCELS_BEFORE_FIELD, meta.cancelsBefore);
   if (meta.waitsBeforeCancel !== undefined) writer.uint32(WAITS_BEFORE_CANCEL_FIELD, meta.waitsBeforeCancel);
+  if (meta.positions !== undefined) writePairs(writer, POSITIONS_FIELD, meta.positions);
 }
 
 /** Takes the field that `reader.next()` announced into `meta`, or skips it. An empty name counts as none. */
@@ -134,6 +136,9 @@ export function readMeta(reader: ProtobufReader, field: number, meta: Mutable<Co
       return;
     case WAITS_BEFORE_CANCEL_FIELD:
       meta.waitsBeforeCancel = reader.uint32();
+      return;
+    case POSITIONS_FIELD:
+      ((meta.positions ??= []) as Header[]).push(readPair(reader));
       return;
     default:
       reader.skip();

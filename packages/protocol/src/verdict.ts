@@ -42,6 +42,8 @@ export type ObjectionCause =
   | "moved"
   | "replaced"
   | "other-arguments"
+  /** A random value, an awakeable or a signal that the invocation has used would go to another call of `ctx`, or might. */
+  | "other-values"
   /** The code no longer waits for a signal or an awakeable that the invocation waits for. */
   | "other-wait"
   /** A stored value does not fit a schema. */

@@ -73,6 +73,7 @@ const meta: fc.Arbitrary<CommandMeta> = fc.record(
     hasNoUndo: fc.constant(true as const),
     cancelsBefore: fc.nat(3),
     waitsBeforeCancel: fc.integer({ min: 1, max: 300 }),
+    positions: fc.array(fc.tuple(text, text), { minLength: 1, maxLength: 3 }),
   },
   { requiredKeys: [], noNullPrototype: true },
 );

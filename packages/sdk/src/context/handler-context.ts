@@ -326,7 +326,7 @@ export class HandlerContext implements Context {
   }
 
   awakeable<Value = unknown>(schema?: StandardSchema): Awakeable<Value> {
-    enter(this, "ctx.awakeable");
+    enter(this, "ctx.awakeable").positions.count("awakeable", this.#handler.valueNames);
     const index = this.#nextSignal;
     this.#nextSignal += 1;
     const id = formatAwakeableId(this.invocationId, index);
@@ -389,12 +389,12 @@ export class HandlerContext implements Context {
   }
 
   random(): number {
-    enter(this, "ctx.random");
+    enter(this, "ctx.random").positions.count("random", this.#handler.valueNames);
     return this.#seeded().next();
   }
 
   uuid(): string {
-    enter(this, "ctx.uuid");
+    enter(this, "ctx.uuid").positions.count("uuid", this.#handler.valueNames);
     return this.#seeded().uuid();
   }
 

@@ -23,6 +23,7 @@ import { manifestOptions, type ExecutionOptions } from "./options.ts";
 import { fingerprintOf, traitsOf } from "./schema-traits.ts";
 import { sinceNamesIn } from "./since-names.ts";
 import { tagPathsOf, type TagsFunction } from "./tag-paths.ts";
+import { valueNamesIn, type ValueNames } from "./value-names.ts";
 
 /** Property in which a definition keeps its run-time form. Not part of the public interface. */
 export const definitionOf: unique symbol = Symbol.for("holdfast.definition") as never;
@@ -46,6 +47,7 @@ export interface DefinedHandler {
   readonly promises: SchemaRecord | undefined;
   /** Names that its own text passes to `ctx.since`. */
   readonly since: readonly string[];
+  readonly valueNames: ValueNames;
   readonly run: (context: never, input: never) => unknown;
 }
 
@@ -107,6 +109,7 @@ export function defineHandler(
     tags,
     promises: place.promises,
     since: sinceNamesIn(called),
+    valueNames: valueNamesIn(called),
     run: called,
   };
 }

@@ -31,6 +31,15 @@ export const LOOPS: Objection = {
   reason: "the handler issues commands in a loop that never waits",
 };
 
+/** See `Positions.hasUnverified`. */
+export const UNVERIFIED_VALUES: Objection = {
+  kind: "cannot-tell",
+  cause: "other-values",
+  reason:
+    "the handler uses ctx.uuid, ctx.random or ctx.awakeable, and the older SDK or server that recorded the journal did not count these calls",
+  edit: "If you have not added, removed or reordered such calls, the values are the same: holdfast invocations move --unchecked",
+};
+
 /** What is known of the new code besides its commands. */
 export interface NewCode {
   /** The text of the handler's function. */
@@ -59,7 +68,13 @@ export function mismatchObjection({ recorded, later, now, callSite }: Mismatch, 
       detail: `it waits for ${now.waitsFor}`,
     };
   }
-  const { command, difference } = now;
+  const { command, difference, shift } = now;
+  if (shift !== undefined) {
+    const edit = shift.isReordered
+      ? "Restore the order of these calls"
+      : `Keep the old calls for invocations that are past them: ${newOrOld(`before-${nameOf(recorded)}`)}`;
+    return { ...stop("other-values", `the new code ${shift.change} before it`, edit), detail: shift.detail };
+  }
   const is = shown(command);
   if (is === was) {
     const edit = `Compute them as before for the runs that are past it: ${newOrOld(`new-${nameOf(recorded)}`)}`;

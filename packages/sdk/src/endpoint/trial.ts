@@ -22,7 +22,15 @@ import { LeftExecutions } from "../replay/executions.ts";
 import { type Mismatch } from "../replay/mismatch.ts";
 import { Session, type Program } from "../replay/session.ts";
 import { queueMicrotask } from "../replay/turns.ts";
-import { failureObjection, HANGS, LOOPS, mismatchObjection, otherWait, unreadable } from "./objections.ts";
+import {
+  failureObjection,
+  HANGS,
+  LOOPS,
+  mismatchObjection,
+  otherWait,
+  unreadable,
+  UNVERIFIED_VALUES,
+} from "./objections.ts";
 
 /** How long a handler may wait for something of its own, ms. */
 const PATIENCE_MS = 2_000;
@@ -150,6 +158,7 @@ class Replay implements EngineEnd {
 
   #end(verdict: Verdict): void {
     this.#stopTimer();
-    this.#resolve(verdict);
+    const isUnverified = verdict.kind === "goes-on" && this.#session.positions.hasUnverified;
+    this.#resolve(isUnverified ? UNVERIFIED_VALUES : verdict);
   }
 }

@@ -8,12 +8,14 @@ import {
   type Command,
   type CommandDifference,
   type ErrorMessage,
+  type Header,
   type InputCommand,
   type StartMessage,
 } from "@holdfast/protocol";
 
 import type { Environment } from "./environment.ts";
-import { mismatchError, type Mismatch } from "./mismatch.ts";
+import { isSameStep, mismatchError, type Mismatch } from "./mismatch.ts";
+import type { Positions } from "./positions.ts";
 
 export type IssuedCommand = Exclude<Command, InputCommand>;
 
@@ -27,6 +29,7 @@ export class Commands {
   readonly #start: StartMessage;
   readonly #environment: Environment;
   readonly #callSites: CallSites;
+  readonly #positions: Positions;
   /** Commands of earlier attempts. Those that the code has issued again are cleared, to free their memory. */
   readonly #recorded: Array<Command | undefined> = [];
   #next = 0;
@@ -35,10 +38,11 @@ export class Commands {
   /** The last notification since the last command: its completion id, 0 for a signal, undefined if there was none. */
   #delivered: number | undefined = 0;
 
-  constructor(start: StartMessage, environment: Environment, callSites: CallSites) {
+  constructor(start: StartMessage, environment: Environment, callSites: CallSites, positions: Positions) {
     this.#start = start;
     this.#environment = environment;
     this.#callSites = callSites;
+    this.#positions = positions;
   }
 
   /** Adds a recorded command of the journal. */
@@ -106,6 +110,9 @@ export class Commands {
     if (this.waitsBeforeCancel > 0)
       (command as { waitsBeforeCancel?: number }).waitsBeforeCancel = this.waitsBeforeCancel;
     if (this.#environment.callSites && entry !== undefined) addCallSite(command, this.#callSites, entry);
+    // The commands that the SDK issues by itself, such as undo steps, can follow a failure that a replay does not repeat.
+    const positions = entry === undefined ? undefined : this.#positions.record();
+    if (positions !== undefined) (command as { positions?: readonly Header[] }).positions = positions;
     const hash = inputHash(command);
     if (hash !== undefined) (command as { inputHash?: number }).inputHash = hash;
   }
@@ -114,10 +121,15 @@ export class Commands {
   match(recorded: Command, command: IssuedCommand, entry: Entry | undefined): ErrorMessage | undefined {
     this.#delivered = undefined;
     const difference = replayDifference(recorded, command, this.#environment.codec.isRandomized === true);
-    if (difference !== undefined)
+    // A shifted value explains other arguments too, so it is reported first.
+    const isComparable = entry !== undefined && (difference === undefined || isSameStep(recorded, command));
+    const shift = isComparable
+      ? this.#positions.compare(recorded.positions, this.beganOnOlderSdk)
+      : undefined;
+    if (difference !== undefined || shift !== undefined)
       return this.mismatch(
         recorded,
-        { command, difference },
+        { command, difference, shift },
         entry === undefined ? undefined : callSite(entry),
       );
     this.#recorded[this.#next] = undefined;

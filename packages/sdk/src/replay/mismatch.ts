@@ -10,6 +10,15 @@ import {
   type StartMessage,
 } from "@holdfast/protocol";
 
+/** How the code differs from the `Positions` of a recorded command. */
+export interface Shift {
+  /** Completes "the new code …". It holds no value of the invocation. */
+  readonly change: string;
+  readonly detail: string;
+  /** True if only the order differs, which `ctx.since` around one call does not repair. */
+  readonly isReordered: boolean;
+}
+
 export interface Mismatch {
   readonly start: StartMessage;
   /** Position among the commands; the input is 0. */
@@ -19,7 +28,11 @@ export interface Mismatch {
   readonly later: readonly Command[];
   /** What the code does now. */
   readonly now:
-    | { readonly command: Command; readonly difference: CommandDifference | undefined }
+    | {
+        readonly command: Command;
+        readonly difference: CommandDifference | undefined;
+        readonly shift?: Shift | undefined;
+      }
     | { readonly waitsFor: string };
   /** Line of code that issues the new command, if the runtime can tell. */
   readonly callSite: string | undefined;
@@ -73,6 +86,8 @@ function likelyCause({ recorded, later, now }: Mismatch): string {
   const was = `${verb(recorded)}${subject(recorded)}`;
   if (!("command" in now)) return `the code has changed: ${was} was removed, or moved after the wait.`;
   const { command } = now;
+  if (now.shift !== undefined)
+    return `the code has changed: it ${now.shift.change} before ${was}, which could alter values that the invocation has used (${now.shift.detail}).`;
   const is = `${verb(command)}${subject(command)}`;
   if (later.some((other) => isSameStep(other, command)))
     return `the code has changed: ${was} was removed, or moved after ${is}.`;

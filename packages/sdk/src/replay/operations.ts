@@ -321,26 +321,40 @@ export class OperationTable {
  *
  * Signals that older engines recorded without `toNewest` go to the oldest wait, at once, as they did then.
  */
-class NamedSignals {
+export class NamedSignals {
   readonly #byName = new Map<string, Waits>();
   /** Signals that have arrived and that no wait has taken. */
   #arrived: Array<{ readonly name: string; readonly result: Result }> = [];
+  #receivedNames: Set<string> | undefined = undefined;
+
   /** Number of signals of this name that the handler has received. */
   consumed(name: string): number {
     return this.#byName.get(name)?.consumed ?? 0;
+  }
+
+  /** The names of the signals that the handler has received since the last call. */
+  takeReceivedNames(): ReadonlySet<string> | undefined {
+    const names = this.#receivedNames;
+    this.#receivedNames = undefined;
+    return names;
+  }
+
+  /** True if a wait for this name is open. */
+  isAwaited(name: string): boolean {
+    return this.#byName.get(name)?.open.some(({ isSettled }) => !isSettled) === true;
   }
 
   add(name: string, operation: Operation): void {
     const waits = this.#waits(name);
     const early = waits.early.shift();
     if (early === undefined) waits.open.push(operation);
-    else settle(waits, operation, early);
+    else this.#settle(waits, operation, early);
   }
 
   deliver(name: string, { result, toNewest }: SignalNotification): void {
     const waits = this.#waits(name);
     const operation = toNewest === true ? takeNewest(waits) : takeOldest(waits);
-    if (operation !== undefined) settle(waits, operation, result);
+    if (operation !== undefined) this.#settle(waits, operation, result);
     else if (toNewest === true) this.#arrived.push({ name, result });
     else waits.early.push(result);
   }
@@ -358,13 +372,17 @@ class NamedSignals {
     this.#arrived.splice(index, 1);
     const waits = this.#waits(signal.name);
     const operation = takeNewest(waits);
-    if (operation !== undefined) settle(waits, operation, signal.result);
+    if (operation !== undefined) this.#settle(waits, operation, signal.result);
   }
 
   #firstWanted(): number {
-    return this.#arrived.findIndex(
-      ({ name }) => this.#byName.get(name)?.open.some(({ isSettled }) => !isSettled) === true,
-    );
+    return this.#arrived.findIndex(({ name }) => this.isAwaited(name));
+  }
+
+  #settle(waits: Waits, operation: Operation, result: Result): void {
+    waits.consumed += 1;
+    (this.#receivedNames ??= new Set()).add(operation.name);
+    operation.settle(result);
   }
 
   #waits(name: string): Waits {
@@ -380,11 +398,6 @@ interface Waits {
   /** Signals of older engines that arrived before their wait. */
   readonly early: Result[];
   consumed: number;
-}
-
-function settle(waits: Waits, operation: Operation, result: Result): void {
-  waits.consumed += 1;
-  operation.settle(result);
 }
 
 function takeOldest(waits: Waits): Operation | undefined {

@@ -79,6 +79,7 @@ import {
   type OperationKind,
   type Reader,
 } from "./operations.ts";
+import { Positions } from "./positions.ts";
 import { checkResult } from "./result-check.ts";
 import { isNote, SchemaNotes } from "./schema-notes.ts";
 import { RunStep, Steps, type StepOptions } from "./steps.ts";
@@ -115,6 +116,7 @@ export class Session implements SdkEnd {
   readonly #program: Program;
   readonly #commands: Commands;
   readonly #operations = new OperationTable();
+  readonly positions: Positions = new Positions(this.#operations.named);
   readonly #steps: Steps;
   #isOver = false;
 
@@ -124,7 +126,7 @@ export class Session implements SdkEnd {
     this.#engine = engine;
     this.#program = program;
     this.values = new StoredValues(start, environment, (error) => this.failWith(error));
-    this.#commands = new Commands(start, environment, program.callSites);
+    this.#commands = new Commands(start, environment, program.callSites, this.positions);
     this.notes = new SchemaNotes(start, environment, engine, this.#commands);
     this.#steps = new Steps(
       {
@@ -872,12 +874,8 @@ export class Session implements SdkEnd {
   /** Ends the attempt with an error that is not the outcome of the invocation. */
   failWith(thrown: unknown): void {
     const error = readable(thrown);
-    this.#fail(
-      handlerError(
-        error,
-        retryAfterMs(error, this.environment.now(), (problem) => this.warn(problem)),
-      ),
-    );
+    const delayMs = retryAfterMs(error, this.environment.now(), (problem) => this.warn(problem));
+    this.#fail(handlerError(error, delayMs));
   }
 
   /** A failure outside of the steps. */
