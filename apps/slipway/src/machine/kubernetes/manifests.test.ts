@@ -165,6 +165,15 @@ describe("an existing manifest", () => {
     assert.deepEqual(usersWith({ runAsGroup: 7 }), ["1000:7", "65532:7"]);
   });
 
+  it("uses the port of a probe if nothing else names one", () => {
+    const containers = [{ name: "shop", image: "old", readinessProbe: { httpGet: { port: 5000 } } }];
+    const patch = [complete("shop", { containers })];
+    const plan = planWith(patch, { imageConfig: {} });
+    assert.deepEqual(podOf(plan).spec.containers[0].env[0], { name: "PORT", value: "5000" });
+    assert.match(warningsOf(plan), /the probe's port 5000/);
+    assert.equal(podOf(planWith(patch)).spec.containers[0].env[0].value, "8080");
+  });
+
   it("maps several Deployments to processes by their names", () => {
     const named = (name) =>
       complete(name, { containers: [{ name: "main", image: "old", workingDir: `/${name}` }] });

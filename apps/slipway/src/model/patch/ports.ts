@@ -7,6 +7,7 @@ import {
   documentsFor,
   fieldsAt,
   itemsOf,
+  PROBES,
   type Fields,
   type PatchDocument,
 } from "../cluster-patch.ts";
@@ -60,7 +61,10 @@ export function choosePort(
           numberOf(image ?? 0),
           declared.find(({ name }) => !OTHER_NAME.test(String(name)))?.["containerPort"],
         ];
-  const port = setting === undefined ? candidates.find(isPort) : undefined;
+  const stated = candidates.find(isPort);
+  const probed =
+    server !== undefined && (setting ?? stated ?? image) === undefined ? probedPort(apps) : undefined;
+  const port = setting === undefined ? (stated ?? probed) : undefined;
   const used = setting ?? port ?? image;
   const origin = setting === undefined ? "which the image exposes" : 'the "port" in slipway.json';
   const destination = used === undefined ? "the port that it passes in PORT" : `port ${used}, ${origin}`;
@@ -69,6 +73,10 @@ export function choosePort(
   if (port !== undefined && image !== undefined && port !== image)
     warnings.push(
       `The patch declares port ${port}, but the image exposes port ${image}. Slipway sends traffic to port ${port} and passes it in PORT. If the application listens on port ${image}, change containerPort.`,
+    );
+  if (probed !== undefined)
+    warnings.push(
+      `Neither the patch nor the image declares a port, so Slipway sends traffic to the probe's port ${probed} and passes it in PORT. To change that, set "port" in slipway.json.`,
     );
   const isInDoubt = [named, variable].some((each) => isPort(each) && each !== used);
   if (port === undefined && others.length > 0 && (isInDoubt || used === undefined || !others.includes(used)))
@@ -80,6 +88,13 @@ export function choosePort(
       `The sidecar ${JSON.stringify(proxy)} appears to be in front of the application, but Slipway sends traffic directly to the application. To keep the sidecar in front, set "port" in slipway.json to the sidecar's port, and set PORT in the env of the application's container.`,
     );
   return { port, warnings };
+}
+
+function probedPort(apps: readonly Fields[]): number | undefined {
+  return apps
+    .flatMap((app) => PROBES.map((probe) => fieldsAt(app, probe)))
+    .flatMap((probe) => ["httpGet", "tcpSocket", "grpc"].map((kind) => fieldsAt(probe, kind)["port"]))
+    .find(isPort);
 }
 
 function isPort(value: unknown): value is number {
