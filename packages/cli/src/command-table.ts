@@ -227,6 +227,14 @@ const cluster: readonly CommandEntry[] = [
   },
 ];
 
+const alerts: readonly CommandEntry[] = [
+  {
+    name: "test",
+    summary: "send a test alert to each receiver, and show the responses",
+    load: async () => (await import("./commands/alerts.ts")).test,
+  },
+];
+
 const schedules: readonly CommandEntry[] = [
   {
     name: "list",
@@ -418,6 +426,7 @@ export const commandGroups: readonly CommandGroup[] = [
         summary: "show what needs someone, who is hit, and the way out",
         load: async () => (await import("./commands/incidents.ts")).incidents,
       },
+      { name: "alerts", summary: "notifications about incidents", subcommands: alerts },
       {
         name: "health",
         summary: "show whether a server is healthy, and what it is doing",

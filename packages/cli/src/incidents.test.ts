@@ -55,6 +55,6 @@ test("a delayed send whose handler is gone needs someone", async () => {
   assert.match(stdout, /Nobody serves the code that calls of billing\/charge need\n {2}Hit: 1 call\n/);
 });
 
-test("a webhook that is no web address is refused, and not repeated", async () => {
-  await assert.rejects(open("chat.example/secret"), { message: "incidents.webhook is no web address" });
+test("an invalid webhook URL is rejected, and the error does not repeat it", async () => {
+  await assert.rejects(open("chat.example/secret"), { message: "incidents.webhook is not a valid HTTP URL" });
 });

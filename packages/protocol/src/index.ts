@@ -507,6 +507,14 @@ export {
   type Queueing,
   type QueueOptions,
 } from "./queue-options.ts";
+export {
+  ALERT_FORMATS,
+  type AlertFormat,
+  type AlertTestReport,
+  type AlertTestRequest,
+  type AlertTestResponse,
+  type AlertTestResult,
+} from "./admin/alerts.ts";
 export { pauseLine } from "./admin/limit-rules.ts";
 export {
   INCIDENT_SEVERITIES,

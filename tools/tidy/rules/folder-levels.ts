@@ -23,7 +23,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
       "admin",
       "the HTTP API for operators, with a folder for each large subject; `restate/` answers the tools of Restate",
     ],
-    ["webhook", "posts messages to an address until they have arrived, also across restarts"],
+    ["alerts", "stores alerts about incidents and delivers them to chat, PagerDuty and webhooks"],
     ["history", "numbers of the last 30 days, for plots, and what can be read from them"],
     ["backup", "backups of a running engine, on a schedule, in directories and S3-compatible stores"],
     ["outbox", "starts invocations from the rows of a table in the user's database"],

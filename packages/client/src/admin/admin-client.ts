@@ -2,6 +2,8 @@
 import {
   REASON_HEADER,
   reasonText,
+  type AlertTestReport,
+  type AlertTestRequest,
   type AuditEntry,
   type AuditFilter,
   type CheckReport,
@@ -171,6 +173,14 @@ export class AdminClient {
   /** What is wrong, worst first, with who is hit and the way out; and what has healed. */
   incidents(): Promise<IncidentReport> {
     return this.#transport.json(["incidents"]);
+  }
+
+  /**
+   * Sends a test alert to each receiver, and returns the responses. A receiver that fails does not make this method throw: check
+   * `accepted`. Throws a HoldfastClientError `not-found` if there is no such receiver.
+   */
+  testAlerts(request: AlertTestRequest = {}): Promise<AlertTestReport> {
+    return this.#transport.exchange("POST", ["alerts", "test"], request);
   }
 
   /**

@@ -1,4 +1,4 @@
-/** `GET /incidents`: what is wrong, in sentences that the console, the command line and the webhook all show. */
+/** `GET /incidents`: what is wrong, in sentences that the console, the command line and alerts all show. */
 
 import type { InvocationFilter } from "../invocation-filter.ts";
 
@@ -51,6 +51,8 @@ export type Incident = {
   readonly service?: string;
   readonly handler?: string;
   readonly key?: string;
+  /** Name of the alert receiver, if the incident is about its failure. */
+  readonly receiver?: string;
   readonly since: string;
   /** Absent while it lasts. One that has healed is described as it was at its worst. */
   readonly healedAt?: string;

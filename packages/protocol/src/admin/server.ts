@@ -63,6 +63,8 @@ export type HealthInfo = {
     readonly deployment?: string;
     /** Path of the certificate that has the problem. */
     readonly certificate?: string;
+    /** Name of the alert receiver that has the problem. */
+    readonly receiver?: string;
   }>;
 };
 

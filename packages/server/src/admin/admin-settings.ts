@@ -9,6 +9,7 @@ import type {
 } from "@holdfast/protocol";
 import type { PackedBackup } from "@holdfast/storage/backup";
 
+import type { Alerts } from "../alerts/alerts.ts";
 import type { EngineHistory } from "../history/engine-history.ts";
 import type { ReceiveBudget } from "../http/receive-budget.ts";
 import type { Sample } from "../metrics/sample.ts";
@@ -46,6 +47,8 @@ export type AdminSettings = {
   readonly history?: EngineHistory;
   /** Absent if none are looked for. */
   readonly incidents?: { report(): Promise<IncidentReport> };
+  /** Absent if this engine sends no alerts. */
+  readonly alerts?: Pick<Alerts, "select" | "test">;
   /** Measure what `/metrics` shows besides the engine. */
   readonly meters?: ReadonlyArray<{ measure(): readonly Sample[] }>;
   /** Absent if this server shares its log with no other. */

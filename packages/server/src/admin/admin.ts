@@ -13,6 +13,7 @@ import { actOnInvocation, getBulk, listBulk, startBulk, stopBulk } from "./actio
 import { BulkActions } from "./actions/bulk-actions.ts";
 import { judgeMoves } from "./actions/judge-moves.ts";
 import type { AdminSettings } from "./admin-settings.ts";
+import { testAlerts } from "./alerts-route.ts";
 import { AuditLog, type AuditLimits } from "./audit/audit-log.ts";
 import { listAudit } from "./audit/audit-route.ts";
 import { auditedEngine } from "./audit/audited-engine.ts";
@@ -62,6 +63,7 @@ export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("GET", "/health", getHealth)
   .on("GET", "/metrics", getMetrics)
   .on("GET", "/incidents", getIncidents)
+  .on("POST", "/alerts/test", testAlerts)
   .on("GET", "/history", getHistory)
   .on("GET", "/version", getVersion)
   .on("GET", "/whoami", getIdentity)

@@ -35,8 +35,14 @@ export function problemsOf(
 }
 
 /** Tells problems apart. Most messages hold numbers that change while the problem is the same; that of "degraded" is the reason. */
-export function identityOf({ code, message, deployment = "", certificate = "" }: Problem): string {
-  return `${code} ${deployment} ${certificate} ${code === "degraded" ? message : ""}`;
+export function identityOf({
+  code,
+  message,
+  deployment = "",
+  certificate = "",
+  receiver = "",
+}: Problem): string {
+  return `${code} ${deployment} ${certificate} ${code === "degraded" ? message : receiver}`;
 }
 
 /** The number of problems with each code. */

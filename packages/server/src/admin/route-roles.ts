@@ -57,6 +57,7 @@ const VIEWER = [
 const OPERATOR = [
   "GET /invocations/{id}/journal/{index}",
   "POST /cluster/hand-over",
+  "POST /alerts/test",
   "PUT /limits/rules",
   "DELETE /limits/rules",
   "POST /limits/rules/pause",

@@ -11,7 +11,7 @@ export type Finding = Omit<Incident, "id" | "since" | "healedAt"> & {
   readonly since: number;
   /** It is only a note until it has been seen for this long, ms. */
   readonly graceMs?: number;
-  /** The webhook is not told. */
+  /** No alert is sent. */
   readonly isUnsent?: true;
 };
 

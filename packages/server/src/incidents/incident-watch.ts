@@ -1,19 +1,18 @@
-/** Looks for incidents again and again, keeps them, and tells the webhook and the metrics. */
+/** Looks for incidents again and again, keeps them, and reports them to the alert receivers and the metrics. */
 
 import { HoldfastError, counted, type Incident, type IncidentReport } from "@holdfast/protocol";
 
 import { bringUpToDate } from "../admin/invocations/invocation-counts.ts";
 import type { Problem } from "../admin/problems.ts";
+import type { Alerts } from "../alerts/alerts.ts";
 import { iso } from "../base/shown-time.ts";
-import { keepDocuments } from "../engine/documents.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { EngineHistory } from "../history/engine-history.ts";
 import { sample, type Sample } from "../metrics/sample.ts";
-import type { Webhook } from "../webhook/webhook.ts";
 import { addFinalFailures } from "./final-failures.ts";
 import { type Finding } from "./finding.ts";
 import { Ledger } from "./ledger.ts";
-import { addressOf, messageOf } from "./message.ts";
+import { addressOf, alertOf, currentAlertsOf } from "./message.ts";
 import { findSlowSteps } from "./slow-steps.ts";
 import { findStandingQueues } from "./standing-queues.ts";
 import { findStoppedCalls } from "./stopped-calls.ts";
@@ -35,7 +34,7 @@ export type IncidentSources = {
   readonly unserved: () => Unserved;
   /** The console as people reach it. */
   readonly consoleUrl: string;
-  readonly webhook: Webhook | undefined;
+  readonly alerts: Pick<Alerts, "update">;
   readonly onDefect: (error: unknown) => void;
 };
 
@@ -129,15 +128,14 @@ export class IncidentWatch {
   }
 
   #keep(findings: readonly Finding[]): void {
-    const { webhook, consoleUrl } = this.#sources;
+    const { alerts, consoleUrl } = this.#sources;
     this.#lookedAt = this.#engine.now();
     const { news, changes } = this.#ledger.update(findings, this.#lookedAt);
-    if (webhook !== undefined && news.length > 0)
-      webhook.send(
-        news.map((one) => messageOf(one, consoleUrl)),
-        changes,
-      );
-    else if (changes.length > 0) keepDocuments(this.#engine, changes);
+    alerts.update({
+      events: news.map((one) => alertOf(one, consoleUrl)),
+      open: this.#ledger.alerting().map((incident) => currentAlertsOf(incident, consoleUrl)),
+      changes,
+    });
   }
 }
 

@@ -122,6 +122,13 @@ export class Ledger {
       .toSorted(worstFirst);
   }
 
+  /** The incidents whose beginning was reported in `news`, and whose end was not. */
+  alerting(): Incident[] {
+    const entries = [...this.#lasting.values()];
+    const unsent = new Set(entries.filter(({ worst }) => worst.isUnsent).map(({ id }) => id));
+    return this.counting().filter(({ id, severity }) => severity !== "note" && !unsent.has(id));
+  }
+
   #see(finding: Finding, now: number): void {
     const { identity, since, graceMs = 0 } = finding;
     let entry = this.#lasting.get(identity);

@@ -1,8 +1,8 @@
-/** What the webhook gets about an incident. */
+/** Turns the events of incidents into alerts. */
 
 import { incidentTimes, type Incident } from "@holdfast/protocol";
 
-import { chatText, type WebhookMessage } from "../webhook/webhook.ts";
+import type { Alert } from "../alerts/alert.ts";
 import { pageOf } from "./finding.ts";
 import type { News } from "./ledger.ts";
 
@@ -10,34 +10,23 @@ export function addressOf(consoleUrl: string, { id }: Incident): string {
   return `${consoleUrl.replace(/\/+$/, "")}/#${pageOf(["incidents", id])}`;
 }
 
-export function messageOf({ event, incident }: News, consoleUrl: string): WebhookMessage {
-  const { id, kind, severity, service, handler, key, since, healedAt, calls } = incident;
-  const { title, impact, cause, outlook } = incident;
+export function alertOf({ event, incident }: News, consoleUrl: string): Alert {
+  const { id, kind, severity, service, handler, key, receiver, since, healedAt, calls } = incident;
+  const fields = { kind, severity, service, handler, key, receiver, calls, since, healedAt };
   const url = addressOf(consoleUrl, incident);
-  const lines =
-    event === "healed"
-      ? [`Healed: ${inUtc(title)}`, `It lasted ${inUtc(incidentTimes(incident))}`]
-      : [
-          `${severity === "page" ? "Urgent" : "Can wait"}: ${inUtc(title)}`,
-          impact,
-          cause,
-          outlook && inUtc(outlook),
-        ];
-  return {
-    id: `${id}-${event}`,
-    text: `${chatText(lines.filter(Boolean).join("\n"))}\n${url}`,
-    event,
-    incident: id,
-    kind,
-    severity,
-    service,
-    handler,
-    key,
-    calls,
-    since,
-    healedAt,
-    url,
-  };
+  return { id: `${id}-${event}`, event, incident: id, ...fields, url, lines: linesOf(event, incident) };
+}
+
+/** The alerts that tell a new receiver the current state of an open incident. */
+export function currentAlertsOf(incident: Incident, consoleUrl: string): [Alert, ...Alert[]] {
+  return [alertOf({ event: "began", incident }, consoleUrl)];
+}
+
+function linesOf(event: News["event"], incident: Incident): string[] {
+  const { severity, title, impact, cause, outlook } = incident;
+  if (event === "healed") return [`Resolved: ${inUtc(title)}`, `It lasted ${inUtc(incidentTimes(incident))}`];
+  const headline = `${severity === "page" ? "Urgent" : "Can wait"}: ${inUtc(title)}`;
+  return [headline, impact, cause, outlook && inUtc(outlook)].flatMap((line) => (line ? [line] : []));
 }
 
 function inUtc(sentence: string): string {

@@ -3,7 +3,6 @@
 import { DAY, counted, formatDuration, sentenceTime, shownPattern } from "@holdfast/protocol";
 
 import { identityOf, type Problem } from "../admin/problems.ts";
-import { WEBHOOK_FAILS } from "../webhook/webhook.ts";
 import { openAction, pageOf, short, type Finding } from "./finding.ts";
 import type { Survey } from "./survey.ts";
 import type { Usual } from "./usual.ts";
@@ -33,7 +32,7 @@ export function findProblems({ now }: Survey, problems: readonly Problem[]): Fin
       since: now,
       title: `The server has a problem: ${problem.code.replaceAll("-", " ")}`,
       cause: short(problem.message),
-      ...(problem.code === WEBHOOK_FAILS ? { isUnsent: true } : {}),
+      ...(problem.receiver === undefined ? {} : { receiver: problem.receiver }),
       ...HEALTH,
     }));
 }

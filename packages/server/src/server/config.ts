@@ -16,8 +16,8 @@ import {
   type LimitInfo,
 } from "@holdfast/protocol";
 
+import { readHttpUrl, readReceivers } from "../alerts/receivers.ts";
 import { excessReason } from "../base/strict-json.ts";
-import { checkWebAddress } from "../webhook/webhook.ts";
 import { readRestateEnvironment } from "./restate-environment.ts";
 import { environmentName, settings, type NumberSetting, type Setting, type SettingKey } from "./settings.ts";
 import { hostOf, originOf } from "./written-names.ts";
@@ -100,8 +100,16 @@ export function loadConfig(input: ConfigInput = {}): LoadedConfig {
     if (passedOver.length > 0)
       warnings.push(`ignored, because this server has no equivalent: ${passedOver.join(", ")}`);
   }
-  for (const key of ["incidents.webhook", "incidents.consoleUrl"]) checkWebAddress(key, String(values[key]));
+  checkAlertSettings(values as Config, warnings);
   return { values: values as Config, sources: sources as LoadedConfig["sources"], warnings };
+}
+
+function checkAlertSettings(values: Config, warnings: string[]): void {
+  readReceivers(values["incidents.webhook"], values["incidents.receivers"], (warning) =>
+    warnings.push(warning),
+  );
+  const consoleUrl = values["incidents.consoleUrl"];
+  if (consoleUrl !== "") readHttpUrl("incidents.consoleUrl", consoleUrl);
 }
 
 function settingEntries(): Array<[SettingKey, Setting]> {

@@ -5,10 +5,10 @@ import type { CheckpointStore } from "@holdfast/storage";
 import type { ClusterAccess } from "../admin/admin-settings.ts";
 import { problemsOf, type Problem } from "../admin/problems.ts";
 import type { VersionWatch } from "../admin/versions/version-watch.ts";
+import type { Alerts } from "../alerts/alerts.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { ServerLog } from "../logging/server-log.ts";
 import type { Outbox } from "../outbox/outbox.ts";
-import type { Webhook } from "../webhook/webhook.ts";
 import type { Config } from "./config.ts";
 import { DiskWatch } from "./disk-watch.ts";
 import { budgetProblem, connectionProblem, waitingCallersProblem } from "./limit-problems.ts";
@@ -29,7 +29,7 @@ export type WatchedParts = {
   readonly backups: ServerBackups;
   readonly outbox: Outbox | undefined;
   readonly versions: VersionWatch;
-  readonly webhook: Webhook | undefined;
+  readonly alerts: Alerts;
   readonly cluster: ClusterAccess | undefined;
 };
 
@@ -40,7 +40,7 @@ export type ProblemWatch = {
 
 /** Watches until `opened` is disposed of. */
 export async function watchProblems(
-  { engine, listeners, store, tls, backups, outbox, versions, webhook, cluster }: WatchedParts,
+  { engine, listeners, store, tls, backups, outbox, versions, alerts, cluster }: WatchedParts,
   {
     values,
     log,
@@ -59,7 +59,7 @@ export async function watchProblems(
     ...waitingCallersProblem(engine.health().waitingCallers, values["ingress.waitingCallsMax"]),
     ...backups.problems(),
     ...(outbox?.problems() ?? []),
-    ...(webhook?.problems() ?? []),
+    ...alerts.problems(),
     ...(cluster?.problems() ?? []),
   ];
   const told = new ProblemLog(problems, (problem, lastedMs) => logProblem(log, problem, lastedMs));

@@ -10,6 +10,8 @@ import { createAdmin } from "../admin/admin.ts";
 import { longestQueuesOf } from "../admin/objects.ts";
 import { readAdminTokens } from "../admin/operators.ts";
 import { VersionWatch } from "../admin/versions/version-watch.ts";
+import { Alerts } from "../alerts/alerts.ts";
+import { readReceivers } from "../alerts/receivers.ts";
 import { systemClock } from "../base/clock.ts";
 import type { Engine } from "../engine/engine.ts";
 import { EngineHistory } from "../history/engine-history.ts";
@@ -24,7 +26,6 @@ import type { ProcessMeter } from "../metrics/process-meter.ts";
 import { Outbox } from "../outbox/outbox.ts";
 import { QueryHost } from "../query/query-host.ts";
 import { warnOfStoredSchedules } from "../schedules/stored-warnings.ts";
-import { Webhook } from "../webhook/webhook.ts";
 import { limitsOf, type Config, type LoadedConfig } from "./config.ts";
 import type { Listeners } from "./listeners.ts";
 import { logOperator } from "./log-events.ts";
@@ -86,9 +87,18 @@ export async function serveOperators(
   const { budget } = listeners;
   const queries = opened.adopt(queryHost(values), (part) => part.close());
   const backups = opened.adopt(new ServerBackups(engine, values, systemClock), (part) => part.close());
-  const webhook = opened.adopt(webhookOf(engine, values), (part) => part?.close());
+  const consoleUrl = values["incidents.consoleUrl"].trim() || listeners.admin.server.url;
+  const alerts = opened.adopt(
+    new Alerts(engine, {
+      receivers: readReceivers(values["incidents.webhook"], values["incidents.receivers"]),
+      consoleUrl,
+      clock: engine.clock,
+      onDefect: log.defect,
+    }),
+    (part) => part.close(),
+  );
   const watch = await watchProblems(
-    { engine, listeners, store, tls, backups, outbox, versions, webhook, cluster },
+    { engine, listeners, store, tls, backups, outbox, versions, alerts, cluster },
     { values, log, opened },
   );
   const history = opened.adopt(
@@ -103,8 +113,8 @@ export async function serveOperators(
     history,
     problems: watch.problems,
     unserved: () => versions.known(),
-    consoleUrl: values["incidents.consoleUrl"] || listeners.admin.server.url,
-    webhook,
+    consoleUrl,
+    alerts,
     onDefect: log.defect,
   });
   opened.defer(() => incidents.close());
@@ -118,6 +128,7 @@ export async function serveOperators(
       queries,
       history,
       incidents,
+      alerts,
       ...watch,
       versions,
       backup: () => backups.make(),
@@ -131,10 +142,6 @@ export async function serveOperators(
     },
     log.defect,
   );
-}
-
-function webhookOf(engine: Engine, { "incidents.webhook": url }: Config): Webhook | undefined {
-  return url === "" ? undefined : new Webhook(engine, { url, clock: engine.clock });
 }
 
 async function outboxOf(engine: Engine, values: Config): Promise<Outbox | undefined> {

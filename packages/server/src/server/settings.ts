@@ -235,15 +235,18 @@ export const settings = {
   ),
   "audit.entriesMax": count(10_000, "Entries of that record. Beyond this number the oldest are removed"),
 
-  "incidents.webhook": secret(
-    text(
-      "",
-      "Address to which each incident is posted as JSON, once and again when it has healed (docs/on-call.md). Empty: none",
+  "incidents.receivers": secret(
+    list(
+      [],
+      "Receivers of alerts, each as NAME=URL followed by options: Slack, Discord, Teams, Google Chat, PagerDuty or a webhook (docs/alerts.md)",
     ),
+  ),
+  "incidents.webhook": secret(
+    text("", "URL and options of one more receiver, which has the name webhook. Empty: none"),
   ),
   "incidents.consoleUrl": text(
     "",
-    "Address at which people reach the console, for the links in those messages and in alerts. Empty: that of the admin port",
+    "Public URL of the console, for the links in alerts and metrics. Empty: the URL of the admin port",
   ),
 
   "query.timeLimit": limit("ms", 30 * SECOND, "Time for one query", "query-limit-exceeded"),

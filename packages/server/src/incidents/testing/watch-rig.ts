@@ -1,4 +1,5 @@
 /** An engine on a test clock, with the watch over incidents and a receiver for its webhook. */
+import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import type { TestContext } from "node:test";
 
@@ -6,7 +7,8 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import type { Problem } from "../../admin/problems.ts";
 import { Past } from "../../admin/testing/shop-week/past.ts";
-import { Webhook } from "../../webhook/webhook.ts";
+import { Alerts } from "../../alerts/alerts.ts";
+import { readReceivers } from "../../alerts/receivers.ts";
 import { IncidentWatch } from "../incident-watch.ts";
 
 export const START = Date.parse("2030-01-07T09:00:00Z");
@@ -21,7 +23,7 @@ export class WatchRig {
   freeBytes = () => 1e12;
   past: Past;
   watch: IncidentWatch;
-  webhook: Webhook;
+  alerts: Alerts;
   #url: string;
 
   static async start(t: TestContext, services): Promise<WatchRig> {
@@ -52,13 +54,20 @@ export class WatchRig {
     await this.#stop();
     await this.past.release(name, services);
     const { engine, history } = this.past;
-    this.webhook = new Webhook(engine, { url: this.#url, clock: engine.clock });
+    const consoleUrl = "https://ops.example/holdfast/";
+    const receivers = readReceivers(this.#url, []);
+    this.alerts = new Alerts(engine, {
+      receivers,
+      consoleUrl,
+      clock: engine.clock,
+      onDefect: assert.ifError,
+    });
     this.watch = new IncidentWatch(engine, {
       history,
-      problems: () => [...this.problems, ...this.webhook.problems()],
+      problems: () => [...this.problems, ...this.alerts.problems()],
       unserved: () => ({ away: this.away, report: undefined }),
-      consoleUrl: "https://ops.example/holdfast/",
-      webhook: this.webhook,
+      consoleUrl,
+      alerts: this.alerts,
       onDefect: (error) => {
         throw error;
       },
@@ -88,6 +97,6 @@ export class WatchRig {
 
   async #stop(): Promise<void> {
     this.watch?.close();
-    await this.webhook?.close();
+    await this.alerts?.close();
   }
 }

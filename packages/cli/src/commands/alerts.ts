@@ -1,0 +1,37 @@
+import { shownLine, type AlertTestResult } from "@holdfast/protocol";
+
+import { changeOptions, defineCommand, type Command } from "../command.ts";
+import { ExitCode } from "../exit-code.ts";
+import type { Output } from "../output/output.ts";
+import { connectTo } from "../shared/connect-to.ts";
+
+export const test: Command = defineCommand({
+  description:
+    "The running server sends the alert to each receiver, whatever its severity filter. A PagerDuty test alert is resolved " +
+    "immediately. The exit code is 1 if a receiver does not accept the alert.",
+  args: [{ name: "RECEIVER", help: "test only the receiver with this name", optional: true }],
+  options: changeOptions,
+  examples: [
+    { line: "holdfast alerts test", help: "test all receivers" },
+    { line: "holdfast alerts test oncall", help: "test one receiver" },
+  ],
+  async run({ args: [receiver], options, out, environment }) {
+    const { admin } = connectTo(options, environment);
+    const report = await admin.testAlerts(receiver === undefined ? {} : { receiver });
+    out.result(report, () => {
+      for (const result of report.results) show(result, out);
+    });
+    return report.accepted ? ExitCode.ok : ExitCode.failed;
+  },
+});
+
+function show({ receiver, format, accepted, responses }: AlertTestResult, out: Output): void {
+  const verdict = accepted ? out.paint("green", "accepted") : out.paint("red", "failed");
+  out.print(`${shownLine(`${receiver} (${format})`)}: ${verdict}`);
+  for (const { request, status, body = "", error } of responses) {
+    const label = request === "message" ? "" : `${request}: `;
+    const response = status === undefined ? "no response" : `HTTP ${status} ${body}`.trim();
+    out.print(`  ${shownLine(label + response)}`);
+    if (error !== undefined) out.print(`  ${shownLine(error)}`);
+  }
+}

@@ -1,0 +1,130 @@
+/**
+ * The alerts of one receiver, grouped by incident. It performs no I/O.
+ *
+ * Invariant: an incident that the receiver may know has a thread until the receiver has responded to its resolution. Alerts leave in
+ * order, so the receiver can only know the incidents that are marked as delivered and the incident of the first alert.
+ */
+
+import type { Alert } from "./alert.ts";
+import type { Receiver } from "./receivers.ts";
+import type { Thread } from "./stored-alerts.ts";
+
+/** Above this number of alerts, the oldest incidents that began and ended without the receiver's knowledge are dropped. */
+export const QUEUED_MAX = 200;
+
+/** `thread` is undefined if it has ended. */
+export type SaveThread = (incident: string, thread: Thread | undefined) => void;
+export type QueueOwner = Pick<Receiver, "name" | "format" | "severity">;
+
+export class AlertQueue {
+  readonly #owner: QueueOwner;
+  readonly #save: SaveThread;
+  /** By incident. */
+  readonly #threads = new Map<string, Thread>();
+  #lastOrder = 0;
+  /** Incidents that were dropped since the queue was last empty. */
+  dropped = 0;
+
+  constructor(owner: QueueOwner, threads: readonly Thread[], save: SaveThread) {
+    this.#owner = owner;
+    this.#save = save;
+    for (const thread of threads) {
+      this.#threads.set(thread.latest.incident, thread);
+      this.#lastOrder = Math.max(this.#lastOrder, thread.pending.at(-1)?.order ?? 0);
+    }
+  }
+
+  get length(): number {
+    return this.threads().reduce((sum, { pending }) => sum + pending.length, 0);
+  }
+
+  threads(): Thread[] {
+    return [...this.#threads.values()];
+  }
+
+  first(): Alert | undefined {
+    return this.#waiting()[0]?.pending[0]?.alert;
+  }
+
+  /** Queues an alert if it is news to this receiver. The severity filter only applies to the first alert of an incident. */
+  offer(alert: Alert): void {
+    const { event, incident } = alert;
+    const latest = this.#threads.get(incident)?.latest;
+    if (latest !== undefined) {
+      if (event !== "began" && latest.event !== "healed" && latest.id !== alert.id) this.append(alert);
+    } else if ((event === "began" || event === "worsened") && this.wants(alert)) {
+      this.append(asBeginning(alert));
+    }
+  }
+
+  wants({ severity, receiver }: Alert): boolean {
+    const { name, severity: lowest } = this.#owner;
+    return receiver !== name && lowest !== "none" && (lowest === "ticket" || severity === "page");
+  }
+
+  has(incident: string): boolean {
+    return this.#threads.has(incident);
+  }
+
+  /** Records that the receiver may know an incident that did not pass through this queue. */
+  track(alert: Alert): void {
+    if (!this.has(alert.incident)) this.#put(alert.incident, this.#newThread(asBeginning(alert), true));
+  }
+
+  forget(incident: string): void {
+    this.#put(incident, undefined);
+  }
+
+  append(alert: Alert): void {
+    const thread = this.#threads.get(alert.incident) ?? this.#newThread(alert, false);
+    // Repeated acknowledgements must not grow a thread without bound. Its first alert stays, because it may be in flight.
+    const kept = thread.pending.filter((entry, index) => index === 0 || entry.alert.event !== alert.event);
+    const pending = [...kept, { order: ++this.#lastOrder, alert }];
+    this.#put(alert.incident, { ...thread, latest: alert, pending });
+    if (alert.event === "healed") this.#dropOldest();
+  }
+
+  /** Removes an alert that the receiver has accepted or permanently rejected. */
+  complete(alert: Alert, isAccepted: boolean): void {
+    const thread = this.#threads.get(alert.incident);
+    if (thread === undefined) return;
+    const pending = thread.pending.filter((entry) => entry.alert !== alert);
+    const isDelivered = thread.isDelivered || isAccepted;
+    this.#put(alert.incident, alert.event === "healed" ? undefined : { ...thread, pending, isDelivered });
+    if (this.length === 0) this.dropped = 0;
+  }
+
+  #newThread(latest: Alert, isDelivered: boolean): Thread {
+    return { receiver: this.#owner.name, format: this.#owner.format, latest, isDelivered, pending: [] };
+  }
+
+  /** Threads with pending alerts, oldest first. */
+  #waiting(): Thread[] {
+    const order = ({ pending }: Thread): number => pending[0]?.order ?? 0;
+    return this.threads()
+      .filter(({ pending }) => pending.length > 0)
+      .toSorted((a, b) => order(a) - order(b));
+  }
+
+  #dropOldest(): void {
+    let excess = this.length - QUEUED_MAX;
+    if (excess <= 0) return;
+    for (const { latest, isDelivered, pending } of this.#waiting().slice(1)) {
+      if (excess <= 0) return;
+      if (isDelivered || latest.event !== "healed") continue;
+      this.forget(latest.incident);
+      excess -= pending.length;
+      this.dropped += 1;
+    }
+  }
+
+  #put(incident: string, thread: Thread | undefined): void {
+    if (thread === undefined) this.#threads.delete(incident);
+    else this.#threads.set(incident, thread);
+    this.#save(incident, thread);
+  }
+}
+
+function asBeginning(alert: Alert): Alert {
+  return { ...alert, id: `${alert.incident}-began`, event: "began" };
+}

@@ -1,0 +1,97 @@
+/** Reads and writes the documents of alerts. Changes that the engine cannot accept, as on a full disk, are written later. */
+
+import type { DocumentChange } from "@holdfast/engine";
+import { HoldfastError } from "@holdfast/protocol";
+
+import { documentsUnder, documentText } from "../engine/documents.ts";
+import type { EngineAccess } from "../engine/engine-access.ts";
+import {
+  LEGACY_KEY,
+  legacyDocument,
+  THREAD_PREFIX,
+  threadDocument,
+  type LegacyState,
+  type Thread,
+} from "./stored-alerts.ts";
+
+/** A receiver has a few hundred threads at most. */
+const THREADS_READ_MAX = 20_000;
+
+export type AlertEngine = Pick<EngineAccess, "tables" | "submit" | "whenDurable">;
+
+export class AlertStore {
+  readonly #engine: AlertEngine;
+  readonly #unwritten = new Map<string, string | undefined>();
+  /** By key. These documents are never overwritten. */
+  readonly unreadable: Map<string, HoldfastError> = new Map();
+
+  constructor(engine: AlertEngine) {
+    this.#engine = engine;
+  }
+
+  /** By the fingerprint of their receiver. */
+  readThreads(): Map<string, Thread[]> {
+    const threads = new Map<string, Thread[]>();
+    for (const { key, text } of documentsUnder(this.#engine.tables, THREAD_PREFIX, THREADS_READ_MAX)) {
+      const [fingerprint = ""] = key.slice(THREAD_PREFIX.length).split("/");
+      const thread = threadDocument.tryRead(key, text);
+      if (thread instanceof HoldfastError) this.unreadable.set(key, thread);
+      else threads.set(fingerprint, [...(threads.get(fingerprint) ?? []), thread]);
+    }
+    return threads;
+  }
+
+  readLegacy(): LegacyState {
+    const text = documentText(this.#engine.tables, LEGACY_KEY);
+    // Release 0.1.0 deleted the document when its queue was empty.
+    const state = legacyDocument.tryRead(LEGACY_KEY, text ?? "[]");
+    if (!(state instanceof HoldfastError)) return state;
+    this.unreadable.set(LEGACY_KEY, state);
+    return { queue: [], isMigrated: true };
+  }
+
+  putThread(fingerprint: string, incident: string, thread: Thread | undefined): void {
+    this.#put(`${THREAD_PREFIX}${fingerprint}/${incident}`, thread && threadDocument.write(thread));
+  }
+
+  putLegacy(state: LegacyState): void {
+    this.#put(LEGACY_KEY, legacyDocument.write(state));
+  }
+
+  /** Writes all changes in one record, together with `others`. Does not wait. */
+  flush(others: readonly DocumentChange[] = []): void {
+    const changes = [...others, ...Array.from(this.#unwritten, ([key, text]) => ({ key, text }))];
+    if (changes.length === 0) return;
+    try {
+      this.#engine.submit({ kind: "keep-documents" }, () => {}, undefined, changes);
+      this.#unwritten.clear();
+    } catch (error) {
+      if (!(error instanceof HoldfastError)) throw error;
+    }
+  }
+
+  /**
+   * Resolves with true when an alert may be sent: the log has it, and this server still leads. A full disk also allows it, because
+   * operators must learn of that incident.
+   */
+  whenStored(signal: AbortSignal): Promise<boolean> {
+    if (signal.aborted) return Promise.resolve(false);
+    this.flush();
+    return new Promise((resolve) => {
+      const settle = (maySend: boolean): void => {
+        signal.removeEventListener("abort", onAbort);
+        resolve(maySend);
+      };
+      const onAbort = (): void => settle(false);
+      signal.addEventListener("abort", onAbort);
+      this.#engine.whenDurable(
+        () => settle(true),
+        ({ code }) => settle(code === "disk-full"),
+      );
+    });
+  }
+
+  #put(key: string, text: string | undefined): void {
+    if (!this.unreadable.has(key)) this.#unwritten.set(key, text);
+  }
+}

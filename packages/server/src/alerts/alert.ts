@@ -1,0 +1,28 @@
+/** One notification about an incident, independent of any receiver's format. */
+
+import type { IncidentSeverity } from "@holdfast/protocol";
+
+export const ALERT_EVENTS = ["began", "worsened", "acknowledged", "healed", "test"] as const;
+
+/** Stored in queues: see `stored-alerts.ts`. Generic receivers get these fields, with `text` in place of `lines`. */
+export type Alert = {
+  /** The same in every attempt to deliver this alert. */
+  readonly id: string;
+  readonly event: (typeof ALERT_EVENTS)[number];
+  /** Id of the incident. */
+  readonly incident: string;
+  readonly kind: string;
+  readonly severity: IncidentSeverity;
+  readonly service?: string | undefined;
+  readonly handler?: string | undefined;
+  readonly key?: string | undefined;
+  /** The receiver whose failure the incident reports. That receiver does not get the alert. */
+  readonly receiver?: string | undefined;
+  readonly calls: number;
+  readonly since: string;
+  readonly healedAt?: string | undefined;
+  /** Link to the console. */
+  readonly url: string;
+  /** The headline, then the details. Unescaped: every line can contain callers' text. */
+  readonly lines: readonly string[];
+};

@@ -1,0 +1,169 @@
+/**
+ * Sends alerts about incidents to every configured receiver. Each receiver has its own stored queue and sender, so one that is down
+ * does not delay the others.
+ *
+ * Every update also compares the queues with the incidents that are open. A receiver that was added therefore learns of them, and an
+ * alert whose incident has disappeared is closed.
+ */
+
+import { randomUUID } from "node:crypto";
+
+import type { DocumentChange } from "@holdfast/engine";
+import { HoldfastError, type AlertTestReport, type HealthInfo } from "@holdfast/protocol";
+
+import { iso } from "../base/shown-time.ts";
+import type { AlertQueue } from "./alert-queue.ts";
+import { AlertStore, type AlertEngine } from "./alert-store.ts";
+import type { Alert } from "./alert.ts";
+import { openQueues, type RemovedReceiver } from "./open-queues.ts";
+import { DEFAULT_RECEIVER, type Receiver } from "./receivers.ts";
+import { Sender, type SenderOptions } from "./sender.ts";
+import type { LegacyState } from "./stored-alerts.ts";
+
+export type AlertsOptions = SenderOptions & {
+  readonly receivers: readonly Receiver[];
+  readonly consoleUrl: string;
+};
+
+export type AlertUpdate = {
+  /** What has happened since the previous update. */
+  readonly events: readonly Alert[];
+  /** For every incident that has begun and is not resolved, the alerts that bring a new receiver up to date: "began" first. */
+  readonly open: ReadonlyArray<readonly [Alert, ...Alert[]]>;
+  /** Stored in the same record as the alerts, so that a crash keeps both or neither. */
+  readonly changes: readonly DocumentChange[];
+};
+
+export class Alerts {
+  readonly #options: AlertsOptions;
+  readonly #store: AlertStore;
+  readonly #senders: readonly Sender[];
+  readonly #removed: readonly RemovedReceiver[];
+  #legacy: LegacyState;
+
+  constructor(engine: AlertEngine, options: AlertsOptions) {
+    this.#options = options;
+    this.#store = new AlertStore(engine);
+    const { configured, removed } = openQueues(this.#store, options.receivers, options.clock.now());
+    this.#senders = configured.map(([receiver, queue]) => new Sender(receiver, queue, this.#store, options));
+    this.#removed = removed;
+    this.#legacy = this.#store.readLegacy();
+    this.#takeOverLegacyQueue();
+    this.#flushAndSend();
+  }
+
+  update({ events, open, changes }: AlertUpdate): void {
+    const began = open.map(([alert]) => alert);
+    this.#trackLegacyIncidents(events, began);
+    const known = new Set(began.map(({ incident }) => incident));
+    for (const { queue, testing } of this.#senders) {
+      for (const alert of events) queue.offer(alert);
+      // An incident with `healedAt` has stopped, and is only waiting to be resolved.
+      for (const alerts of open)
+        if (!queue.has(alerts[0].incident) && alerts[0].healedAt === undefined)
+          for (const alert of alerts) queue.offer(alert);
+      closeUnknown(queue, (incident) => known.has(incident) || testing.has(incident));
+    }
+    for (const removed of this.#removed) {
+      for (const alert of events) removed.queue.offer(alert);
+      removed.expire(this.#options.clock.now());
+    }
+    this.#flushAndSend(changes);
+  }
+
+  /** The names of the receivers that `test` would use. Throws `not-found` if there is none. */
+  select(name: string | undefined): string[] {
+    const names = this.#senders.map(({ receiver }) => receiver.name);
+    if (names.length === 0) {
+      const hint =
+        "Set incidents.receivers or incidents.webhook, and restart the server. See docs/alerts.md.";
+      throw new HoldfastError("not-found", {}, { message: "No alert receiver is configured", hint });
+    }
+    if (name === undefined || names.includes(name)) return name === undefined ? names : [name];
+    const hint = `The receivers are ${names.join(", ")}.`;
+    throw new HoldfastError("not-found", {}, { message: "No alert receiver has that name", hint });
+  }
+
+  async test(names: readonly string[]): Promise<AlertTestReport> {
+    const incident = `test_${randomUUID()}`;
+    const alert: Alert = {
+      id: `${incident}-test`,
+      event: "test",
+      incident,
+      kind: "test",
+      severity: "note",
+      calls: 0,
+      since: iso(this.#options.clock.now()),
+      url: this.#options.consoleUrl,
+      lines: [
+        "Test alert from Holdfast",
+        "An operator sent this alert to verify delivery. No action is needed.",
+      ],
+    };
+    const senders = this.#senders.filter(({ receiver }) => names.includes(receiver.name));
+    const results = await Promise.all(senders.map((sender) => sender.test(alert)));
+    return { accepted: results.every(({ accepted }) => accepted), results };
+  }
+
+  problems(): HealthInfo["problems"] {
+    const [unreadable] = this.#store.unreadable.values();
+    return [
+      ...this.#senders.flatMap((sender) => sender.problems()),
+      ...this.#removed.flatMap((removed) => removed.problems(this.#options.clock.now())),
+      ...(unreadable === undefined ? [] : [{ code: "alerts-unreadable", message: unreadable.message }]),
+    ];
+  }
+
+  /** Call before the engine closes. */
+  async close(): Promise<void> {
+    await Promise.all(this.#senders.map((sender) => sender.close()));
+    this.#store.flush();
+  }
+
+  #flushAndSend(changes: readonly DocumentChange[] = []): void {
+    this.#store.flush(changes);
+    for (const sender of this.#senders) sender.wake();
+  }
+
+  #defaultQueue(): AlertQueue | undefined {
+    return this.#senders.find(({ receiver }) => receiver.name === DEFAULT_RECEIVER)?.queue;
+  }
+
+  /** The queue of release 0.1.0 belongs to `incidents.webhook`. If that setting is gone, all receivers get it. */
+  #takeOverLegacyQueue(): void {
+    if (this.#legacy.queue.length === 0 || this.#senders.length === 0) return;
+    const own = this.#defaultQueue();
+    for (const queue of own === undefined ? this.#senders.map((sender) => sender.queue) : [own]) {
+      for (const alert of this.#legacy.queue) {
+        if (alert.event !== "began" && queue.wants(alert)) queue.track(alert);
+        queue.offer(alert);
+      }
+    }
+    this.#legacy = { ...this.#legacy, queue: [] };
+    this.#store.putLegacy(this.#legacy);
+  }
+
+  /** Release 0.1.0 has sent the incidents that began before the first update. They are resolved, but not announced again. */
+  #trackLegacyIncidents(events: readonly Alert[], open: readonly Alert[]): void {
+    if (this.#legacy.isMigrated || events.length + open.length === 0) return;
+    const isNew = ({ incident }: Alert): boolean =>
+      events.some((alert) => alert.incident === incident && alert.event === "began");
+    for (const alert of [...open, ...events]) if (!isNew(alert)) this.#defaultQueue()?.track(alert);
+    this.#legacy = { ...this.#legacy, isMigrated: true };
+    this.#store.putLegacy(this.#legacy);
+  }
+}
+
+/** The server has lost these incidents, so the alert does not claim that the problem is fixed. */
+function closeUnknown(queue: AlertQueue, isKnown: (incident: string) => boolean): void {
+  for (const { latest } of queue.threads()) {
+    const { incident } = latest;
+    if (isKnown(incident)) continue;
+    const lines = [
+      `Closed: this server no longer tracks incident ${incident}`,
+      `The last alert was: ${latest.lines[0]}`,
+      "If the problem persists, it is reported as a new incident",
+    ];
+    queue.offer({ ...latest, id: `${incident}-healed`, event: "healed", lines });
+  }
+}

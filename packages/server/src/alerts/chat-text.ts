@@ -1,0 +1,56 @@
+/**
+ * Makes callers' text inert in chat. Chat products disagree on escape syntax, and some resolve escapes before they look for mentions.
+ * So nothing is escaped here: an active character is replaced by a similar one, or is separated from what follows by a word joiner.
+ */
+
+import { inOneLine } from "@holdfast/protocol";
+
+/** Invisible, and not part of any mention, entity or URL syntax. */
+const JOINER = "\u2060";
+
+const REPLACEMENTS: Readonly<Record<string, string>> = {
+  "<": "‹",
+  "`": "'",
+  "*": "∗",
+  "~": "∼",
+  "|": "¦",
+  _: "ˍ",
+};
+/** A single underscore between letters or digits is not emphasis in any dialect, and is common in ids. */
+const MARKUP = /[<`*~|]|(?<![\p{L}\p{N}])_|_(?![\p{L}\p{N}])/gu;
+const TOKEN_STARTS = new RegExp(
+  [
+    String.raw`@`, // mentions and email addresses
+    String.raw`&(?=#|\w+;)`, // character references, which can spell any of the others
+    String.raw`\\(?=[^\p{L}\p{N}\s])`, // Markdown escapes
+    String.raw`:(?=//|[\w+-]*[a-z][\w+-]*:|[+-]1:)`, // URLs and emoji codes
+    String.raw`(?<=mailto|\btel):`,
+    String.raw`(?<=www\d{0,3})\.`,
+    String.raw`#(?=\p{L})`, // channel links and hashtags
+    String.raw`\{(?=\{)`, // date functions of Adaptive Cards
+  ].join("|"),
+  "giu",
+);
+/** Headings, quotes, lists and rules need one of these at the start of a line. */
+const BLOCK_START = /^(?=[^\p{L}\p{N}\u2060]|\d+[.)])/u;
+
+/** Returns one line without mentions, links or markup. */
+export function chatText(text: string): string {
+  return inOneLine(text.toWellFormed().replaceAll("\u200b", ""))
+    .replace(MARKUP, (character) => REPLACEMENTS[character] ?? character)
+    .replaceAll("](", "] (")
+    .replace(TOKEN_STARTS, `$&${JOINER}`)
+    .replace(BLOCK_START, JOINER);
+}
+
+/** For products that also turn a bare domain name into a link. */
+export function withoutDomainLinks(text: string): string {
+  return text.replaceAll(/(?<=[\p{L}\p{N}])\.(?=\p{L}{2})/gu, `.${JOINER}`);
+}
+
+/** Shortens text to `bytesMax` bytes of UTF-8 at a character boundary. The result also meets a limit of that many characters. */
+export function truncated(text: string, bytesMax: number): string {
+  if (Buffer.byteLength(text) <= bytesMax) return text;
+  const { read } = new TextEncoder().encodeInto(text, new Uint8Array(bytesMax - Buffer.byteLength("…")));
+  return `${text.slice(0, read)}…`;
+}

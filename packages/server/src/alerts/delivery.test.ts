@@ -1,0 +1,139 @@
+/** How one receiver's responses are handled. */
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+
+import { HOUR, type AlertFormat } from "@holdfast/protocol";
+import { freePort, until } from "@holdfast/testkit";
+
+import { signatureHeaders } from "./post-alert.ts";
+import { alertOf, AlertsRig } from "./testing/alerts-rig.ts";
+import { MockReceiver, ROUTING_KEY, type Reply } from "./testing/mock-receiver.ts";
+
+async function failing(t: TestContext, reply: Reply, format: AlertFormat = "webhook") {
+  const mock = await MockReceiver.start(t, format);
+  mock.reply = () => reply;
+  const rig = await new AlertsRig(t).start(`chat=${mock.url}/hook format=${format}`);
+  rig.update(alertOf("a"), alertOf("b"));
+  return { mock, rig };
+}
+
+test("failures are retried with backoff, in order, and health reports them until an attempt succeeds", async (t) => {
+  const { mock, rig } = await failing(t, { status: 503, body: "maintenance" });
+  const delays = [];
+  for (let attempt = 1; attempt <= 7; attempt++) {
+    delays.push((await rig.retryDelay()) / 1_000);
+    assert.equal(rig.alerts.problems().length, attempt < 3 ? 0 : 1);
+    if (attempt < 7) rig.clock.step(Infinity);
+  }
+  assert.deepEqual(delays, [2, 4, 8, 16, 32, 60, 60]);
+  assert.match(await rig.problem(), /^Alert receiver "chat": 2 alerts are queued.*status 503.*maintenance$/);
+  mock.reply = () => undefined;
+  await rig.retryUntil(() => mock.accepted.length === 2);
+  assert.deepEqual([mock.ids(), rig.alerts.problems()], [["a-began", "b-began"], []]);
+});
+
+test("Retry-After is honored in every spelling, up to an hour", async (t) => {
+  const dates = { date: "Mon, 07 Jan 2030 09:00:00 GMT", "retry-after": "Mon, 07 Jan 2030 09:05:00 GMT" };
+  const cases: Array<[Reply, number]> = [
+    [{ status: 429, headers: { "retry-after": "90" } }, 90_000],
+    [{ status: 503, headers: dates }, 300_000],
+    [{ status: 429, body: '{"retry_after": 7.5, "global": false}' }, 7_500],
+    [{ status: 429, headers: { "retry-after": "999999999" } }, HOUR],
+    [{ status: 429, headers: { "retry-after": "0" } }, 2_000],
+    [{ status: 429, headers: { "retry-after": "soon" } }, 2_000],
+  ];
+  for (const [reply, expected] of cases) {
+    const { rig } = await failing(t, reply);
+    assert.equal(await rig.retryDelay(), expected);
+    assert.equal(rig.alerts.problems().length, expected > 60_000 ? 1 : 0);
+  }
+});
+
+test("a rejected alert is discarded, does not block the next one, and stays in the health report", async (t) => {
+  const { mock, rig } = await failing(t, { status: 400 });
+  mock.reply = ({ body }) => (body.incident === "a" ? { status: 400, body: "invalid_payload" } : undefined);
+  rig.update(alertOf("b", "healed"));
+  await until(() => rig.threads().length === 1);
+  assert.deepEqual([mock.requests.length, mock.ids()], [3, ["b-began", "b-healed"]]);
+  assert.match(await rig.problem(), /incident a was not delivered.*format "webhook".*invalid_payload/);
+  rig.clock.step(rig.clock.now() + HOUR);
+  assert.deepEqual(rig.alerts.problems(), []);
+});
+
+test("health says what to check for each kind of failure", async (t) => {
+  for (const [status, message] of [
+    [403, /denied access/],
+    [410, /webhook or its channel was removed/],
+    [429, /limiting the request rate/],
+  ] as const)
+    assert.match(await (await failing(t, { status })).rig.problem(), message);
+  const mock = await MockReceiver.start(t);
+  mock.reply = () => "hang";
+  for (const [url, message, timeoutMs] of [
+    [`http://127.0.0.1:${await freePort()}`, /connection to the receiver failed \(ECONNREFUSED\)/, 10_000],
+    [mock.url.replace("http", "https"), /TLS handshake failed/, 10_000],
+    [mock.url, /did not respond within/, 20],
+  ] as const) {
+    const rig = new AlertsRig(t);
+    rig.timeoutMs = timeoutMs;
+    await rig.start(`chat=${url}`);
+    rig.update(alertOf("a"));
+    assert.match(await rig.problem(), message);
+  }
+});
+
+test("a redirect is not followed, and its target is not shown", async (t) => {
+  const other = await MockReceiver.start(t);
+  const location = `${other.url}/hunter2`;
+  const { rig } = await failing(t, { status: 307, headers: { location }, body: `Moved to ${location}` });
+  assert.match(await rig.problem(), /does not follow\. Configure the final URL$/);
+  assert.deepEqual(other.requests, []);
+});
+
+test("an error in the body of a Teams connector's 200 response is a failure", async (t) => {
+  const body = "Webhook message delivery failed with error: Microsoft Teams endpoint returned HTTP error 429";
+  const { mock, rig } = await failing(t, { status: 200, body }, "teams");
+  assert.match(await rig.problem(), /limiting the request rate/);
+  mock.reply = () => undefined;
+  await rig.retryUntil(() => mock.accepted.length === 2);
+});
+
+test("credentials are sent, but are neither stored nor shown when the receiver repeats them", async (t) => {
+  const mock = await MockReceiver.start(t, "pagerduty");
+  mock.reply = ({ url, headers, body }) => {
+    const echo = [url, encodeURIComponent(url), decodeURIComponent(url), url.split("/")[2], body.routing_key];
+    const login = headers.authorization.slice("Basic ".length);
+    return { status: 404, body: `Cannot POST ${JSON.stringify([...echo, login, atob(login)])}` };
+  };
+  const url = `${mock.url.replace("//", "//ada:p%25ss%3Ahunter2@")}/in/hunter3/x?sig=hunter4%2B%3D&t=hunter5`;
+  const rig = await new AlertsRig(t).start(`oncall=${url} format=pagerduty key=${ROUTING_KEY}`);
+  rig.update(alertOf("a"));
+  const shown = JSON.stringify([await rig.problem(), await rig.alerts.test(["oncall"]), [...rig.documents]]);
+  const login = btoa("ada:p%ss:hunter2");
+  assert.equal(mock.requests[0].headers.authorization, `Basic ${login}`);
+  assert.match(shown, /Cannot POST/);
+  for (const secret of ["hunter", ROUTING_KEY, login]) assert.ok(!shown.includes(secret), shown);
+});
+
+test("a signature equals the one that the package standardwebhooks computes", () => {
+  const now = Date.parse("2030-01-07T09:00:00.999Z");
+  assert.deepEqual(signatureHeaders("inc_1-began", '{"text":"Größe 😀"}', [Buffer.alloc(32, 1)], now), {
+    "webhook-id": "inc_1-began",
+    "webhook-timestamp": "1894006800",
+    "webhook-signature": "v1,MQKjPKTYkQfZvfP8G/xWCNK6qQmeqxKBfHKb5rytW+k=",
+  });
+});
+
+test("the bytes that are sent are signed with every secret, at the time of this machine", async (t) => {
+  const keys = [Buffer.alloc(32, 1), Buffer.alloc(32, 2)];
+  const options = keys.map((key) => `secret=whsec_${key.toString("base64")}`).join(" ");
+  const mock = await MockReceiver.start(t);
+  const rig = await new AlertsRig(t).start(`own=${mock.url} ${options}`);
+  const before = Math.floor(Date.now() / 1_000) * 1_000;
+  rig.update(alertOf("a"));
+  const { text, headers, body } = await until(() => mock.accepted[0]);
+  const sentAt = Number(headers["webhook-timestamp"]) * 1_000;
+  assert.ok(sentAt >= before && sentAt <= Date.now());
+  assert.partialDeepStrictEqual(headers, signatureHeaders(body.id, text, keys, sentAt));
+  assert.match(headers["webhook-signature"], /^v1,\S+ v1,\S+$/);
+});

@@ -1,0 +1,107 @@
+/** Matches stored threads with the receivers that are configured now, and keeps the threads of receivers that are gone. */
+
+import { counted, DAY, type HealthInfo } from "@holdfast/protocol";
+
+import { iso } from "../base/shown-time.ts";
+import { AlertQueue } from "./alert-queue.ts";
+import type { AlertStore } from "./alert-store.ts";
+import type { Receiver } from "./receivers.ts";
+import type { Thread } from "./stored-alerts.ts";
+
+const KEPT_MS = 7 * DAY;
+const REPORTED_MS = DAY;
+const INCIDENTS_SHOWN = 5;
+
+/** The queue of a receiver that is not configured. It follows its incidents, and is delivered if the receiver returns. */
+export class RemovedReceiver {
+  readonly queue: AlertQueue;
+  readonly #name: string;
+  readonly #isPagerDuty: boolean;
+  readonly #removedAt: number;
+
+  constructor(queue: AlertQueue, { receiver, format }: Thread, removedAt: number) {
+    this.queue = queue;
+    this.#name = receiver;
+    this.#isPagerDuty = format === "pagerduty";
+    this.#removedAt = removedAt;
+  }
+
+  expire(now: number): void {
+    if (now - this.#removedAt < KEPT_MS) return;
+    for (const { latest } of this.queue.threads()) this.queue.forget(latest.incident);
+  }
+
+  /** Only PagerDuty keeps notifying responders about an alert that is not resolved. */
+  problems(now: number): HealthInfo["problems"] {
+    const until = this.#removedAt + REPORTED_MS;
+    const open = this.queue
+      .threads()
+      .filter(({ isDelivered, latest }) => isDelivered && latest.kind !== "test");
+    if (!this.#isPagerDuty || now >= until || open.length === 0) return [];
+    const ids = open.slice(0, INCIDENTS_SHOWN).map(({ latest }) => latest.incident);
+    const message =
+      `Holdfast cannot resolve ${counted(open.length, "PagerDuty alert", "PagerDuty alerts")} (${ids.join(", ")}), ` +
+      `because the integration key of the receiver "${this.#name}" is no longer configured. ` +
+      `Add a receiver with that key and severity=none, or resolve the alerts in PagerDuty. This notice expires at ${iso(until)}`;
+    return [{ code: "alerts-unresolved", message }];
+  }
+}
+
+export type Queues = {
+  readonly configured: ReadonlyArray<readonly [Receiver, AlertQueue]>;
+  readonly removed: readonly RemovedReceiver[];
+};
+
+/** A thread follows its destination if the receiver is renamed, and follows the name if the URL is replaced. */
+export function openQueues(store: AlertStore, receivers: readonly Receiver[], now: number): Queues {
+  const stored = store.readThreads();
+  const take = (from: string, to: string, change: Partial<Thread>): Thread[] => {
+    const threads = stored.get(from) ?? [];
+    stored.delete(from);
+    return threads.flatMap((before) => {
+      const { incident } = before.latest;
+      const thread = { ...before, ...change };
+      if (from !== to) store.putThread(from, incident, undefined);
+      // The old destination rejected this incident. Without a thread, the new one gets it from the start.
+      if (from !== to && !thread.isDelivered && thread.pending.length === 0) return [];
+      if (from !== to || JSON.stringify(thread) !== JSON.stringify(before))
+        store.putThread(to, incident, thread);
+      return [thread];
+    });
+  };
+  const configured = receivers.map((receiver) => {
+    const { name, format, fingerprint } = receiver;
+    const source = stored.has(fingerprint) ? fingerprint : predecessorOf(receiver, stored, receivers);
+    const threads = take(source ?? fingerprint, fingerprint, {
+      receiver: name,
+      format,
+      removedAt: undefined,
+    });
+    const queue = new AlertQueue(receiver, threads, (id, thread) => store.putThread(fingerprint, id, thread));
+    return [receiver, queue] as const;
+  });
+  const removed = Array.from(stored).flatMap(([fingerprint, [first]]) => {
+    if (first === undefined) return [];
+    const { receiver: name, format, removedAt = now } = first;
+    const threads = take(fingerprint, fingerprint, { removedAt });
+    const owner = { name, format, severity: "none" } as const;
+    const queue = new AlertQueue(owner, threads, (id, thread) => store.putThread(fingerprint, id, thread));
+    return [new RemovedReceiver(queue, first, removedAt)];
+  });
+  return { configured, removed };
+}
+
+/** PagerDuty ignores a resolve with another routing key, so its threads never move to another destination. */
+function predecessorOf(
+  { name, format }: Receiver,
+  stored: ReadonlyMap<string, readonly Thread[]>,
+  receivers: readonly Receiver[],
+): string | undefined {
+  if (format === "pagerduty") return undefined;
+  return Array.from(stored).find(
+    ([fingerprint, [thread]]) =>
+      thread?.receiver === name &&
+      thread.format !== "pagerduty" &&
+      !receivers.some((other) => other.fingerprint === fingerprint),
+  )?.[0];
+}

@@ -1,0 +1,172 @@
+/** Reads and validates the settings that name alert receivers. Any part of a value can be a secret, so no error repeats one. */
+
+import { createHash } from "node:crypto";
+
+import { ALERT_FORMATS, HoldfastError, type AlertFormat } from "@holdfast/protocol";
+
+import { detectFormat, productOfHost } from "./detect-format.ts";
+
+/** Name of the receiver that `incidents.webhook` configures. */
+export const DEFAULT_RECEIVER = "webhook";
+
+const RECEIVERS_MAX = 10;
+const OPTIONS = ["format", "severity", "key", "secret"];
+const SEVERITIES = ["ticket", "page", "none"] as const;
+const SECRET_PREFIX = "whsec_";
+const SECRET_BYTES_MIN = 24;
+
+export type Receiver = {
+  readonly name: string;
+  /** Identifies the destination in stored data, without revealing it. It does not change when the receiver is renamed. */
+  readonly fingerprint: string;
+  readonly format: AlertFormat;
+  /** Without credentials. */
+  readonly url: URL;
+  /** "user:password", decoded. */
+  readonly credentials: string | undefined;
+  /** The lowest severity that opens an alert. "none": only alerts that are already open are updated. */
+  readonly severity: (typeof SEVERITIES)[number];
+  readonly routingKey: string | undefined;
+  /** More than one while a secret is rotated. */
+  readonly signingKeys: readonly Buffer[];
+};
+
+/** Takes the values of `incidents.webhook` and `incidents.receivers`. Throws `config-invalid`. */
+export function readReceivers(
+  single: string,
+  list: readonly string[],
+  warn: (text: string) => void = () => {},
+): Receiver[] {
+  // This URL may contain spaces, as it could before the setting had options.
+  const webhook = single.trim().replace(/^[^]*?(?=\s+[\w-]+=|$)/, (url) => url.replaceAll(" ", "%20"));
+  const receivers =
+    webhook === "" ? [] : [readReceiver(DEFAULT_RECEIVER, webhook, "incidents.webhook", warn)];
+  // A line break also separates entries, unless an option follows it.
+  const separator = new RegExp(`\\n(?!\\s*(?:${OPTIONS.join("|")})=)`);
+  const entries = list.flatMap((item) => item.split(separator));
+  for (const [index, entry] of entries.filter((text) => text.trim() !== "").entries()) {
+    const where = `Entry ${index + 1} of incidents.receivers`;
+    const [, name, rest] = /^\s*([a-z\d][\w-]{0,39})=(.*)$/is.exec(entry) ?? [];
+    if (name === undefined || rest === undefined)
+      throw invalid(
+        `${where} does not have the form NAME=URL`,
+        "A name has up to 40 letters, digits, hyphens and underscores. Write a comma in a URL as %2C.",
+      );
+    const receiver = readReceiver(name, rest.trim(), where, warn);
+    const twin = receivers.find((other) => other.name === name || other.fingerprint === receiver.fingerprint);
+    if (twin !== undefined)
+      throw invalid(
+        `${where} has the same ${twin.name === name ? "name" : "destination"} as the receiver "${twin.name}"`,
+        "Each receiver needs its own name and destination.",
+      );
+    receivers.push(receiver);
+  }
+  if (receivers.length <= RECEIVERS_MAX) return receivers;
+  throw invalid(
+    `There are more than ${RECEIVERS_MAX} alert receivers`,
+    "Remove some from incidents.receivers.",
+  );
+}
+
+/** Throws `config-invalid`, without the value. */
+export function readHttpUrl(where: string, text: string): URL {
+  const url = URL.parse(text);
+  if (url !== null && /^https?:$/.test(url.protocol)) return url;
+  throw invalid(
+    `${where} is not a valid HTTP URL`,
+    "The URL must begin with https:// or http://. Percent-encode special characters in a password.",
+  );
+}
+
+function readReceiver(name: string, text: string, where: string, warn: (text: string) => void): Receiver {
+  const [address = "", ...words] = text.split(/\s+/);
+  const url = readHttpUrl(where, address);
+  const credentials = takeCredentials(url, where);
+  const options = readOptions(words, where);
+  const routingKey = options.one("key");
+  const format = options.choice("format", ALERT_FORMATS) ?? detectFormat(url);
+  const signingKeys = options.all("secret").map((secret) => readSigningKey(secret, where));
+  if (format === "pagerduty" && !/^[a-z\d]{32}$/i.test(routingKey ?? ""))
+    throw invalid(
+      `${where} needs a PagerDuty integration key of 32 letters and digits`,
+      "Add key=KEY after the URL, with the key of an Events API v2 integration.",
+    );
+  if (format !== "pagerduty" && routingKey !== undefined)
+    throw invalid(
+      `${where} has the option key, but its format is ${format}`,
+      "Use https://events.pagerduty.com/v2/enqueue, or add format=pagerduty for a proxy.",
+    );
+  if (format !== "webhook" && signingKeys.length > 0)
+    throw invalid(
+      `${where} has the option secret, but the format ${format} is not signed`,
+      "Remove the option, or add format=webhook.",
+    );
+  if (productOfHost(url) === "pagerduty" && format === "webhook" && options.one("format") === undefined)
+    warn(
+      `${where} gets generic JSON, which PagerDuty only understands with a custom event transformer. ` +
+        "For the Events API v2, use the path /v2/enqueue and add key=KEY",
+    );
+  if (format === "discord") {
+    url.pathname = url.pathname.replace(/\/slack\/?$/, "");
+    // Without this parameter, Discord reports success for a message that it does not save.
+    url.searchParams.set("wait", "true");
+  }
+  // PagerDuty applies an event to an alert only if it has the routing key of the trigger.
+  const destination = routingKey ?? url.href;
+  const fingerprint = createHash("sha256").update(`${format} ${destination}`).digest("hex").slice(0, 16);
+  const severity = options.choice("severity", SEVERITIES) ?? "ticket";
+  return { name, fingerprint, format, url, credentials, severity, routingKey, signingKeys };
+}
+
+/** Removes the user and password from `url`. */
+function takeCredentials(url: URL, where: string): string | undefined {
+  const error = invalid(
+    `${where} has a user or password that is not percent-encoded`,
+    "Write % as %25, # as %23, / as %2F and ? as %3F.",
+  );
+  // After "user:123#abc@host", the parser has taken the user for the host.
+  if (url.hash.includes("@")) throw error;
+  const encoded = `${url.username}:${url.password}`;
+  [url.username, url.password] = ["", ""];
+  try {
+    return encoded === ":" ? undefined : decodeURIComponent(encoded);
+  } catch {
+    throw error;
+  }
+}
+
+function readOptions(words: readonly string[], where: string) {
+  if (!words.every((word) => OPTIONS.some((option) => word.startsWith(`${option}=`))))
+    throw invalid(
+      `${where} has an unknown option after its URL`,
+      `Options have the form NAME=VALUE. The names are ${OPTIONS.join(", ")}. Separate receivers with commas, and write a space in a URL as %20.`,
+    );
+  const all = (name: string): string[] =>
+    words.filter((word) => word.startsWith(`${name}=`)).map((word) => word.slice(name.length + 1));
+  const one = (name: string): string | undefined => {
+    if (all(name).length > 1) throw invalid(`${where} has the option ${name} twice`, "Remove one of them.");
+    return all(name)[0];
+  };
+  const choice = <Choice extends string>(name: string, choices: readonly Choice[]): Choice | undefined => {
+    const value = one(name)?.toLowerCase();
+    const chosen = choices.find((each) => each === value);
+    if (chosen !== undefined || value === undefined) return chosen;
+    throw invalid(`${where} has an unknown ${name}`, `Use one of ${choices.join(", ")}.`);
+  };
+  return { all, one, choice };
+}
+
+function readSigningKey(secret: string, where: string): Buffer {
+  const base64 = secret.slice(SECRET_PREFIX.length);
+  const key = Buffer.from(base64, "base64");
+  if (secret.startsWith(SECRET_PREFIX) && key.toString("base64") === base64 && key.length >= SECRET_BYTES_MIN)
+    return key;
+  throw invalid(
+    `${where} has an invalid signing secret`,
+    `A secret is ${SECRET_PREFIX} followed by at least ${SECRET_BYTES_MIN} bytes in base64. Generate one: echo "${SECRET_PREFIX}$(openssl rand -base64 32)"`,
+  );
+}
+
+function invalid(message: string, hint: string): HoldfastError {
+  return new HoldfastError("config-invalid", {}, { message, hint });
+}

@@ -1,0 +1,205 @@
+/**
+ * Delivers the queue of one receiver in order, with retries. Delivery is at least once: after a crash between the response and its
+ * record, the alert is sent again with the same id.
+ */
+
+import {
+  counted,
+  formatDuration,
+  HoldfastError,
+  HOUR,
+  MINUTE,
+  SECOND,
+  type AlertTestResponse,
+  type AlertTestResult,
+  type HealthInfo,
+} from "@holdfast/protocol";
+
+import type { Clock } from "../base/clock.ts";
+import type { AlertQueue } from "./alert-queue.ts";
+import type { AlertStore } from "./alert-store.ts";
+import type { Alert } from "./alert.ts";
+import { truncated } from "./chat-text.ts";
+import { postAlert, type Attempt } from "./post-alert.ts";
+import type { Receiver } from "./receivers.ts";
+
+const RETRY_MS_MIN = 2 * SECOND;
+const RETRY_MS_MAX = MINUTE;
+const CLOSE_GRACE_MS = 2 * SECOND;
+/** Consecutive failures after which health reports the receiver. */
+const FAILURES_REPORTED = 3;
+/** A lost alert stays in the health report for at least this long, even if the receiver accepts the next one. */
+const REJECTION_REPORTED_MS = HOUR;
+const REPORTED_BODY_BYTES_MAX = 200;
+
+export type SenderOptions = {
+  readonly clock: Pick<Clock, "after" | "now">;
+  readonly onDefect: (error: unknown) => void;
+  /** Time for one request. Default: 10 seconds. */
+  readonly timeoutMs?: number;
+};
+
+export class Sender {
+  readonly receiver: Receiver;
+  readonly queue: AlertQueue;
+  /** Incidents of test alerts that are in flight. */
+  readonly testing: Set<string> = new Set();
+  readonly #store: AlertStore;
+  readonly #options: SenderOptions;
+  readonly #closing = new AbortController();
+  #isClosed = false;
+  #sending: Promise<void> | undefined;
+  #cancelRetry: (() => void) | undefined;
+  #failures = 0;
+  /** The latest attempt of the queue. */
+  #last: Attempt | undefined;
+  #rejection: { readonly attempt: Attempt; readonly incident: string; readonly at: number } | undefined;
+
+  constructor(receiver: Receiver, queue: AlertQueue, store: AlertStore, options: SenderOptions) {
+    this.receiver = receiver;
+    this.queue = queue;
+    this.#store = store;
+    this.#options = options;
+  }
+
+  /** Call when the queue may have grown. */
+  wake(): void {
+    if (this.#isClosed || this.#sending !== undefined || this.#cancelRetry !== undefined) return;
+    const alert = this.queue.first();
+    if (alert === undefined) return;
+    this.#sending = this.#deliver(alert)
+      .catch((error: unknown) => {
+        this.#options.onDefect(error);
+        this.#retryAfter(RETRY_MS_MAX);
+      })
+      .finally(() => {
+        this.#sending = undefined;
+        this.wake();
+      });
+  }
+
+  /** Sends a test alert immediately, bypassing the queue. */
+  async test(alert: Alert): Promise<AlertTestResult> {
+    const { name, format } = this.receiver;
+    const responses =
+      format === "pagerduty"
+        ? await this.#triggerAndResolve(alert)
+        : [responseOf("message", await this.#post(alert))];
+    const accepted = responses.every(({ error }) => error === undefined);
+    if (accepted) {
+      this.#rejection = undefined;
+      if (this.#last?.retryAfterMs === undefined) this.#stopWaiting();
+    }
+    this.wake();
+    return { receiver: name, format, accepted, responses };
+  }
+
+  problems(): HealthInfo["problems"] {
+    const reason = this.#failure() ?? this.#loss();
+    if (reason === undefined) return [];
+    const { name } = this.receiver;
+    return [{ code: "webhook-fails", message: `Alert receiver "${name}": ${reason}`, receiver: name }];
+  }
+
+  /** A request in flight gets a moment to complete, so that it is not repeated after the restart. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#stopWaiting();
+    const timer = setTimeout(() => this.#closing.abort(), CLOSE_GRACE_MS);
+    await this.#sending;
+    clearTimeout(timer);
+    this.#closing.abort();
+  }
+
+  async #deliver(alert: Alert): Promise<void> {
+    if (!(await this.#store.whenStored(this.#closing.signal))) return this.#retryAfter(RETRY_MS_MIN);
+    const attempt = await this.#post(alert);
+    this.#last = attempt;
+    if (attempt.outcome === "failed") {
+      const backoffMs = Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** this.#failures++);
+      return this.#retryAfter(Math.max(backoffMs, attempt.retryAfterMs ?? 0));
+    }
+    this.#failures = 0;
+    if (attempt.outcome === "rejected")
+      this.#rejection = { attempt, incident: alert.incident, at: this.#options.clock.now() };
+    this.queue.complete(alert, attempt.outcome === "accepted");
+    this.#store.flush();
+  }
+
+  /** The thread is stored first, so that the test alert is resolved even if the server crashes after the trigger. */
+  async #triggerAndResolve(alert: Alert): Promise<AlertTestResponse[]> {
+    const { incident } = alert;
+    this.testing.add(incident);
+    this.queue.track(alert);
+    try {
+      if (!(await this.#store.whenStored(this.#closing.signal))) throw new HoldfastError("shutting-down");
+      const trigger = await this.#post(alert);
+      // After a server error or without a response, the trigger may have taken effect.
+      if (trigger.outcome !== "accepted" && (trigger.status ?? 500) < 500) {
+        this.queue.forget(incident);
+        return [responseOf("trigger", trigger)];
+      }
+      const resolution: Alert = { ...alert, id: `${incident}-healed`, event: "healed" };
+      const resolve = trigger.outcome === "accepted" ? await this.#post(resolution) : undefined;
+      if (resolve?.outcome === "accepted") this.queue.forget(incident);
+      else this.queue.append(resolution);
+      return [
+        responseOf("trigger", trigger),
+        ...(resolve === undefined ? [] : [responseOf("resolve", resolve)]),
+      ];
+    } finally {
+      this.testing.delete(incident);
+      if (!this.#isClosed) this.#store.flush();
+    }
+  }
+
+  #post(alert: Alert): Promise<Attempt> {
+    const { timeoutMs } = this.#options;
+    return postAlert(alert, this.receiver, { signal: this.#closing.signal, timeoutMs });
+  }
+
+  #retryAfter(ms: number): void {
+    if (this.#isClosed) return;
+    this.#cancelRetry = this.#options.clock.after(ms, () => {
+      this.#cancelRetry = undefined;
+      this.wake();
+    });
+  }
+
+  #stopWaiting(): void {
+    this.#cancelRetry?.();
+    this.#cancelRetry = undefined;
+  }
+
+  #failure(): string | undefined {
+    const last = this.#last;
+    if (last?.outcome !== "failed") return undefined;
+    const { retryAfterMs = 0 } = last;
+    if (this.#failures < FAILURES_REPORTED && retryAfterMs <= RETRY_MS_MAX) return undefined;
+    const { length, dropped } = this.queue;
+    return [
+      `${counted(length, "alert is", "alerts are")} queued and will be retried`,
+      ...(retryAfterMs > 0 ? [`The receiver asked for a delay of ${formatDuration(retryAfterMs)}`] : []),
+      ...(dropped > 0
+        ? [`The alerts of ${counted(dropped, "resolved incident", "resolved incidents")} were dropped`]
+        : []),
+      explanation(last),
+    ].join(". ");
+  }
+
+  #loss(): string | undefined {
+    if (this.#rejection === undefined) return undefined;
+    const { attempt, incident, at } = this.#rejection;
+    if (this.#last !== attempt && this.#options.clock.now() - at >= REJECTION_REPORTED_MS) return undefined;
+    return `an alert for incident ${incident} was not delivered and will not be retried. ${explanation(attempt)}`;
+  }
+}
+
+function explanation({ error = "", body = "" }: Attempt): string {
+  return body === "" ? error : `${error}. Response: ${truncated(body, REPORTED_BODY_BYTES_MAX)}`;
+}
+
+function responseOf(request: AlertTestResponse["request"], attempt: Attempt): AlertTestResponse {
+  const { outcome: _outcome, retryAfterMs: _retryAfterMs, ...response } = attempt;
+  return { request, ...response };
+}
