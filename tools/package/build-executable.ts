@@ -14,8 +14,11 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 
+import { build } from "esbuild";
+
 import { ROOT } from "../source-files.ts";
 import { bundleProgram } from "./bundle.ts";
+import { COMPILER_FILE, minifiedCompiler } from "./compiler.mjs";
 import { runQuietly } from "./run-quietly.ts";
 import { stripElf } from "./strip-elf.ts";
 
@@ -42,7 +45,7 @@ export async function buildExecutable(): Promise<string> {
   try {
     const executable = join(folder, EXECUTABLE_NAME);
     writeNode(executable);
-    inject(executable, writeBlob(folder, program));
+    inject(executable, writeBlob(folder, program, await minifiedCompiler(build, ROOT)));
     runQuietly(executable, ["version"]);
     renameSync(executable, path);
   } finally {
@@ -72,17 +75,19 @@ function writeNode(path: string): void {
 }
 
 /** Lets Node make one block of the program. */
-function writeBlob(folder: string, program: string): string {
+function writeBlob(folder: string, program: string, compiler: string): string {
   // The name without a folder is what stack traces show; file-error.ts knows it.
   const settings = {
     main: "holdfast.cjs",
     output: "holdfast.blob",
     disableExperimentalSEAWarning: true,
     useCodeCache: true,
+    assets: { [COMPILER_FILE]: COMPILER_FILE },
     // It is about the user's package.json, and self-command.ts says the same in development.
     execArgv: ["--disable-warning=MODULE_TYPELESS_PACKAGE_JSON"],
   };
   writeFileSync(join(folder, settings.main), program);
+  writeFileSync(join(folder, COMPILER_FILE), compiler);
   writeFileSync(join(folder, "sea.json"), JSON.stringify(settings));
   runQuietly(process.execPath, ["--experimental-sea-config", "sea.json"], folder);
   return join(folder, settings.output);

@@ -16,6 +16,7 @@ const MAIN = "packages/cli/src/main.ts";
 const KNOW_THEIR_PLACE: ReadonlySet<string> = new Set([
   "packages/cli/src/dev/file-error.ts",
   "packages/cli/src/dev/self-command.ts",
+  "packages/cli/src/loader/typescript.ts",
   "packages/server/src/query/query-program.ts",
 ]);
 

@@ -3,7 +3,7 @@
  * cache keeps the compilers and the test runner that come with it.
  */
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { before, describe, it } from "node:test";
 import { pathToFileURL } from "node:url";
@@ -92,6 +92,31 @@ const FILES = {
   "vitest.spec.ts": testFor("vitest"),
 };
 
+const MONOREPO = {
+  "package.json": JSON.stringify({
+    workspaces: ["api", "billing"],
+    scripts: { dev: "holdfast dev api/src/services.ts" },
+  }),
+  "billing/package.json": JSON.stringify({ name: "@shop/billing", type: "module", exports: "./index.ts" }),
+  "billing/index.ts": `import { TerminalError } from "holdfast";
+export class Declined extends TerminalError { constructor(readonly card: string) { super("declined"); } }`,
+  "api/package.json": JSON.stringify({ name: "api" }),
+  "api/tsconfig.json": JSON.stringify({
+    compilerOptions: { module: "nodenext", paths: { "@/*": ["./src/*"] } },
+  }),
+  "api/src/steps.ts": 'export enum Step { Charge = "charge", Reserve = "reserve" }',
+  "api/src/services.ts": `import { Context, service } from "holdfast";
+import { Declined } from "@shop/billing";
+import { Step } from "@/steps";
+export const orders = service("orders", {
+  place: async (ctx: Context) => {
+    await ctx.run(Step.Charge, () => 1);
+    await ctx.sleep("1h");
+  },
+  decline: async () => { throw new Declined("visa"); },
+});`,
+};
+
 /** The command starts with the `node` that is found first. */
 const environment = { PATH: [dirname(process.execPath), process.env["PATH"]].join(delimiter) };
 
@@ -100,6 +125,40 @@ describe("the package from a tarball", { timeout: TIMEOUT_MS }, () => {
     const tarballs = new TemporaryDirectory();
     await runProgram("npm", ["pack", "--pack-destination", tarballs.path], { directory: ROOT });
     return tarballs.file(readdirSync(tarballs.path)[0] ?? "");
+  });
+
+  it("runs and checks a CommonJS application in a monorepo", async (t) => {
+    const project = join(folder, "monorepo");
+    for (const [path, text] of Object.entries(MONOREPO)) {
+      mkdirSync(dirname(join(project, path)), { recursive: true });
+      writeFileSync(join(project, path), text);
+    }
+    const options = { directory: project, environment };
+    await runProgram("npm", ["install", "--offline", "--no-audit", "--no-fund"], options);
+    const { adminUrl, ingressUrl } = await dev(t, project);
+    const declined = await fetch(`${ingressUrl}/orders/decline`, { method: "POST" });
+    assert.match(
+      await declined.text(),
+      /declined/,
+      "the library's TerminalError is that of the application's SDK",
+    );
+
+    const { invocationId } = await fetch(`${ingressUrl}/orders/place/send`, { method: "POST" }).then((sent) =>
+      sent.json(),
+    );
+    const journal = () =>
+      fetch(`${adminUrl}/invocations/${invocationId}/journal`).then((response) => response.text());
+    await until(async () => (await journal()).includes('"type":"Sleep"'), "the order sleeps");
+    const changed = MONOREPO["api/src/services.ts"].replace("Step.Charge", "Step.Reserve");
+    writeFileSync(join(project, "api/src/next.ts"), changed);
+    const args = ["check", "next.ts", "--against", adminUrl, "--json"];
+    const check = new Child({
+      command: binary(".bin/holdfast"),
+      args,
+      directory: join(project, "api/src"),
+      environment,
+    });
+    assert.equal(JSON.parse((await check.ended).stdout).groups[0].place, "next.ts:6");
   });
 
   it("writes a first project, whose workflow survives `kill -9`", async (t) => {

@@ -10,6 +10,7 @@ import { dirname, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import { fingerprint, INPUTS_FILE } from "../../packages/cli/bin/current-build.mjs";
+import { COMPILER_FILE, minifiedCompiler } from "./compiler.mjs";
 import { bundlePage, CONSOLE, DASHBOARD, embedConsole } from "./console.mjs";
 import { declarationsOf } from "./declarations.mjs";
 import { embedThreads } from "./embed-threads.mjs";
@@ -18,6 +19,8 @@ import { LIBRARY, PORTABLE, PROGRAMS } from "./entry-points.mjs";
 /** What is in dist/ beside them (the executable) is left alone. */
 const FOLDERS = ["console", "node", "portable", "slipway", "types"];
 const HERE = "tools/package";
+/** Source maps of the server and the command would add 4 MB. Their bundles are not minified, and name each source file. */
+const WITHOUT_MAPS = /^packages\/(cli|server|engine|storage|log-\w+)\//;
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const dist = join(root, "dist");
@@ -128,6 +131,7 @@ async function compile(build) {
   // For servers that run from the sources.
   files.set(CONSOLE.file, Buffer.from(page));
   files.set(DASHBOARD.file, Buffer.from(await bundlePage(build, root, DASHBOARD)));
+  files.set(`node/${COMPILER_FILE}`, Buffer.from(await minifiedCompiler(build, root)));
   /** @type {Array<["node" | "neutral", string, Readonly<Record<string, string>>]>} */
   const builds = [
     ["node", "node", { ...LIBRARY, ...PROGRAMS }],
@@ -150,26 +154,15 @@ async function compile(build) {
       plugins: [embedThreads(build, options, inputs), embedConsole(page)],
     });
     for (const input of Object.keys(metafile.inputs)) inputs.add(input);
-    for (const { path, contents } of outputFiles)
-      files.set(
-        relative(dist, path).replaceAll(sep, "/"),
-        path.endsWith(".map") ? withoutEmbedded(contents) : contents,
-      );
+    for (const { path, contents, text } of outputFiles) {
+      const name = relative(dist, path).replaceAll(sep, "/");
+      const sources = metafile.outputs[`dist/${name.replace(/\.map$/, "")}`]?.inputs ?? {};
+      if (Object.keys(sources).every((source) => !WITHOUT_MAPS.test(source))) files.set(name, contents);
+      else if (!name.endsWith(".map"))
+        files.set(name, Buffer.from(text.replace(/^\/\/# sourceMappingURL=.*\n$/m, "")));
+    }
   }
   return { files, inputs };
-}
-
-/**
- * Shortens the lines of a source map's sources that hold an embedded thread or page. The bundle already has that text.
- *
- * @param {Uint8Array} contents
- */
-function withoutEmbedded(contents) {
-  const map = /** @type {{ sourcesContent: string[] }} */ (JSON.parse(Buffer.from(contents).toString()));
-  /** @param {string} line */
-  const shortened = (line) => (line.length > 10_000 ? `${line.slice(0, 100)}…` : line);
-  map.sourcesContent = map.sourcesContent.map((source) => source.split("\n").map(shortened).join("\n"));
-  return Buffer.from(JSON.stringify(map));
 }
 
 /** @param {ReadonlyMap<string, Uint8Array>} files */

@@ -132,7 +132,11 @@ describe("the executable", { timeout: 900_000 }, () => {
     const refused = await post(url, "");
     assert.match(await refused.text(), /nobody to greet/);
 
-    writeFileSync(join(project, "greeting.ts"), 'export const greeting: string = "Welcome ";');
+    // An enum needs the compiler that the executable contains.
+    writeFileSync(
+      join(project, "greeting.ts"),
+      'enum Word { Welcome = "Welcome " } export const greeting = Word.Welcome;',
+    );
     await dev.next("reloaded");
     assert.equal(await (await post(url, "Ada")).json(), "Welcome Ada");
   });

@@ -121,14 +121,35 @@ test("what is saved is served, also what the file imports, and work under way go
   await stopped(dev, reloaded, ingressUrl);
 });
 
+test("a compiled project is reloaded when an aliased file or a tsconfig changes", async () => {
+  using files = project();
+  const aliasTo = (file: string): void =>
+    files.write("base.json", JSON.stringify({ compilerOptions: { paths: { "@/greeting": [file] } } }));
+  aliasTo("./greeting.ts");
+  files.write("tsconfig.json", '{ "extends": "./base.json" }');
+  files.write("services.ts", SERVICES.replace("./greeting.ts", "@/greeting"));
+  await using dev = start(files.path);
+  const { ingressUrl } = await dev.event("server");
+  await dev.event("ready");
+
+  files.write("greeting.ts", 'enum Word { Hi = "Hi" }\nexport const greeting = Word.Hi;\n');
+  await dev.event("reloaded");
+  assert.equal(await call(ingressUrl, "greeter/greet", "Ada"), "Hi Ada");
+
+  aliasTo("./salute.ts");
+  assert.match((await dev.event("failed"))["error"].hint, /"@\/greeting" looks like an alias/);
+  files.write("salute.ts", 'export const greeting = "Ahoy";\n');
+  await dev.event("reloaded");
+  assert.equal(await call(ingressUrl, "greeter/greet", "Ada"), "Ahoy Ada");
+});
+
 test("a file that is broken is shown, and the engine keeps running until it is mended", async () => {
   using files = project();
-  files.write("services.ts", `${SERVICES}enum Colour { red }\n`);
+  files.write("services.ts", `${SERVICES}const color = = "red";\n`);
   await using dev = start(files.path);
   const { ingressUrl, adminUrl } = await dev.event("server");
   const failed = await dev.event("failed");
-  assert.match(failed["error"].message, /^services\.ts:\d+\n[^]*enum Colour/);
-  assert.match(failed["error"].hint, /const object/);
+  assert.match(failed["error"].message, /^services\.ts:\d+\nconst color = = /);
   await printed("health", "--admin-url", adminUrl);
 
   files.write("services.ts", SERVICES.replace("./greeting.ts", "./salute.ts"));

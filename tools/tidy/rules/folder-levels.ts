@@ -113,6 +113,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["init", "`init`: writes a project, and installs what it needs"],
     ["check", "`check`: reads journals, and judges them in a process with the services of a file"],
     ["dev", "`dev`: runs a server and the services of a file, and starts them again when it changes"],
+    ["loader", "lets Node import a TypeScript project: tsconfig, module resolution, compilation"],
     ["invocations", "selects invocations, and acts on many of them"],
     [
       "server",

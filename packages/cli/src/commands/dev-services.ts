@@ -4,9 +4,9 @@ import type { Servable } from "@holdfast/protocol";
 import type { ServedEndpoint } from "@holdfast/sdk";
 
 import { defineCommand, type Command } from "../command.ts";
-import { fileError, missingFile } from "../dev/file-error.ts";
+import { fileError } from "../dev/file-error.ts";
 import { fileStamp } from "../dev/file-stamp.ts";
-import { loadServices, onImport, UsedSdk } from "../dev/load-services.ts";
+import { loadServices, UsedSdk } from "../dev/load-services.ts";
 import { DRAIN_MS, type FromServices, type ToServices } from "../dev/messages.ts";
 import { ExitCode } from "../exit-code.ts";
 import { readPort } from "../shared/read-option.ts";
@@ -27,8 +27,6 @@ export const devServices: Command = defineCommand({
       await tell({ kind: "ready", url: endpoint.url, port: endpoint.port });
       await endpoint.close({ drainTimeout: `${await stopped}ms` });
     } catch (error) {
-      const missing = missingFile(error);
-      if (missing !== undefined) await tell({ kind: "imported", file: missing, stamp: "absent" });
       await tell({ kind: "failed", error: fileError(error, environment.directory) });
       process.exit(ExitCode.failed);
     }
@@ -38,11 +36,14 @@ export const devServices: Command = defineCommand({
 });
 
 async function start(file: string, port: number): Promise<ServedEndpoint> {
-  onImport((imported) => {
+  const sdk = new UsedSdk();
+  const reported = new Set<string>();
+  const services = await loadServices(file, (imported) => {
+    // Only the first report has the version that was read.
+    if (reported.has(imported)) return;
+    reported.add(imported);
     void tell({ kind: "imported", file: imported, stamp: fileStamp(imported) }); // The import continues even if this fails.
   });
-  const sdk = new UsedSdk();
-  const services = await loadServices(file);
   const { serve } = await sdk.load();
   const serveAt = (at: number): Promise<ServedEndpoint> =>
     // For older SDKs, whose `close` takes no time limit.

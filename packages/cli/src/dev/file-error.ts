@@ -1,11 +1,11 @@
 /** Describes an error in a services file: the message, the place in the user's code, and what to do. */
-import { existsSync } from "node:fs";
 import { relative } from "node:path";
 import { isSea } from "node:sea";
 import { fileURLToPath } from "node:url";
 
 import { withCauses } from "@holdfast/protocol";
 
+import { failedImportOf } from "../loader/module-hooks.ts";
 import type { FileError } from "./messages.ts";
 import { missingPackageHint } from "./missing-package.ts";
 
@@ -28,13 +28,6 @@ export function fileError(error: unknown, directory: string): FileError {
   };
 }
 
-/** The missing file that an import names. When it appears, the services are started again. */
-export function missingFile(error: unknown): string | undefined {
-  if (!(error instanceof Error) || !("url" in error)) return undefined;
-  const { url } = error;
-  return typeof url === "string" && url.startsWith("file:") ? fileURLToPath(url) : undefined;
-}
-
 /** The executable has a single source file, with the name that tools/package gives it. */
 const OWN_SOURCES = isSea() ? "holdfast.cjs:" : new URL("../", import.meta.url).href;
 
@@ -46,21 +39,11 @@ function withoutUrls(line: string, directory: string): string {
 
 function hintFor(error: Error): string | undefined {
   const code = "code" in error ? error.code : undefined;
-  if (code === "ERR_UNSUPPORTED_TYPESCRIPT_SYNTAX") {
-    return "Node only removes types from TypeScript. Instead of an enum, use a const object or a union of strings.";
-  }
-  if (error.message === "Cannot use import statement outside a module") {
-    return 'The package.json beside it says "type": "commonjs". Change that: npm pkg set type=module';
-  }
-  const missing = missingFile(error);
-  if (missing !== undefined) {
-    const real = [`${missing}.ts`, missing.replace(/\.js$/, ".ts")].find((path) => existsSync(path));
-    return real === undefined
-      ? undefined
-      : `Write imports with the file's own extension: the file is ${real}.`;
-  }
-  const [, name, importer] = /^Cannot find package '([^']+)' imported from (.+)/.exec(error.message) ?? [];
-  if (name !== undefined && importer !== undefined) return missingPackageHint(name, importer);
+  const failed = failedImportOf(error);
+  if (failed !== undefined && (code === "ERR_MODULE_NOT_FOUND" || code === "MODULE_NOT_FOUND"))
+    return missingPackageHint(failed);
+  if (code === "ERR_REQUIRE_ASYNC_MODULE")
+    return 'A CommonJS file imports a module that has a top-level await. Set "type": "module" in package.json, or use import().';
   if (code === "EADDRINUSE") return "Another program uses the port. Choose another one with --service-port.";
   return undefined;
 }

@@ -1,10 +1,13 @@
 /** Imports a services file, reports the files that it imports, and finds the services that it exports. */
 import { registerHooks } from "node:module";
 import { basename } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { pathToFileURL } from "node:url";
 
 import { endpointOf, type Servable } from "@holdfast/protocol";
 import type * as Sdk from "@holdfast/sdk";
+
+import { registerProject } from "../loader/module-hooks.ts";
+import type { OnFile } from "../loader/projects.ts";
 
 /** Where it is installed, and in a checkout. */
 const SDK_NAMES: readonly string[] = ["holdfast", "@holdfast/sdk"];
@@ -14,19 +17,6 @@ const SDK_NAMES: readonly string[] = ["holdfast", "@holdfast/sdk"];
  * the module.
  */
 const IMPORTER: string = "data:text/javascript,export const load = (url) => import(url)";
-
-/**
- * Calls back for every file that is imported from now on, before it is read. Packages are left out, because users do not edit
- * them.
- */
-export function onImport(imported: (file: string) => void): void {
-  registerHooks({
-    load(url, context, next) {
-      if (url.startsWith("file:") && !url.includes("/node_modules/")) imported(fileURLToPath(url));
-      return next(url, context);
-    },
-  });
-}
 
 /**
  * Finds the SDK that the user's file imports. The file's project may have its own copy, which must also serve the file:
@@ -51,9 +41,11 @@ export class UsedSdk {
 
 /**
  * Imports the file and returns its services. Throws the file's own error, or one that lists its exports if there are no services
- * among them.
+ * among them. `onFile` is called for every file that the services depend on, except for those of installed packages. Call this once
+ * per process: the module hooks stay registered for dynamic imports.
  */
-export async function loadServices(file: string): Promise<readonly Servable[]> {
+export async function loadServices(file: string, onFile: OnFile = () => {}): Promise<readonly Servable[]> {
+  await registerProject(file, onFile);
   const exports = await exportsOf(file);
   const candidates: unknown[] = Object.values(exports).flatMap((value: unknown) => value);
   const services = new Set(candidates.filter(isServable));
@@ -63,7 +55,10 @@ export async function loadServices(file: string): Promise<readonly Servable[]> {
       `${basename(file)} exports services of Restate's SDK, which holdfast dev does not run, and holdfast check cannot replay without executing steps. ` +
         "Start each version at its own address and register it: open invocations stay on theirs until it has drained",
     );
-  const names = Object.keys(exports);
+  // A file that is compiled to CommonJS also gets all of its exports as the default export.
+  const names = Object.keys(exports).filter(
+    (name) => !Object.hasOwn(Object(exports[name]) as object, "__esModule"),
+  );
   throw new NoServicesError(
     `${basename(file)} exports no services: ${names.length === 0 ? "it exports nothing" : `it exports ${names.join(", ")}`}. ` +
       "Export what service(), object() or workflow() returns",

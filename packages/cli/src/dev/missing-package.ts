@@ -3,7 +3,9 @@
  * that name is a stranger's code.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { dirname, isAbsolute, join, resolve } from "node:path";
+
+import type { FailedImport } from "../loader/module-hooks.ts";
 
 const PACKAGE_NAME = /^(?:@[a-z\d][\w.-]*\/)?[a-z\d][\w.-]*$/i;
 /** Also tsconfig.base.json and the like, which others extend or refer to. */
@@ -11,15 +13,19 @@ const CONFIG_NAME = /^[tj]sconfig(?:\..+)?\.json$/;
 /** An entry of `paths` with its first target. The files may have comments, so they are searched and not parsed. */
 const PATH_ENTRY = /"([^"\n]+)"\s*:\s*\[\s*"([^"\n]*)"/g;
 
-/** `importer`: the file with the import. */
-export function missingPackageHint(name: string, importer: string): string {
+/** Undefined if the import is a path. */
+export function missingPackageHint({ specifier, importer }: FailedImport): string | undefined {
+  if (/^(\.|file:)/.test(specifier) || isAbsolute(specifier)) return undefined;
+  const name = specifier.split("/", specifier.startsWith("@") ? 2 : 1).join("/");
   const folders = foldersAbove(importer);
   if (!PACKAGE_NAME.test(name) || configsIn(folders).some((config) => isAliasIn(config, name))) {
     return (
-      `"${name}" looks like an alias, and Node does not read those of tsconfig.json or of a bundler. Import by a relative path, ` +
-      'or define "#…" under "imports" in package.json.'
+      `"${specifier}" looks like an alias, but matches no file. Check "paths" and "baseUrl" in the tsconfig.json nearest to the ` +
+      'importing file, or "imports" in package.json. Aliases in the configuration of a bundler are not read.'
     );
   }
+  if (folders.some((folder) => existsSync(join(folder, "node_modules", name))))
+    return `The package ${name} is installed, but does not contain this file. If it is a workspace package, build it first.`;
   const isListed = folders.some((folder) => textOf(join(folder, "package.json")).includes(`"${name}":`));
   return isListed
     ? "It is in package.json. Install the dependencies: npm install"

@@ -1,0 +1,187 @@
+/**
+ * Compiles TypeScript files in memory, without checking types. The compiler sees the files that a file imports, because otherwise it
+ * could not remove a re-exported type or compute decorator metadata.
+ */
+import { createRequire } from "node:module";
+import { resolve } from "node:path";
+import { pathToFileURL } from "node:url";
+
+import type TypeScript from "typescript";
+
+import { cached, type Project, type Projects } from "./projects.ts";
+import type { Resolver } from "./resolver.ts";
+import { assertValidScript, sourceError } from "./source-error.ts";
+import { isCompilable, isSdk, type Sources } from "./sources.ts";
+import { typescript } from "./typescript.ts";
+
+/** The options of a tsconfig that change the behavior of the emitted code, apart from those that `emitOptions` computes. */
+const INHERITED_OPTIONS = [
+  "alwaysStrict",
+  "emitDecoratorMetadata",
+  "experimentalDecorators",
+  "jsxFactory",
+  "jsxFragmentFactory",
+  "jsxImportSource",
+  "strict",
+  "strictNullChecks",
+  "verbatimModuleSyntax",
+] as const;
+
+export type ExportedNames = {
+  readonly names: readonly string[];
+  /** The URLs of JavaScript modules that are re-exported with `export *`. */
+  readonly stars: readonly string[];
+};
+
+export class Compiler {
+  readonly #projects: Projects;
+  readonly #resolver: Resolver;
+  readonly #sources: Sources;
+  readonly #programs = new Map<Project, TypeScript.Program[]>();
+
+  constructor(projects: Projects, resolver: Resolver, sources: Sources) {
+    this.#projects = projects;
+    this.#resolver = resolver;
+    this.#sources = sources;
+  }
+
+  /** JavaScript with an inline source map. Throws a SyntaxError that shows the line. */
+  compile(path: string): string {
+    const source = this.#sources.parsed(path);
+    const program = this.#programOf(path);
+    const [error] = program.getSyntacticDiagnostics(source);
+    if (error !== undefined) throw sourceError(error, path);
+    let code = "";
+    program.emit(source, (_name, text) => (code = text));
+    if (this.#sources.format(path) === "commonjs") assertValidScript(code, source);
+    return code;
+  }
+
+  /** The values that a file exports with `export` declarations. */
+  exportedNames(path: string): ExportedNames {
+    const ts = typescript();
+    const checker = this.#programOf(path).getTypeChecker();
+    const module = checker.getSymbolAtLocation(this.#sources.parsed(path));
+    const names = (module === undefined ? [] : checker.getExportsOfModule(module)).filter((symbol) => {
+      const target = symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
+      return (target.flags & ts.SymbolFlags.Value) !== 0;
+    });
+    return { names: names.map(({ name }) => name), stars: this.#starsOf(path) };
+  }
+
+  #starsOf(path: string): readonly string[] {
+    const ts = typescript();
+    const stars: string[] = [];
+    const files = new Set([path]);
+    for (const importer of files)
+      for (const statement of this.#sources.parsed(importer).statements) {
+        if (!ts.isExportDeclaration(statement) || statement.isTypeOnly || statement.exportClause) continue;
+        const specifier = (statement.moduleSpecifier as TypeScript.StringLiteral).text;
+        const { file } = this.#resolver.resolve(specifier, importer, "commonjs");
+        if (file !== undefined && isCompilable(file) && !isSdk(specifier)) files.add(file);
+        else stars.push(file === undefined ? specifier : pathToFileURL(file).href);
+      }
+    return stars;
+  }
+
+  #programOf(path: string): TypeScript.Program {
+    const project = this.#projects.of(path);
+    const programs = cached(this.#programs, project, () => []);
+    const known = programs.find((program) => program.getSourceFile(path) !== undefined);
+    if (known !== undefined) return known;
+    const options = emitOptions(project);
+    const program = typescript().createProgram([path], options, this.#host(options));
+    programs.push(program);
+    return program;
+  }
+
+  #host(options: TypeScript.CompilerOptions): TypeScript.CompilerHost {
+    const ts = typescript();
+    return {
+      ...ts.createCompilerHost(options),
+      getSourceFile: (name) => {
+        const path = resolve(name);
+        if (!ts.sys.fileExists(path)) return undefined;
+        const source = this.#sources.parsed(path);
+        const isModule = source.isDeclarationFile || this.#sources.format(path) === "module";
+        source.impliedNodeFormat = isModule ? ts.ModuleKind.ESNext : ts.ModuleKind.CommonJS;
+        return source;
+      },
+      resolveModuleNameLiterals: (literals, _name, _reference, _options, importer) =>
+        literals.map((literal) => {
+          const file = this.#visibleFile(literal, importer, options);
+          const extension = /(\.d)?\.\w+$/.exec(file ?? "")?.[0] ?? "";
+          return { resolvedModule: file === undefined ? undefined : { resolvedFileName: file, extension } };
+        }),
+    };
+  }
+
+  /**
+   * Declaration files can be large, so they are only read where the output depends on whether a name is a type. Elsewhere the
+   * compiler removes an import if the importer does not use it as a value.
+   */
+  #visibleFile(
+    literal: TypeScript.StringLiteralLike,
+    importer: TypeScript.SourceFile,
+    options: TypeScript.CompilerOptions,
+  ): string | undefined {
+    const path = resolve(importer.fileName);
+    const format = importer.isDeclarationFile ? "module" : this.#sources.format(path);
+    const { file } = this.#resolver.resolve(literal.text, path, format);
+    if (file !== undefined && isCompilable(file) && !isSdk(literal.text)) return file;
+    const needsTypes =
+      file === undefined ||
+      importer.isDeclarationFile ||
+      (format === "module" && (options.emitDecoratorMetadata === true || isReexported(literal, importer)));
+    const types = needsTypes ? this.#resolver.resolve(literal.text, path, format, "types").file : undefined;
+    return types !== undefined && isCompilable(types) ? types : undefined;
+  }
+}
+
+/** True for the specifier of `export { A } from "…"`, and of `import { A } from "…"` in a file with `export { A }`. */
+function isReexported({ parent }: TypeScript.Node, { statements }: TypeScript.SourceFile): boolean {
+  const ts = typescript();
+  if (ts.isExportDeclaration(parent)) return !parent.isTypeOnly;
+  const bindings = ts.isImportDeclaration(parent) ? parent.importClause?.namedBindings : undefined;
+  if (bindings === undefined || !ts.isNamedImports(bindings)) return false;
+  const exported = statements
+    .filter(ts.isExportDeclaration)
+    .flatMap(({ exportClause: clause }) => (clause && ts.isNamedExports(clause) ? clause.elements : []))
+    .map(({ propertyName, name }) => (propertyName ?? name).text);
+  return bindings.elements.some(({ name }) => exported.includes(name.text));
+}
+
+function emitOptions({ path, options }: Project): TypeScript.CompilerOptions {
+  const { JsxEmit, ModuleKind, ScriptTarget } = typescript();
+  const { jsx = JsxEmit.Preserve, module = ModuleKind.None, target } = options;
+  // Before version 6, TypeScript had other defaults unless `module` was one of Node's.
+  const hasOldDefaults = module < ModuleKind.Node16 && path !== undefined && compilerVersion(path) < 6;
+  return {
+    ...Object.fromEntries(INHERITED_OPTIONS.map((name) => [name, options[name]])),
+    esModuleInterop: options["esModuleInterop"] ?? !(hasOldDefaults && module === ModuleKind.CommonJS),
+    useDefineForClassFields:
+      options.useDefineForClassFields ??
+      (target === undefined ? !hasOldDefaults : target >= ScriptTarget.ES2022),
+    jsx: jsx === JsxEmit.Preserve || jsx === JsxEmit.ReactNative ? JsxEmit.ReactJSX : jsx,
+    // The newest target for which decorators are compiled. Node does not support them.
+    target: ScriptTarget.ES2025,
+    module: ModuleKind.NodeNext,
+    allowJs: true,
+    preserveConstEnums: true,
+    inlineSourceMap: true,
+    noCheck: true,
+    noLib: true,
+    types: [],
+    suppressOutputPathCheck: true,
+  };
+}
+
+/** The major version of the compiler that a project has installed. Infinity if it has none. */
+function compilerVersion(tsconfig: string): number {
+  try {
+    const { version } = createRequire(tsconfig)("typescript/package.json") as { readonly version: string };
+    return Number.parseInt(version, 10);
+  } catch {
+    return Infinity;
+  }
+}

@@ -1,0 +1,28 @@
+/** ES modules that stand in for files whose named exports Node cannot determine. */
+import type { ExportedNames } from "./compiler.ts";
+
+/** Gives an ES module the exports of a file that is compiled to CommonJS. `require` evaluates the file, so it has one instance. */
+export function commonJsFacade(path: string, { names, stars }: ExportedNames): string {
+  const file = JSON.stringify(path);
+  return [
+    'import { createRequire } from "node:module";',
+    ...stars.map((url) => `export * from ${JSON.stringify(url)};`),
+    `const value = createRequire(${file})(${file});`,
+    names.includes("default") ? "export default value.default;" : "export default value;",
+    ...namedExports(names),
+  ].join("\n");
+}
+
+/** A JSON file that is imported without `with { type: "json" }`. As with bundlers, its top-level fields are named exports. */
+export function jsonFacade(path: string, value: unknown): string {
+  const isObject = typeof value === "object" && value !== null && !Array.isArray(value);
+  const names = isObject ? Object.keys(value).filter((name) => name !== "default") : [];
+  return commonJsFacade(path, { names, stars: [] });
+}
+
+function namedExports(names: readonly string[]): readonly string[] {
+  return names
+    .filter((name) => name !== "default" && name.isWellFormed())
+    .map((name) => JSON.stringify(name))
+    .map((name, index) => `const _${index} = value[${name}]; export { _${index} as ${name} };`);
+}

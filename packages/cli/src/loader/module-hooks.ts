@@ -1,0 +1,122 @@
+/**
+ * Lets Node import a TypeScript project. Node still loads and caches every module, so each package, including the SDK, has one
+ * instance whether it is imported or required.
+ */
+import { realpathSync } from "node:fs";
+import module, { type LoadHookSync, type ModuleHooks, type ResolveHookSync } from "node:module";
+import { fileURLToPath, pathToFileURL } from "node:url";
+
+import { Compiler } from "./compiler.ts";
+import { commonJsFacade, jsonFacade } from "./generated-modules.ts";
+import { nativeFiles } from "./native-files.ts";
+import { isInstalled, Projects, type OnFile } from "./projects.ts";
+import { firstMissing, Resolver, type Format } from "./resolver.ts";
+import { isCompilable, isSdk, Sources } from "./sources.ts";
+import { COMPILER_IMPORTER } from "./typescript.ts";
+
+export type FailedImport = { readonly specifier: string; readonly importer: string };
+
+const failedImports = new WeakMap<object, FailedImport>();
+
+/** The import that an error of Node's resolver is about. */
+export function failedImportOf(error: Error): FailedImport | undefined {
+  return failedImports.get(error);
+}
+
+/** `onFile` is not called for installed packages. The hooks also apply to later dynamic imports, until they are deregistered. */
+export async function registerProject(entry: string, onFile: OnFile): Promise<ModuleHooks> {
+  const path = realpathSync(entry);
+  const hooks = new Hooks(path, await nativeFiles(pathToFileURL(path).href), (file) => {
+    if (!isInstalled(file)) onFile(file);
+  });
+  return module.registerHooks({ resolve: hooks.resolve, load: hooks.load });
+}
+
+class Hooks {
+  readonly #native: ReadonlySet<string>;
+  /** Holdfast's own modules. */
+  readonly #ownUrls = new Set([COMPILER_IMPORTER]);
+  readonly #onFile: OnFile;
+  readonly #resolver: Resolver;
+  readonly #sources: Sources;
+  readonly #compiler: Compiler;
+
+  constructor(entry: string, native: ReadonlySet<string>, onFile: OnFile) {
+    const projects = new Projects(onFile);
+    this.#native = native;
+    this.#onFile = onFile;
+    this.#resolver = new Resolver(projects, entry);
+    this.#sources = new Sources(projects, this.#resolver, onFile);
+    this.#compiler = new Compiler(projects, this.#resolver, this.#sources);
+  }
+
+  readonly resolve: ResolveHookSync = (specifier, context, next) => {
+    const { parentURL = "" } = context;
+    if (!parentURL.startsWith("file:") || module.isBuiltin(specifier) || /^(data|file):/.test(specifier))
+      return next(specifier, context);
+    const importer = fileURLToPath(parentURL);
+    const format = formatOf(context);
+    const isOwn = isSdk(specifier) || this.#ownUrls.has(parentURL);
+    if (!isOwn && this.#isCompiled(parentURL)) {
+      const { file, isPackage } = this.#resolver.resolve(specifier, importer, format);
+      if (file !== undefined && !isPackage) return { url: pathToFileURL(file).href, shortCircuit: true };
+    }
+    try {
+      const resolved = next(specifier, context);
+      if (isOwn) this.#ownUrls.add(resolved.url);
+      return resolved;
+    } catch (error) {
+      if (isInstalled(importer) && !isCompilable(importer)) throw error;
+      const file = this.#findElsewhere(specifier, importer, format);
+      if (file !== undefined) return { url: pathToFileURL(file).href, shortCircuit: true };
+      if (error instanceof Error) failedImports.set(error, { specifier, importer });
+      throw error;
+    }
+  };
+
+  readonly load: LoadHookSync = (url, context, next) => {
+    if (!url.startsWith("file:")) return next(url, context);
+    const path = fileURLToPath(url);
+    this.#onFile(path);
+    const isImported = formatOf(context) === "module";
+    if (isImported && path.endsWith(".json") && context.importAttributes?.type === undefined) {
+      const value: unknown = module.createRequire(path)(path);
+      return { format: "module", source: jsonFacade(path, value), shortCircuit: true };
+    }
+    if (!this.#isCompiled(url)) return next(url, context);
+    enableSourceMaps(path);
+    const format = this.#sources.format(path);
+    if (isImported && format === "commonjs") {
+      // Node itself finds the names in `module.exports = { … }`.
+      if (this.#sources.assignsExports(path)) return next(url, context);
+      const source = commonJsFacade(path, this.#compiler.exportedNames(path));
+      return { format: "module", source, shortCircuit: true };
+    }
+    return { format, source: this.#compiler.compile(path), shortCircuit: true };
+  };
+
+  #isCompiled(url: string): boolean {
+    return isCompilable(fileURLToPath(url)) && !this.#native.has(url) && !this.#ownUrls.has(url);
+  }
+
+  /** Resolves an import that Node rejects. A CommonJS file may also import a package that only has an `import` condition. */
+  #findElsewhere(specifier: string, importer: string, format: Format): string | undefined {
+    const { file, candidates } = this.#resolver.resolve(specifier, importer, format);
+    const found = file ?? this.#resolver.resolve(specifier, importer, "module").file;
+    if (found === undefined)
+      for (const path of new Set(candidates.filter((one) => !isInstalled(one)).map(firstMissing)))
+        this.#onFile(path);
+    return found;
+  }
+}
+
+function formatOf({ conditions }: { readonly conditions: Iterable<string> | undefined }): Format {
+  return [...(conditions ?? [])].includes("require") ? "commonjs" : "module";
+}
+
+/** Stack traces and call sites then have the positions of the sources. The maps of packages are large, and only read if needed. */
+function enableSourceMaps(path: string): void {
+  const current = module.getSourceMapsSupport();
+  const nodeModules = current.nodeModules || isInstalled(path);
+  module.setSourceMapsSupport(true, { nodeModules, generatedCode: current.generatedCode });
+}

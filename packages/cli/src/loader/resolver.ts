@@ -1,0 +1,96 @@
+/** Resolves imports with TypeScript's rules for bundlers: `paths`, `baseUrl`, optional extensions, `.js` for `.ts`, and folders. */
+import { existsSync, realpathSync } from "node:fs";
+import { dirname, resolve } from "node:path";
+
+import type TypeScript from "typescript";
+
+import { cached, type Project, type Projects } from "./projects.ts";
+import { typescript } from "./typescript.ts";
+
+export type Format = "module" | "commonjs";
+
+export type Resolution = {
+  /** The real path. Undefined if no file matches. */
+  readonly file: string | undefined;
+  /** The file was found through node_modules, so Node's own result takes precedence. */
+  readonly isPackage: boolean;
+  /** Paths that would have matched if they existed. */
+  readonly candidates: readonly string[];
+};
+
+type Lookup = TypeScript.ResolvedModuleWithFailedLookupLocations & {
+  readonly failedLookupLocations?: readonly string[];
+};
+
+export class Resolver {
+  readonly #projects: Projects;
+  readonly #entry: string;
+  readonly #settings = new Map<
+    string,
+    readonly [TypeScript.CompilerOptions, TypeScript.ModuleResolutionCache]
+  >();
+
+  constructor(projects: Projects, entry: string) {
+    this.#projects = projects;
+    this.#entry = entry;
+  }
+
+  /**
+   * Uses the tsconfig of the importer, and then that of the services file: a shared folder may rely on the aliases of the
+   * application that compiles it. `wanted` is "types" to also find declaration files.
+   */
+  resolve(
+    specifier: string,
+    importer: string,
+    format: Format,
+    wanted: "code" | "types" = "code",
+  ): Resolution {
+    const ts = typescript();
+    const mode = format === "module" ? ts.ModuleKind.ESNext : ts.ModuleKind.CommonJS;
+    const candidates: string[] = [];
+    for (const owner of new Set([importer, this.#entry])) {
+      const [options, cache] = this.#settingsOf(this.#projects.of(owner), wanted);
+      const lookup: Lookup = ts.resolveModuleName(
+        specifier,
+        importer,
+        options,
+        ts.sys,
+        cache,
+        undefined,
+        mode,
+      );
+      const found = lookup.resolvedModule;
+      if (found !== undefined)
+        return {
+          file: realpathSync(found.resolvedFileName),
+          isPackage: found.isExternalLibraryImport === true,
+          candidates: [],
+        };
+      candidates.push(...(lookup.failedLookupLocations ?? []).map((path) => resolve(path)));
+    }
+    return { file: undefined, isPackage: false, candidates };
+  }
+
+  #settingsOf({ path, options }: Project, wanted: "code" | "types") {
+    return cached(this.#settings, `${wanted} ${path}`, () => {
+      const ts = typescript();
+      const settings: TypeScript.CompilerOptions = {
+        ...options,
+        module: ts.ModuleKind.Preserve,
+        moduleResolution: ts.ModuleResolutionKind.Bundler,
+        customConditions: ["node", ...(options.customConditions ?? [])],
+        allowJs: true,
+        resolveJsonModule: true,
+        preserveSymlinks: false,
+        traceResolution: false,
+        noDtsResolution: wanted === "code",
+      };
+      return [settings, ts.createModuleResolutionCache(process.cwd(), (name) => name, settings)] as const;
+    });
+  }
+}
+
+/** The first part of a missing path that has to be created. Only entries of an existing folder can be watched. */
+export function firstMissing(path: string): string {
+  return existsSync(dirname(path)) || dirname(path) === path ? path : firstMissing(dirname(path));
+}

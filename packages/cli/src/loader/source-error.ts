@@ -1,0 +1,46 @@
+/** An error at a position in a source file or a tsconfig, formatted like Node's own syntax errors. */
+import { SourceMap, type SourceMapPayload } from "node:module";
+import { compileFunction } from "node:vm";
+
+import type TypeScript from "typescript";
+
+import { typescript } from "./typescript.ts";
+
+type Problem = Pick<TypeScript.Diagnostic, "file" | "start" | "messageText">;
+
+/** `path` is shown if the diagnostic has no position. */
+export function sourceError({ file, start, messageText }: Problem, path: string): SyntaxError {
+  const error = new SyntaxError(typescript().flattenDiagnosticMessageText(messageText, "\n"));
+  let place = path;
+  if (file !== undefined && start !== undefined) {
+    const { line, character } = file.getLineAndCharacterOfPosition(start);
+    const text = file.text.slice(start - character, file.getLineEndOfPosition(start));
+    const indent = text.slice(0, character).replaceAll(/[^\t]/g, " ");
+    place = `${file.fileName}:${line + 1}\n${text}\n${indent}^`;
+  }
+  error.stack = `${place}\n\nSyntaxError: ${error.message}`;
+  return error;
+}
+
+/**
+ * Throws the syntax errors that only Node finds, such as a duplicate declaration, with their position in `file`. Node would report the
+ * position in `code`, which ends with an inline source map.
+ */
+export function assertValidScript(code: string, file: TypeScript.SourceFile): void {
+  try {
+    compileFunction(code, [], { filename: "compiled" });
+  } catch (error) {
+    const { message, stack = "" } = error as SyntaxError;
+    const [, line = "1", indent = ""] = /^compiled:(\d+)\n.*\n(\s*)/.exec(stack) ?? [];
+    const map = Buffer.from(code.slice(code.lastIndexOf(",") + 1), "base64").toString();
+    const entry = new SourceMap(JSON.parse(map) as SourceMapPayload).findEntry(
+      Number(line) - 1,
+      indent.length,
+    );
+    const start =
+      "originalLine" in entry
+        ? file.getPositionOfLineAndCharacter(entry.originalLine, entry.originalColumn)
+        : undefined;
+    throw sourceError({ file, start, messageText: message }, file.fileName);
+  }
+}

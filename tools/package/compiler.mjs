@@ -1,0 +1,29 @@
+// The TypeScript compiler that `holdfast dev` and `holdfast check` use, as one minified file. As a dependency it would add 24 MB.
+
+import { createRequire } from "node:module";
+import { join } from "node:path";
+
+/** Its name in dist/node and among the assets of the executable. packages/cli/src/loader/typescript.ts loads it. */
+export const COMPILER_FILE = "typescript.cjs";
+
+/**
+ * @param {typeof import("esbuild").build} build
+ * @param {string} root
+ * @returns {Promise<string>}
+ */
+export async function minifiedCompiler(build, root) {
+  const require = createRequire(join(root, "packages/cli/package.json"));
+  const wanted = require("./package.json").dependencies.typescript;
+  if (require("typescript/package.json").version !== wanted)
+    throw new Error(`packages/cli needs TypeScript ${wanted}. Run \`npm install\``);
+  const { outputFiles } = await build({
+    entryPoints: [require.resolve("typescript")],
+    platform: "node",
+    minify: true,
+    // Keeps the license notice.
+    legalComments: "inline",
+    write: false,
+    logLevel: "silent",
+  });
+  return outputFiles[0]?.text ?? "";
+}
