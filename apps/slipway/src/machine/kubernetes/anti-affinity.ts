@@ -2,6 +2,7 @@
 
 import { fieldsAt, itemsOf, without } from "../../model/cluster-patch.ts";
 import { LABELS, type ClusterObject, type Fields } from "./kinds.ts";
+import { hasAny, selects } from "./label-selector.ts";
 
 const REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution";
 
@@ -14,7 +15,7 @@ export function repelsOtherVersions({ metadata: { labels = {} }, spec = {} }: Cl
   return itemsOf(rules[REQUIRED]).some(
     (term) =>
       !hasAny(term["matchLabelKeys"], LABELS.deployment, LABELS.program, "pod-template-hash") &&
-      selects(term, labels),
+      selects(term["labelSelector"], labels),
   );
 }
 
@@ -23,26 +24,7 @@ export function withoutSelfRepulsion(pod: Fields, labels: Fields): Fields {
   const affinity = fieldsAt(pod, "affinity");
   const rules = fieldsAt(affinity, "podAntiAffinity");
   if (rules[REQUIRED] === undefined) return pod;
-  const others = itemsOf(rules[REQUIRED]).filter((term) => !selects(term, labels));
+  const others = itemsOf(rules[REQUIRED]).filter((term) => !selects(term["labelSelector"], labels));
   const podAntiAffinity = others.length === 0 ? without(rules, [REQUIRED]) : { ...rules, [REQUIRED]: others };
   return { ...pod, affinity: { ...affinity, podAntiAffinity } };
-}
-
-function selects(term: Fields, labels: Fields): boolean {
-  if (term["labelSelector"] === undefined) return false;
-  const selector = fieldsAt(term, "labelSelector");
-  const holds = ({ key, operator, values }: Fields): boolean => {
-    const value = labels[String(key)];
-    if (operator === "Exists" || operator === "DoesNotExist")
-      return (value !== undefined) === (operator === "Exists");
-    return hasAny(values, value) === (operator === "In");
-  };
-  return (
-    Object.entries(fieldsAt(selector, "matchLabels")).every(([key, value]) => labels[key] === value) &&
-    itemsOf(selector["matchExpressions"]).every(holds)
-  );
-}
-
-function hasAny(list: unknown, ...values: readonly unknown[]): boolean {
-  return Array.isArray(list) && values.some((value) => list.includes(value));
 }

@@ -22,12 +22,13 @@ const specOf = (deployment, more) => ({
 
 /** A region whose API server stores nothing. `api.pods` is its response to a new pod, and `api.isAway` drops all connections. */
 async function open(t, options) {
-  const api = { isAway: false, pods: undefined };
+  const api = { isAway: false, pods: undefined, budgets: [] };
   const respond = async (request, response) => {
     const { pathname, searchParams } = new URL(request.url, "http://api");
     if (api.isAway) return void request.socket.destroy();
     if (searchParams.has("watch")) return response.flushHeaders();
-    const object = request.method === "GET" ? { metadata: {}, items: [] } : await json(request);
+    const items = pathname.endsWith("/poddisruptionbudgets") ? api.budgets : [];
+    const object = request.method === "GET" ? { metadata: {}, items } : await json(request);
     const isPod = request.method === "POST" && pathname.endsWith("/pods");
     const [status, body] = (isPod && api.pods) || [200, object];
     response.writeHead(status).end(JSON.stringify(body));
@@ -116,6 +117,22 @@ describe("a dry run", { concurrency: true }, () => {
       assert.match(await warningsOf(term), /podAntiAffinity.*matchLabelKeys/);
     for (const term of [{ labelSelector, matchLabelKeys: ["slipway/deployment"] }, among("blog")])
       assert.equal(await warningsOf(term), "");
+  });
+
+  it("warns of an existing disruption budget that selects the same pods as the patch's", async (t) => {
+    const { api, check } = await open(t);
+    api.budgets = ["shop", "blog"].map((app) => ({
+      metadata: { name: app },
+      spec: { selector: { matchLabels: { app } } },
+    }));
+    const labeled = { kind: "Deployment", spec: { template: { metadata: { labels: { app: "shop" } } } } };
+    const warningsOf = async (...patch) =>
+      (await check({ web: specOf("shop-3", { cluster: { patch } }) })).warnings;
+    assert.deepEqual(await warningsOf(labeled), []);
+    const warnings = await warningsOf(labeled, { kind: "PodDisruptionBudget", spec: { maxUnavailable: 1 } });
+    assert.deepEqual(warnings.join().match(/existing PodDisruptionBudget \w+/g), [
+      "existing PodDisruptionBudget shop",
+    ]);
   });
 
   it("waits for room in a quota", async (t) => {

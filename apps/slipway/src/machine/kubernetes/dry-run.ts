@@ -12,7 +12,8 @@ import { ANTI_AFFINITY_WARNING, repelsOtherVersions } from "./anti-affinity.ts";
 import { missingIn } from "./changes-by-hand.ts";
 import { ApiError, hasStatus } from "./cluster-api.ts";
 import { missingGrants } from "./grants.ts";
-import { KINDS, type ClusterObject } from "./kinds.ts";
+import { KINDS, LABELS, type ClusterObject } from "./kinds.ts";
+import { selects } from "./label-selector.ts";
 import type { Namespace } from "./namespace.ts";
 import { objectsOf, programOf, type Program, type Site, type WantedObject } from "./objects.ts";
 import { overrideWarnings } from "./overrides.ts";
@@ -104,6 +105,8 @@ async function attempt(
   const submitted = new Set<string>();
   for (const [{ role, spec }, objects] of wanted) {
     const owner = role === "release" ? "the release command" : (spec.worker ?? "web");
+    for (const warning of await budgetWarnings(options.namespace, objects))
+      findings.warnings.set(warning, []);
     for (const object of objects) {
       const key = `${object.kind} ${object.metadata.name}`;
       if (submitted.has(key)) continue;
@@ -122,6 +125,23 @@ async function attempt(
     }
   }
   return findings;
+}
+
+/** Kubernetes cannot evict a pod that two PodDisruptionBudgets select, so its node cannot be drained. */
+async function budgetWarnings(
+  namespace: Namespace,
+  objects: readonly WantedObject[],
+): Promise<readonly string[]> {
+  if (!objects.some(({ kind }) => kind === "PodDisruptionBudget")) return [];
+  const template = objects.find(({ kind }) => kind === "Deployment")?.spec?.["template"] as ClusterObject;
+  const { items } = await namespace.api.list(namespace.pathOf("PodDisruptionBudget"), `!${LABELS.owner}`);
+  return items
+    .filter(({ spec }) => selects(spec?.["selector"], template.metadata.labels ?? {}))
+    .map(
+      ({ metadata: { name } }) =>
+        `The existing PodDisruptionBudget ${name} also selects this version's pods. Kubernetes cannot evict a pod that has two budgets, ` +
+        `so node drains will fail. Delete ${name}, or remove the PodDisruptionBudget from the patch`,
+    );
 }
 
 /** `needsRoom`: the pods must fit into the quota now. Other pods may get the room of the pods that they replace. */

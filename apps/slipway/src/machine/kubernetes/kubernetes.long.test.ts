@@ -135,6 +135,22 @@ describe("a region in a cluster", { skip }, () => {
       assert.match(textOf(logOf("shop-1")), /container "wait" follows\nno-database\n/);
     });
 
+    it("warns of a disruption budget that was applied with kubectl", async (t) => {
+      const { region, appOf, kubectl, namespace } = openClusterRig(t, site);
+      await kubectl(`create namespace ${namespace}`);
+      await kubectl("create poddisruptionbudget original --selector=app=shop --max-unavailable=1");
+      const web = patched(
+        await appOf("shop-1", "serve"),
+        { kind: "Deployment", spec: { template: { metadata: { labels: { app: "shop" } } } } },
+        { kind: "PodDisruptionBudget", spec: { maxUnavailable: 1 } },
+      );
+      const { warnings } = await region.check(
+        { web, workers: [], replacesLive: false, isDispensable: () => false },
+        signal,
+      );
+      assert.match(warnings.join(), /existing PodDisruptionBudget original/);
+    });
+
     it("fails with the pod's own reason", async (t) => {
       const { region, appOf } = openClusterRig(t, site, { rolloutTimeout: 25 });
       const spec = await appOf("shop-1", "serve");
