@@ -50,8 +50,9 @@ export class AlertQueue {
   offer(alert: Alert): void {
     const { event, incident } = alert;
     const latest = this.#threads.get(incident)?.latest;
-    if (latest !== undefined) {
-      if (event !== "began" && latest.event !== "healed" && latest.id !== alert.id) this.append(alert);
+    // A resolved incident can be reopened while its resolution is still queued.
+    if (latest !== undefined && latest.event !== "healed") {
+      if (event !== "began" && latest.id !== alert.id) this.append(alert);
     } else if ((event === "began" || event === "worsened") && this.wants(alert)) {
       this.append(asBeginning(alert));
     }
@@ -89,8 +90,10 @@ export class AlertQueue {
     const thread = this.#threads.get(alert.incident);
     if (thread === undefined) return;
     const pending = thread.pending.filter((entry) => entry.alert !== alert);
-    const isDelivered = thread.isDelivered || isAccepted;
-    this.#put(alert.incident, alert.event === "healed" ? undefined : { ...thread, pending, isDelivered });
+    const isResolution = alert.event === "healed";
+    const isDelivered = !isResolution && (thread.isDelivered || isAccepted);
+    if (isResolution && pending.length === 0) this.forget(alert.incident);
+    else this.#put(alert.incident, { ...thread, pending, isDelivered });
     if (this.length === 0) this.dropped = 0;
   }
 
@@ -126,5 +129,5 @@ export class AlertQueue {
 }
 
 function asBeginning(alert: Alert): Alert {
-  return { ...alert, id: `${alert.incident}-began`, event: "began" };
+  return alert.event === "began" ? alert : { ...alert, id: `${alert.incident}-began`, event: "began" };
 }

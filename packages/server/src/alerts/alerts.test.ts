@@ -70,6 +70,16 @@ test("PagerDuty is notified again when an acknowledged ticket becomes a page, wi
   assert.deepEqual(new Set(pager.requests.map(({ body }) => body.dedup_key)), new Set(["holdfast-a"]));
 });
 
+test("an incident that is reopened while its resolution is queued is sent again, with a new id", async (t) => {
+  const mock = await MockReceiver.start(t);
+  const rig = await new AlertsRig(t).start(`chat=${mock.url}`);
+  rig.update(alertOf("a"), alertOf("a", "healed"), alertOf("a", "began", { id: "a-began-3" }));
+  await drained(rig);
+  rig.update(alertOf("a", "healed", { id: "a-healed-4" }));
+  await drained(rig);
+  assert.deepEqual([mock.ids(), rig.threads()], [["a-began", "a-healed", "a-began-3", "a-healed-4"], []]);
+});
+
 test("a full queue keeps open incidents, and the resolutions of all that the receiver may know", async (t) => {
   const { pager, entry, rig } = await withPagerDuty(t);
   rig.update(alertOf("delivered"));
