@@ -55,13 +55,20 @@ function ofAnything(error: unknown): Failure {
 /** The lines to print: what happened, what to do, and the code to search for. */
 export function failureLines(failure: Failure, paint: Paint = plain): string[] {
   const { error, message, hint, docs, details, invocationId } = failure;
-  const lines = [`${paint("red", "Error:")} ${shownLines(message)}`];
+  const lines = labeled(paint("red", "Error:"), message);
   for (const line of detailLines(details)) lines.push(`       ${line}`);
-  if (hint !== undefined && hint !== "") lines.push(`${paint("dim", "Hint: ")} ${shownLines(hint)}`);
+  if (hint !== undefined && hint !== "") lines.push(...labeled(paint("dim", "Hint: "), hint));
   if (invocationId !== undefined) lines.push(`${paint("dim", "Id:   ")} ${shownLine(invocationId)}`);
   const place = docs === undefined ? "" : paint("dim", `  (${docs})`);
   lines.push(`${paint("dim", "Code: ")} ${shownLine(error)}${place}`);
   return lines;
+}
+
+/** Continuation lines are indented, so a caller's message cannot forge a labeled line. */
+function labeled(label: string, text: string): string[] {
+  return shownLines(text)
+    .split("\n")
+    .map((line, index) => (index === 0 ? `${label} ${line}` : `       ${line}`.trimEnd()));
 }
 
 const USAGE_HINT = "Add --help to see its arguments and options.";

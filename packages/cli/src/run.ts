@@ -19,9 +19,7 @@ export async function runCommandLine(words: readonly string[], environment: Envi
   } catch (error) {
     const { failureLines, failureOf } = await import("./failure.ts");
     const failure = failureOf(error);
-    out.endProgress();
-    const lines = out.isJson ? [JSON.stringify(failure)] : failureLines(failure, out.paintNote);
-    environment.stderr.write(`${lines.join("\n")}\n`);
+    out.error(out.isJson ? [JSON.stringify(failure)] : failureLines(failure, out.paintNote));
     return failure.exitCode;
   }
 }

@@ -1,22 +1,37 @@
 /** Results of queries as people and other programs read them. */
 
 import type { QueryResponse, QueryValue } from "./admin/query.ts";
+import { shownLine } from "./shown-text.ts";
 
 export function queryText(value: QueryValue): string {
   if (value === null) return "";
   return typeof value === "object" ? value.join(", ") : String(value);
 }
 
-/** Lines in the form of RFC 4180, the names of the columns first. */
+/** Records in the form of RFC 4180, the names of the columns first. They are safe for spreadsheets and terminals. */
 export function* csvOf({ columns, rows }: QueryResponse): Generator<string, void, void> {
   yield columns.map(csvField).join(",");
   for (const row of rows) yield row.map(csvField).join(",");
 }
 
-/** Texts that a spreadsheet would take for a formula are not changed, because quotes would not prevent that. */
+/**
+ * The start of a formula, also in full-width characters. Depending on its locale, a spreadsheet also starts a cell after a semicolon,
+ * a tab or a line break, and then ignores the quotes around the field.
+ */
+const FORMULA = /(^|[;\t\n])(?=[ \u00a0\u3000"]*[=+\-@\uff1d\uff0b\uff0d\uff20])/g;
+/** Integers that are too large for JSON arrive as strings. */
+const NUMBER = /^-?\d+(\.\d+)?$/;
+
 function csvField(value: QueryValue): string {
   const text = value !== null && typeof value === "object" ? JSON.stringify(value) : queryText(value);
-  return /[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+  if (typeof value === "number" || NUMBER.test(text)) return text;
+  const visible = text.replaceAll(
+    /(\r\n|[\t\n])|[^\t\n\r]+|\r/g,
+    (part, kept?: string) => kept ?? shownLine(part),
+  );
+  // Spreadsheets treat a cell that starts with an apostrophe as text. Some skip leading tabs and line breaks.
+  const inert = visible.replaceAll(FORMULA, "$1'").replace(/^[\t\r\n]/, "'$&");
+  return /[",;\t\r\n]/.test(inert) ? `"${inert.replaceAll('"', '""')}"` : inert;
 }
 
 export function* rowsAsObjects({

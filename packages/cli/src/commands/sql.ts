@@ -1,4 +1,4 @@
-import { csvOf, queryText, rowsAsObjects, type QueryValue } from "@holdfast/protocol";
+import { queryText, rowsAsObjects, type QueryValue } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 import { connectionOptions, defineCommand, type Command } from "../command.ts";
@@ -54,7 +54,7 @@ export const sql: Command = defineCommand({
     if (out.isJson) {
       for (const row of rowsAsObjects(response)) out.jsonLine(row);
     } else if (options.csv) {
-      for (const line of csvOf(response)) out.print(line);
+      out.csv(response);
     } else {
       out.table(
         columns.map((title, index) => columnOf(title, index, rows)),

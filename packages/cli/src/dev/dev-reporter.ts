@@ -152,8 +152,7 @@ export class DevReporter {
 
   line(stream: "stdout" | "stderr", line: string): void {
     if (this.#out.isJson) this.#out.jsonLine({ event: "log", stream, line });
-    // This is the output of the user's program, so its colours are kept.
-    else this.#out.print(`${this.#prefix("services", stream === "stderr" ? "magenta" : "blue")}${line}`);
+    else this.#out.printProgramLine(this.#prefix("services", stream === "stderr" ? "magenta" : "blue"), line);
   }
 
   stopped(): void {

@@ -1,10 +1,14 @@
 /**
  * Prints the output of commands. Results go to stdout; progress, notes, questions and errors go to stderr, so that a pipe
  * receives only results. With --json, stdout has only JSON.
+ *
+ * Any text may come from a caller, so every method escapes control characters. Only the colors of `paint` and `paintNote` reach
+ * the terminal. The escapes are those of JSON, so JSON output keeps its values.
  */
+import { randomUUID } from "node:crypto";
 import { createInterface } from "node:readline";
 
-import { shownLine } from "@holdfast/protocol";
+import { csvOf, shownLine, shownLines, type QueryResponse } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 import type { Environment } from "../environment.ts";
@@ -23,6 +27,16 @@ function asCell(value: Cell | number | undefined): Cell {
   return typeof value === "number" ? String(value) : (value ?? "");
 }
 
+/** Stands for the escape character in painted text until the text is written. A caller cannot guess it. */
+const OWN_ESCAPE = `<${randomUUID()}>`;
+const painted: Paint = (style, text) => coloured(style, text, OWN_ESCAPE);
+
+/** Leading line breaks only add blank lines. Any other line break could forge a line of the output. */
+function safeLine(line: string): string {
+  const text = line.replace(/^\n+/, "");
+  return (line.slice(0, line.length - text.length) + shownLine(text)).replaceAll(OWN_ESCAPE, "\u001b");
+}
+
 export class Output {
   readonly isJson: boolean;
   /** For stdout. */
@@ -36,8 +50,8 @@ export class Output {
     const { stdout, stderr, variables } = environment;
     this.#environment = environment;
     this.isJson = options.json;
-    this.paint = !options.noColour && wantsColour(stdout, variables) ? coloured : plain;
-    this.paintNote = !options.noColour && wantsColour(stderr, variables) ? coloured : plain;
+    this.paint = !options.noColour && wantsColour(stdout, variables) ? painted : plain;
+    this.paintNote = !options.noColour && wantsColour(stderr, variables) ? painted : plain;
   }
 
   get now(): number {
@@ -49,9 +63,35 @@ export class Output {
     return this.#environment.stdin.isTTY === true && this.#environment.stderr.isTTY === true && !this.isJson;
   }
 
-  /** Prints a line of the result. Text from callers must have passed through `shownLine` or `shownLines`. */
+  /** Prints one line of the result. */
   print(line = ""): void {
-    this.#environment.stdout.write(`${line}\n`);
+    this.#environment.stdout.write(`${safeLine(line)}\n`);
+  }
+
+  /** Prints a text that is the whole result, and keeps its line breaks. */
+  printText(text: string): void {
+    this.#environment.stdout.write(`${shownLines(text)}\n`);
+  }
+
+  /** Prints a line of the user's own program after `prefix`, and keeps its tabs and colors. */
+  printProgramLine(prefix: string, line: string): void {
+    // oxlint-disable-next-line no-control-regex
+    const parts = line.split(/(\t|\u001b\[[\d;]*m)/);
+    const text = parts.map((part, index) => (index % 2 === 0 ? shownLine(part) : part)).join("");
+    const reset = text.includes("\u001b") ? "\u001b[0m" : "";
+    this.#environment.stdout.write(`${safeLine(prefix)}${text}${reset}\n`);
+  }
+
+  /** Prints a query result as CSV. On a terminal, each row is one line. */
+  csv(response: QueryResponse): void {
+    const { stdout } = this.#environment;
+    for (const row of csvOf(response)) stdout.write(`${stdout.isTTY === true ? shownLine(row) : row}\n`);
+  }
+
+  /** Prints the error that ends a command, also with --json. */
+  error(lines: readonly string[]): void {
+    this.#clearProgress();
+    this.#environment.stderr.write(`${lines.map(safeLine).join("\n")}\n`);
   }
 
   /** Before a result that takes the place of the last one. */
@@ -65,18 +105,18 @@ export class Output {
   note(line: string): void {
     if (this.isJson) return;
     this.#clearProgress();
-    this.#environment.stderr.write(`${line}\n`);
+    this.#environment.stderr.write(`${safeLine(line)}\n`);
   }
 
   /** Prints warnings about the result. With `--json` they are part of the result instead. */
   warnings(texts: readonly string[] = []): void {
-    for (const text of texts) this.note(`Warning: ${shownLine(text)}`);
+    for (const text of texts) this.note(`Warning: ${text}`);
   }
 
   /** Prints a line that the next one replaces. Only on a terminal. */
   progress(line: string): void {
     if (this.isJson || this.#environment.stderr.isTTY !== true) return;
-    this.#environment.stderr.write(`\r\u001b[2K${line}`);
+    this.#environment.stderr.write(`\r\u001b[2K${safeLine(line)}`);
     this.#hasProgress = true;
   }
 
@@ -87,7 +127,7 @@ export class Output {
   /** Prints the only JSON document of a command: indented on a terminal, else on one line. */
   document(value: unknown): void {
     const indent = this.#environment.stdout.isTTY === true ? 2 : undefined;
-    this.print(JSON.stringify(value ?? null, undefined, indent));
+    this.printText(JSON.stringify(value ?? null, undefined, indent));
   }
 
   /** Prints one of several JSON values on its own line. */
@@ -127,7 +167,7 @@ export class Output {
 
   heading(text: string): void {
     this.print();
-    this.print(this.paint("bold", shownLine(text)));
+    this.print(this.paint("bold", text));
   }
 
   /** Asks for a confirmation. Throws a usage error if the user cannot answer: then the command line needs --yes. */
@@ -139,7 +179,7 @@ export class Output {
     }
     const { stdin, stderr } = this.#environment;
     const asked = createInterface({ input: stdin, terminal: false });
-    stderr.write(`${question} ${this.paintNote("dim", "[y/N]")} `);
+    stderr.write(safeLine(`${question} ${this.paintNote("dim", "[y/N]")} `));
     const answer = await new Promise<string>((resolve) => {
       // The end of the input counts as "no".
       asked.once("close", () => resolve(""));

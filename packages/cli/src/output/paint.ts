@@ -16,8 +16,9 @@ export type Paint = (style: Style, text: string) => string;
 
 export const plain: Paint = (_style, text) => text;
 
-export const coloured: Paint = (style, text) =>
-  text === "" ? "" : `\u001b[${CODES[style]}m${text}\u001b[0m`;
+export function coloured(style: Style, text: string, escape = "\u001b"): string {
+  return text === "" ? "" : `${escape}[${CODES[style]}m${text}${escape}[0m`;
+}
 
 /** True for a terminal, unless colours are turned off (https://no-color.org). */
 export function wantsColour(

@@ -1,5 +1,5 @@
 /** Prints results of handlers, in their stored form, which is JSON. */
-import { encodeValue, shownLine, shownLines, type ValuePreview } from "@holdfast/protocol";
+import { encodeValue, shownLine, type ValuePreview } from "@holdfast/protocol";
 
 import type { Output } from "./output.ts";
 
@@ -11,7 +11,7 @@ export function printValue(out: Output, value: unknown): void {
     return;
   }
   if (out.isJson) out.print(text);
-  else out.print(shownLines(JSON.stringify(JSON.parse(text), undefined, 2)));
+  else out.printText(JSON.stringify(JSON.parse(text), undefined, 2));
 }
 
 /** A value on one line. */

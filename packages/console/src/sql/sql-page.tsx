@@ -1,6 +1,6 @@
 /** One SELECT over everything that the engine knows: a field, what can be asked for, and the answer as a table. */
 import type { AdminClient, QueryResponse } from "@holdfast/client";
-import { counted, csvOf, QUERY_EXAMPLES, rowsAsObjects } from "@holdfast/protocol";
+import { counted, csvOf, QUERY_EXAMPLES, rowsAsObjects, shownLines } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 
@@ -106,7 +106,7 @@ function Found({ response }: { readonly response: QueryResponse }): JSX.Element 
           name="result.json"
           type="application/json"
           of={response}
-          make={(all) => JSON.stringify([...rowsAsObjects(all)], null, 2)}
+          make={(all) => shownLines(JSON.stringify([...rowsAsObjects(all)], null, 2))}
         />
       </p>
     </>

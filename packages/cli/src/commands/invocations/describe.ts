@@ -6,7 +6,6 @@ import {
   formatDuration,
   shownLine,
   tagTexts,
-  shownLines,
   TIME_WORDS,
   TIMED_ENTRIES_MAX,
   timeSpent,
@@ -118,7 +117,7 @@ function printPayload(bytes: Uint8Array, out: Output): void {
   const isText = isUtf8(bytes);
   const text = Buffer.from(bytes).toString(isText ? "utf8" : "base64");
   if (!isText) out.note("It is no text, and is printed in base64.");
-  out.print(shownLines(text));
+  out.printText(text);
 }
 
 function auditText({ action, detail, name, from, at, reason }: AuditEntry, now: number): string {
