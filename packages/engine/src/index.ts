@@ -59,10 +59,13 @@ export type {
   LogRecord,
   RecordBody,
   MoveRecord,
+  ReleaseRequest,
   RestartRecord,
   SessionMessage,
 } from "./record.ts";
 export { deploymentAt, refuseDeployment } from "./rules/deployments.ts";
+export { hasSameServices, releaseHistory, releaseOn, reportsOtherRelease } from "./rules/releases.ts";
+export type { HandlerOutcomes, OutcomeCounts, ReleaseHistoryRow, StoredRelease } from "./release-rows.ts";
 export { previewRecord } from "./records/actions.ts";
 export { ACTION_KINDS, ACTION_RECORDS, actionFieldsOf, actionRecord, isActionRecord } from "./record.ts";
 export { canWaitAgain } from "./records/restart-waits.ts";

@@ -82,6 +82,9 @@ const FIFTH_EDITION = 5;
  * - a backfill does not displace regular occurrences, and an outage does not make occurrences overlap;
  * - an occurrence that was due during a pause is skipped even if the schedule is resumed before it fires;
  * - `create` with `paused` pauses an existing schedule; a schedule that returns from `every` to `cron` gets its zone back.
+ *
+ * Releases:
+ * - each service has a release history, with the outcomes of invocations on each release.
  */
 const SIXTH_EDITION = 6;
 
@@ -151,6 +154,13 @@ export const LIMIT_RULES_MAX = 10_000;
 export const DEADLOCK_SEARCH_MAX = 10_000;
 /** Most invocations that the message of a deadlock names. */
 export const DEADLOCK_NAMES_MAX = 8;
+
+/** Most releases and most changes in the history of a service, and most handlers whose outcomes a release counts. */
+export const RELEASES_MAX = 50;
+export const RELEASE_CHANGES_MAX = 100;
+export const RELEASE_HANDLERS_MAX = 100;
+/** Successes of a handler after which its opening counts on a release are final. */
+export const OPENING_SUCCESSES = 100;
 
 /** Entries in the history of a schedule. The keys of their rows depend on it. */
 export const SCHEDULE_ENTRIES_MAX = 100;

@@ -220,6 +220,15 @@ export type RegisterDeploymentRecord = {
   /** Allow handlers to disappear and a service to change its kind. */
   readonly breaking: boolean;
   readonly dryRun: boolean;
+  readonly release?: ReleaseRequest;
+};
+/** What a registration says about its release. Stored as one JSON object. */
+export type ReleaseRequest = {
+  readonly label?: string;
+  /** The request returns to code that is already registered. Without it, a forced registration is new code. */
+  readonly intent?: "activation" | "rollback";
+  /** Only the new calls of these services go to the deployment. Default: all of its services. */
+  readonly services?: readonly string[];
 };
 /** Changes the address or the headers of a deployment, and optionally its manifest. */
 export type UpdateDeploymentRecord = {

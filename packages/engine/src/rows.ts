@@ -143,6 +143,8 @@ export type InvocationExtras = CallExtras & {
   /** Key of the bucket of its handler, while it has a slot there or waits for one. */
   readonly handlerBucket?: string;
   readonly claim?: Claim;
+  /** Number of the release that counts it as stalled: see `rules/release-outcomes.ts`. */
+  readonly stalledOn?: number;
 };
 
 /** The second place of an invocation that waits for its handler and its scope: see `rules/limit-queues.ts`. */

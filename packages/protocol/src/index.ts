@@ -1,6 +1,6 @@
 /** What separately deployed programs must agree on. */
 
-export { counted } from "./counted.ts";
+export { counted, numberText } from "./counted.ts";
 export { executedTimes } from "./execution-words.ts";
 export { ALL_STEPS, stepKey, StepKeys, type KeptKeys } from "./step-keys.ts";
 export {
@@ -428,6 +428,8 @@ export {
   type JournalLine,
   TagTally,
 } from "./admin/check.ts";
+export type { ReleaseCause, ReleaseHealth, ReleaseHistory, ReleaseInfo } from "./admin/releases.ts";
+export { ACCEPTS_RELEASE_HEADER, isReleaseName, RELEASE_NAME_RULE, releaseId } from "./release-name.ts";
 export {
   rollBackCautions,
   rollBackFailures,

@@ -126,6 +126,8 @@ export type EndpointManifest = {
   readonly sdk: string;
   /** E.g. "node/24.21.0". */
   readonly runtime: string;
+  /** Name of the release, such as a Git commit. Sent only in response to `ACCEPTS_RELEASE_HEADER`. */
+  readonly release?: string;
   /** Its SDK can deliver a named signal to the newest wait for its name. The engine asks for this with each signal. */
   readonly signalsToNewest?: true;
   /** Its SDK can tell what a handler waits for. */

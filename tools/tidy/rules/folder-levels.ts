@@ -59,6 +59,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["record.ts", "the fold's input"],
     ["rows.ts", "the stored rows"],
     ["schedule-rows.ts", "those of schedules, and what their records carry"],
+    ["release-rows.ts", "the release history of a service"],
     ["limits.ts", "settings and limits of the fold"],
     ["json-hash.ts", "the hash by which an idempotency key recognizes its input"],
     ["hash.ts", "hashes that are the same on every machine"],

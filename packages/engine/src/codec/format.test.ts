@@ -487,6 +487,16 @@ const SAMPLES: readonly Sample[] = [
   ),
   ...OF_SCHEDULES.map((body) => recordSample(body, 0)),
   { name: "timer of a schedule", bytes: encodeTimer(ofSchedule), value: ofSchedule, decode: decodeTimer },
+  {
+    ...recordSample(
+      {
+        ...BODIES.find(({ kind }) => kind === "register-deployment"),
+        release: { label: "v1", intent: "rollback", services: ["cart"] },
+      } as RecordBody,
+      0,
+    ),
+    name: "registration with a release",
+  },
 ];
 
 test("there is a sample of every kind of record", () => {

@@ -3,7 +3,8 @@
  *
  * Formats: 1 the first; 2 for records with a scope, which follows the other fields; 3 for a restart with a result, which follows
  * them too; 4 for documents, which a record of another format follows; 5 for a restart with what it carries over, and
- * then its result if it has one; 6 for a call with extras, which follow its scope as one JSON object, and for a restart
+ * then its result if it has one; 6 for a registration with a release,
+ * for a call with extras, which follow its scope as one JSON object, and for a restart
  * with an input, which a byte with the format of its rest follows. An unknown format or kind stops the recovery: a newer
  * program wrote it, and skipping a record would change the history.
  */
@@ -23,6 +24,7 @@ import {
   type LogRecord,
   type PatchStateRecord,
   type RecordBody,
+  type ReleaseRequest,
   type RestartRecord,
   type SessionMessage,
 } from "../record.ts";
@@ -100,7 +102,8 @@ export function encodeRecord(writer: BinaryWriter, record: LogRecord): void {
     }
     const flow = flowOf(body);
     const extras = body.kind === "invoke" ? body.extras : undefined;
-    if (extras !== undefined) writer.byte(WITH_EXTRAS);
+    const release = body.kind === "register-deployment" ? body.release : undefined;
+    if (extras !== undefined || release !== undefined) writer.byte(WITH_EXTRAS);
     else
       writer.byte(flow !== undefined ? WITH_SCOPE : body.kind === "restart" ? formatOf(body) : FIRST_FORMAT);
     writer.byte(KIND_CODES[body.kind]);
@@ -108,6 +111,7 @@ export function encodeRecord(writer: BinaryWriter, record: LogRecord): void {
     encodeBody(writer, body);
     if (flow !== undefined || extras !== undefined) writeFlow(writer, flow ?? {});
     if (extras !== undefined) writer.string(JSON.stringify(extras));
+    if (release !== undefined) writer.string(JSON.stringify(release));
     if (body.kind === "restart") writeRestartRest(writer, body);
   } catch (error) {
     writer.truncate(start);
@@ -398,6 +402,8 @@ function decodePlain(reader: BinaryReader, version: number): LogRecord {
     const target = { ...body.target, ...readFlow(reader) };
     return { at, body: { ...body, target, extras: reader.json() as CallExtras } };
   }
+  if (version === WITH_EXTRAS && body.kind === "register-deployment")
+    return { at, body: { ...body, release: reader.json() as ReleaseRequest } };
   if (version === WITH_SCOPE) return { at, body: withFlow(body, readFlow(reader)) };
   return { at, body: body.kind === "restart" ? withRestartRest(reader, body, version) : body };
 }

@@ -2,6 +2,7 @@
  * with more than a concurrency, which follows as JSON. */
 import type { EndpointManifest } from "@holdfast/protocol";
 
+import type { ReleaseHistoryRow } from "../release-rows.ts";
 import type {
   DeploymentRow,
   DocumentRow,
@@ -314,7 +315,7 @@ export function decodeTagPaths(value: Uint8Array): TagPathsRow {
   return { paths: open(value, "The paths of tags").json() as TagPathsRow["paths"] };
 }
 
-/** For the rows of schedules. */
+/** For the rows of schedules and of release histories. */
 export function encodeJsonRow(row: object): Uint8Array {
   begin();
   writer.string(JSON.stringify(row));
@@ -323,6 +324,10 @@ export function encodeJsonRow(row: object): Uint8Array {
 
 export function decodeJsonRow(value: Uint8Array): unknown {
   return open(value, "A schedule").json();
+}
+
+export function decodeReleaseHistory(value: Uint8Array): ReleaseHistoryRow {
+  return open(value, "A release history").json() as ReleaseHistoryRow;
 }
 
 export function encodeMeta(row: MetaRow): Uint8Array {

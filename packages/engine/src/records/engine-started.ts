@@ -3,6 +3,7 @@ import { isFifthEdition, isThirdEdition } from "../limits.ts";
 import type { EngineStartedRecord } from "../record.ts";
 import { followDeclaredSchedules } from "../rules/declared-schedules.ts";
 import type { Fold } from "../rules/fold.ts";
+import { reconstructReleases } from "../rules/releases.ts";
 import { limitAllUnclaimed } from "../rules/unclaimed-promises.ts";
 
 export function startEngine(fold: Fold, { epoch, settings }: EngineStartedRecord): void {
@@ -12,4 +13,5 @@ export function startEngine(fold: Fold, { epoch, settings }: EngineStartedRecord
   tables.setSettings(settings);
   if (!isThirdEdition(before) && isThirdEdition(settings)) limitAllUnclaimed(fold);
   if (!isFifthEdition(before)) followDeclaredSchedules(fold);
+  reconstructReleases(fold);
 }

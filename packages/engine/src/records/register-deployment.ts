@@ -7,6 +7,7 @@ import type { RegisterDeploymentRecord } from "../record.ts";
 import { IN_PROCESS_SCHEME, type DeploymentRow } from "../rows.ts";
 import { asStored, deploymentAt, nextRevisions } from "../rules/deployments.ts";
 import type { Fold } from "../rules/fold.ts";
+import { recordReleases } from "../rules/releases.ts";
 import type { Tables } from "../tables/tables.ts";
 
 export function registerDeployment(fold: Fold, record: RegisterDeploymentRecord): Outcome {
@@ -23,6 +24,7 @@ export function registerDeployment(fold: Fold, record: RegisterDeploymentRecord)
         tables.deployments.insert(known.id, { ...known, manifest });
         tables.refreshServices();
       }
+      if (!record.dryRun) recordRegistration(fold, record, known);
       return { ok: true, detail: { id: known.id, existed: true, unchanged: true } };
     }
   }
@@ -33,8 +35,10 @@ export function registerDeployment(fold: Fold, record: RegisterDeploymentRecord)
       message: `${record.url} is registered as ${known.id} and its services or headers have changed`,
     };
   }
+  const only = record.release?.services;
+  const taken = manifest.services.filter(({ name }) => only?.includes(name) ?? true);
   const breaks = [
-    ...manifest.services.flatMap((service) => breakingChanges(tables, service)),
+    ...taken.flatMap((service) => breakingChanges(tables, service)),
     ...(known === undefined ? [] : lostServices(tables, known.id, manifest)),
   ];
   if (breaks.length > 0 && !record.breaking)
@@ -49,7 +53,10 @@ export function registerDeployment(fold: Fold, record: RegisterDeploymentRecord)
     createdAt: known?.createdAt ?? fold.at,
     metadata: record.metadata,
     headers: record.headers,
-    revisions: nextRevisions(tables, manifest),
+    revisions: {
+      ...(only === undefined ? {} : known?.revisions),
+      ...nextRevisions(tables, { ...manifest, services: taken }),
+    },
     // Overrides of the previous manifest do not apply to the new one.
     overrides: {},
     live: known?.live ?? 0,
@@ -57,8 +64,24 @@ export function registerDeployment(fold: Fold, record: RegisterDeploymentRecord)
   if (known !== undefined) tables.deployments.delete(id);
   tables.deployments.insert(id, row);
   tables.refreshServices();
+  recordRegistration(fold, record, known);
   fold.effects.push({ kind: "deployments-changed" });
   return { ok: true, detail };
+}
+
+function recordRegistration(
+  fold: Fold,
+  { url, force, release: { label, intent } = {} }: RegisterDeploymentRecord,
+  before: Readonly<DeploymentRow> | undefined,
+): void {
+  recordReleases(fold, {
+    before,
+    after: deploymentAt(fold.tables, url),
+    cause: intent ?? "registration",
+    label,
+    // An embedded engine forces a registration at every start, whether or not its code has changed.
+    isReplaced: force && intent === undefined && !url.startsWith(IN_PROCESS_SCHEME),
+  });
 }
 
 /** True if manifest, headers and metadata are unchanged. */
@@ -81,10 +104,11 @@ function withoutSdk(manifest: EndpointManifest): object {
   return { ...manifest, sdk: undefined, runtime: undefined, services };
 }
 
-/** Also without what the SDK says that it can do. */
+/** Also without what the SDK says that it can do, and without the release name, which only the release history compares. */
 function withoutAbilities(manifest: EndpointManifest): object {
   return {
     ...withoutSdk(manifest),
+    release: undefined,
     signalsToNewest: undefined,
     tellsAwaited: undefined,
     keepsKeys: undefined,

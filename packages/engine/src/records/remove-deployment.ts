@@ -4,6 +4,7 @@ import { isThirdEdition } from "../limits.ts";
 import type { RemoveDeploymentRecord } from "../record.ts";
 import type { DeploymentRow } from "../rows.ts";
 import type { Fold } from "../rules/fold.ts";
+import { recordReleases } from "../rules/releases.ts";
 import type { Tables } from "../tables/tables.ts";
 
 export function removeDeployment(fold: Fold, record: RemoveDeploymentRecord): Outcome {
@@ -15,6 +16,7 @@ export function removeDeployment(fold: Fold, record: RemoveDeploymentRecord): Ou
   if (message !== undefined) return { ok: false, code: "deployment-in-use", message };
   tables.deployments.delete(record.id);
   tables.refreshServices();
+  recordReleases(fold, { before: row, after: undefined, cause: "removal" });
   fold.effects.push({ kind: "deployments-changed" });
   return { ok: true };
 }

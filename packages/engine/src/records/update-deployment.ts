@@ -3,6 +3,7 @@ import type { Outcome } from "../effect.ts";
 import type { UpdateDeploymentRecord } from "../record.ts";
 import { asStored, deploymentAt, nextRevisions } from "../rules/deployments.ts";
 import type { Fold } from "../rules/fold.ts";
+import { recordReleases } from "../rules/releases.ts";
 
 /**
  * Services keep their revisions, so newer deployments stay the newest. A service that the deployment did not serve before gets a
@@ -39,6 +40,7 @@ export function updateDeployment(fold: Fold, record: UpdateDeploymentRecord): Ou
     overrides: servesTheSame ? row.overrides : {},
   });
   tables.refreshServices();
+  recordReleases(fold, { before: row, after: tables.deployments.get(id), cause: "replacement" });
   fold.effects.push({ kind: "deployments-changed" });
   return { ok: true, detail: { id } };
 }

@@ -12,6 +12,7 @@ import { enterStatus, type Fold } from "./fold.ts";
 import { hasArrived, hasNewEntries } from "./journal.ts";
 import { releaseSlot } from "./limit-turns.ts";
 import { startAttempt } from "./next-attempt.ts";
+import { countRecovery, countStall, countSuspension } from "./release-outcomes.ts";
 import { clearTimer, setTimer, timeAfter } from "./timers.ts";
 
 /** Error codes of attempts that ended with the engine: by a crash, or by an intended restart. */
@@ -63,6 +64,7 @@ export function failAttempt(fold: Fold, row: Invocation, failure: AttemptFailure
     row.lastFailure = { ...event, count: repeats(row.lastFailure, event) + 1 };
   row.modifiedAt = fold.at;
   addEvent(row, event);
+  if (failure.counted) countStall(fold, row);
   if (failure.behavior === ErrorBehavior.Fail) {
     completeInvocation(fold, row, {
       kind: "failure",
@@ -219,10 +221,12 @@ export function noteProgress(row: Invocation): void {
 export function suspend(fold: Fold, row: Invocation, awaiting: AwaitingSet): void {
   noteProgress(row);
   row.failuresSinceCommand = 0;
+  countRecovery(fold, row);
   if (hasArrived(row, awaiting)) {
     startAttempt(fold, row);
     return;
   }
+  countSuspension(fold, row);
   releaseSlot(fold, row);
   row.awaiting = awaiting;
   enterStatus(fold, row, "suspended");

@@ -11,6 +11,7 @@ import { completeOperation } from "./journal.ts";
 import { releaseSlot } from "./limit-turns.ts";
 import { dropEmptyObject, leaveInbox, releaseLock } from "./locks.ts";
 import { closePromises } from "./promises.ts";
+import { countCompletion } from "./release-outcomes.ts";
 import { endScheduledRun } from "./schedules.ts";
 import { clearExpiry, clearTimer, timeAfter } from "./timers.ts";
 import { forgetWorkflow } from "./unclaimed-promises.ts";
@@ -30,6 +31,7 @@ export function completeInvocation(fold: Fold, row: Invocation, outcome: Result)
   row.result = result;
   row.completedAt = fold.at;
   enterStatus(fold, row, "completed");
+  countCompletion(fold, row);
   row.modifiedAt = fold.at;
   if (row.deployment !== undefined && fold.tables.deployments.get(row.deployment) !== undefined) {
     fold.tables.deployments.edit(row.deployment).live -= 1;

@@ -22,6 +22,7 @@ import {
   decodeLimitRules,
   decodeMeta,
   decodeObject,
+  decodeReleaseHistory,
   decodeTagPaths,
   decodeTimer,
   encodeDeployment,
@@ -29,6 +30,7 @@ import {
   encodeGroup,
   encodeInbox,
   encodeBucket,
+  encodeJsonRow,
   encodeLimitRules,
   encodeMeta,
   encodeObject,
@@ -36,6 +38,7 @@ import {
   encodeTimer,
 } from "../codec/row-codec.ts";
 import { defaultFoldSettings, type FoldSettings } from "../limits.ts";
+import type { ReleaseHistoryRow } from "../release-rows.ts";
 import type {
   DeploymentRow,
   DocumentRow,
@@ -99,6 +102,10 @@ export function documentKey(name: string): string {
   return DOCUMENTS + name;
 }
 
+export function releaseHistoryKey(service: string): string {
+  return `releases/${service}`;
+}
+
 /** Identifies an object or workflow. The same key in another scope is another object. */
 export type ObjectName = Pick<Target, "service" | "key" | "scope">;
 
@@ -150,6 +157,8 @@ export class Tables {
   readonly groups: Table<GroupRow>;
   /** By `documentKey`. */
   readonly documents: Table<DocumentRow>;
+  /** By `releaseHistoryKey`. */
+  readonly releases: Table<ReleaseHistoryRow>;
   readonly schedules: ScheduleTables;
   readonly #limitRules: Table<LimitRulesRow>;
   readonly #tagPaths: Table<TagPathsRow>;
@@ -177,6 +186,13 @@ export class Tables {
     this.buckets = simpleTable(source, "meta", encodeBucket, decodeBucket);
     this.groups = simpleTable(source, "meta", encodeGroup, decodeGroup);
     this.documents = simpleTable(source, "meta", encodeDocument, decodeDocument);
+    this.releases = simpleTable<ReleaseHistoryRow>(
+      source,
+      "meta",
+      encodeJsonRow,
+      decodeReleaseHistory,
+      () => true,
+    );
     this.schedules = new ScheduleTables(source);
     this.#limitRules = simpleTable(source, "meta", encodeLimitRules, decodeLimitRules, () => true);
     this.#tagPaths = simpleTable(source, "meta", encodeTagPaths, decodeTagPaths, () => true);
@@ -400,6 +416,7 @@ export class Tables {
       this.buckets,
       this.groups,
       this.documents,
+      this.releases,
       ...this.schedules.tables,
       this.#limitRules,
       this.#tagPaths,

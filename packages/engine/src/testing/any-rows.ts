@@ -225,6 +225,17 @@ const invoke = {
   source,
 };
 
+const registration = {
+  id: anyText,
+  url: anyText,
+  manifest,
+  metadata: strings,
+  headers: strings,
+  force: fc.boolean(),
+  breaking: fc.boolean(),
+  dryRun: fc.boolean(),
+};
+
 export const anyBody: fc.Arbitrary<RecordBody> = fc.oneof(
   body("engine-started", { epoch: number, settings }),
   body("invoke", invoke),
@@ -258,16 +269,8 @@ export const anyBody: fc.Arbitrary<RecordBody> = fc.oneof(
   body("restart", { ...restart, carryOver }),
   body("restart", { ...restart, carryOver, result }),
   body("expire", { ids: texts, budget: fc.boolean() }),
-  body("register-deployment", {
-    id: anyText,
-    url: anyText,
-    manifest,
-    metadata: strings,
-    headers: strings,
-    force: fc.boolean(),
-    breaking: fc.boolean(),
-    dryRun: fc.boolean(),
-  }),
+  body("register-deployment", registration),
+  body("register-deployment", { ...registration, release: fc.record({ label: anyText }, PLAIN) }),
   body("remove-deployment", { id: anyText, force: fc.boolean() }),
   inAnyScope(
     body("patch-state", {

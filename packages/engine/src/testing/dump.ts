@@ -3,7 +3,14 @@
  * a journal's entries are in memory or in the store.
  */
 import type { BucketRow, DeploymentRow, Invocation, JournalEntry } from "../rows.ts";
-import { GROUPS, HANDLERS_BUCKET, ROOT_BUCKET, documentKey, type Tables } from "../tables/tables.ts";
+import {
+  GROUPS,
+  HANDLERS_BUCKET,
+  ROOT_BUCKET,
+  documentKey,
+  releaseHistoryKey,
+  type Tables,
+} from "../tables/tables.ts";
 import { describeEntry, describeValue, shortTimer } from "./describe.ts";
 
 /** Fields of a row by path, e.g. "open.2.kind". */
@@ -39,6 +46,10 @@ export function dumpTables(tables: Tables): Dump {
 /** They share the store's table with other rows, which `all` would read as well. */
 export function documentRows(tables: Tables): ReadonlyArray<readonly [string, { readonly text: string }]> {
   return tables.documents.scan(documentKey(""), documentKey("\uffff"), ROWS_MAX);
+}
+
+export function releaseRows(tables: Tables): ReadonlyArray<readonly [string, object]> {
+  return tables.releases.scan(releaseHistoryKey(""), releaseHistoryKey("\uffff"), ROWS_MAX);
 }
 
 /** Every bucket and every group of calls. The order of turns matters, so turns are a list. */

@@ -2,7 +2,13 @@
 
 import { checkTables, type Tables } from "@holdfast/engine";
 
-import { differences, documentRows, dumpTables, bucketRows } from "../../../engine/src/testing/dump.ts";
+import {
+  differences,
+  documentRows,
+  dumpTables,
+  bucketRows,
+  releaseRows,
+} from "../../../engine/src/testing/dump.ts";
 import type { DurableFold } from "./durable-fold.ts";
 import type { Judge, Monitor, RestFacts } from "./monitor.ts";
 import { isSameValue } from "./same-value.ts";
@@ -66,6 +72,7 @@ function isSame(a: Tables, b: Tables): boolean {
   if (!isSameValue(a.meta, b.meta) || !isSameRows(a.deployments, b.deployments)) return false;
   if (!isSameValue(a.limitRules, b.limitRules) || !isSameRows(bucketsOf(a), bucketsOf(b))) return false;
   if (!isSameValue(documentRows(a), documentRows(b))) return false;
+  if (!isSameValue(releaseRows(a), releaseRows(b))) return false;
   if (!isSameRows(a.objects, b.objects) || !isSameRows(a.inbox, b.inbox)) return false;
   return isSameRows(a.timers, b.timers) && isSameRows(invocationsOf(a), invocationsOf(b));
 }

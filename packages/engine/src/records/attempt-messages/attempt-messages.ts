@@ -34,6 +34,7 @@ import {
 } from "../../rules/journal-limits.ts";
 import { appendEntry, hasArrived, hasNewEntries, recordRunResult } from "../../rules/journal.ts";
 import { attemptIsOver } from "../../rules/refusals.ts";
+import { countRecovery, countStall } from "../../rules/release-outcomes.ts";
 import { recordSchemaNote } from "../../rules/schemas.ts";
 import { isBadKey } from "../../rules/submit.ts";
 import { takeTags } from "../../rules/tags.ts";
@@ -87,6 +88,7 @@ function applyMessage(context: RecordContext, sent: SessionMessage): Refusal | u
       const operation = row.open.get(message.completionId);
       if (operation === undefined) return undefined;
       if (operation.kind !== "run") return refuseUnknownStep(message.completionId, operation.kind);
+      countStall(fold, row);
       operation.failures = message.failures;
       operation.lastFailure = message.failure.message;
       operation.nextTryAt = timeAfter(fold, message.nextDelayMs);
@@ -185,6 +187,7 @@ function recordCommand(context: RecordContext, sent: SessionMessage, message: Me
     row.commandCount += 1;
     noteProgress(row);
     row.failuresSinceCommand = 0;
+    countRecovery(fold, row);
     // Empty if no deployment serves the handler any more.
     if (entry.deployment !== "") row.recordedOn = entry.deployment;
   });
@@ -207,6 +210,7 @@ function proposeRunResult(context: RecordContext, completionId: number, result: 
   context.hasOverfilled ||= isOverfull(fold.tables.settings, row);
   recordRunResult(fold, row, completionId, result, context.hasOverfilled);
   noteProgress(row);
+  countRecovery(fold, row);
   return undefined;
 }
 

@@ -1,0 +1,82 @@
+/**
+ * Counts the outcomes of invocations for the release that runs them. The counts are part of the state machine, so they are exact after
+ * a crash or failover, and they outlive the invocations' retention. The server derives a release's health from them.
+ */
+import { isSixthEdition, OPENING_SUCCESSES, RELEASE_HANDLERS_MAX } from "../limits.ts";
+import type { HandlerOutcomes } from "../release-rows.ts";
+import type { Invocation } from "../rows.ts";
+import { releaseHistoryKey } from "../tables/tables.ts";
+import { endedByRequest } from "./ended-by-request.ts";
+import { setExtras, type Fold } from "./fold.ts";
+import { releaseHistory, releaseOn } from "./releases.ts";
+
+/** Call when the handler or one of its steps has had a retryable error. An invocation counts once per release until it recovers. */
+export function countStall(fold: Fold, row: Invocation): void {
+  const found = outcomesOf(fold, row);
+  if (found === undefined || row.extras?.stalledOn === found.release || row.cancelledInAttempt > 0) return;
+  setExtras(row, { stalledOn: found.release });
+  found.outcomes.stalled += 1;
+  extendStreak(fold, found.outcomes);
+}
+
+/** Call when the invocation has made progress. Progress on another release, or after a cancellation, does not clear this release. */
+export function countRecovery(fold: Fold, row: Invocation): void {
+  const stalledOn = row.extras?.stalledOn;
+  if (stalledOn === undefined) return;
+  setExtras(row, { stalledOn: undefined });
+  const found = outcomesOf(fold, row);
+  if (found?.release === stalledOn && row.cancelledInAttempt === 0) found.outcomes.stalled -= 1;
+}
+
+/** Call before the invocation enters the status "suspended". */
+export function countSuspension(fold: Fold, row: Invocation): void {
+  if (row.breaks.some(({ why }) => why === "suspended")) return;
+  const found = outcomesOf(fold, row);
+  if (found !== undefined) found.outcomes.suspended += 1;
+}
+
+/** Call when the invocation has its result. */
+export function countCompletion(fold: Fold, row: Invocation): void {
+  const isFailure = row.result?.kind === "failure";
+  if (!isFailure) countRecovery(fold, row);
+  if (row.extras?.stalledOn !== undefined) {
+    // It was killed or ran out of attempts, and stays counted as stalled.
+    setExtras(row, { stalledOn: undefined });
+    return;
+  }
+  const outcomes = endedByRequest(row) ? undefined : outcomesOf(fold, row)?.outcomes;
+  if (outcomes === undefined) return;
+  if (isFailure) {
+    outcomes.failed += 1;
+    extendStreak(fold, outcomes);
+    return;
+  }
+  outcomes.succeeded += 1;
+  outcomes.streak = 0;
+  const { succeeded, failed, stalled } = outcomes;
+  if (succeeded <= OPENING_SUCCESSES) outcomes.opening = { succeeded, failed, stalled };
+}
+
+function extendStreak({ at }: Fold, outcomes: HandlerOutcomes): void {
+  if (outcomes.streak === 0) outcomes.streakSince = at;
+  outcomes.streak += 1;
+  outcomes.lastFailureAt = at;
+}
+
+/** The counts of the invocation's handler, for editing. Undefined if the invocation has no deployment, or its release is not in the history. */
+function outcomesOf(
+  { tables }: Fold,
+  { deployment, target: { service, handler } }: Readonly<Invocation>,
+): { readonly release: number; readonly outcomes: HandlerOutcomes } | undefined {
+  if (!isSixthEdition(tables.settings) || releaseHistory(tables, service) === undefined) return undefined;
+  const release = releaseOn(tables.releases.edit(releaseHistoryKey(service)), deployment);
+  if (release === undefined) return undefined;
+  let outcomes = release.handlers.find((each) => each.handler === handler);
+  if (outcomes === undefined) {
+    if (release.handlers.length >= RELEASE_HANDLERS_MAX) return undefined;
+    const none = { succeeded: 0, failed: 0, stalled: 0 };
+    outcomes = { handler, ...none, suspended: 0, opening: none, streak: 0, streakSince: 0, lastFailureAt: 0 };
+    release.handlers.push(outcomes);
+  }
+  return { release: release.number, outcomes };
+}

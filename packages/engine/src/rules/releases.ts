@@ -1,0 +1,151 @@
+/**
+ * Keeps the release history of each service. An entry is written by the record that changes the deployments, so the history and the
+ * routing of calls agree after any crash.
+ */
+import type { EndpointManifest, ReleaseCause } from "@holdfast/protocol";
+
+import { isSixthEdition, RELEASE_CHANGES_MAX, RELEASES_MAX } from "../limits.ts";
+import type { ReleaseHistoryRow, StoredRelease } from "../release-rows.ts";
+import type { DeploymentRow } from "../rows.ts";
+import { releaseHistoryKey, type Tables } from "../tables/tables.ts";
+import type { Fold } from "./fold.ts";
+
+type Deployment = Readonly<DeploymentRow>;
+
+export type DeploymentChange = {
+  readonly before: Deployment | undefined;
+  readonly after: Deployment | undefined;
+  readonly cause: ReleaseCause;
+  readonly label?: string | undefined;
+  /** The request says that the code was replaced, even if its manifest and name are the same. */
+  readonly isReplaced?: boolean;
+};
+
+export function releaseHistory(tables: Tables, service: string): Readonly<ReleaseHistoryRow> | undefined {
+  return tables.releases.get(releaseHistoryKey(service));
+}
+
+/** The release that the deployment serves now, or served when it was removed. */
+export function releaseOn(
+  history: Readonly<ReleaseHistoryRow> | undefined,
+  deployment: string | undefined,
+): StoredRelease | undefined {
+  return history?.releases.findLast((release) => release.deployment === deployment);
+}
+
+/** Compares what the handlers declare. `certain` is left out, because a newer runtime may describe the same schema in more detail. */
+export function hasSameServices(a: EndpointManifest, b: EndpointManifest): boolean {
+  const text = ({ services }: EndpointManifest): string =>
+    JSON.stringify(
+      services.map((service) => ({
+        ...service,
+        handlers: service.handlers.map((handler) => ({ ...handler, certain: undefined })),
+      })),
+    );
+  return text(a) === text(b);
+}
+
+/** True if an endpoint that reports this name cannot be serving the release. A missing name proves nothing. */
+export function reportsOtherRelease(
+  release: StoredRelease,
+  registered: EndpointManifest,
+  reported: string | undefined,
+): boolean {
+  if (reported === undefined) return false;
+  // The server that first registered a reconstructed release did not ask for its name. A later registration may have.
+  if (release.reconstructed === true) return reported !== (registered.release ?? reported);
+  return reported !== release.reported && reported !== release.label;
+}
+
+/** Call after `tables.refreshServices()`. */
+export function recordReleases(fold: Fold, change: DeploymentChange): void {
+  const { tables } = fold;
+  if (!isSixthEdition(tables.settings)) return;
+  const { before, after, label, isReplaced = false } = change;
+  const isOtherCode =
+    isReplaced ||
+    before === undefined ||
+    (after !== undefined && !hasSameServices(before.manifest, after.manifest));
+  const served = new Set(after?.manifest.services.map(({ name }) => name));
+  for (const service of new Set([...served, ...(before?.manifest.services.map(({ name }) => name) ?? [])])) {
+    const current = tables.service(service)?.deployment;
+    if (current === undefined) {
+      if (releaseHistory(tables, service) !== undefined) tables.releases.delete(releaseHistoryKey(service));
+      continue;
+    }
+    const history = editHistory(tables, service);
+    let cause = served.has(service) ? change.cause : "removal";
+    if (after !== undefined && served.has(service)) {
+      const known = releaseOn(history, after.id);
+      const reported = after.manifest.release;
+      const isRenamed =
+        known !== undefined &&
+        (reportsOtherRelease(known, (before ?? after).manifest, reported) ||
+          (label !== undefined && label !== (known.label ?? known.reported)));
+      if (isOtherCode || isRenamed) {
+        const names = { ...(label !== undefined && { label }), ...(reported !== undefined && { reported }) };
+        addRelease(history, { deployment: after.id, registeredAt: fold.at, ...names });
+        cause = before === undefined ? "registration" : "replacement";
+      }
+    }
+    // A deployment can outlive its entry in the bounded history.
+    const { number } =
+      releaseOn(history, current) ??
+      addRelease(history, { deployment: current, registeredAt: fold.at, reconstructed: true });
+    if (history.changes.at(-1)?.release !== number)
+      history.changes.push({ at: fold.at, release: number, cause });
+    trim(history);
+  }
+}
+
+/**
+ * Gives each service without a history one release for each deployment that serves it. Revisions give the order in which calls last
+ * went to them. The only known time is that of each deployment's first registration.
+ */
+export function reconstructReleases({ tables }: Fold): void {
+  if (!isSixthEdition(tables.settings)) return;
+  const deployments = [...tables.deployments.loaded()].flatMap(([, row]) => row ?? []);
+  for (const service of tables.services.keys()) {
+    if (releaseHistory(tables, service) !== undefined) continue;
+    const history = editHistory(tables, service);
+    const serving = deployments
+      .filter(({ revisions }) => Object.hasOwn(revisions, service))
+      .toSorted(
+        (a, b) => (a.revisions[service] ?? 0) - (b.revisions[service] ?? 0) || (a.id < b.id ? -1 : 1),
+      );
+    for (const { id, createdAt } of serving.slice(-RELEASES_MAX)) {
+      const { number } = addRelease(history, {
+        deployment: id,
+        registeredAt: createdAt,
+        reconstructed: true,
+      });
+      history.changes.push({ at: createdAt, release: number, cause: "reconstructed" });
+    }
+  }
+}
+
+function editHistory({ releases }: Tables, service: string): ReleaseHistoryRow {
+  const key = releaseHistoryKey(service);
+  if (releases.get(key) === undefined) releases.insert(key, { releases: [], changes: [] });
+  return releases.edit(key);
+}
+
+function addRelease(
+  { releases }: ReleaseHistoryRow,
+  fields: Omit<StoredRelease, "number" | "handlers">,
+): StoredRelease {
+  const release = { number: (releases.at(-1)?.number ?? 0) + 1, ...fields, handlers: [] };
+  releases.push(release);
+  return release;
+}
+
+/** Drops the oldest entries, except the current release. The newest release also stays, so a number is never used twice. */
+function trim(history: ReleaseHistoryRow): void {
+  const current = history.changes.at(-1)?.release;
+  if (history.releases.length > RELEASES_MAX) {
+    const oldest = history.releases.findIndex(({ number }) => number !== current);
+    const [dropped] = history.releases.splice(oldest, 1);
+    history.changes = history.changes.filter(({ release }) => release !== dropped?.number);
+  }
+  if (history.changes.length > RELEASE_CHANGES_MAX) history.changes.shift();
+}

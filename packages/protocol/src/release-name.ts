@@ -1,0 +1,24 @@
+/** Names of releases. */
+
+/**
+ * In a discovery request: the server accepts `release` in the manifest. Servers that predate release names do not send the header, and
+ * would take a new name for a changed deployment.
+ */
+export const ACCEPTS_RELEASE_HEADER = "holdfast-accepts-release";
+
+export const RELEASE_NAME_RULE: string =
+  'a release name has 1 to 100 letters, digits or characters of "._+@/:-", starts with a letter or digit, and does not have the form ' +
+  'of an ID ("release-3", "dp_…")';
+
+const RELEASE_NAME = /^[A-Za-z0-9][\w.+@/:-]{0,99}$/;
+const ID = /^(?:release-\d+$|dp_)/;
+
+/** A valid name needs no quoting in a shell, and cannot be mistaken for the ID of a release or deployment. */
+export function isReleaseName(value: unknown): value is string {
+  return typeof value === "string" && RELEASE_NAME.test(value) && !ID.test(value);
+}
+
+/** Identifies a release within its service. It is also the name of a release that has no other. */
+export function releaseId(number: number): string {
+  return `release-${number}`;
+}
