@@ -7,6 +7,11 @@ import type { SessionOptions, ValuePlace } from "./replay/environment.ts";
 export interface ServeOptions extends SessionOptions {
   /** The definitions to serve: what `service`, `object` and `workflow` returned. */
   readonly services: readonly Servable[];
+  /**
+   * Name of this release, shown in the release history and checked before a rollback. Default: `HOLDFAST_RELEASE`, otherwise the Git
+   * commit in a variable such as `GIT_COMMIT`.
+   */
+  readonly release?: string | undefined;
   /** Port to listen on; 0 takes any free one. Default 9080. */
   readonly port?: number;
   /**

@@ -6,6 +6,7 @@
  * a step's result to be recorded. The response is streamed: what it has is recorded even if its end never arrives.
  */
 import {
+  ACCEPTS_RELEASE_HEADER,
   decodeMessage,
   FRAME_BODY_BYTES_MAX,
   FrameDecoder,
@@ -13,6 +14,7 @@ import {
   MANIFEST_MEDIA_TYPE,
   MessageType,
   ProtocolError,
+  type EndpointManifest,
   type EngineMessage,
   type Servable,
   type StartMessage,
@@ -23,6 +25,7 @@ import { systemEnvironment, type Environment, type SessionOptions } from "../rep
 import { createTurns, systemDefer } from "../replay/turns.ts";
 import { endpointManifest } from "./manifest.ts";
 import { ProgramTable } from "./program-table.ts";
+import { manifestFor, withRelease } from "./release.ts";
 import { isBodyOf, RequestIdentity } from "./request-identity.ts";
 import { respond } from "./response-stream.ts";
 import { untrusted } from "./signature-rules.ts";
@@ -30,6 +33,11 @@ import { untrusted } from "./signature-rules.ts";
 export { FRAMES_MEDIA_TYPE };
 
 export interface FetchHandlerOptions extends SessionOptions {
+  /**
+   * Name of this release, shown in the release history and checked before a rollback. Default: `HOLDFAST_RELEASE`, otherwise the Git
+   * commit in a variable such as `GIT_COMMIT`.
+   */
+  readonly release?: string | undefined;
   /** Path in front of all routes. Default: any path at which the app mounts the handler. */
   readonly basePath?: string;
   /** Largest request body, in bytes: the journal of an invocation and the state of its key. Default 32 MiB. */
@@ -69,7 +77,7 @@ export function fetchHandler(
 class FetchEndpoint {
   readonly #programs: ProgramTable;
   readonly #environment: Environment;
-  readonly #manifest: object;
+  readonly #manifest: EndpointManifest;
   readonly #basePath: string | undefined;
   readonly #bodyBytesMax: number;
   readonly #identity: RequestIdentity | undefined;
@@ -79,7 +87,7 @@ class FetchEndpoint {
     const defined = definitionsIn(definitions);
     this.#programs = new ProgramTable(defined);
     this.#environment = systemEnvironment(options, { acknowledges: false });
-    this.#manifest = endpointManifest(defined, ["request-response"]);
+    this.#manifest = withRelease(endpointManifest(defined, ["request-response"]), options.release);
     this.#basePath = options.basePath;
     this.#bodyBytesMax = options.bodyBytesMax ?? FRAME_BODY_BYTES_MAX;
     const { identityKeys, identityAuthorities } = options;
@@ -109,7 +117,11 @@ class FetchEndpoint {
   async #discover(request: Request): Promise<Response> {
     const verdict = await this.#identity?.verify(request);
     if (verdict?.ok === false) return json(401, untrusted(verdict.reason));
-    return json(200, this.#manifest, MANIFEST_MEDIA_TYPE);
+    return json(
+      200,
+      manifestFor(this.#manifest, request.headers.has(ACCEPTS_RELEASE_HEADER)),
+      MANIFEST_MEDIA_TYPE,
+    );
   }
 
   async #invoke(request: Request): Promise<Response> {

@@ -13,6 +13,7 @@ import { systemEnvironment, type Environment, type SessionOptions } from "../rep
 import { Session } from "../replay/session.ts";
 import { endpointManifest } from "./manifest.ts";
 import { ProgramTable } from "./program-table.ts";
+import { withRelease } from "./release.ts";
 
 /**
  * Makes an endpoint for a server in the same process. `Holdfast.open` does this by itself: call it only to set options, or to
@@ -30,7 +31,7 @@ export function inProcessEndpoint(
   const defined = definitionsIn(definitions);
   const programs = new ProgramTable(defined);
   const environment = systemEnvironment(options, overrides);
-  const manifest: EndpointManifest = endpointManifest(defined, ["in-process"]);
+  const manifest: EndpointManifest = withRelease(endpointManifest(defined, ["in-process"]), undefined);
   return {
     manifest,
     open: (start: StartMessage, engine: EngineEnd): SdkEnd => programs.open(start, engine, environment),

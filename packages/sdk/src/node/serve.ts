@@ -11,6 +11,7 @@ import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
 
 import {
+  ACCEPTS_RELEASE_HEADER,
   CHANNEL_HEADER,
   encodeBase64Url,
   FRAME_BODY_BYTES_MAX,
@@ -30,6 +31,7 @@ import { milliseconds } from "../definition/durations.ts";
 import { endpointManifest } from "../endpoint/manifest.ts";
 import { NativeConnection } from "../endpoint/native-connection.ts";
 import { ProgramTable } from "../endpoint/program-table.ts";
+import { manifestFor, withRelease } from "../endpoint/release.ts";
 import { untrusted } from "../endpoint/signature-rules.ts";
 import type { ServedEndpoint, ServeOptions } from "../node-options.ts";
 import { systemEnvironment } from "../replay/environment.ts";
@@ -90,7 +92,7 @@ class NodeEndpoint implements ServedEndpoint {
     const options = { ...given, basePath: pathFrom(given.basePath) };
     requireCounts(options);
     this.#options = options;
-    this.#manifest = endpointManifest(definitions, ["native"]);
+    this.#manifest = withRelease(endpointManifest(definitions, ["native"]), options.release);
     this.#programs = new ProgramTable(definitions);
     this.#environment = systemEnvironment(options);
     this.#drainMs = milliseconds(options.drainTimeout ?? DRAIN_TIMEOUT, "drainTimeout");
@@ -153,8 +155,9 @@ class NodeEndpoint implements ServedEndpoint {
       });
     } else if (path === "/discover") {
       const verdict = this.#identity?.verify(requestOf(request), signatureOf(request));
+      const manifest = manifestFor(this.#manifest, ACCEPTS_RELEASE_HEADER in request.headers);
       if (verdict?.ok === false) sendJson(response, 401, "application/json", untrusted(verdict.reason));
-      else sendJson(response, 200, MANIFEST_MEDIA_TYPE, this.#manifest);
+      else sendJson(response, 200, MANIFEST_MEDIA_TYPE, manifest);
     } else if (path === "/health") {
       sendJson(response, this.#isClosing ? 503 : 200, "application/json", {
         status: this.#isClosing ? "closing" : "ok",

@@ -8,6 +8,7 @@
  */
 
 import {
+  ACCEPTS_RELEASE_HEADER,
   HoldfastError,
   isRestateEndpoint,
   MANIFEST_MEDIA_TYPE,
@@ -68,7 +69,13 @@ export async function discover(
   const request = (): DiscoveryRequest => ({
     url,
     base,
-    headers: { ...named, ...options.sign?.(), ...CLUSTER_HEADERS, accept: ACCEPT },
+    headers: {
+      ...named,
+      ...options.sign?.(),
+      ...CLUSTER_HEADERS,
+      accept: ACCEPT,
+      [ACCEPTS_RELEASE_HEADER]: "1",
+    },
     addresses,
   });
   const read = (answer: DiscoveryAnswer): EndpointManifest => readAnswer(url, answer, options);

@@ -5,6 +5,8 @@ import {
   FLAG_OPTIONS,
   HANDLER_NAME,
   HoldfastError,
+  isReleaseName,
+  RELEASE_NAME_RULE,
   isReservedName,
   parseJsonPath,
   SERVICE_NAME,
@@ -70,6 +72,8 @@ function manifestProblem(value: unknown): string | undefined {
   for (const field of ["sdk", "runtime"]) {
     if (typeof value[field] !== "string") return `its manifest has no text "${field}"`;
   }
+  if (value["release"] !== undefined && !isReleaseName(value["release"]))
+    return `its manifest has an invalid "release": ${RELEASE_NAME_RULE}`;
   if (!Array.isArray(value["wires"]) || value["wires"].length === 0) return 'its manifest names no "wires"';
   const speaksRestate = isObject(value["restate"]) && value["wires"].includes("restate");
   if (!speaksRestate && !value["wires"].some((wire) => OWN_WIRES.has(wire))) {

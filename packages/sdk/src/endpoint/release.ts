@@ -1,0 +1,60 @@
+/** The release name that an endpoint reports to the server. */
+
+import { isReleaseName, RELEASE_NAME_RULE, type EndpointManifest } from "@holdfast/protocol";
+
+import { UsageError } from "../errors.ts";
+
+/** Variables in which build systems and hosting platforms provide the Git commit, in order of precedence. */
+const COMMIT_VARIABLES = [
+  "GIT_COMMIT",
+  "GIT_SHA",
+  "COMMIT_SHA",
+  "SOURCE_COMMIT",
+  "VERCEL_GIT_COMMIT_SHA",
+  "RENDER_GIT_COMMIT",
+  "RAILWAY_GIT_COMMIT_SHA",
+  "HEROKU_BUILD_COMMIT",
+  "HEROKU_SLUG_COMMIT",
+  "CF_PAGES_COMMIT_SHA",
+  "GITHUB_SHA",
+  "CI_COMMIT_SHA",
+];
+const COMMIT = /^[0-9a-f]{7,64}$/i;
+const COMMIT_LENGTH_SHOWN = 12;
+
+interface RuntimeGlobals {
+  readonly process?: { readonly env?: Readonly<Record<string, string | undefined>> };
+  readonly Deno?: {
+    readonly permissions?: { querySync?(query: { name: "env"; variable: string }): { state: string } };
+  };
+}
+
+/** Adds the option `release`, otherwise `HOLDFAST_RELEASE`, otherwise the Git commit. Throws a UsageError for an invalid name. */
+export function withRelease(
+  manifest: EndpointManifest,
+  option: string | undefined,
+  read: (name: string) => string | undefined = readVariable,
+): EndpointManifest {
+  const given = option || read("HOLDFAST_RELEASE")?.trim();
+  if (given) {
+    if (isReleaseName(given)) return { ...manifest, release: given };
+    const source = option ? 'The option "release"' : "HOLDFAST_RELEASE";
+    throw new UsageError(`${source} is ${JSON.stringify(given)}, but ${RELEASE_NAME_RULE}.`);
+  }
+  const commit = COMMIT_VARIABLES.map((name) => read(name)?.trim() ?? "").find((value) => COMMIT.test(value));
+  if (commit === undefined) return manifest;
+  return { ...manifest, release: commit.slice(0, COMMIT_LENGTH_SHOWN).toLowerCase() };
+}
+
+/** The manifest for a discovery request. See `ACCEPTS_RELEASE_HEADER`. */
+export function manifestFor(manifest: EndpointManifest, acceptsRelease: boolean): EndpointManifest {
+  const { release: _release, ...withoutRelease } = manifest;
+  return acceptsRelease ? manifest : withoutRelease;
+}
+
+function readVariable(variable: string): string | undefined {
+  const { process, Deno } = globalThis as RuntimeGlobals;
+  // Without the permission, Deno would prompt or throw.
+  const permission = Deno?.permissions?.querySync?.({ name: "env", variable }).state ?? "granted";
+  return permission === "granted" ? process?.env?.[variable] : undefined;
+}
