@@ -32,7 +32,7 @@ const deployments: readonly CommandEntry[] = [
   },
   {
     name: "activate",
-    summary: "lead new calls back to an earlier deployment",
+    summary: "route new calls to an earlier deployment",
     load: async () => (await import("./commands/deployments/activate.ts")).activate,
   },
   {
@@ -69,8 +69,19 @@ const services: readonly CommandEntry[] = [
     load: async () => (await import("./commands/services/describe.ts")).describe,
   },
   {
+    name: "releases",
+    summary: "list the releases of a service and their health",
+    load: async () => (await import("./commands/services/releases.ts")).releases,
+  },
+  {
+    name: "rollback",
+    summary: "move new calls and open invocations to the last healthy release",
+    load: async () => (await import("./commands/services/roll-back.ts")).rollBack,
+  },
+  {
     name: "roll-back",
-    summary: "lead new calls and open invocations back to the version before",
+    summary: "alias of rollback",
+    isHidden: true,
     load: async () => (await import("./commands/services/roll-back.ts")).rollBack,
   },
   {

@@ -84,20 +84,20 @@ test("new calls and what is stuck go back together, and what failed for good is 
   for (const sentence of [
     "also serves mail, which goes back too",
     "4 open invocations go back (customer: ada, bo, held, sleeper)",
-    "2 are tried again",
-    "1 was paused by hand",
+    "2 are retried, without",
+    "1 was paused by an operator",
     "1 queued call begins there",
     "1 stays where it is",
     "`only here`",
     "does not serve refunds",
     "billing/* is paused: gateway is down",
-    "1 invocation has failed for good since the release (customer: lost)",
+    "1 invocation has failed permanently since the release (customer: lost)",
   ])
     assert.ok(plan.includes(sentence), `${sentence}\n${plan}`);
   assert.equal((await admin().services.get("billing")).deployment, after);
 
   const told = await text("services", "roll-back", "billing", ...WHY, "--yes", "--restart-failed");
-  assert.ok(told.includes(`To undo it: holdfast services roll-back billing --to ${after}`), told);
+  assert.ok(told.includes(`To undo it: holdfast services rollback billing --to release-2`), told);
   await text("services", "resume", "billing");
   await until(() => done.includes("ship lost"), "the order is shipped");
   for (const name of ["ada", "bo", "late"]) await reaches(ids[name], "completed");
@@ -143,6 +143,7 @@ test("new calls and what is stuck go back together, and what failed for good is 
     code: "deployment-contended",
   });
   await broken.close();
+  await good.close();
   const { hint } = await refused(
     1,
     "deployment-unreachable",

@@ -70,6 +70,8 @@ export type {
   Schedules,
   ScheduleTime,
   ServiceInfo,
+  ReleaseHistory,
+  ReleaseInfo,
   RollBack,
   RollBackRequest,
   SinceName,

@@ -268,8 +268,26 @@ export const errorCatalogue = {
   "no-earlier-deployment": {
     status: 409,
     source: "admin",
-    message: 'No other deployment serves "{service}"',
-    hint: "Start the earlier version at an address of its own, register it, and roll back with --to and its id.",
+    message: 'Service "{service}" has no earlier release',
+    hint: "Start the earlier code at an unused address, register it, and move the stuck invocations to it.",
+  },
+  "no-healthy-release": {
+    status: 409,
+    source: "admin",
+    message: 'Service "{service}" has no healthy earlier release that is still registered: {reason}',
+    hint: "Nothing was changed. Deploy a fix, or name a release with --to. To list them: holdfast services releases <service>.",
+  },
+  "release-not-found": {
+    status: 404,
+    source: "admin",
+    message: '"{release}" does not identify a release of service "{service}"',
+    hint: "To list the names and IDs: holdfast services releases <service>.",
+  },
+  "release-not-served": {
+    status: 409,
+    source: "admin",
+    message: 'Release {release} of service "{service}" is no longer served: {reason}',
+    hint: "Start that code at an unused address, register it, and move the stuck invocations to it.",
   },
   "deployment-id-ambiguous": {
     status: 409,

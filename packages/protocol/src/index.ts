@@ -431,6 +431,7 @@ export {
 export type { ReleaseCause, ReleaseHealth, ReleaseHistory, ReleaseInfo } from "./admin/releases.ts";
 export { ACCEPTS_RELEASE_HEADER, isReleaseName, RELEASE_NAME_RULE, releaseId } from "./release-name.ts";
 export {
+  confirmedFrom,
   rollBackCautions,
   rollBackFailures,
   rollBackSentences,

@@ -1,4 +1,4 @@
-import { connect } from "@holdfast/client";
+import { connect, type RegisterDeploymentRequest } from "@holdfast/client";
 import { shownLine } from "@holdfast/protocol";
 import { startServer, type ClusterPart, type LoadedConfig, type RunningServer } from "@holdfast/server";
 
@@ -25,6 +25,7 @@ export const serve: Command = defineCommand({
       multiple: true,
       help: "register the services at this address as soon as it can be reached",
     },
+    release: { type: "string", value: "NAME", help: "name of the release at these addresses" },
     force: { type: "boolean", short: "f", help: "replace what is registered for these addresses" },
     breaking: { type: "boolean", help: "allow handlers to disappear, and services to change their kind" },
   },
@@ -62,10 +63,15 @@ export const serve: Command = defineCommand({
     });
     announce(server, out);
     log.release();
-    const { force, breaking } = options;
+    const { force, breaking, release } = options;
     const registered = options["service-url"].map((url) =>
       register(
-        { url, ...(force ? { force } : {}), ...(breaking ? { breaking } : {}) },
+        {
+          url,
+          ...(release === undefined ? {} : { release }),
+          ...(force ? { force } : {}),
+          ...(breaking ? { breaking } : {}),
+        },
         { server, config, out, stop },
       ),
     );
@@ -100,7 +106,7 @@ function partIn({ name, isLeading, leader }: ClusterPart): string {
   return `${leader ?? "no server"} leads, and this one, ${name}, follows`;
 }
 
-type Registration = { readonly url: string; readonly force?: boolean; readonly breaking?: boolean };
+type Registration = Pick<RegisterDeploymentRequest, "url" | "release" | "force" | "breaking">;
 
 /** Registers services. If that is refused, the server keeps running with what was registered before. */
 async function register(

@@ -18,6 +18,7 @@ export function showDeployment(deployment: DeploymentInfo, out: Output): void {
     ["Status", statusCell(deployment)],
     ["Active invocations", String(activeInvocations)],
     ["Last error", reachability.lastError],
+    ["Release", deployment.release],
     ["Created", fullTime(createdAt, out.now)],
     ["Wire", wire],
     ["SDK", `${sdk} on ${runtime}`],

@@ -31,6 +31,7 @@ import {
   type Schedules,
   type SendResponse,
   type ServiceInfo,
+  type ReleaseHistory,
   type RollBack,
   type RollBackRequest,
   type SinceName,
@@ -38,7 +39,7 @@ import {
 } from "@holdfast/protocol";
 
 import { queueTextOf } from "../address.ts";
-import { errorFromResponse } from "../errors.ts";
+import { errorFromResponse, HoldfastClientError } from "../errors.ts";
 import { PromiseHandle } from "../promise-handle.ts";
 import { bodyOf, utf8Header, type Transport } from "../transport.ts";
 import { followChanges, type Change, type ChangeOptions } from "./changes.ts";
@@ -341,7 +342,15 @@ class DeploymentAdmin {
     id: string,
     options: Pick<RegisterDeploymentRequest, "breaking" | "dryRun"> = {},
   ): Promise<RegisterDeploymentResponse> {
-    return this.register({ url: addressOf(await this.get(id)), force: true, ...options });
+    const deployment = await this.get(id);
+    const url = addressOf(deployment);
+    try {
+      return await this.#transport.exchange("POST", ["deployments", deployment.id, "activate"], options);
+    } catch (error) {
+      // Servers that predate the release history do not have this route.
+      if (!(error instanceof HoldfastClientError) || error.code !== "not-found") throw error;
+      return await this.register({ url, force: true, ...options });
+    }
   }
 
   /**
@@ -392,8 +401,13 @@ class ServiceAdmin {
     return this.#transport.json(["services", name]);
   }
 
+  /** Which code has served the service, and the health of each release. */
+  releases(name: string): Promise<ReleaseHistory> {
+    return this.#transport.json(["services", name, "releases"]);
+  }
+
   /**
-   * Leads new calls back to the deployment that served the service before, and moves the open invocations there that fit.
+   * Routes new calls to the last healthy release, and moves the compatible open invocations of all later releases to it.
    *
    * @example const { going, staying } = await admin.services.rollBack("billing", { because: "payments fail" });
    */

@@ -45,8 +45,7 @@ export function ServiceHistory({ service }: { readonly service: string }): JSX.E
       {history !== undefined && handlers.size === 0 && <p class="empty">Nothing was called in this time.</p>}
       {history !== undefined && release !== undefined && handlers.size > 0 && (
         <p class="more">
-          A dashed line is a release or a roll back; the last was at about{" "}
-          {shownMoment(release.at, history.to)}.
+          A dashed line is a release or a rollback; the last was at {shownMoment(release.at, history.to)}.
         </p>
       )}
       {history !== undefined &&
@@ -65,7 +64,10 @@ export function ServiceHistory({ service }: { readonly service: string }): JSX.E
 type HandlerPlotsProps = { readonly history: HistoryInfo; readonly series: readonly HistorySeries[] };
 
 function HandlerPlots({ history, series }: HandlerPlotsProps): JSX.Element {
-  const marks = history.releases.map(({ at, deployment }) => ({ at, name: `release of ${deployment}` }));
+  const marks = history.releases.map(({ at, deployment, name }) => ({
+    at,
+    name: `release of ${name ?? deployment}`,
+  }));
   const counted = (kind: SeriesKind) => {
     const points = series.find((one) => one.kind === kind)?.points ?? [];
     return { total: sumOf(points, 1), values: new Map(points.map(([at, count]) => [at, count])) };

@@ -38,11 +38,16 @@ function Registration({ onDone, onLeave }: RegistrationProps): JSX.Element {
 
   const submit = submitting(async (event) => {
     if (trial === undefined) {
-      setTrial(await tryRegistration(admin, { url: fieldOf(event, "url") }));
+      const release = fieldOf(event, "release").trim();
+      setTrial(
+        await tryRegistration(admin, { url: fieldOf(event, "url"), ...(release !== "" && { release }) }),
+      );
       return;
     }
-    const { deployment, created } = await admin.deployments.register(trial.request);
-    onDone(`${created ? "Registered" : "Registered as before"}: ${deployment?.id ?? trial.request.url}.`);
+    const { deployment, created, replaced } = await admin.deployments.register(trial.request);
+    onDone(
+      `${created || replaced ? "Registered" : "Registered as before"}: ${deployment?.id ?? trial.request.url}.`,
+    );
   });
   return (
     <form class="panel" aria-label="Register a deployment" onSubmit={submit}>
@@ -52,6 +57,16 @@ function Registration({ onDone, onLeave }: RegistrationProps): JSX.Element {
           name="url"
           required
           placeholder="http://shop-v43:9080"
+          spellcheck={false}
+          autocomplete="off"
+          onInput={() => setTrial(undefined)}
+        />
+      </label>
+      <label>
+        Release name (optional)
+        <input
+          name="release"
+          placeholder="v43"
           spellcheck={false}
           autocomplete="off"
           onInput={() => setTrial(undefined)}

@@ -1,6 +1,7 @@
 /** One roll back: the server says what would go back and what would stay, someone decides, and the answer names the way to undo it. */
 import type { RollBack } from "@holdfast/client";
 import {
+  confirmedFrom,
   rollBackCautions,
   rollBackFailures,
   rollBackSentences,
@@ -43,7 +44,12 @@ export function RollBackDialog({ asked: { service, to }, onAsk, onChange, onEnd 
   const rollBack = submitting(async (event) => {
     if (plan === undefined) return;
     const because = fieldOf(event, REASON_FIELD);
-    const confirmed = { to: plan.to.id, from: plan.services[0]?.from ?? "", breaking: isBreaking, unchecked };
+    const confirmed = {
+      to: plan.releases?.to.id ?? plan.to.id,
+      from: confirmedFrom(plan),
+      breaking: isBreaking,
+      unchecked,
+    };
     setDone({ rollBack: await admin.services.rollBack(service, { ...confirmed, because }), because });
     onChange();
   });
@@ -51,7 +57,11 @@ export function RollBackDialog({ asked: { service, to }, onAsk, onChange, onEnd 
     <form onSubmit={rollBack}>
       <h2 id="way-out">Roll back {service}?</h2>
       <div aria-live="polite">
-        {plan === undefined ? error === undefined && <p>Checking what fits…</p> : <Told rollBack={plan} />}
+        {plan === undefined ? (
+          error === undefined && <p>Checking the open invocations…</p>
+        ) : (
+          <Told rollBack={plan} />
+        )}
         {plan !== undefined && plan.failed.count > 0 && (
           <p>
             <bdi>{shownLine(rollBackFailures(plan) ?? "")}</bdi> Afterwards you can run them again.
@@ -124,7 +134,7 @@ function Done({ rollBack, because, onAsk, onChange, onEnd }: DoneProps): JSX.Ele
           />
         ))}
         {undo.map((each) => (
-          <button key={each.to} onClick={() => onAsk(each)}>
+          <button key={each.to} onClick={() => onAsk({ service: each.service, to: each.release ?? each.to })}>
             {undo.length === 1 ? "Undo…" : `Undo for ${each.service}…`}
           </button>
         ))}

@@ -18,6 +18,7 @@ import { ServiceHistory } from "../history/history-plots.tsx";
 import { Facts, type Fact } from "../parts/facts.tsx";
 import { Name } from "../parts/names.tsx";
 import { CallForm } from "./call-form.tsx";
+import { ReleaseList } from "./release-list.tsx";
 import { PauseButton, RollBackButton } from "./ways-out.tsx";
 
 const EVERY_MS = 5_000;
@@ -56,6 +57,7 @@ export function ServicePage({ name }: { readonly name: string }): JSX.Element {
         {value.deployments.length > 1 && <RollBackButton service={name}>Roll back…</RollBackButton>}
       </div>
       <ServiceHistory service={name} />
+      <ReleaseList service={name} />
       <h2>Handlers</h2>
       <ul class="lines handlers">
         {handlers.map((handler) => (

@@ -10,6 +10,8 @@ export type DeploymentInfo = {
   /** Address; absent for handlers in the server's own process. */
   readonly url?: string;
   readonly wire: Wire;
+  /** Name of the release that it serves, if it has one. */
+  readonly release?: string;
   /** E.g. "holdfast-sdk-typescript/0.1.0". */
   readonly sdk: string;
   /** E.g. "node/24.21.0". */
@@ -39,6 +41,8 @@ export type DeploymentReachability = {
 /** `POST /deployments`. */
 export type RegisterDeploymentRequest = {
   readonly url: string;
+  /** Name of the release, such as a version or Git commit. Default: the name that the SDK reports. */
+  readonly release?: string;
   readonly additionalHeaders?: Readonly<Record<string, string>>;
   /** Replace the deployment that is registered for this URL. */
   readonly force?: boolean;
@@ -54,6 +58,8 @@ export type RegisterDeploymentResponse = {
   readonly deployment?: DeploymentInfo;
   /** False if the same deployment was already registered, and after a dry run. */
   readonly created: boolean;
+  /** The address was registered before, and the history now has a new release for it. */
+  readonly replaced?: true;
   readonly dryRun: boolean;
   readonly changes: readonly ServiceChange[];
 };

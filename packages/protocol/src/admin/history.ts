@@ -35,8 +35,13 @@ export type HistorySeries = {
   readonly emptyAt?: number;
 };
 
-/** New calls of a service began to go to this deployment. A roll back is one too. */
-export type Release = { readonly at: number; readonly service: string; readonly deployment: string };
+/** New calls of a service began to go to this deployment. A rollback counts too. `name` is absent for times that release 0.1.0 recorded. */
+export type Release = {
+  readonly at: number;
+  readonly service: string;
+  readonly deployment: string;
+  readonly name?: string;
+};
 
 export type HistoryInfo = {
   readonly from: number;

@@ -1,18 +1,21 @@
-/** Bodies of the admin API about roll backs, and the words in which the command line and the console tell of one. */
+/** Bodies of the admin API about rollbacks, and the text with which the CLI and the console describe one. */
 
 import { counted, numberText } from "../counted.ts";
 import { capitalized } from "../shown-text.ts";
 import { type CheckGroup, type TagCounts } from "./check.ts";
 import { sentenceTime, withClockTimes } from "./incidents.ts";
 import { pauseLine, type LimitRuleInfo } from "./limit-rules.ts";
+import type { ReleaseInfo } from "./releases.ts";
 
 /** `POST /services/{service}/roll-back` */
 export type RollBackRequest = {
   /** For the audit. Only a dry run needs none. */
   readonly because?: string;
-  /** Default: the deployment that served the service before. After a roll back: the same one again. */
+  /** Alias of `because`. */
+  readonly reason?: string;
+  /** A release's name or ID, or a deployment's ID. Default: the last healthy release; after a rollback, the same release again. */
   readonly to?: string;
-  /** Refuse it if new calls go to another deployment than this one or `to`, because someone has released meanwhile. */
+  /** The release or deployment that the plan showed as current. The request is rejected if another one was registered since. */
   readonly from?: string;
   /** Allow handlers to disappear. */
   readonly breaking?: boolean;
@@ -24,6 +27,19 @@ export type RollBackRequest = {
 export type RollBack = {
   readonly dryRun: boolean;
   readonly to: { readonly id: string; readonly url: string; readonly createdAt: string };
+  /** About the service that was named. Servers that predate the release history omit it. */
+  readonly releases?: {
+    readonly to: ReleaseInfo;
+    readonly from: ReleaseInfo;
+    /** Why `to` is the target, as text for people. */
+    readonly why: string;
+    /** The releases between the two, newest first. */
+    readonly skipped: readonly ReleaseInfo[];
+    /** The releases whose open invocations move if they are compatible. */
+    readonly sources: readonly ReleaseInfo[];
+    /** The target's address reported the release's name. Otherwise only its manifest could be compared. */
+    readonly isVerified: boolean;
+  };
   /** The one that was named, then the others that `to` serves and that go back with it. `wasBack`: new calls went to `to` already. */
   readonly services: ReadonlyArray<{
     readonly service: string;
@@ -50,7 +66,7 @@ export type RollBack = {
   readonly notBegun: number;
   /** Open invocations that stay where they are, and why. */
   readonly staying: readonly CheckGroup[];
-  /** What has failed for good since the release. Where a caller has failed with it, that one stands in its place. */
+  /** What has failed permanently since the release. Where a caller has failed with it, that one stands in its place. */
   readonly failed: {
     readonly count: number;
     /** At most 1,000, for a restart from the failed step. */
@@ -61,48 +77,79 @@ export type RollBack = {
   };
   /** Pauses of these services, which go on. */
   readonly pauses: readonly LimitRuleInfo[];
-  /** The roll backs that undo this one, in their order. */
-  readonly undo: ReadonlyArray<{ readonly service: string; readonly to: string }>;
+  /** The requests that undo this one, in order. `to` is a deployment, and `release` identifies its release. */
+  readonly undo: ReadonlyArray<{ readonly service: string; readonly to: string; readonly release?: string }>;
 };
 
 const VALUES_SHOWN = 10;
 
-/** What happens, in the present tense, which fits before and after. It leaves out `staying`, `failed` and `undo`. */
+/** The plan or its result, in the present tense. It leaves out the details of `staying`, `failed` and `undo`. */
 export function rollBackSentences(rollBack: RollBack, now: number): readonly string[] {
-  const { to, services, going, notBegun, staying, pauses } = rollBack;
-  const earlier = `${to.id} (${to.url}, of ${withClockTimes(sentenceTime(Date.parse(to.createdAt)), now)})`;
-  const when = pauses.length === 0 ? "at once" : "again";
-  const { count, waiting, running, held, unchecked, tags } = going;
-  const stay = staying.reduce((sum, group) => sum + group.count, 0);
-  const tried = count - waiting - running - held;
+  return [...targetSentences(rollBack, now), ...invocationSentences(rollBack)].filter(
+    (each) => each !== false,
+  );
+}
+
+function targetSentences({ to, services, releases }: RollBack, now: number): ReadonlyArray<string | false> {
   const [named, ...others] = services;
-  const sentences = [
+  const registered = withClockTimes(sentenceTime(Date.parse(releases?.to.registeredAt ?? to.createdAt)), now);
+  const target = `${releases?.to.name ?? "deployment"} (${to.id} at ${to.url}, registered ${registered})`;
+  return [
     named?.wasBack === true
-      ? `New calls of ${named.service} go to ${earlier} already.`
-      : `New calls of ${named?.service} go to ${earlier}, in place of ${named?.from}.`,
+      ? `New calls of ${named.service} already go to ${target}.`
+      : `New calls of ${named?.service} go to ${target} instead of ${releases?.from.name ?? named?.from}.`,
+    releases?.why ?? false,
+    ...(releases?.skipped ?? []).map(
+      ({ name, health, healthReason }) => `Skipped ${name} (${health}): ${healthReason}.`,
+    ),
+    releases?.isVerified === false &&
+      "The handlers there match the registration. They report no release name, so the server cannot verify their code.",
     others.length > 0 &&
       `That deployment also serves ${others.map(({ service }) => service).join(", ")}, which ${others.length === 1 ? "goes" : "go"} back too.`,
+  ];
+}
+
+function invocationSentences({
+  going,
+  notBegun,
+  staying,
+  pauses,
+  releases,
+}: RollBack): ReadonlyArray<string | false> {
+  const { count, waiting, running, held, unchecked, tags } = going;
+  const stay = staying.reduce((sum, group) => sum + group.count, 0);
+  const retried = count - waiting - running - held;
+  const sources = releases?.sources.map(({ name }) => name) ?? [];
+  return [
     count > 0 && `${counted(count, "open invocation goes", "open invocations go")} back${whoseText(tags)}.`,
-    count + stay === 0 && `No invocation is open on ${named?.from}.`,
-    tried > 0 && `${counted(tried, "is", "are")} tried ${when}, without repeating a step that has succeeded.`,
-    waiting > 0 && `${counted(waiting, "waits, and goes", "wait, and go")} on waiting.`,
+    count + stay > 0 && sources.length > 1 && `Open invocations are taken from ${sources.join(", ")}.`,
+    count + stay === 0 && "There are no open invocations to move.",
+    retried > 0 &&
+      `${counted(retried, "is", "are")} retried${pauses.length === 0 ? " immediately" : ""}, without repeating a step that has succeeded.`,
+    waiting > 0 && `${counted(waiting, "is waiting, and continues", "are waiting, and continue")} to wait.`,
     running > 0 &&
-      `${counted(running, "executes a step, and follows", "execute a step, and follow")} after it.`,
-    held > 0 && `${counted(held, "was paused by hand, and stays", "were paused by hand, and stay")} paused.`,
+      `${counted(running, "is executing a step, and moves", "are executing a step, and move")} when it ends.`,
+    held > 0 &&
+      `${counted(held, "was paused by an operator, and stays", "were paused by an operator, and stay")} paused.`,
     unchecked > 0 &&
-      `${counted(unchecked, "is", "are")} not checked: where a journal does not fit, its invocation stops with a mismatch.`,
+      `${counted(unchecked, "is", "are")} not checked: an incompatible invocation stops with a journal mismatch.`,
     notBegun > 0 && `${counted(notBegun, "queued call begins", "queued calls begin")} there.`,
     stay > 0 && `${counted(stay, "stays where it is", "stay where they are")}: keep that deployment running.`,
   ];
-  return sentences.filter((sentence) => sentence !== false);
 }
 
-/** What someone has to know before they say yes. */
+/** The field `from` of the request that confirms this plan: the release that was current when the plan was made. */
+export function confirmedFrom({ releases, services: [named] }: RollBack): string {
+  if (releases === undefined) return named?.from ?? "";
+  return named?.wasBack === true ? releases.to.id : releases.from.id;
+}
+
+/** Warnings to show before the confirmation. */
 export function rollBackCautions({ breaks, warnings, pauses }: RollBack): readonly string[] {
   return [
     ...breaks.map((text) => `${capitalized(text)}.`),
     ...warnings,
-    ...pauses.map((rule) => `${pauseLine(rule)}. What goes back waits for the end of the pause.`),
+    ...pauses.map((rule) => `${pauseLine(rule)}. Moved invocations wait until the pause ends.`),
   ];
 }
 
@@ -110,7 +157,7 @@ export function rollBackCautions({ breaks, warnings, pauses }: RollBack): readon
 export function rollBackFailures({ failed: { count, tags, example } }: RollBack): string | undefined {
   if (count === 0) return undefined;
   const why = example === undefined ? "" : ` For example: ${example}`;
-  return `${counted(count, "invocation has", "invocations have")} failed for good since the release${whoseText(tags)}.${why}`;
+  return `${counted(count, "invocation has", "invocations have")} failed permanently since the release${whoseText(tags)}.${why}`;
 }
 
 /** Number of those that stay only because their SDK cannot be checked. */

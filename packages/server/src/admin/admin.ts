@@ -24,7 +24,13 @@ import { sendJournals } from "./check/journals-route.ts";
 import { getCluster, handOver } from "./cluster-routes.ts";
 import { asksForConsole, sendConsole } from "./console-page.ts";
 import { DeploymentChanges } from "./deployments/deployment-changes.ts";
-import { getDeployment, listDeployments, removeDeployment } from "./deployments/deployments.ts";
+import {
+  activateDeployment,
+  getDeployment,
+  listDeployments,
+  removeDeployment,
+} from "./deployments/deployments.ts";
+import { listReleases } from "./deployments/releases.ts";
 import { getService, listServices } from "./deployments/services.ts";
 import type { AdminExchange, AdminRoute, AdminScope } from "./exchange.ts";
 import { getHistory } from "./history-route.ts";
@@ -95,6 +101,8 @@ export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("POST", "/journals", sendJournals)
   .on("GET", "/services", listServices)
   .on("GET", "/services/:service", getService)
+  .on("GET", "/services/:service/releases", listReleases)
+  .on("POST", "/deployments/:id/activate", activateDeployment)
   .on("POST", "/services/:service/roll-back", rollBackService)
   .on("POST", "/services/:service/handlers/:handler/send", sendToHandler)
   .on("GET", "/schedules", scheduleRoutes.list)

@@ -15,10 +15,10 @@ import type { DiskUse } from "../base/disk-use.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { HandlerMeter } from "../metrics/handler-meters.ts";
 import { FINE_MS, History, type Series } from "./history.ts";
-import { noteReleases, releasesOf } from "./releases.ts";
+import { releaseMarks } from "./release-marks.ts";
 import { emptyAt, slowerSince } from "./trends.ts";
 
-/** Time between two samples, ms. A release is known to this precision, unless its deployment is new. */
+/** Time between two samples, ms. */
 const SAMPLE_MS = 60_000;
 const QUEUES_MAX = 50;
 /** Characters of a key or a step's name that tell series apart. */
@@ -54,7 +54,6 @@ export class EngineHistory {
     this.#sources = sources;
     this.#history = new History(engine);
     this.#sampledAt = engine.now();
-    noteReleases(engine);
     // What was counted before may have been sampled already.
     for (const meter of engine.meters.all()) this.#totals.set(meter, totalsOf(meter));
     engine.meters.takeSteps();
@@ -69,9 +68,9 @@ export class EngineHistory {
       const isOfKey = shortKey === undefined || (kind === "queue" && second === shortKey);
       return isOfKey && (kinds?.includes(kind as SeriesKind) ?? true);
     });
-    const releases = releasesOf(this.#engine)
-      .filter((release) => release.at >= range.from && (service ?? release.service) === release.service)
-      .map(({ revision: _revision, ...release }) => release);
+    const releases = releaseMarks(this.#engine.tables).filter(
+      (release) => release.at >= range.from && (service ?? release.service) === release.service,
+    );
     return { ...range, releases, series: series.map((one) => seriesInfo(one, releases, range.stepMs)) };
   }
 
@@ -80,7 +79,6 @@ export class EngineHistory {
     if (this.#stop === undefined) return;
     this.#stop();
     this.#stop = undefined;
-    noteReleases(this.#engine);
     this.#sample();
     this.#history.flush();
   }
@@ -90,7 +88,6 @@ export class EngineHistory {
     let intervalAt = this.#engine.now();
     intervalAt -= intervalAt % FINE_MS;
     this.#stop = this.#sources.clock.after(ms, () => {
-      noteReleases(this.#engine);
       this.#sample();
       if (this.#sampledAt >= intervalAt + FINE_MS) {
         this.#history.flush();

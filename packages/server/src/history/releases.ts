@@ -1,49 +1,198 @@
-/** When each service got new code. The tables only know when a deployment was first registered: not a roll back, nor new code at its address. */
+/** Reads the release history of a service, and derives the status and health of each release. */
 
-import type { Tables } from "@holdfast/engine";
-import type { Release } from "@holdfast/protocol";
+import {
+  IN_PROCESS_SCHEME,
+  releaseHistory,
+  releaseOn,
+  type HandlerOutcomes,
+  type OutcomeCounts,
+  type ReleaseHistoryRow,
+  type StoredRelease,
+} from "@holdfast/engine";
+import { counted, numberText, releaseId, type ReleaseInfo } from "@holdfast/protocol";
 
-import { documentText, keepDocuments } from "../engine/documents.ts";
-import { HISTORY_KEPT_MS, type HistoryEngine } from "./history.ts";
+import { iso } from "../base/shown-time.ts";
+import type { EngineAccess } from "../engine/engine-access.ts";
+import { judgeHandler, totalOf, type HandlerHealth } from "./handler-health.ts";
 
-const KEY = "history/releases";
-const RELEASES_MAX = 2_000;
+export type ReleaseSource = Pick<EngineAccess, "tables" | "store">;
 
-type Noted = Release & { readonly revision: number };
+export type JudgedRelease = {
+  readonly stored: StoredRelease;
+  readonly info: ReleaseInfo;
+  readonly handlers: readonly HandlerHealth[];
+  /** Names it in a command: its name if no other release has that name, otherwise its ID. */
+  readonly reference: string;
+  /** Reconstructed, and followed by an older deployment. That may have been a rollback away from it. */
+  readonly mayBeRolledBack: boolean;
+};
 
-/** Keeps what has changed since the last call. */
-export function noteReleases(engine: HistoryEngine): void {
-  const text = JSON.stringify(releasesOf(engine));
-  if (text !== notedText(engine.tables)) keepDocuments(engine, [{ key: KEY, text }]);
+export type ServiceReleases = {
+  readonly service: string;
+  /** Oldest first. */
+  readonly releases: readonly JudgedRelease[];
+  readonly changes: ReleaseHistoryRow["changes"];
+  readonly current: JudgedRelease;
+  /** The release that new calls went to before the current one. */
+  readonly previous: JudgedRelease | undefined;
+  /** True if the latest change returned to an earlier release. */
+  readonly isRolledBack: boolean;
+};
+
+export function nameOfRelease({ number, label, reported }: StoredRelease): string {
+  return label ?? reported ?? releaseId(number);
 }
 
-function notedText(tables: Tables): string {
-  return documentText(tables, KEY) ?? "[]";
-}
-
-/**
- * The oldest first. The newest of each service stays, however old it is. One that is not noted yet is of now, unless its deployment is
- * new.
- */
-export function releasesOf(engine: Pick<HistoryEngine, "tables" | "now">): readonly Noted[] {
-  const { tables } = engine;
-  const known = JSON.parse(notedText(tables)) as Noted[];
-  const newest = new Map(known.map((release) => [release.service, release]));
-  const now = engine.now();
-  const added = [...tables.services].flatMap(([service, { deployment, revision }]): Noted[] => {
-    const last = newest.get(service);
-    if (last?.deployment === deployment && last.revision === revision) return [];
-    const createdAt = tables.deployments.get(deployment)?.createdAt ?? now;
-    const isNew = last === undefined || (createdAt > last.at && deployment !== last.deployment);
-    const release = { at: isNew ? createdAt : now, service, deployment, revision };
-    newest.set(service, release);
-    return [release];
+/** Undefined if no deployment serves the service. */
+export function releasesOf(engine: ReleaseSource, service: string): ServiceReleases | undefined {
+  const history = releaseHistory(engine.tables, service);
+  if (history === undefined) return undefined;
+  const { changes } = history;
+  const { rolledBack, isRolledBack } = rollbacksIn(history);
+  const baselines = new Map<string, OutcomeCounts>();
+  const names = history.releases.map(nameOfRelease);
+  const releases = history.releases.map((stored, index): JudgedRelease => {
+    const handlers = outcomesOf(engine, service, history, stored).map((outcomes) =>
+      judgeHandler(outcomes, baselines.get(outcomes.handler)),
+    );
+    const next = history.releases[index + 1];
+    const mayBeRolledBack =
+      stored.reconstructed === true &&
+      next?.reconstructed === true &&
+      next.registeredAt < stored.registeredAt;
+    const judged = healthOf(stored, handlers, rolledBack.has(stored.number), mayBeRolledBack);
+    if (judged.health === "healthy")
+      for (const { outcomes, baseline } of handlers) if (baseline) baselines.set(outcomes.handler, baseline);
+    const [id, name] = [releaseId(stored.number), nameOfRelease(stored)];
+    const info: ReleaseInfo = {
+      id,
+      name,
+      ...placeOf(engine, service, history, stored),
+      registeredAt: iso(stored.registeredAt),
+      ...judged,
+      calls: sumOf(handlers),
+      ...(stored.reconstructed && { reconstructed: true }),
+    };
+    const reference = names.indexOf(name) === names.lastIndexOf(name) ? name : id;
+    return { stored, info, handlers, reference, mayBeRolledBack };
   });
-  if (added.length === 0) return known;
-  const all = [...known, ...added].toSorted((a, b) => a.at - b.at);
-  return all.filter((release, place) =>
-    newest.get(release.service) === release
-      ? tables.services.has(release.service)
-      : release.at > now - HISTORY_KEPT_MS && place >= all.length - RELEASES_MAX,
+  const [current, previous] = [-1, -2].map((index) =>
+    releases.find(({ stored }) => stored.number === changes.at(index)?.release),
   );
+  return current && { service, releases, changes, current, previous, isRolledBack };
+}
+
+/** A return to an earlier release rejects all releases after it, until one of them is activated again. */
+function rollbacksIn({ changes }: Readonly<ReleaseHistoryRow>): {
+  readonly rolledBack: ReadonlySet<number>;
+  readonly isRolledBack: boolean;
+} {
+  const [served, rolledBack] = [new Set<number>(), new Set<number>()];
+  let [previous, isRolledBack] = [0, false];
+  for (const { release, cause } of changes) {
+    isRolledBack = release < previous || cause === "rollback";
+    if (isRolledBack)
+      for (const number of served) if (number > release || number === previous) rolledBack.add(number);
+    rolledBack.delete(release);
+    served.add(release);
+    previous = release;
+  }
+  return { rolledBack, isRolledBack };
+}
+
+function placeOf(
+  { tables }: ReleaseSource,
+  service: string,
+  history: Readonly<ReleaseHistoryRow>,
+  release: StoredRelease,
+): Pick<ReleaseInfo, "deployment" | "url" | "status"> {
+  const { deployment } = release;
+  const row = tables.deployments.get(deployment);
+  if (row === undefined) return { deployment, status: "removed" };
+  const isServed = releaseOn(history, deployment) === release && Object.hasOwn(row.revisions, service);
+  const isCurrent = tables.service(service)?.deployment === deployment;
+  return {
+    deployment,
+    ...(!row.url.startsWith(IN_PROCESS_SCHEME) && { url: row.url }),
+    status: !isServed ? "overwritten" : isCurrent ? "current" : "standby",
+  };
+}
+
+/** A reconstructed release ran before outcomes were counted, so the invocations that are still stored stand in if they say more. */
+function outcomesOf(
+  { store }: ReleaseSource,
+  service: string,
+  history: Readonly<ReleaseHistoryRow>,
+  release: StoredRelease,
+): ReadonlyArray<Readonly<HandlerOutcomes>> {
+  if (release.reconstructed !== true || releaseOn(history, release.deployment) !== release)
+    return release.handlers;
+  const stored = new Map<string, HandlerOutcomes>();
+  for (const group of store.countInvocations()) {
+    if (group.service !== service || group.deployment !== release.deployment) continue;
+    const { handler, status, result, count } = group;
+    const none = { succeeded: 0, failed: 0, stalled: 0 };
+    const unknown = { opening: none, streak: 0, streakSince: 0, lastFailureAt: 0 };
+    const outcomes = stored.get(handler) ?? { handler, ...none, suspended: 0, ...unknown };
+    stored.set(handler, outcomes);
+    if (status === "completed") outcomes[result === "failure" ? "failed" : "succeeded"] += count;
+    else if (status === "backing-off" || status === "paused") outcomes.stalled += count;
+    else if (status === "suspended") outcomes.suspended += count;
+  }
+  for (const own of release.handlers) {
+    const other = stored.get(own.handler);
+    const { opening, streak, streakSince, lastFailureAt } = own;
+    const isEnough = other === undefined || totalOf(own) >= totalOf(other);
+    stored.set(own.handler, isEnough ? own : { ...other, opening, streak, streakSince, lastFailureAt });
+  }
+  return [...stored.values()];
+}
+
+function sumOf(handlers: readonly HandlerHealth[]): OutcomeCounts {
+  const sum = (field: keyof OutcomeCounts): number =>
+    handlers.reduce((total, { outcomes }) => total + outcomes[field], 0);
+  return { succeeded: sum("succeeded"), failed: sum("failed"), stalled: sum("stalled") };
+}
+
+function healthOf(
+  release: StoredRelease,
+  handlers: readonly HandlerHealth[],
+  isRolledBack: boolean,
+  mayBeRolledBack: boolean,
+): Pick<ReleaseInfo, "health" | "healthReason"> {
+  const calls = sumOf(handlers);
+  const failing = handlers.find(({ verdict }) => verdict === "failing");
+  const evidence =
+    failing === undefined
+      ? evidenceOf(release, handlers)
+      : `${failuresText(failing.outcomes)} in handler ${failing.outcomes.handler}`;
+  if (isRolledBack) return { health: "rolled-back", healthReason: `it was rolled back; ${evidence}` };
+  if (failing !== undefined) return { health: "failing", healthReason: evidence };
+  if (mayBeRolledBack)
+    return { health: "unproven", healthReason: "it may have been rolled back before the history began" };
+  if (handlers.some(({ verdict }) => verdict === "healthy"))
+    return { health: "healthy", healthReason: evidence };
+  const isWaiting = handlers.some(({ outcomes }) => outcomes.suspended > calls.failed + calls.stalled);
+  // Nothing speaks for the release. One or two terminal errors can still be business results.
+  const isFailing = !isWaiting && (calls.stalled > 0 || calls.failed > 2);
+  return { health: isFailing ? "failing" : "unproven", healthReason: evidence };
+}
+
+function failuresText(counts: OutcomeCounts): string {
+  return `${numberText(counts.failed + counts.stalled)} of ${counted(totalOf(counts), "call")} failed`;
+}
+
+function evidenceOf({ reconstructed }: StoredRelease, handlers: readonly HandlerHealth[]): string {
+  const calls = sumOf(handlers);
+  const waiting = handlers.reduce((sum, { outcomes }) => sum + outcomes.suspended, 0);
+  if (calls.succeeded > 0)
+    return `${numberText(calls.succeeded)} of ${counted(totalOf(calls), "call")} succeeded`;
+  const parts = [
+    ...(waiting > 0 ? [`${counted(waiting, "call")} reached a wait`] : []),
+    ...(totalOf(calls) > 0 ? [`${counted(totalOf(calls), "call")} failed`] : []),
+  ];
+  if (parts.length > 0) return `${parts.join(", ")}, and none has succeeded yet`;
+  return reconstructed
+    ? "no call from before the history began is still stored"
+    : "no call has finished on it";
 }

@@ -127,7 +127,7 @@ async function findingOf(
   if (newest?.byRequest === true || isPassedOn) return undefined;
   const first = Math.min(survey.now, ...usual.map(({ at }) => at));
   const began = read.length > 0 && read.length < ROWS ? first : surge.at;
-  const { words, rollBack } = beginningOf(
+  const { words, rollBack } = await beginningOf(
     survey,
     of,
     usual.map(({ deployment }) => deployment),

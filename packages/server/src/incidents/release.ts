@@ -1,62 +1,171 @@
-/** Finds the release with which failures began, and the way back. */
+/** Finds the first release on which a handler was broken, and suggests a rollback if one is possible and would help. */
 
-import { MINUTE, sentenceTime, type IncidentAction } from "@holdfast/protocol";
+import {
+  DAY,
+  formatDuration,
+  HoldfastError,
+  MINUTE,
+  sentenceTime,
+  type IncidentAction,
+} from "@holdfast/protocol";
 
-import { deploymentsOf } from "../admin/deployments/deployment-lookup.ts";
-import { releasesOf } from "../history/releases.ts";
+import { lastHealthyBefore, verifyServed } from "../admin/versions/roll-back-target.ts";
+import type { Engine } from "../engine/engine.ts";
+import type { HandlerHealth } from "../history/handler-health.ts";
+import { releasesOf, type JudgedRelease, type ServiceReleases } from "../history/releases.ts";
 import { command, pageOf, type Handler } from "./finding.ts";
-import { isOf, type Survey } from "./survey.ts";
+import type { Survey } from "./survey.ts";
 
-/** Failures that begin this soon after a release are its own, even if some calls have succeeded on it. */
+/** The text mentions a release that had worked at first if the failures began this soon after it. */
 const SOON_MS = 15 * MINUTE;
-/** A roll back, or new code at an old address, is noted up to this much later. */
-const NOTED_MS = MINUTE;
+/** A handler that is rarely called may meet an outage on its first call, so a release is not blamed for failures that begin later. */
+const BLAMED_MS = DAY;
+/** How long the result of asking a target's address is reused, and how long one look waits for it. */
+const PROBE_KEPT_MS = 30_000;
+const PROBE_WAIT_MS = 2_000;
 
 export type Beginning = {
-  /** "since the release of …", or "since …". */
+  /** "since release v2 of …", or "since …". */
   readonly words: string;
-  /** Absent unless new calls still go to the release, and the one before it is still registered. */
+  /** Absent unless new calls still go to broken code, and an earlier release that is not known to be broken responds. */
   readonly rollBack?: IncidentAction;
 };
 
-/** `deployments`: those of the calls that fail. */
-export function beginningOf(
-  survey: Survey,
-  of: Handler,
+/** `deployments`: those of the failing calls. `since`: when they began to fail. */
+export async function beginningOf(
+  survey: Pick<Survey, "engine">,
+  { service, handler }: Handler,
   deployments: readonly string[],
   since: number,
-): Beginning {
+): Promise<Beginning> {
   const { engine } = survey;
-  const { service } = of;
   const plain = { words: `since ${sentenceTime(since)}` };
-  const [from, ...others] = new Set(deployments);
-  const serving = deploymentsOf(engine.tables, service);
-  const row = serving.find(({ id }) => id === from);
-  if (row === undefined || others.length > 0) return plain;
-  const releases = releasesOf(engine).filter((one) => one.service === service && one.at <= since + NOTED_MS);
-  const at = releases.findLast(({ deployment }) => deployment === row.id)?.at ?? row.createdAt;
-  const to =
-    releases.findLast((one) => one.at < at && one.deployment !== row.id)?.deployment ??
-    serving.find(({ createdAt }) => createdAt < row.createdAt)?.id;
-  const succeeded = survey.count(
-    (group) => isOf(of)(group) && group.deployment === row.id && group.result === "success",
-  );
-  const isFirst = to === undefined && releases.length < 2;
-  // That no success is stored says nothing once retention may have removed them.
-  const { journalRetentionMs } = engine.tables.handlerSettings(row.id, service, of.handler);
-  const mayHaveWorked = succeeded > 0 || survey.now - at > journalRetentionMs;
-  if (isFirst || (mayHaveWorked && since - at > SOON_MS)) return plain;
-  const words = `since the release of ${sentenceTime(at)}`;
-  const isCurrent = engine.tables.service(service)?.deployment === row.id;
-  // After a roll back, the release before is the one that was taken back.
-  const isEarlier = serving.some(({ id, createdAt }) => id === to && createdAt <= row.createdAt);
-  if (!isCurrent || to === undefined || !isEarlier) return { words };
-  const [page, line] = [
-    pageOf(["services", service]),
-    command("services", "roll-back", service, "--to", to, "--because", "it fails"),
-  ];
-  return {
-    words,
-    rollBack: { kind: "roll-back", service, from: row.id, to, label: "Roll back", page, command: line },
+  const history = releasesOf(engine, service);
+  if (history === undefined) return plain;
+  const { current, releases } = history;
+  const failingOn = deployments.includes(current.info.deployment)
+    ? current
+    : releases.findLast(({ info }) => deployments.includes(info.deployment));
+  if (failingOn === undefined) return plain;
+  const first = firstBroken(history, failingOn, handler, since);
+  if (first === undefined || since - first.stored.registeredAt > BLAMED_MS) {
+    const afterMs = since - failingOn.stored.registeredAt;
+    if (failingOn === releases[0] || afterMs < MINUTE || afterMs > SOON_MS) return plain;
+    const after = formatDuration(afterMs - (afterMs % MINUTE));
+    return { words: `${plain.words}, ${after} after release ${failingOn.info.name}` };
+  }
+  const { label, reported, registeredAt } = first.stored;
+  const name = label ?? reported;
+  const words = `since ${name === undefined ? "the release" : `release ${name}`} of ${sentenceTime(registeredAt)}`;
+  // After a hotfix that works, the calls that are left behind need a move, not a rollback.
+  const isCurrentBroken = current === failingOn || isBroken(healthOn(current, handler));
+  const target = isCurrentBroken ? await targetOf(engine, history, first, handler) : undefined;
+  if (target === undefined) return { words };
+  const rollBack: IncidentAction = {
+    kind: "roll-back",
+    service,
+    from: current.info.deployment,
+    to: target.info.deployment,
+    label: target.info.name === target.info.id ? "Roll back" : `Roll back to ${target.info.name}`,
+    page: pageOf(["services", service]),
+    command: command(
+      "services",
+      "rollback",
+      service,
+      "--to",
+      target.reference,
+      "--reason",
+      `${handler} is failing`,
+    ),
   };
+  return { words, rollBack };
+}
+
+function healthOn({ handlers }: JudgedRelease, handler: string): HandlerHealth | undefined {
+  return handlers.find(({ outcomes }) => outcomes.handler === handler);
+}
+
+/** The incident already says that the handler fails, so a release on which it has never worked needs no further evidence. */
+function isBroken(health: HandlerHealth | undefined): boolean {
+  if (health === undefined || health.verdict === "healthy") return false;
+  return health.outcomes.failed + health.outcomes.stalled > 0;
+}
+
+/**
+ * Walks back from `failingOn` over the releases on which the handler was broken or not called. Undefined if no release is to blame:
+ * the handler has worked on `failingOn`, has never worked, or was already failing on the release on which it had worked.
+ */
+function firstBroken(
+  { releases }: ServiceReleases,
+  failingOn: JudgedRelease,
+  handler: string,
+  since: number,
+): JudgedRelease | undefined {
+  if (!isBroken(healthOn(failingOn, handler))) return undefined;
+  // Its successes may be unknown.
+  if (failingOn.stored.reconstructed && since - failingOn.stored.registeredAt > SOON_MS) return undefined;
+  let first = failingOn;
+  for (const release of releases.slice(0, releases.indexOf(failingOn)).toReversed()) {
+    // Its failures belong to an earlier incident.
+    if (release.info.health === "rolled-back") continue;
+    const health = healthOn(release, handler);
+    if (isBroken(health)) first = release;
+    else if (health?.verdict === "healthy") {
+      const isOutage = health.failingStreak > 0 && health.outcomes.lastFailureAt >= since - MINUTE;
+      return isOutage ? undefined : first;
+    }
+  }
+  return first === releases[0] ? undefined : first;
+}
+
+async function targetOf(
+  engine: Engine,
+  history: ServiceReleases,
+  first: JudgedRelease,
+  handler: string,
+): Promise<JudgedRelease | undefined> {
+  let target: JudgedRelease;
+  try {
+    ({ target } = lastHealthyBefore(history, first));
+  } catch (error) {
+    if (error instanceof HoldfastError) return undefined;
+    throw error;
+  }
+  const served = engine.tables.deployments
+    .get(target.info.deployment)
+    ?.manifest.services.find(({ name }) => name === history.service);
+  const wouldHelp =
+    target !== history.current &&
+    served?.handlers.some(({ name }) => name === handler) === true &&
+    !isBroken(healthOn(target, handler));
+  return wouldHelp && (await isServed(engine, history, target)) ? target : undefined;
+}
+
+type Probe = { readonly release: string; readonly until: number; result: Promise<boolean> };
+
+/** The latest probe of each service. */
+const probes = new WeakMap<Engine, Map<string, Probe>>();
+
+/** No attempt goes to a drained deployment, so only asking shows that it was shut down. A slow address counts as not served for now. */
+function isServed(engine: Engine, history: ServiceReleases, target: JudgedRelease): Promise<boolean> {
+  const known = probes.get(engine) ?? new Map<string, Probe>();
+  probes.set(engine, known);
+  const release = `${target.info.id} ${target.info.url}`;
+  const last = known.get(history.service);
+  if (last?.release === release && engine.now() < last.until) return last.result;
+  const { promise: result, resolve } = Promise.withResolvers<boolean>();
+  const probe = { release, until: engine.now() + PROBE_KEPT_MS, result };
+  known.set(history.service, probe);
+  const timer = setTimeout(() => resolve(false), PROBE_WAIT_MS).unref();
+  const settle = (isThere: boolean): void => {
+    clearTimeout(timer);
+    resolve(isThere);
+    // A late response serves the next look.
+    probe.result = Promise.resolve(isThere);
+  };
+  verifyServed(engine, history, target).then(
+    () => settle(true),
+    () => settle(false),
+  );
+  return result;
 }

@@ -195,7 +195,7 @@ async function manyFail(
 ): Promise<Finding> {
   const { who, behind, queued: _queued, ...hit } = await survey.hit(calls, listOf(handler), unread);
   const usual = mostCommon(calls, ({ group }) => group);
-  const { words, rollBack } = beginningOf(
+  const { words, rollBack } = await beginningOf(
     survey,
     handler,
     usual.map(({ failedOn }) => failedOn),

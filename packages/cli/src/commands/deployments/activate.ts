@@ -5,7 +5,7 @@ import { showChanges } from "../../shared/deployment-view.ts";
 export const activate: Command = defineCommand({
   description:
     "New calls of its services go to this deployment again, for example because the newer one is broken. What runs stays where it " +
-    'is, unless it fits and its handler has versioning "newest" there. The handlers have to be reachable. services roll-back moves what runs too.',
+    'is, unless it fits and its handler has versioning "newest" there. The handlers have to be reachable. services rollback moves what runs too.',
   args: [{ name: "deployment", help: "id, or its first characters (dp_1…)" }],
   options: {
     breaking: { type: "boolean", help: "allow handlers to disappear that only the newer deployment has" },

@@ -6,6 +6,8 @@ import { relativeTime } from "../../output/time.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 import { statusCell } from "../../shared/deployment-view.ts";
 
+const RELEASE_COLUMN: ItemColumn<DeploymentInfo> = ["RELEASE", ({ release }) => release ?? ""];
+
 export const list: Command = defineCommand({
   args: [],
   options: connectionOptions,
@@ -25,6 +27,7 @@ export const list: Command = defineCommand({
       ["STATUS", statusCell],
       ["ACTIVE", ({ activeInvocations }) => activeInvocations, "right"],
       ["CREATED", ({ createdAt }) => relativeTime(createdAt, out.now)],
+      ...(deployments.some(({ release }) => release !== undefined) ? [RELEASE_COLUMN] : []),
       ["URL", ({ url }) => url ?? "(in the server)", "shrinks"],
       [
         "SERVICES",

@@ -18,6 +18,7 @@ export const register: Command = defineCommand({
     "address again changes nothing, so a start script can do it each time. To go back to an older deployment, activate it.",
   args: [{ name: "url", help: "address at which the SDK's serve() listens, e.g. http://localhost:9080" }],
   options: {
+    release: { type: "string", value: "NAME", help: "name of the release, such as a version or Git commit" },
     force: { type: "boolean", short: "f", help: "replace what is registered for this address" },
     breaking: { type: "boolean", help: "allow handlers to disappear, and services to change their kind" },
     "dry-run": { type: "boolean", help: "show what would change, and change nothing" },
@@ -40,7 +41,7 @@ export const register: Command = defineCommand({
     { line: "holdfast deployments register http://localhost:9080", help: "a service on this machine" },
     { line: "holdfast deployments register http://shop-v43:9080 --dry-run", help: "what would change?" },
     {
-      line: "holdfast deployments register https://shop-v43.internal --metadata commit=4f2a9c1",
+      line: "holdfast deployments register https://shop-v43.internal --release v43",
       help: "a separate address for each version",
     },
   ],
@@ -50,6 +51,7 @@ export const register: Command = defineCommand({
     const { admin } = connectTo(options, environment);
     const request = {
       url: args[0] ?? "",
+      ...(options.release === undefined ? {} : { release: options.release }),
       ...(options.force ? { force: true } : {}),
       ...(options.breaking ? { breaking: true } : {}),
       ...(options["dry-run"] ? { dryRun: true } : {}),
@@ -64,14 +66,15 @@ export const register: Command = defineCommand({
 });
 
 function show(
-  { deployment, created, dryRun, changes }: RegisterDeploymentResponse,
+  { deployment, created, replaced, dryRun, changes }: RegisterDeploymentResponse,
   url: string,
   out: Output,
 ): void {
-  const isSame = !created && changes.every(({ change }) => change === "unchanged");
+  const isSame = !created && replaced !== true && changes.every(({ change }) => change === "unchanged");
   const what = isSame ? "Already registered" : dryRun ? "Would register" : "Registered";
   const id = deployment === undefined ? "" : ` as ${deployment.id}`;
   out.print(`${what}: ${shownLine(url)}${id}`);
+  if (!dryRun && deployment?.release !== undefined) out.print(`Release: ${deployment.release}`);
   showChanges(changes, out);
   if (isSame && changes.every(({ warnings }) => warnings.length === 0)) out.print(CODE_NOTE);
 }

@@ -1,5 +1,6 @@
 import type { Client } from "@holdfast/client";
 import {
+  confirmedFrom,
   rollBackCautions,
   rollBackFailures,
   rollBackSentences,
@@ -18,12 +19,13 @@ import { connectTo } from "../../shared/connect-to.ts";
 
 export const rollBack: Command = defineCommand({
   description:
-    "New calls go to the deployment that served the service before. The open invocations of the present one go there too, if a check " +
-    "says that they fit, and those that retry or have given up are tried at once. It shows the plan and asks first. A second roll back " +
-    "only moves what is left; to go further back, or forward again, name the deployment.",
+    "Routes new calls to the last healthy release, and moves the open invocations of all later releases to it if a replay shows that " +
+    "they are compatible. Failing invocations are retried immediately. The command shows the plan and asks for confirmation. A repeated " +
+    "rollback only moves what is left; to go further back, or forward again, use --to.",
   args: [{ name: "service", help: "name of the service" }],
   options: {
-    to: { type: "string", value: "ID", help: "another deployment than the one before" },
+    to: { type: "string", value: "RELEASE", help: "name or ID of a release, or ID of a deployment" },
+    reason: { type: "string", value: "TEXT", help: "alias of --because" },
     breaking: {
       type: "boolean",
       help: "with --yes: allow handlers to disappear that only the newer deployment has",
@@ -31,24 +33,28 @@ export const rollBack: Command = defineCommand({
     unchecked: { type: "boolean", help: "also move invocations of Restate's SDKs, which cannot be checked" },
     "restart-failed": {
       type: "boolean",
-      help: "also run again, from its failed step, what has failed for good since the release",
+      help: "also restart invocations that failed permanently since the release, from their failed step",
     },
     "dry-run": { type: "boolean", help: "show the plan, and change nothing" },
     ...confirmOption,
     ...changeOptions,
   },
   examples: [
-    { line: 'holdfast services roll-back billing --because "payments fail"', help: "to the version before" },
     {
-      line: "holdfast services roll-back billing --dry-run",
+      line: 'holdfast services rollback billing --reason "payments fail"',
+      help: "to the last healthy release",
+    },
+    {
+      line: "holdfast services rollback billing --dry-run",
       help: "what would go back, and what would stay",
     },
   ],
   async run({ args: [service = ""], options, out, environment }) {
-    const { because = "", to, unchecked, yes } = options;
+    const { to, unchecked, yes } = options;
+    const because = options.reason ?? options.because ?? "";
     if (because.trim() === "" && !options["dry-run"])
-      throw usageError("A roll back needs a reason", { hint: 'For example: --because "payments fail"' });
-    const client = connectTo(options, environment);
+      throw usageError("A rollback needs a reason", { hint: 'For example: --reason "payments fail"' });
+    const client = connectTo({ ...options, because: because || undefined }, environment);
     const { services } = client.admin;
     let request = { because, unchecked, breaking: options.breaking, ...(to !== undefined && { to }) };
     if (options["dry-run"] || !yes) {
@@ -61,8 +67,8 @@ export const rollBack: Command = defineCommand({
       }
       // What was confirmed, and nothing else.
       const confirmed = {
-        to: plan.to.id,
-        from: plan.services[0]?.from ?? "",
+        to: plan.releases?.to.id ?? plan.to.id,
+        from: confirmedFrom(plan),
         breaking: plan.breaks.length > 0,
       };
       request = { ...request, ...confirmed };
@@ -75,16 +81,23 @@ export const rollBack: Command = defineCommand({
     });
     out.result({ ...done, ...(restarts && { restarts }) }, () => {
       const undo = done.undo.map(
-        (each) => `holdfast services roll-back ${each.service} --to ${each.to} --because "…"`,
+        (each) => `holdfast services rollback ${each.service} --to ${each.release ?? each.to} --reason undo`,
       );
-      out.print(`\nTo undo it: ${undo.join(", then ")}`);
+      if (undo.length > 0) out.print(`\nTo undo it: ${undo.join(", then ")}`);
     });
     return restarts !== undefined && restarts.failedCount > 0 ? ExitCode.failed : ExitCode.ok;
   },
 });
 
+function headingOf({ dryRun, services, going }: RollBack): string {
+  if (dryRun) return "The plan:";
+  return going.count === 0 && services.every(({ wasBack }) => wasBack)
+    ? "Nothing to roll back."
+    : "Rolled back.";
+}
+
 function show(rollBack: RollBack, out: Output): void {
-  out.print(out.paint("bold", rollBack.dryRun ? "The plan:" : "Rolled back."));
+  out.print(out.paint("bold", headingOf(rollBack)));
   for (const sentence of rollBackSentences(rollBack, out.now)) out.print(shownLine(sentence));
   for (const caution of rollBackCautions(rollBack)) out.print(out.paint("yellow", shownLine(caution)));
   const failures = rollBackFailures(rollBack);

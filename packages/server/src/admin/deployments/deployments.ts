@@ -1,10 +1,21 @@
-/** `/deployments`: list, register, describe, remove. */
+/** `/deployments`: list, register, activate, describe, remove. */
 
 import { validateHeaderName, validateHeaderValue } from "node:http";
 
-import { deploymentAt, IN_PROCESS_SCHEME, type DeploymentRow, type Tables } from "@holdfast/engine";
+import {
+  deploymentAt,
+  IN_PROCESS_SCHEME,
+  releaseHistory,
+  releaseOn,
+  type DeploymentRow,
+  type ReleaseRequest,
+  type StoredRelease,
+  type Tables,
+} from "@holdfast/engine";
 import {
   HoldfastError,
+  isReleaseName,
+  RELEASE_NAME_RULE,
   type DeploymentInfo,
   type EndpointManifest,
   type RegisterDeploymentResponse,
@@ -40,21 +51,51 @@ export function getDeployment(exchange: AdminExchange): AdminAnswer {
 }
 
 export async function registerDeployment(exchange: AdminExchange): Promise<AdminAnswer> {
-  const { engine } = exchange;
   readQuery(exchange);
-  const given = readFields(jsonOf(exchange), {
+  const {
+    url,
+    release: label,
+    ...given
+  } = readFields(jsonOf(exchange), {
     url: text,
+    release: text,
     additionalHeaders: record(text),
     force: boolean,
     breaking: boolean,
     dryRun: boolean,
     metadata: record(text),
   });
-  const url = readUrl(required(given.url, "url"));
+  const address = readUrl(required(url, "url"));
+  if (label !== undefined && !isReleaseName(label))
+    throw invalid(`"release" is invalid: ${RELEASE_NAME_RULE}`, { field: "release" });
+  return await register(exchange, address, { ...given, ...(label !== undefined && { release: { label } }) });
+}
+
+/** `POST /deployments/{id}/activate`. Unlike a forced registration, it says that the code at the address is the registered release. */
+export async function activateDeployment(exchange: AdminExchange): Promise<AdminAnswer> {
+  readQuery(exchange);
+  const given = readFields(jsonOf(exchange), { breaking: boolean, dryRun: boolean });
+  const { id, url } = requireDeployment(exchange.engine.tables, param(exchange, "id"));
+  if (url.startsWith(IN_PROCESS_SCHEME))
+    throw invalid(`${id} runs in the server's own process, and is activated whenever that process starts`);
+  return await register(exchange, url, { ...given, force: true, release: { intent: "activation" } });
+}
+
+type Registration = {
+  readonly additionalHeaders?: ReadonlyMap<string, string> | undefined;
+  readonly metadata?: ReadonlyMap<string, string> | undefined;
+  readonly force?: boolean | undefined;
+  readonly breaking?: boolean | undefined;
+  readonly dryRun?: boolean | undefined;
+  readonly release?: ReleaseRequest;
+};
+
+async function register(exchange: AdminExchange, url: string, given: Registration): Promise<AdminAnswer> {
+  const { engine } = exchange;
   const ownHeaders = given.additionalHeaders ?? new Map<string, string>();
   requireHeaders(ownHeaders, "additionalHeaders");
-  const { force = false, breaking = false, dryRun = false } = given;
-  const { outcome, changes } = await exchange.deployments.change(
+  const { force = false, breaking = false, dryRun = false, release } = given;
+  const { outcome, changes, before } = await exchange.deployments.change(
     () => deploymentAt(engine.tables, url),
     async (known) => {
       // Missing options stay unchanged, so registering the same address again is no change.
@@ -67,6 +108,7 @@ export async function registerDeployment(exchange: AdminExchange): Promise<Admin
       });
       return async () => ({
         changes: changesOf(engine.tables, manifest, known?.id),
+        before: known && releaseOf(engine.tables, known),
         outcome: await engine.propose({
           kind: "register-deployment",
           id: engine.deploymentId(),
@@ -77,6 +119,7 @@ export async function registerDeployment(exchange: AdminExchange): Promise<Admin
           force,
           breaking,
           dryRun,
+          ...(release && { release }),
         }),
       });
     },
@@ -86,12 +129,15 @@ export async function registerDeployment(exchange: AdminExchange): Promise<Admin
     throw refusalOf(outcome, details);
   }
   const row = engine.tables.deployments.get(outcome.detail?.id ?? "");
-  if (row !== undefined && force && !dryRun && outcome.detail?.existed === true)
+  const replaced =
+    row !== undefined && before !== undefined && releaseOf(engine.tables, row)?.number !== before.number;
+  if (row !== undefined && !dryRun && (replaced || (force && outcome.detail?.existed === true)))
     exchange.settings.versions?.codeReplaced(row.id);
   const created = outcome.detail?.existed !== true && !dryRun;
   const body: RegisterDeploymentResponse = {
     ...(row === undefined ? {} : { deployment: deploymentInfo(engine, row) }),
     created,
+    ...(replaced && { replaced }),
     dryRun,
     changes:
       row !== undefined && outcome.detail?.unchanged === true ? noChanges(engine.tables, row) : changes,
@@ -110,6 +156,11 @@ export async function removeDeployment(exchange: AdminExchange): Promise<AdminAn
   return { body: { id: row.id, removed: true, invocationsLeft: row.live } };
 }
 
+/** All services of a deployment get their releases together, with the same names. */
+function releaseOf(tables: Tables, { id, manifest }: Readonly<DeploymentRow>): StoredRelease | undefined {
+  return releaseOn(releaseHistory(tables, manifest.services[0]?.name ?? ""), id);
+}
+
 /** `away`: the deployments that do not answer. */
 export function deploymentInfo(
   engine: EngineAccess,
@@ -120,10 +171,13 @@ export function deploymentInfo(
   const isInProcess = row.url.startsWith(IN_PROCESS_SCHEME);
   const isLatest = manifest.services.some(({ name }) => engine.tables.service(name)?.deployment === row.id);
   const headers = Object.keys(row.headers);
+  const { label, reported } = releaseOf(engine.tables, row) ?? {};
+  const release = label ?? reported;
   return {
     id: row.id,
     ...(isInProcess ? {} : { url: row.url }),
     wire: isInProcess ? "in-process" : (manifest.wires[0] ?? "native"),
+    ...(release !== undefined && { release }),
     sdk: manifest.sdk,
     runtime: manifest.runtime,
     createdAt: iso(row.createdAt),

@@ -1,13 +1,18 @@
 /** `GET /invocations/failures` */
 
-import type { DeploymentRow } from "@holdfast/engine";
-import { DAY, withoutValues, type FailureGroupInfo, type FailureReport } from "@holdfast/protocol";
+import { releaseHistory, releaseOn, type StoredRelease, type Tables } from "@holdfast/engine";
+import {
+  DAY,
+  withoutValues,
+  type EndpointManifest,
+  type FailureGroupInfo,
+  type FailureReport,
+} from "@holdfast/protocol";
 import type { FailureGroup, FoundFailures } from "@holdfast/storage";
 
 import { iso } from "../../base/shown-time.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { instant, invalid } from "../../http/json-request.ts";
-import { allDeployments } from "../deployments/deployment-lookup.ts";
 import { readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
 import { bringUpToDate } from "./invocation-counts.ts";
 import { readQueryTags } from "./invocation-search.ts";
@@ -32,9 +37,8 @@ export async function getFailures(exchange: AdminExchange): Promise<AdminAnswer>
     parts: PARTS,
     limit: LOOKED_MAX,
   });
-  const deployments = allDeployments(engine.tables);
-  const beginning = new Beginning(engine, deployments, found);
-  const [last, before] = deployments;
+  const beginning = new Beginning(engine, found);
+  const last = latestRelease(engine.tables);
   const body: FailureReport = {
     after: iso(after),
     until: iso(until),
@@ -42,16 +46,22 @@ export async function getFailures(exchange: AdminExchange): Promise<AdminAnswer>
     items: found.groups.map((group) =>
       groupInfo(group, query.tags === undefined ? beginning.of(group) : undefined),
     ),
-    ...(last === undefined || before === undefined
-      ? {}
-      : { lastDeployment: { id: last.id, at: iso(last.createdAt) } }),
+    ...(last === undefined ? {} : { lastDeployment: { id: last.deployment, at: iso(last.registeredAt) } }),
     ...(found.completeFrom > after ? { completeSince: iso(found.completeFrom) } : {}),
     ...(isUpToDate ? {} : { isOld: true }),
   };
   return { body };
 }
 
-function groupInfo(group: FailureGroup, began: Readonly<DeploymentRow> | undefined): FailureGroupInfo {
+/** The newest release of any service. Undefined if no service has had more than one. */
+function latestRelease(tables: Tables): StoredRelease | undefined {
+  const later = [...tables.services.keys()].flatMap(
+    (name) => releaseHistory(tables, name)?.releases.slice(1) ?? [],
+  );
+  return later.toSorted((a, b) => a.registeredAt - b.registeredAt).at(-1);
+}
+
+function groupInfo(group: FailureGroup, began: StoredRelease | undefined): FailureGroupInfo {
   const { where, first, newest, deployments, ...same } = group;
   return {
     ...same,
@@ -62,48 +72,61 @@ function groupInfo(group: FailureGroup, began: Readonly<DeploymentRow> | undefin
       .filter(({ id }) => id !== "")
       .toSorted((a, b) => a.first - b.first)
       .map(({ id, count, first: since }) => ({ id, count, since: iso(since) })),
-    ...(began === undefined ? {} : { newWith: { id: began.id, at: iso(began.createdAt) } }),
+    ...(began === undefined ? {} : { newWith: { id: began.deployment, at: iso(began.registeredAt) } }),
   };
 }
 
-/** Finds the deployment with which a failure began. Says nothing unless the handler is known to have run without it before. */
+/** Finds the release with which a failure began. Says nothing unless the handler is known to have run without it before. */
 class Beginning {
-  readonly #deployments: ReadonlyArray<Readonly<DeploymentRow>>;
+  readonly #tables: Tables;
   readonly #completeFrom: number;
   /** Deployments on which a handler has ended invocations that are still kept. */
   readonly #ran = new Map<string, Set<string>>();
-  /** Where a message of a handler occurred, at any command: with its journal, a failure loses the command. */
-  readonly #seen = new Map<string, Set<string>>();
+  /** The groups with one message of a handler, at any command: with its journal, a failure loses the command. */
+  readonly #alike: ReadonlyMap<string, readonly FailureGroup[]>;
 
-  constructor(
-    { store }: EngineAccess,
-    deployments: ReadonlyArray<Readonly<DeploymentRow>>,
-    { groups, completeFrom }: FoundFailures,
-  ) {
-    this.#deployments = deployments;
+  constructor({ store, tables }: EngineAccess, { groups, completeFrom }: FoundFailures) {
+    this.#tables = tables;
     this.#completeFrom = completeFrom;
     for (const { service, handler, status, deployment } of store.countInvocations())
       if (status === "completed") add(this.#ran, `${service}/${handler}`, deployment);
-    for (const group of groups) for (const { id } of group.deployments) add(this.#seen, messageOf(group), id);
+    this.#alike = Map.groupBy(groups, messageOf);
   }
 
-  of(group: FailureGroup): Readonly<DeploymentRow> | undefined {
+  of(group: FailureGroup): StoredRelease | undefined {
     const { service, handler, first, byRequest } = group;
-    if (byRequest === true) return undefined;
-    const seen = this.#seen.get(messageOf(group)) ?? new Set();
-    const serving = this.#deployments.filter(({ revisions }) => Object.hasOwn(revisions, service));
-    const index = serving.findLastIndex(({ id }) => seen.has(id));
-    const began = serving[index];
-    if (began === undefined || first < began.createdAt || this.#completeFrom > began.createdAt)
+    const history = releaseHistory(this.#tables, service);
+    if (byRequest === true || history === undefined) return undefined;
+    const seenOn = (this.#alike.get(messageOf(group)) ?? [])
+      .flatMap(({ deployments }) => deployments.filter(({ id }) => id !== ""))
+      .map((seen) =>
+        history.releases.findLastIndex(
+          ({ deployment, registeredAt }) => deployment === seen.id && registeredAt <= seen.first,
+        ),
+      );
+    // -1 if it also occurred on a release that the history does not have.
+    const index = Math.min(...seenOn);
+    const began = history.releases[index];
+    if (began === undefined || first < began.registeredAt || this.#completeFrom > began.registeredAt)
       return undefined;
-    const known = new Set(serving.map(({ id }) => id));
-    // It also occurred on one that was removed.
-    if ([...seen].some((id) => id !== "" && !known.has(id))) return undefined;
-    const before = serving.slice(index + 1);
+    const before = history.releases.slice(0, index);
     const ran = this.#ran.get(`${service}/${handler}`);
-    const isNewHandler = before.every(({ manifest }) => !hasHandler(manifest, service, handler));
-    const wasFine = before.some(({ id }) => ran?.has(id) === true);
-    return before.length > 0 && (isNewHandler || wasFine) ? began : undefined;
+    const wasCalled = ({ handlers }: StoredRelease): boolean =>
+      handlers.some((own) => own.handler === handler);
+    const wasFine = before.some(
+      (release) =>
+        ran?.has(release.deployment) === true && (release.reconstructed === true || wasCalled(release)),
+    );
+    const manifests = before.flatMap((release) =>
+      releaseOn(history, release.deployment) === release
+        ? (this.#tables.deployments.get(release.deployment)?.manifest ?? [])
+        : [],
+    );
+    const isNewHandler =
+      manifests.length > 0 &&
+      !before.some(wasCalled) &&
+      manifests.every((manifest) => !hasHandler(manifest, service, handler));
+    return isNewHandler || wasFine ? began : undefined;
   }
 }
 
@@ -111,7 +134,7 @@ function messageOf({ service, handler, message }: FailureGroup): string {
   return JSON.stringify([service, handler, withoutValues(message)]);
 }
 
-function hasHandler({ services }: DeploymentRow["manifest"], service: string, handler: string): boolean {
+function hasHandler({ services }: EndpointManifest, service: string, handler: string): boolean {
   return services.some(
     ({ name, handlers }) => name === service && handlers.some((own) => own.name === handler),
   );

@@ -1,14 +1,14 @@
-/** Finds what a broken release has made fail for good, as the invocations that have to be run again. */
+/** Finds the invocations that failed permanently on the releases that a rollback leaves, and have to be restarted. */
 
 import { restartOf, type Invocation, type Tables } from "@holdfast/engine";
 import { shortText, TagTally, type RollBack } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { releasesOf } from "../../history/releases.ts";
 import { checkedInvocation } from "../check/check.ts";
 import { eachMatch } from "../invocations/invocation-search.ts";
 import { failureOf } from "../restart/history.ts";
 import { Sends, whyCalledOff } from "../restart/left-out.ts";
+import type { Leg } from "./roll-back-plan.ts";
 
 /** As many as one filter takes. */
 const IDS_MAX = 1_000;
@@ -16,17 +16,14 @@ const MESSAGE_LENGTH_MAX = 200;
 
 export async function failedSinceRelease(
   engine: EngineAccess,
-  sources: RollBack["services"],
+  legs: readonly Leg[],
 ): Promise<RollBack["failed"]> {
   const { tables } = engine;
-  const releases = releasesOf(engine);
   const sends = new Sends(tables);
   const ids = new Set<string>();
   const tags = new TagTally();
   let example: string | undefined;
-  for (const { service, from: deployment } of sources) {
-    const since =
-      releases.findLast((each) => each.service === service && each.deployment === deployment)?.at ?? 0;
+  for (const { service, deployment, since } of legs.flatMap(periodsOf)) {
     for await (const matches of eachMatch(engine, { service, deployment, result: "failure" })) {
       for (const { id } of matches) {
         await engine.pause();
@@ -46,6 +43,22 @@ export async function failedSinceRelease(
     tags: tags.counts(),
     ...(example && { example }),
   };
+}
+
+/** For each source deployment, the time from which it has run code that is newer than the target. */
+function periodsOf({
+  history,
+  target,
+  sources,
+}: Leg): Array<{ service: string; deployment: string; since: number }> {
+  const { service, releases, changes } = history;
+  return sources.map(({ stored: { deployment } }) => {
+    const later = releases.find(
+      ({ stored }) => stored.deployment === deployment && stored.number > target.stored.number,
+    );
+    // Without one, this undoes a rollback, and only the failures since that rollback count.
+    return { service, deployment, since: later?.stored.registeredAt ?? changes.at(-1)?.at ?? 0 };
+  });
 }
 
 /**

@@ -1,23 +1,55 @@
-/** What the route of a roll back orders, and what it needs of those who carry it out. */
+/** The stored order of a rollback, and the interface of the part that carries it out. */
 
 import type { RecordBody } from "@holdfast/engine";
 import type { AuditEntry, RollBack } from "@holdfast/protocol";
 
+import { shape, StoredDocument } from "../../base/stored-document.ts";
 import type { Operator } from "../operators.ts";
 
-export type Source = RollBack["services"][number];
+/** The open invocations of `service` on the deployment `from`. */
+export type Source = { readonly service: string; readonly from: string };
 export type Wanted = {
+  /** ID of the target deployment. */
   readonly to: string;
+  readonly services: readonly string[];
   readonly sources: readonly Source[];
   readonly unchecked: boolean;
 };
-/** As it is stored. */
-export type Order = Wanted & { readonly audit: AuditEntry };
+export type Order = Wanted & {
+  readonly audit: AuditEntry;
+  /**
+   * By service, the number of its newest release when the order was given. The order ends if a newer release replaces the target's
+   * code. Empty in orders of version 1.
+   */
+  readonly newestReleases: Readonly<Record<string, number>>;
+};
 export type Judged = Pick<RollBack, "going" | "staying">;
+
+const auditShape = shape.object<Pick<AuditEntry, "id">>({ id: shape.string });
+
+export const orderDocument: StoredDocument<Order> = new StoredDocument<Order>({
+  name: "rollback order",
+  shape: shape.object<Order>({
+    to: shape.string,
+    services: shape.array(shape.string),
+    sources: shape.array(shape.object<Source>({ service: shape.string, from: shape.string })),
+    unchecked: shape.boolean,
+    audit: (value) => auditShape(value),
+    newestReleases: shape.record(shape.number),
+  }),
+  upgrades: [
+    // Version 1 has exactly one source for each service.
+    (order: Omit<Order, "services" | "newestReleases">) => ({
+      ...order,
+      services: order.sources.map(({ service }) => service),
+      newestReleases: {},
+    }),
+  ],
+});
 
 export interface RollBackDesk {
   /** Resolves when the order is durable. `registration`: absent if new calls go to the deployment already. */
   begin(wanted: Wanted, operator: Operator, registration: RecordBody | undefined): Promise<Order>;
-  /** Moves what can move now, and sees to the rest in the background. */
+  /** Moves the invocations that can move now, and continues with the rest in the background. */
   carryOut(order: Order): Promise<Judged>;
 }

@@ -1,32 +1,27 @@
-/** `POST /services/{service}/roll-back`: leads new calls to an earlier deployment, and moves the open invocations that fit there. */
+/** `POST /services/{service}/roll-back`: routes new calls to an earlier release, and moves the compatible open invocations to it. */
 
-import { IN_PROCESS_SCHEME, type DeploymentRow, type Tables } from "@holdfast/engine";
+import type { DeploymentRow, RecordBody } from "@holdfast/engine";
 import { HANDLER_RULE, HoldfastError, type RollBack } from "@holdfast/protocol";
 
 import { iso } from "../../base/shown-time.ts";
-import type { Code, EngineAccess } from "../../engine/engine-access.ts";
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import type { ServiceReleases } from "../../history/releases.ts";
 import { boolean, invalid, readFields, text } from "../../http/json-request.ts";
-import { findService } from "../../ingress/addressing.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
-import {
-  allDeployments,
-  deploymentsOf,
-  requireDeployment,
-  wholeDeploymentId,
-} from "../deployments/deployment-lookup.ts";
-import { discoverAgain } from "../deployments/deployment-reach.ts";
+import { requireDeployment, wholeDeploymentId } from "../deployments/deployment-lookup.ts";
+import { requireReleases } from "../deployments/releases.ts";
 import { jsonOf, param, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
 import { countInvocations } from "../invocations/invocation-counts.ts";
 import { description, pausesIn } from "../limit-rules.ts";
-import { schedulesOfService } from "../schedules/left-running.ts";
 import { failedSinceRelease } from "./failed-since-release.ts";
-import type { Source } from "./roll-back-order.ts";
+import type { Wanted } from "./roll-back-order.ts";
+import { leftBy, legsOf, undoOf, warningsOf, type Leg } from "./roll-back-plan.ts";
+import { chooseTarget, verifyServed } from "./roll-back-target.ts";
 import { judgeBack } from "./roll-backs.ts";
-
-type Row = Readonly<DeploymentRow>;
 
 const FIELDS = {
   because: description,
+  reason: description,
   to: text,
   from: text,
   breaking: boolean,
@@ -35,164 +30,146 @@ const FIELDS = {
 };
 
 export async function rollBackService(exchange: AdminExchange): Promise<AdminAnswer> {
-  const { engine, operator, res } = exchange;
-  const { tables } = engine;
+  const { engine, res } = exchange;
   readQuery(exchange);
-  const given = readFields(jsonOf(exchange), FIELDS);
-  const { dryRun = false, breaking = false, unchecked = false } = given;
-  const reason = (given.because ?? operator.reason ?? "").trim();
-  if (!dryRun && reason === "") throw invalid('A roll back needs a reason: "because"', { field: "because" });
-  const service = findService(tables, param(exchange, "service")).manifest.name;
-  const { id } = targetOf(tables, service, given.to);
-  const plan = await exchange.deployments.change(
-    () => requireDeployment(tables, id),
-    async (to) => {
-      const code = { ...to, manifest: await manifestAt(engine, to, service) };
-      return async () => {
-        const sources = sourcesOf(tables, service, code, given.from);
-        const { url, manifest, metadata, headers } = code;
-        const record = {
-          kind: "register-deployment",
-          id,
-          url,
-          manifest,
-          metadata,
-          headers,
-          force: true,
-        } as const;
-        const isBack = sources.every(({ wasBack }) => wasBack);
-        const tried = isBack
-          ? undefined
-          : await engine.propose({ ...record, breaking: breaking || dryRun, dryRun: true });
-        if (tried?.ok === false) throw refusalOf(tried, { url });
-        const told = { to, code, sources, breaks: tried?.detail?.notes ?? [], undo: undoOf(tables, sources) };
-        if (dryRun) return { ...told, order: undefined };
-        const registration = isBack ? undefined : { ...record, breaking, dryRun: false };
-        const wanted = { to: id, sources, unchecked };
-        return {
-          ...told,
-          order: await exchange.rollBacks.begin(wanted, { ...operator, reason }, registration),
-        };
-      };
-    },
-  );
-  const { to, code, sources, breaks, undo, order } = plan;
-  const isOtherCode = JSON.stringify(code.manifest.services) !== JSON.stringify(to.manifest.services);
-  if (order !== undefined && isOtherCode) exchange.settings.versions?.codeReplaced(id);
-  const counting = notBegun(engine, sources);
+  const { planned, legs, code, wanted, order } = await begin(exchange);
+  const services = legs.map(({ history }) => history.service);
+  const counting = notBegun(engine, services);
   const [judged, queued] = await Promise.all([
     order === undefined
-      ? judgeBack(engine, code, { sources, unchecked }, () => res.destroyed)
+      ? judgeBack(engine, code, wanted, () => res.destroyed)
       : exchange.rollBacks.carryOut(order),
     counting,
   ]);
   const body: RollBack = {
-    dryRun,
-    to: { id, url: to.url, createdAt: iso(to.createdAt) },
-    services: sources,
-    breaks,
-    warnings: [
-      ...(isOtherCode ? [`The handlers at ${to.url} are not the same as when ${id} was registered.`] : []),
-      ...leftBehind(tables, sources),
-    ],
+    ...planned,
     ...judged,
     notBegun: queued,
-    failed: await failedSinceRelease(engine, sources),
-    pauses: sources.flatMap((source) => pausesIn(tables, `${HANDLER_RULE}${source.service}/`).pauses ?? []),
-    undo,
+    failed: await failedSinceRelease(engine, legs),
+    pauses: services.flatMap((service) => pausesIn(engine.tables, `${HANDLER_RULE}${service}/`).pauses ?? []),
   };
   return { body };
 }
 
-/** The deployments that serve it, in the order in which new calls last went to them: the present one first. */
-function servingOf(tables: Tables, service: string): readonly Row[] {
-  return deploymentsOf(tables, service).toSorted(
-    (a, b) => (b.revisions[service] ?? 0) - (a.revisions[service] ?? 0),
+/** Chooses and verifies the target. Unless it is a dry run, new calls go there and the order is durable when this resolves. */
+async function begin(exchange: AdminExchange) {
+  const { engine, operator } = exchange;
+  const { tables } = engine;
+  const given = readFields(jsonOf(exchange), FIELDS);
+  const { dryRun = false, breaking = false, unchecked = false } = given;
+  const reason = (given.reason ?? given.because ?? operator.reason ?? "").trim();
+  if (!dryRun && reason === "") throw invalid('A rollback needs a reason: "because"', { field: "because" });
+  const asked = requireReleases(engine, param(exchange, "service"));
+  const chosen = chooseTarget(tables, asked, given.to).target;
+  requireUnchanged(engine, asked, chosen.info.id, given.from);
+  return await exchange.deployments.change(
+    () => requireDeployment(tables, chosen.info.deployment),
+    async (to) => {
+      const found = await verifyServed(engine, asked, chosen);
+      return async () => {
+        // Discovery took time, and no other change of deployments can start now.
+        const history = requireReleases(engine, asked.service);
+        requireUnchanged(engine, history, chosen.info.id, asked.current.info.id);
+        const { target, why, skipped } = chooseTarget(tables, history, given.to);
+        if (target.info.id !== chosen.info.id) throw contended(history);
+        const legs = legsOf(engine, history, target, to);
+        const code = { ...to, manifest: found };
+        const record = registrationOf(code, legs);
+        const tried =
+          record && (await engine.propose({ ...record, breaking: breaking || dryRun, dryRun: true }));
+        if (tried?.ok === false) throw refusalOf(tried, { url: to.url });
+        const planned = {
+          dryRun,
+          to: { id: to.id, url: to.url, createdAt: iso(to.createdAt) },
+          releases: {
+            to: target.info,
+            from: leftBy(legs[0]).info,
+            why,
+            skipped: skipped.map(({ info }) => info),
+            sources: legs[0].sources.map(({ info }) => info),
+            isVerified:
+              found.release !== undefined &&
+              [target.stored.reported, target.stored.label].includes(found.release),
+          },
+          services: legs.map((leg) => ({
+            service: leg.history.service,
+            from: leftBy(leg).info.deployment,
+            wasBack: leg.history.current === leg.target,
+          })),
+          breaks: tried?.detail?.notes ?? [],
+          warnings: warningsOf(engine, legs, found),
+          undo: undoOf(legs),
+        };
+        const wanted = wantedOf(to.id, legs, unchecked);
+        const order = dryRun
+          ? undefined
+          : await exchange.rollBacks.begin(
+              wanted,
+              { ...operator, reason },
+              record && { ...record, breaking },
+            );
+        return { planned, legs, code, wanted, order };
+      };
+    },
   );
 }
 
-/** A second roll back leads neither to the broken deployment again nor further back, because two people may have the same idea. */
-function targetOf(tables: Tables, service: string, wanted: string | undefined): Row {
-  const [present, before] = servingOf(tables, service);
-  if (present === undefined || before === undefined)
-    throw new HoldfastError("no-earlier-deployment", { service });
-  const usual = before.createdAt > present.createdAt ? present : before;
-  const to = wanted === undefined ? usual : requireDeployment(tables, wanted);
-  if (!Object.hasOwn(to.revisions, service))
-    throw invalid(`${to.id} does not serve "${service}"`, { field: "to" });
-  if (to.url.startsWith(IN_PROCESS_SCHEME))
-    throw invalid(`${to.id} was served by the engine's own process: start that with the earlier code`, {
-      field: "to",
-    });
-  return to;
-}
-
-async function manifestAt(engine: EngineAccess, to: Row, service: string): Promise<Code["manifest"]> {
-  const { id, url } = to;
-  const manifest = await discoverAgain(engine, to).catch((error: unknown) => {
-    if (!(error instanceof HoldfastError) || error.code !== "deployment-unreachable") throw error;
-    throw new HoldfastError(error.code, error.details, {
-      hint:
-        `Nothing was changed. Start the earlier version again; if it has another address now: holdfast deployments move ${id} URL. ` +
-        `Until then, holdfast services pause ${service} --because TEXT stops the damage.`,
-    });
-  });
-  if (manifest.services.some(({ name }) => name === service)) return manifest;
-  throw invalid(`The handlers at ${url} no longer serve "${service}"`, { field: "to" });
-}
-
-/** A registration takes all services of a deployment. */
-function sourcesOf(
-  tables: Tables,
-  service: string,
-  to: Code,
+/** `expected`: the release or deployment that the caller saw as current. It may also be the target by now, after a concurrent rollback. */
+function requireUnchanged(
+  { tables }: EngineAccess,
+  history: ServiceReleases,
+  target: string,
   expected: string | undefined,
-): readonly Source[] {
-  const [present, before] = servingOf(tables, service);
-  const wasBack = present?.id === to.id;
-  const from = (wasBack ? before : present)?.id;
-  if (from === undefined) throw new HoldfastError("no-earlier-deployment", { service });
-  if (expected !== undefined && wholeDeploymentId(tables, expected) !== from)
-    throw new HoldfastError(
-      "deployment-contended",
-      { url: to.url },
-      { hint: `New calls of ${service} go to ${present?.id} now. Look at the roll back again.` },
-    );
-  const others = to.manifest.services.flatMap(({ name }): Source[] => {
-    const [now, earlier] = name === service ? [] : servingOf(tables, name);
-    if (now === undefined) return [];
-    if (now.id !== to.id) return [{ service: name, from: now.id, wasBack: false }];
-    // It went back with an earlier roll back, which may have left invocations behind.
-    return wasBack && earlier?.id === from ? [{ service: name, from, wasBack }] : [];
-  });
-  return [{ service, from, wasBack }, ...others];
+): void {
+  const { id, name, deployment } = history.current.info;
+  if (expected === undefined || [id, name, deployment].includes(wholeDeploymentId(tables, expected))) return;
+  if (id !== target || !history.isRolledBack) throw contended(history);
 }
 
-/** The oldest deployment first, so that each service ends where it was. */
-function undoOf(tables: Tables, sources: readonly Source[]): RollBack["undo"] {
-  return allDeployments(tables)
-    .toReversed()
-    .flatMap(({ id }) => {
-      const source = sources.find(({ from }) => from === id);
-      return source === undefined ? [] : [{ service: source.service, to: id }];
-    });
+function contended({ service, current: { info } }: ServiceReleases): HoldfastError {
+  return new HoldfastError(
+    "deployment-contended",
+    { url: info.url ?? info.deployment },
+    {
+      hint: `Nothing was changed. New calls of ${service} go to release ${info.name} now. Review the plan again.`,
+    },
+  );
 }
 
-function leftBehind(tables: Tables, sources: readonly Source[]): readonly string[] {
-  return [...tables.services]
-    .filter(
-      ([name, { deployment }]) =>
-        sources[0]?.from === deployment && !sources.some(({ service }) => service === name),
-    )
-    .flatMap(([name, { deployment }]) => [
-      `The earlier deployment does not serve ${name}, which stays on ${deployment}.`,
-      ...schedulesOfService(tables, name),
-    ]);
+/** Undefined if new calls of all services go to the target already. */
+function registrationOf(
+  { id, url, manifest, metadata, headers }: Readonly<DeploymentRow>,
+  legs: readonly [Leg, ...Leg[]],
+): Extract<RecordBody, { readonly kind: "register-deployment" }> | undefined {
+  const services = legs.flatMap(({ history, target }) =>
+    history.current === target ? [] : [history.service],
+  );
+  if (services.length === 0) return undefined;
+  const [{ history, target }] = legs;
+  const intent = target.stored.number > history.current.stored.number ? "activation" : "rollback";
+  const flags = { force: true, breaking: false, dryRun: false };
+  return {
+    kind: "register-deployment",
+    id,
+    url,
+    manifest,
+    metadata,
+    headers,
+    ...flags,
+    release: { intent, services },
+  };
 }
 
-async function notBegun(engine: EngineAccess, sources: readonly Source[]): Promise<number> {
+function wantedOf(to: string, legs: readonly Leg[], unchecked: boolean): Wanted {
+  const sources = legs.flatMap(({ history: { service }, sources: releases }) =>
+    releases.map(({ info }) => ({ service, from: info.deployment })),
+  );
+  return { to, services: legs.map(({ history }) => history.service), sources, unchecked };
+}
+
+async function notBegun(engine: EngineAccess, services: readonly string[]): Promise<number> {
   let sum = 0;
-  for (const { service } of sources)
+  for (const service of services)
     await countInvocations(engine, { service, status: ["queued", "ready"] }, ({ deployment }, count) => {
       if (deployment === "") sum += count;
     });

@@ -1,12 +1,19 @@
 /**
- * Carries out roll backs. The record that leads new calls back also holds the order to move the open invocations, and the entry of the
- * audit. So after a crash either nothing has happened, or the next process finds the order and goes on. The order is removed when no
- * invocation that may fit is left, or when new calls go elsewhere.
+ * Carries out rollbacks. One record routes new calls to the target, extends the release history, and stores the audit entry and the
+ * order to move the open invocations. After a crash, either nothing has happened, or the next process finds the order and resumes it.
+ * The order is removed when no invocation that may be compatible is left, or when new calls go to another release.
  */
 
 import { setTimeout as wait } from "node:timers/promises";
 
-import { refuseDeployment, type Invocation, type RecordBody } from "@holdfast/engine";
+import {
+  refuseDeployment,
+  releaseHistory,
+  releaseOn,
+  type Invocation,
+  type RecordBody,
+  type Tables,
+} from "@holdfast/engine";
 import { CheckTally, HoldfastError, TagTally, type Objection, type Verdict } from "@holdfast/protocol";
 
 import { auditDocument } from "../../engine/audit-entry.ts";
@@ -18,7 +25,7 @@ import { checkedInvocation, checkInvocations, type CheckOptions } from "../check
 import { changeAction } from "../operator-actions.ts";
 import type { Operator } from "../operators.ts";
 import { moveInvocations } from "./move-invocations.ts";
-import type { Judged, Order, RollBackDesk, Wanted } from "./roll-back-order.ts";
+import { orderDocument, type Judged, type Order, type RollBackDesk, type Wanted } from "./roll-back-order.ts";
 import { isPausedByHand } from "./unserved.ts";
 
 export type RollBackDeps = Pick<BulkDeps, "engine" | "audit" | "onDefect" | "onAction">;
@@ -87,7 +94,7 @@ class Tally {
 export async function judgeBack(
   engine: EngineAccess,
   code: Code,
-  { sources, unchecked }: Omit<Wanted, "to">,
+  { sources, unchecked }: Pick<Wanted, "sources" | "unchecked">,
   isStopped: () => boolean,
 ): Promise<Judged> {
   const tally = new Tally(engine, code.id, unchecked);
@@ -100,29 +107,55 @@ export async function judgeBack(
   return tally.result();
 }
 
+/** False once new calls go elsewhere, or other code was registered at the target's address. */
+function isInForce(tables: Tables, { to, newestReleases }: Order, service: string): boolean {
+  const release = releaseOn(releaseHistory(tables, service), to)?.number ?? 0;
+  return tables.service(service)?.deployment === to && release <= (newestReleases[service] ?? Infinity);
+}
+
+/** The deployment, with the name of its release if it has one. */
+function described(tables: Tables, service: string, deployment: string): string {
+  const release = releaseOn(releaseHistory(tables, service), deployment);
+  const name = release?.label ?? release?.reported;
+  return name === undefined ? deployment : `${name} (${deployment})`;
+}
+
 export class RollBacks implements RollBackDesk {
   readonly #deps: RollBackDeps;
   readonly #closing: AbortSignal | undefined;
 
-  /** Goes on with what an earlier process has not finished. */
+  /** Resumes the orders that an earlier process did not finish. */
   constructor(deps: RollBackDeps, closing: AbortSignal | undefined) {
     this.#deps = deps;
     this.#closing = closing;
-    for (const { text } of documentsUnder(deps.engine.tables, ORDERS, ORDERS_MAX))
-      void this.#finish(JSON.parse(text) as Order, undefined);
+    for (const { key, text } of documentsUnder(deps.engine.tables, ORDERS, ORDERS_MAX)) {
+      const order = orderDocument.tryRead(key, text);
+      if (order instanceof HoldfastError) deps.onDefect(order);
+      else void this.#finish(order, undefined);
+    }
   }
 
   async begin(wanted: Wanted, operator: Operator, registration: RecordBody | undefined): Promise<Order> {
     const { engine, audit, onAction } = this.#deps;
-    const { to, sources, unchecked } = wanted;
-    const from = [...new Set(sources.map((source) => source.from))].join(", ");
+    const { tables } = engine;
+    const { to, services, sources, unchecked } = wanted;
+    const from = [...new Set(sources.map((source) => described(tables, source.service, source.from)))];
+    const route = `${from.length === 0 ? "" : `from ${from.join(", ")} `}to ${described(tables, services[0] ?? "", to)}`;
     const entry = audit.entryOf(operator, {
       action: "roll back",
-      target: sources.map(({ service }) => service).join(", "),
-      detail: `from ${from} to ${to}${unchecked ? "; also what cannot be checked" : ""}`,
+      target: services.join(", "),
+      detail: `${route}${unchecked ? "; also what cannot be checked" : ""}`,
     });
-    const order = { ...wanted, audit: entry };
-    const documents = [{ key: ORDERS + entry.id, text: JSON.stringify(order) }, auditDocument(entry)];
+    const newestReleases = Object.fromEntries(
+      services.map((service) => {
+        const history = releaseHistory(tables, service);
+        // A target that is older than the history gets the next number.
+        const added = releaseOn(history, to) === undefined ? 1 : 0;
+        return [service, (history?.releases.at(-1)?.number ?? 0) + added];
+      }),
+    );
+    const order = { ...wanted, audit: entry, newestReleases };
+    const documents = [{ key: ORDERS + entry.id, text: orderDocument.write(order) }, auditDocument(entry)];
     const outcome = await engine.propose(registration ?? { kind: "keep-documents" }, documents);
     if (!outcome.ok) throw refusalOf(outcome, { url: engine.tables.deployments.get(to)?.url ?? "" });
     onAction(changeAction(entry));
@@ -173,14 +206,15 @@ export class RollBacks implements RollBackDesk {
   }
 
   async #round(
-    { to, sources, unchecked }: Order,
+    order: Order,
     ids: readonly string[] | undefined,
   ): Promise<{ readonly judged: Judged; readonly left: readonly string[] | undefined }> {
     const { engine } = this.#deps;
+    const { to, sources, unchecked } = order;
     const tally = new Tally(engine, to, unchecked);
     const busy: Array<readonly string[]> = [];
     for (const { service, from } of sources) {
-      const isStopped = (): boolean => this.#isClosing() || engine.tables.service(service)?.deployment !== to;
+      const isStopped = (): boolean => this.#isClosing() || !isInForce(engine.tables, order, service);
       if (isStopped()) continue;
       const moves = await moveInvocations(engine, to, {
         filter: { service, deployment: from, ...(ids && { ids }) },

@@ -1,0 +1,43 @@
+import type { ReleaseHistory, ReleaseInfo } from "@holdfast/protocol";
+
+import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import type { ItemColumn } from "../../output/output.ts";
+import { relativeTime } from "../../output/time.ts";
+import { connectTo } from "../../shared/connect-to.ts";
+
+export const releases: Command = defineCommand({
+  description:
+    "Lists the releases of a service with their health, and then each change of the release that receives new calls. Both lists are " +
+    "newest first.",
+  args: [{ name: "service", help: "name of the service" }],
+  options: connectionOptions,
+  examples: [{ line: "holdfast services releases billing", help: "which code served billing, and when" }],
+  async run({ args: [service = ""], options, out, environment }) {
+    const history = await connectTo(options, environment).admin.services.releases(service);
+    const releaseColumns: ReadonlyArray<ItemColumn<ReleaseInfo>> = [
+      ["ID", ({ id }) => id],
+      ["NAME", ({ id, name }) => (name === id ? "" : name)],
+      ["STATUS", ({ status }) => status],
+      ["HEALTH", ({ health }) => health],
+      ["EVIDENCE", ({ healthReason }) => healthReason, "shrinks"],
+      ["DEPLOYMENT", ({ deployment }) => deployment],
+    ];
+    const changeColumns: ReadonlyArray<ItemColumn<ReleaseHistory["changes"][number]>> = [
+      ["SINCE", ({ at }) => relativeTime(at, out.now)],
+      [
+        "NEW CALLS GO TO",
+        ({ release }) => history.releases.find(({ id }) => id === release)?.name ?? release,
+      ],
+      ["CAUSE", ({ cause }) => cause],
+    ];
+    out.result(history, () => {
+      out.list(history.releases, releaseColumns, "");
+      out.print();
+      out.list(history.changes, changeColumns, "");
+      if (history.releases.some(({ reconstructed }) => reconstructed))
+        out.note(
+          "Reconstructed entries predate the history. They show when a deployment was first registered, and omit earlier code at its address.",
+        );
+    });
+  },
+});

@@ -1,0 +1,37 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+
+import { until } from "@holdfast/testkit";
+
+import { documentText } from "../../engine/documents.ts";
+import { AuditLog } from "../audit/audit-log.ts";
+import { AdminRig } from "../testing/admin-rig.ts";
+import { orderDocument } from "./roll-back-order.ts";
+import { RollBacks } from "./roll-backs.ts";
+
+/** Written by the code of release 0.1.0. It must never change. */
+const VERSION_1 = readFileSync(new URL("fixtures/order-1.txt", import.meta.url), "utf8");
+
+test("an order of release 0.1.0 is read whole, and survives a round trip in the current version", () => {
+  const order = orderDocument.read("roll-back/1", VERSION_1);
+  assert.deepEqual(order, { ...JSON.parse(VERSION_1), services: ["billing", "mail"], newestReleases: {} });
+  assert.equal(JSON.parse(orderDocument.write(order)).version, 2);
+  assert.deepEqual(orderDocument.read("roll-back/1", orderDocument.write(order)), order);
+});
+
+test("an unreadable order is reported and kept, and the other orders are resumed", async (t) => {
+  const rig = await AdminRig.start();
+  t.after(() => rig.close());
+  const { engine } = rig;
+  const [newer, released] = ["roll-back/0", `roll-back/${JSON.parse(VERSION_1).audit.id}`];
+  await engine.propose({ kind: "keep-documents" }, [
+    { key: newer, text: '{"version":99}' },
+    { key: released, text: VERSION_1 },
+  ]);
+  const codes: string[] = [];
+  const audit = new AuditLog(engine, { keptMs: 1_000, entriesMax: 10 });
+  void new RollBacks({ engine, audit, onDefect: (error) => codes.push(error.code), onAction() {} }, t.signal);
+  await until(() => documentText(engine.tables, released) === undefined, "the order has ended");
+  assert.deepEqual([codes, documentText(engine.tables, newer)], [["document-unreadable"], '{"version":99}']);
+});

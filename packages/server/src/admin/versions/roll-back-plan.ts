@@ -1,0 +1,136 @@
+/** Works out what a rollback to a chosen release involves: the services, the deployments whose invocations move, and the warnings. */
+
+import type { DeploymentRow } from "@holdfast/engine";
+import { counted, type EndpointManifest, type RollBack } from "@holdfast/protocol";
+
+import { totalOf } from "../../history/handler-health.ts";
+import {
+  releasesOf,
+  type JudgedRelease,
+  type ReleaseSource,
+  type ServiceReleases,
+} from "../../history/releases.ts";
+import { schedulesOfService } from "../schedules/left-running.ts";
+
+/** The rollback of one service. */
+export type Leg = {
+  readonly history: ServiceReleases;
+  readonly target: JudgedRelease;
+  /** Releases whose deployments give up their open invocations, newest first. */
+  readonly sources: readonly JudgedRelease[];
+};
+
+/**
+ * The named service first. Another service of the target deployment comes along if it is on a deployment that the named service leaves.
+ * A service that has moved to an unrelated deployment stays there.
+ */
+export function legsOf(
+  engine: ReleaseSource,
+  history: ServiceReleases,
+  target: JudgedRelease,
+  to: Readonly<DeploymentRow>,
+): readonly [Leg, ...Leg[]] {
+  const named = legOf(history, target);
+  const left = new Set(named.sources.map(({ info }) => info.deployment));
+  const others = to.manifest.services.flatMap(({ name }): Leg[] => {
+    const other = name === history.service ? undefined : releasesOf(engine, name);
+    const own = other?.releases.findLast(({ info }) => info.deployment === to.id);
+    if (other === undefined) return [];
+    const leg = legOf(other, own ?? target);
+    // If it went back with an earlier rollback, invocations may have stayed behind.
+    const isAlong =
+      other.current === own
+        ? leg.sources.some(({ info }) => left.has(info.deployment))
+        : left.has(other.current.info.deployment);
+    return isAlong ? [leg] : [];
+  });
+  return [named, ...others];
+}
+
+/** Invocations are pinned to a deployment, not to a release, so the code that a deployment serves now decides whether they move. */
+function legOf(history: ServiceReleases, target: JudgedRelease): Leg {
+  const newest = new Map(history.releases.map((release) => [release.info.deployment, release]));
+  newest.delete(target.info.deployment);
+  const sources = [...newest.values()]
+    .filter((release) => release === history.current || release.stored.number > target.stored.number)
+    .toSorted((a, b) => b.stored.number - a.stored.number);
+  return { history, target, sources };
+}
+
+/** The release that the service leaves, or has left already. */
+export function leftBy({ history: { current, previous }, target }: Leg): JudgedRelease {
+  return current === target ? (previous ?? current) : current;
+}
+
+/** Oldest release first, so that each service ends where it was. */
+export function undoOf(legs: readonly Leg[]): RollBack["undo"] {
+  const undo = new Map<string, { readonly service: string; readonly left: JudgedRelease }>();
+  for (const leg of legs) {
+    const left = leftBy(leg);
+    const isPossible = left !== leg.target && ["current", "standby"].includes(left.info.status);
+    if (isPossible && !undo.has(left.info.deployment))
+      undo.set(left.info.deployment, { service: leg.history.service, left });
+  }
+  return [...undo.values()]
+    .toSorted((a, b) => a.left.stored.registeredAt - b.left.stored.registeredAt)
+    .map(({ service, left }) => ({ service, to: left.info.deployment, release: left.reference }));
+}
+
+/** `found`: what the target's address serves now. */
+export function warningsOf(
+  { tables }: ReleaseSource,
+  legs: readonly [Leg, ...Leg[]],
+  found: EndpointManifest,
+): readonly string[] {
+  const [{ history, target }] = legs;
+  const isAlong = (name: string): boolean => legs.some((leg) => leg.history.service === name);
+  const isServed = (name: string): boolean => found.services.some((service) => service.name === name);
+  const left = leftBy(legs[0]).info.deployment;
+  const staying = [...tables.services].flatMap(([name, { deployment }]) => {
+    if (isAlong(name) || deployment === target.info.deployment) return [];
+    if (isServed(name)) return [`Service ${name} has moved to ${deployment}, and stays there.`];
+    if (deployment !== left) return [];
+    return [
+      `The earlier deployment does not serve ${name}, which stays on ${deployment}.`,
+      ...schedulesOfService(tables, name),
+    ];
+  });
+  const isNameLost = target.stored.reported !== undefined && found.release === undefined;
+  const isCurrentHealthy =
+    history.current !== target &&
+    history.current.info.health === "healthy" &&
+    history.current.handlers.every(({ failingStreak }) => failingStreak === 0);
+  return [
+    ...legs.flatMap((leg) => healthWarnings(leg, leg === legs[0])),
+    ...(isNameLost
+      ? [`${target.info.url} no longer reports a release name, so other code may be running there.`]
+      : []),
+    ...(isCurrentHealthy
+      ? [
+          `The current release, ${history.current.info.name}, looks healthy: ${history.current.info.healthReason}.`,
+        ]
+      : []),
+    ...staying,
+  ];
+}
+
+function healthWarnings(
+  { history: { service }, target: { info, handlers } }: Leg,
+  isNamed: boolean,
+): readonly string[] {
+  const subject = `Release ${info.name} of ${service}`;
+  if (info.health === "unproven" && !isNamed) return [];
+  if (info.health === "rolled-back") return [`${subject} may be broken: ${info.healthReason}.`];
+  if (info.health !== "healthy") return [`${subject} is ${info.health}: ${info.healthReason}.`];
+  return handlers.flatMap(({ outcomes, verdict, failingStreak }) => {
+    const calls = `of ${service}/${outcomes.handler}`;
+    if (verdict === "healthy" && failingStreak > 0)
+      return [
+        `The last ${failingStreak} calls ${calls} on ${info.name} failed, after earlier calls had succeeded. ` +
+          "If a dependency is still down, the rollback will not help.",
+      ];
+    const failures = outcomes.failed + outcomes.stalled;
+    if (verdict === "healthy" || failures === 0) return [];
+    return [`${failures} of ${counted(totalOf(outcomes), "call")} ${calls} failed on ${info.name}.`];
+  });
+}

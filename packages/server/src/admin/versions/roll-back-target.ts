@@ -1,0 +1,205 @@
+/** Chooses the release that a rollback goes to, and verifies that its code is still served. */
+
+import {
+  hasSameServices,
+  IN_PROCESS_SCHEME,
+  reportsOtherRelease,
+  type DeploymentRow,
+  type StoredRelease,
+  type Tables,
+} from "@holdfast/engine";
+import { HoldfastError, type EndpointManifest, type ReleaseInfo } from "@holdfast/protocol";
+
+import { iso } from "../../base/shown-time.ts";
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import type { JudgedRelease, ServiceReleases } from "../../history/releases.ts";
+import { invalid } from "../../http/json-request.ts";
+import { requireDeployment } from "../deployments/deployment-lookup.ts";
+import { discoverAgain } from "../deployments/deployment-reach.ts";
+
+export type Choice = {
+  readonly target: JudgedRelease;
+  /** One sentence. */
+  readonly why: string;
+  /** The releases between the current one and the target, newest first. */
+  readonly skipped: readonly JudgedRelease[];
+};
+
+const COMMIT = /^[0-9a-f]{7,}$/i;
+const ALTERNATIVES_MAX = 3;
+
+/** `wanted`: a release or deployment that the operator named. Throws if there is no target, or if its deployment no longer has it. */
+export function chooseTarget(tables: Tables, history: ServiceReleases, wanted: string | undefined): Choice {
+  const { current, isRolledBack } = history;
+  if (wanted === undefined) {
+    // Two operators may have the same idea, so a repeated rollback does not go further back.
+    if (!isRolledBack) return lastHealthyBefore(history, current);
+    const why = `It was already rolled back to ${current.info.name}. To go to another release, name it with --to.`;
+    return { target: current, why, skipped: [] };
+  }
+  const target = findRelease(tables, history, wanted);
+  requireRegistered(history, target);
+  const { name, health, healthReason } = target.info;
+  const why = `Release ${name} was requested. Its health is "${health}": ${healthReason}.`;
+  return { target, why, skipped: between(history, target, current) };
+}
+
+/**
+ * The last healthy release before `broken`. If there is none, or its deployment is gone, a later unproven release takes its place. An
+ * older release never does: the operator must decide to go that far back.
+ */
+export function lastHealthyBefore(history: ServiceReleases, broken: JudgedRelease): Choice {
+  const { service, releases, current } = history;
+  const earlier = releases.filter(({ stored }) => stored.number < broken.stored.number).toReversed();
+  if (earlier.length === 0) throw new HoldfastError("no-earlier-deployment", { service });
+  const choice = (target: JudgedRelease, why: string): Choice => {
+    requireRegistered(history, target);
+    return { target, why, skipped: between(history, target, current) };
+  };
+  // The current release may be the result of a rollback that is not in the history.
+  const candidates = earlier[0]?.mayBeRolledBack === true ? [] : earlier;
+  const healthy = candidates.find(({ info }) => info.health === "healthy");
+  const unproven = candidates.find(
+    ({ stored, info, mayBeRolledBack }) =>
+      stored.number > (healthy?.stored.number ?? 0) &&
+      info.health === "unproven" &&
+      info.status === "standby" &&
+      !mayBeRolledBack,
+  );
+  if (healthy !== undefined && (healthy.info.status === "standby" || unproven === undefined))
+    return choice(
+      healthy,
+      `Release ${healthy.info.name} is the last healthy release: ${healthy.info.healthReason}.`,
+    );
+  if (unproven !== undefined) {
+    const instead =
+      healthy === undefined
+        ? "No earlier release is known to be healthy"
+        : `The last healthy release, ${healthy.info.name}, is no longer served`;
+    return choice(
+      unproven,
+      `${instead}. Release ${unproven.info.name} is the latest that is not known to be broken.`,
+    );
+  }
+  const reasons = earlier.slice(0, ALTERNATIVES_MAX).map(({ info }) => {
+    const gone = info.status === "standby" ? "" : ` and ${info.status}`;
+    return `${info.name} is ${info.health}${gone} (${info.healthReason})`;
+  });
+  throw new HoldfastError("no-healthy-release", { service, reason: reasons.join("; ") });
+}
+
+function between(
+  { releases }: ServiceReleases,
+  from: JudgedRelease,
+  to: JudgedRelease,
+): readonly JudgedRelease[] {
+  return releases
+    .filter(({ stored: { number } }) => number > from.stored.number && number < to.stored.number)
+    .toReversed();
+}
+
+/** By ID, name, Git commit (either may be abbreviated) or deployment. Of several with one name: the newest that is on standby. */
+export function findRelease(tables: Tables, history: ServiceReleases, wanted: string): JudgedRelease {
+  const { service, releases } = history;
+  if (wanted.startsWith("dp_")) {
+    const row = requireDeployment(tables, wanted);
+    if (!Object.hasOwn(row.revisions, service))
+      throw invalid(`${row.id} does not serve "${service}"`, { field: "to" });
+    return releases.findLast(({ stored }) => stored.deployment === row.id) ?? olderThanHistory(row);
+  }
+  const namesOf = ({ stored, info }: JudgedRelease): string[] => [
+    info.id,
+    info.name,
+    stored.reported ?? info.name,
+  ];
+  const exact = releases.filter((release) => namesOf(release).includes(wanted));
+  const found =
+    exact.length > 0
+      ? exact
+      : releases.filter((release) => namesOf(release).some((name) => isSameCommit(name, wanted)));
+  const isAmbiguous = exact.length === 0 && new Set(found.map(({ info }) => info.name)).size > 1;
+  const release = found.findLast(({ info }) => info.status === "standby") ?? found.at(-1);
+  if (release === undefined || isAmbiguous)
+    throw new HoldfastError("release-not-found", { service, release: wanted.slice(0, 100) });
+  // A name such as "latest" must not select the broken release, and a repeated command must not select another one.
+  return history.isRolledBack && found.includes(history.current) ? history.current : release;
+}
+
+function isSameCommit(a: string, b: string): boolean {
+  const length = Math.min(a.length, b.length);
+  return (
+    COMMIT.test(a) && COMMIT.test(b) && a.slice(0, length).toLowerCase() === b.slice(0, length).toLowerCase()
+  );
+}
+
+/** A deployment that is still registered, but whose release has left the bounded history. */
+function olderThanHistory({ id, url, createdAt }: Readonly<DeploymentRow>): JudgedRelease {
+  const info: ReleaseInfo = {
+    id,
+    name: id,
+    deployment: id,
+    ...(!url.startsWith(IN_PROCESS_SCHEME) && { url }),
+    registeredAt: iso(createdAt),
+    status: "standby",
+    health: "unproven",
+    healthReason: "it is older than the history",
+    calls: { succeeded: 0, failed: 0, stalled: 0 },
+  };
+  const stored: StoredRelease = {
+    number: 0,
+    deployment: id,
+    registeredAt: createdAt,
+    reconstructed: true,
+    handlers: [],
+  };
+  return { stored, info, handlers: [], reference: id, mayBeRolledBack: false };
+}
+
+function requireRegistered(history: ServiceReleases, target: JudgedRelease): void {
+  const { status, deployment, url } = target.info;
+  if (status === "removed") throw notServed(history, target, `its deployment ${deployment} was removed`);
+  if (url === undefined) {
+    const reason = "it ran in the engine's own process. Start that process with the earlier code";
+    throw invalid(`Cannot roll back to ${target.info.name}: ${reason}`, { field: "to" });
+  }
+  if (status === "overwritten") throw notServed(history, target, `other code was registered at ${url}`);
+}
+
+/** Asks the target's address what it serves now. Throws if it does not respond, or if other code responds. */
+export async function verifyServed(
+  engine: EngineAccess,
+  history: ServiceReleases,
+  target: JudgedRelease,
+): Promise<EndpointManifest> {
+  const row = requireDeployment(engine.tables, target.info.deployment);
+  const manifest = await discoverAgain(engine, row).catch((error: unknown) => {
+    if (!(error instanceof HoldfastError) || error.code !== "deployment-unreachable") throw error;
+    const hint =
+      `Nothing was changed. Start release ${target.info.name} again; if it has another address now: holdfast deployments move ${row.id} URL. ` +
+      `Until then, holdfast services pause ${history.service} --because TEXT stops the damage.${alternatives(history, target)}`;
+    throw new HoldfastError(error.code, error.details, { hint });
+  });
+  if (reportsOtherRelease(target.stored, row.manifest, manifest.release))
+    throw notServed(history, target, `${row.url} now reports release ${manifest.release}`);
+  if (!hasSameServices(row.manifest, manifest))
+    throw notServed(history, target, `the handlers at ${row.url} have changed since it was registered`);
+  return manifest;
+}
+
+function notServed(history: ServiceReleases, target: JudgedRelease, reason: string): HoldfastError {
+  const details = { service: history.service, release: target.info.name, reason };
+  const hint =
+    "Nothing was changed. Start that code at an unused address, register it, and move the stuck invocations to it." +
+    alternatives(history, target);
+  return new HoldfastError("release-not-served", details, { hint });
+}
+
+function alternatives({ releases }: ServiceReleases, target: JudgedRelease): string {
+  const others = releases
+    .filter((release) => release !== target && release.info.status === "standby")
+    .filter(({ info }) => info.url !== undefined && (info.health === "healthy" || info.health === "unproven"))
+    .slice(-ALTERNATIVES_MAX)
+    .toReversed()
+    .map(({ reference, info }) => `--to ${reference} (${info.health})`);
+  return others.length === 0 ? "" : ` Or choose another registered release: ${others.join(", ")}.`;
+}

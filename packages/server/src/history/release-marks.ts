@@ -1,0 +1,37 @@
+/** The times at which services changed their release, for the plots. */
+
+import { releaseHistory, type Tables } from "@holdfast/engine";
+import { HoldfastError, type Release } from "@holdfast/protocol";
+
+import { shape, StoredDocument } from "../base/stored-document.ts";
+import { documentText } from "../engine/documents.ts";
+import { nameOfRelease } from "./releases.ts";
+
+/** Release 0.1.0 sampled these times into a document, which is no longer written. They are better than reconstructed times. */
+const SAMPLED_KEY = "history/releases";
+
+const sampledDocument = new StoredDocument<{ readonly marks: ReadonlyArray<Omit<Release, "name">> }>({
+  name: "list of release times",
+  shape: shape.object({
+    marks: shape.array(shape.object({ at: shape.number, service: shape.string, deployment: shape.string })),
+  }),
+  upgrades: [(marks: unknown) => ({ marks })],
+});
+
+/** Oldest first. */
+export function releaseMarks(tables: Tables): readonly Release[] {
+  const read = sampledDocument.tryRead(SAMPLED_KEY, documentText(tables, SAMPLED_KEY) ?? "[]");
+  // Without the document, the reconstructed times are shown.
+  const sampled = read instanceof HoldfastError ? [] : read.marks;
+  const hasSampled = new Set(sampled.map(({ service }) => service));
+  const marks: Release[] = sampled.map(({ at, service, deployment }) => ({ at, service, deployment }));
+  for (const service of tables.services.keys()) {
+    const { releases = [], changes = [] } = releaseHistory(tables, service) ?? {};
+    for (const { at, release: number, cause } of changes) {
+      const release = releases.find((each) => each.number === number);
+      if (release === undefined || (cause === "reconstructed" && hasSampled.has(service))) continue;
+      marks.push({ at, service, deployment: release.deployment, name: nameOfRelease(release) });
+    }
+  }
+  return marks.toSorted((a, b) => a.at - b.at);
+}

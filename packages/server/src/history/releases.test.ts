@@ -1,0 +1,115 @@
+/** The health of releases and the choice of a rollback's target, from outcomes that the state machine has counted. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { defaultFoldSettings } from "@holdfast/engine";
+
+import { service } from "../../../engine/src/testing/handlers.ts";
+import { World } from "../../../engine/src/testing/world.ts";
+import { chooseTarget } from "../admin/versions/roll-back-target.ts";
+import { releasesOf } from "./releases.ts";
+
+const SHOP = service("shop", ["buy", "list"]);
+const REJECTED = { code: 402, message: "card declined" };
+
+/** One letter for each call of `buy`: s succeeds, t fails terminally, r keeps retrying, w waits. An l is a successful call of `list`. */
+function run(w: World, calls: string): void {
+  for (const call of calls) {
+    const attempt = w.attempt(w.invoke(call === "l" ? "shop/list" : "shop/buy"));
+    if (call === "r") attempt.error("timeout");
+    else if (call === "w") attempt.suspend([attempt.sleep(1_000_000)]);
+    else attempt.return(call === "t" ? REJECTED : "ok");
+  }
+}
+
+function historyOf(w: World, stored: readonly object[] = []) {
+  const store = { countInvocations: () => stored } as never;
+  return releasesOf({ tables: w.tables, store }, "shop") ?? assert.fail();
+}
+
+function worldOf(releases: readonly string[]): World {
+  const w = new World({ monitored: false });
+  for (const calls of releases) {
+    w.register([SHOP]);
+    run(w, calls);
+  }
+  return w;
+}
+
+const x = (calls: string, times: number): string => calls.repeat(times);
+const GOOD = x("s", 30);
+
+const HEALTH: ReadonlyArray<readonly [what: string, releases: readonly string[], health: string]> = [
+  ["no call", [GOOD, ""], "unproven"],
+  ["one terminal error", [GOOD, "t"], "unproven"],
+  ["one retrying call and nothing else", [GOOD, "r"], "failing"],
+  ["only terminal errors, without a past", [x("t", 5)], "failing"],
+  ["terminal errors at their usual rate", [x("sst", 20), x("tss", 20)], "healthy"],
+  ["terminal errors at a usual rate of 90%", [`sss${x("ttttttttts", 9)}`, x("ttttttttts", 9)], "healthy"],
+  ["far more terminal errors than usual", [x("sssssssst", 10), x("tts", 20)], "failing"],
+  ["a few poisoned calls", [GOOD, `r${x("s", 100)}rrs`], "healthy"],
+  ["a fifth of the calls retrying", [x("s", 60), x("rssss", 12)], "failing"],
+  ["one broken handler beside a busy one", [GOOD, `${x("l", 200)}rrr`], "failing"],
+  ["an outage at its end", [GOOD, GOOD + x("r", 400)], "healthy"],
+  ["an outage with terminal errors at its end", [GOOD, x("s", 12) + x("t", 50)], "healthy"],
+  ["a partial outage after a long good run", [GOOD, x("s", 100) + x("rrs", 100)], "healthy"],
+  ["a few lucky calls before it fails", [GOOD, `sss${x("r", 100)}`], "failing"],
+  ["the rate of the previous release's outage", [GOOD + x("t", 100), x("tts", 20)], "failing"],
+  ["workflows that only wait", [GOOD, x("w", 10)], "healthy"],
+  ["waiting workflows and early rejections", [x("sst", 20), x("wwt", 20)], "unproven"],
+];
+
+for (const [what, releases, health] of HEALTH) {
+  test(`a release with ${what} is ${health}`, () => {
+    const { info } = historyOf(worldOf(releases)).current;
+    assert.equal(info.health, health, info.healthReason);
+  });
+}
+
+const choose = (w: World, to?: string, stored?: readonly object[]) => {
+  const { target, skipped } = chooseTarget(w.tables, historyOf(w, stored), to);
+  return [target, ...skipped].map(({ stored: { number } }) => number);
+};
+
+test("a rollback skips failing and unproven releases, and takes an unproven one only for want of a healthy one", () => {
+  assert.deepEqual(choose(worldOf([GOOD, GOOD, "rrr", "", "rrr"])), [2, 4, 3]);
+  assert.deepEqual(choose(worldOf(["", "", "rrr", "rrr"])), [2, 3]);
+  assert.throws(() => choose(worldOf(["rrr", "rrr"])), { code: "no-healthy-release" });
+  assert.throws(() => choose(worldOf([GOOD])), { code: "no-earlier-deployment" });
+  assert.throws(() => choose(worldOf([GOOD, "r"]), "v9"), { code: "release-not-found" });
+});
+
+test("a rollback does not go further back than a healthy release that is gone", () => {
+  const w = worldOf([GOOD, GOOD, "rrr"]);
+  w.must({ kind: "remove-deployment", id: historyOf(w).releases[1].info.deployment, force: false });
+  assert.throws(() => choose(w), { code: "release-not-served", hint: /--to release-1 \(healthy\)/ });
+  assert.deepEqual(choose(w, "release-1"), [1, 2]);
+});
+
+test("a reconstructed history uses the stored invocations, and does not guess after a possible rollback", () => {
+  const upgraded = (urls: readonly string[]): World => {
+    const w = new World({ settings: { edition: 5 } });
+    for (const id of urls) {
+      w.advance(1_000);
+      w.register([SHOP], { id, force: true });
+    }
+    w.must({ kind: "engine-started", epoch: 2, settings: defaultFoldSettings });
+    return w;
+  };
+  const group = (deployment: string, status: string) => ({
+    service: "shop",
+    handler: "buy",
+    deployment,
+    status,
+    result: "",
+    count: 9,
+  });
+  assert.deepEqual(
+    choose(upgraded(["a", "b", "c"]), undefined, [group("a", "completed"), group("b", "backing-off")]),
+    [1, 2],
+  );
+  const stored = [group("a", "completed"), group("c", "completed")];
+  assert.throws(() => choose(upgraded(["a", "b", "c", "b"]), undefined, stored), {
+    code: "no-healthy-release",
+  });
+});

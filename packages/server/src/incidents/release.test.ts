@@ -1,0 +1,106 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { HoldfastError, MINUTE, sentenceTime } from "@holdfast/protocol";
+
+import { endpoint, service } from "../../../engine/src/testing/handlers.ts";
+import { World } from "../../../engine/src/testing/world.ts";
+import { beginningOf } from "./release.ts";
+
+const manifest = endpoint([
+  service("billing", ["charge"], { retryPolicy: { initialIntervalMs: 1e9, maxIntervalMs: 1e9 } }),
+]);
+
+/** The state machine, with addresses that respond unless they are in `down`. */
+class Releases {
+  readonly w = new World({ monitored: false });
+  readonly down = new Set<string>();
+  readonly #engine = {
+    tables: this.w.tables,
+    now: () => this.w.now,
+    discover: async (url: string) => {
+      if (this.down.has(url)) throw new HoldfastError("deployment-unreachable", { url, reason: "refused" });
+      return manifest;
+    },
+  };
+
+  /** Returns the time of the registration. */
+  register(id: string, release: object): number {
+    this.w.advance(2 * MINUTE);
+    const rest = { metadata: {}, headers: {}, force: true, breaking: false, dryRun: false };
+    this.w.must({ kind: "register-deployment", id, url: `http://${id}`, manifest, ...rest, release });
+    return this.w.now;
+  }
+
+  call(succeeding: number, failing: number): void {
+    for (let call = 0; call < succeeding + failing; call++) {
+      const attempt = this.w.attempt(this.w.invoke("billing/charge"));
+      if (call < succeeding) attempt.return("paid");
+      else attempt.error("no");
+    }
+  }
+
+  release(id: string, label: string, succeeding: number, failing: number): number {
+    const at = this.register(id, { label });
+    this.call(succeeding, failing);
+    return at;
+  }
+
+  async beginning(deployment: string, since: number) {
+    const charge = { service: "billing", handler: "charge" };
+    const { words, rollBack } = await beginningOf(
+      { engine: this.#engine as never },
+      charge,
+      [deployment],
+      since,
+    );
+    return [words, rollBack?.command?.match(/--to (\S+)/)?.[1]];
+  }
+}
+
+test("after a broken hotfix, the incident names the first broken release and the last healthy one", async () => {
+  const r = new Releases();
+  r.release("a", "v1", 12, 0);
+  const since = r.release("b", "v2", 0, 12);
+  r.release("c", "v3", 0, 30);
+  const words = `since release v2 of ${sentenceTime(since)}`;
+  assert.deepEqual(await r.beginning("c", since), [words, "v1"]);
+  r.down.add("http://a");
+  r.w.advance(MINUTE);
+  assert.deepEqual(await r.beginning("c", since), [words, undefined]);
+});
+
+test("no rollback is suggested if the healthy release was overwritten, or if a hotfix works", async () => {
+  const r = new Releases();
+  r.release("a", "v1", 12, 0);
+  const since = r.release("b", "v2", 0, 12);
+  r.release("c", "v3", 5, 0);
+  assert.deepEqual(await r.beginning("b", since), [`since release v2 of ${sentenceTime(since)}`, undefined]);
+  const later = r.release("c", "v4", 0, 5);
+  assert.deepEqual(await r.beginning("c", later), [`since release v4 of ${sentenceTime(later)}`, undefined]);
+});
+
+test("an outage is not blamed on a release that had worked, nor on one that was deployed during it", async () => {
+  const r = new Releases();
+  r.release("a", "v1", 12, 0);
+  r.release("b", "v2", 30, 0);
+  r.w.advance(5 * MINUTE);
+  const since = r.w.now;
+  r.call(0, 40);
+  assert.deepEqual(await r.beginning("b", since), [
+    `since ${sentenceTime(since)}, 5m after release v2`,
+    undefined,
+  ]);
+  r.release("c", "v3", 0, 10);
+  assert.deepEqual(await r.beginning("c", since), [`since ${sentenceTime(since)}`, undefined]);
+});
+
+test("a release that was rolled back is neither suggested nor blamed for a later incident", async () => {
+  const r = new Releases();
+  r.release("a", "v1", 12, 0);
+  const since = r.release("b", "v2", 0, 12);
+  r.register("a", { intent: "rollback" });
+  assert.equal((await r.beginning("b", since))[1], undefined);
+  const later = r.release("b", "v3", 0, 12);
+  assert.deepEqual(await r.beginning("b", later), [`since release v3 of ${sentenceTime(later)}`, "v1"]);
+});
