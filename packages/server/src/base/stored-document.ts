@@ -11,7 +11,7 @@
 import { HoldfastError } from "@holdfast/protocol";
 
 /** Returns the path of the first invalid part of a value ("" for the value itself), or undefined if the value is a valid `T`. */
-export type Shape<T> = ((value: unknown) => string | undefined) & { readonly type?: T };
+export type Shape<T> = ((value: unknown) => string | undefined) & { readonly type?: readonly [T] };
 
 export type DocumentFormat<T> = {
   /** What the document holds, for error messages: "bulk job". */

@@ -4,9 +4,10 @@
  */
 
 import { documentKey, type DocumentChange } from "@holdfast/engine";
-import type { AuditEntry } from "@holdfast/protocol";
+import { ROLES, type AuditEntry } from "@holdfast/protocol";
 
 import { iso } from "../base/shown-time.ts";
+import { shape, StoredDocument, type Shape } from "../base/stored-document.ts";
 
 const PREFIX = "audit/";
 /** Begins the keys of all entries in the engine's table. */
@@ -18,6 +19,29 @@ const LAST_COUNT = 999_999_999;
 const ID = /^\d{16}-\d{9}-\d+$/;
 
 type Stored = Omit<AuditEntry, "id" | "at">;
+
+const optionalString = shape.optional(shape.string);
+const STORED_FIELDS = {
+  name: optionalString,
+  role: shape.oneOf(...ROLES),
+  from: optionalString,
+  action: shape.string,
+  target: shape.string,
+  detail: optionalString,
+  value: optionalString,
+  invocationId: optionalString,
+  jobId: optionalString,
+  outcome: shape.string,
+  reason: optionalString,
+};
+const ENTRY = new StoredDocument({ name: "audit entry", shape: shape.object<Stored>(STORED_FIELDS) });
+
+/** For documents that contain an entry. */
+export const AUDIT_ENTRY_SHAPE: Shape<AuditEntry> = shape.object<AuditEntry>({
+  id: shape.string,
+  at: shape.string,
+  ...STORED_FIELDS,
+});
 
 /** `count`: of the entries of this process, which `epoch` tells from all others. */
 export function auditId(at: number, count: number, epoch: number): string {
@@ -35,16 +59,16 @@ export function placeOfTime(at: number): string {
 
 /** Keeps the entry in place of the one with the same id. */
 export function auditDocument({ id, at: _at, ...stored }: AuditEntry): DocumentChange {
-  return { key: PREFIX + id, text: JSON.stringify(stored satisfies Stored) };
+  return { key: PREFIX + id, text: ENTRY.write(stored) };
 }
 
-export function auditRemoval({ id }: AuditEntry): DocumentChange {
+export function auditRemoval(id: string): DocumentChange {
   return { key: PREFIX + id, text: undefined };
 }
 
-/** `rowKey`: in the engine's table. */
+/** `rowKey`: in the engine's table. Throws `document-unreadable`. */
 export function auditEntryIn(rowKey: string, text: string): AuditEntry {
   const id = rowKey.slice(AUDIT_ROWS.length);
   const at = LAST_TIME - Number(id.slice(0, TIME_DIGITS));
-  return { id, at: iso(at), ...(JSON.parse(text) as Stored) };
+  return { id, at: iso(at), ...ENTRY.read(PREFIX + id, text) };
 }

@@ -28,6 +28,7 @@ export type HistorySources = {
   readonly clock: Pick<Clock, "after">;
   readonly disk: () => Pick<DiskUse, "freeBytes" | "usedBytes"> | undefined;
   readonly longestQueues: (most: number) => Promise<readonly ObjectInfo[]>;
+  readonly onUnreadable?: (error: Error) => void;
 };
 
 export type HistoryQuery = {
@@ -52,7 +53,7 @@ export class EngineHistory {
   constructor(engine: Engine, sources: HistorySources) {
     this.#engine = engine;
     this.#sources = sources;
-    this.#history = new History(engine);
+    this.#history = new History(engine, sources.onUnreadable);
     this.#sampledAt = engine.now();
     // What was counted before may have been sampled already.
     for (const meter of engine.meters.all()) this.#totals.set(meter, totalsOf(meter));

@@ -6,8 +6,9 @@
  */
 
 import { documentKey, type DocumentChange } from "@holdfast/engine";
-import { HOUR, type HistoryPoint } from "@holdfast/protocol";
+import { HoldfastError, HOUR, type HistoryPoint } from "@holdfast/protocol";
 
+import { shape, StoredDocument } from "../base/stored-document.ts";
 import { documentText, keepDocuments } from "../engine/documents.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 
@@ -27,7 +28,21 @@ export type HistoryEngine = Pick<EngineAccess, "tables" | "now" | "submit" | "pa
 
 type Tier = typeof FINE;
 /** By the JSON of a series' name. */
-type Interval = Map<string, [count: number, sum: number]>;
+type Interval = Map<string, Value>;
+type Value = readonly [name: SeriesName, count: number, sum: number];
+type StoredInterval = { readonly series: readonly Value[] };
+
+const INTERVAL = new StoredDocument({
+  name: "history interval",
+  shape: shape.object<StoredInterval>({
+    series: shape.array(shape.tuple<Value>(shape.array(shape.string), shape.number, shape.number)),
+  }),
+  upgrades: [
+    (entries: Array<[name: string, numbers: unknown[]]>) => ({
+      series: entries.map(([name, [count, sum]]) => [JSON.parse(name) as unknown, count, sum]),
+    }),
+  ],
+});
 
 /** Words, from the general to the particular. */
 export type SeriesName = readonly string[];
@@ -41,11 +56,15 @@ export type Reading = {
 
 export class History {
   readonly #engine: HistoryEngine;
+  readonly #onUnreadable: (error: HoldfastError) => void;
+  readonly #reported = new Set<string>();
   #pending: Interval = new Map();
   #pendingAt = 0;
 
-  constructor(engine: HistoryEngine) {
+  /** `onUnreadable` is called once for each stored interval that cannot be read. It is a gap in the plots until it expires. */
+  constructor(engine: HistoryEngine, onUnreadable: (error: HoldfastError) => void = () => {}) {
     this.#engine = engine;
+    this.#onUnreadable = onUnreadable;
   }
 
   /** Adds `count` values with this sum to the interval that `at` lies in. */
@@ -53,7 +72,7 @@ export class History {
     if (count === 0) return;
     if (startOf(FINE, at) !== this.#pendingAt) this.flush();
     this.#pendingAt = startOf(FINE, at);
-    addTo(this.#pending, JSON.stringify(name), count, Math.round(sum));
+    addTo(this.#pending, [name, count, Math.round(sum)]);
   }
 
   /** Proposes what was added, and removes what is too old. If the engine accepts nothing now, the plots get a gap. */
@@ -63,9 +82,12 @@ export class History {
     this.#pending = new Map();
     const changes = [FINE, COARSE].flatMap((tier): DocumentChange[] => {
       const key = this.#keyOf(tier, startOf(tier, this.#pendingAt));
-      const interval = intervalIn(documentText(this.#engine.tables, key) ?? "[]");
-      for (const [name, [count, sum]] of pending) addTo(interval, name, count, sum);
-      return [{ key, text: JSON.stringify([...interval]) }, ...this.#tooOld(tier)];
+      const text = documentText(this.#engine.tables, key);
+      const stored = text === undefined ? [] : this.#valuesIn(key, text);
+      if (stored === undefined) return this.#tooOld(tier);
+      const interval: Interval = new Map();
+      for (const value of [...stored, ...pending.values()]) addTo(interval, value);
+      return [{ key, text: INTERVAL.write({ series: [...interval.values()] }) }, ...this.#tooOld(tier)];
     });
     keepDocuments(this.#engine, changes);
   }
@@ -79,12 +101,10 @@ export class History {
       string,
       { readonly name: SeriesName; readonly points: HistoryPoint[] } | undefined
     >();
-    const take = (at: number, interval: Interval): void => {
-      for (const [text, [count, sum]] of interval) {
-        if (!found.has(text)) {
-          const name = JSON.parse(text) as SeriesName;
-          found.set(text, wants(name) ? { name, points: [] } : undefined);
-        }
+    const take = (at: number, values: Iterable<Value>): void => {
+      for (const [name, count, sum] of values) {
+        const text = JSON.stringify(name);
+        if (!found.has(text)) found.set(text, wants(name) ? { name, points: [] } : undefined);
         const points = found.get(text)?.points;
         const [, counted = 0, summed = 0] = (points?.at(-1)?.[0] === at ? points.pop() : undefined) ?? [];
         points?.push([at, counted + count, summed + sum]);
@@ -92,12 +112,20 @@ export class History {
     };
     for (let next = from; ; await this.#engine.pause()) {
       const intervals = this.#stored(tier, next, Number.MAX_SAFE_INTEGER, READ_AT_ONCE);
-      for (const { at, text } of intervals) take(at, intervalIn(text));
+      for (const { at, text } of intervals) take(at, this.#valuesIn(this.#keyOf(tier, at), text) ?? []);
       if (intervals.length < READ_AT_ONCE) break;
       next = (intervals.at(-1)?.at ?? to) + 1;
     }
-    if (this.#pendingAt >= from) take(startOf(tier, this.#pendingAt), this.#pending);
+    if (this.#pendingAt >= from) take(startOf(tier, this.#pendingAt), this.#pending.values());
     return { from, to, stepMs: tier.stepMs, series: [...found.values()].filter((one) => one !== undefined) };
+  }
+
+  #valuesIn(key: string, text: string): readonly Value[] | undefined {
+    const interval = INTERVAL.tryRead(key, text);
+    if (!(interval instanceof HoldfastError)) return interval.series;
+    if (!this.#reported.has(key)) this.#onUnreadable(interval);
+    this.#reported.add(key);
+    return undefined;
   }
 
   #tooOld(tier: Tier): DocumentChange[] {
@@ -121,11 +149,8 @@ function startOf({ stepMs }: Tier, at: number): number {
   return at - (at % stepMs);
 }
 
-function intervalIn(text: string): Interval {
-  return new Map(JSON.parse(text) as Array<[string, [number, number]]>);
-}
-
-function addTo(interval: Interval, name: string, count: number, sum: number): void {
-  const [counted, summed] = interval.get(name) ?? [0, 0];
-  if (counted > 0 || interval.size < SERIES_MAX) interval.set(name, [counted + count, summed + sum]);
+function addTo(interval: Interval, [name, count, sum]: Value): void {
+  const key = JSON.stringify(name);
+  const [, counted, summed] = interval.get(key) ?? [name, 0, 0];
+  if (counted > 0 || interval.size < SERIES_MAX) interval.set(key, [name, counted + count, summed + sum]);
 }

@@ -1,6 +1,6 @@
 /** The server's log. Not the log of records, which is `PartitionLog`. */
 
-import { withoutValues } from "@holdfast/protocol";
+import { HoldfastError, withoutValues } from "@holdfast/protocol";
 
 import { bounded, LOG_LEVELS, type LogFields, type LogLevel, type LogLine } from "./log-line.ts";
 import { Repeats } from "./repeats.ts";
@@ -41,6 +41,8 @@ export class ServerLog {
 
   /** An error that the server itself caused. */
   readonly defect = (error: unknown): void => {
+    if (error instanceof HoldfastError && error.code === "document-unreadable")
+      return this.write("error", error.code, `${error.message}. ${error.hint}`);
     const { message, stack } = error instanceof Error ? error : { message: String(error), stack: undefined };
     this.write(
       "error",

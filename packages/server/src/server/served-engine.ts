@@ -106,6 +106,7 @@ export async function serveOperators(
       clock: systemClock,
       disk: watch.disk,
       longestQueues: (most) => longestQueuesOf(engine, most),
+      onUnreadable: log.defect,
     }),
     (part) => part.close(),
   );

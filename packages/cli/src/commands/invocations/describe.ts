@@ -74,7 +74,10 @@ export const describe: Command = defineCommand({
       );
       const [entries, audit] = out.isJson
         ? [[], []]
-        : await Promise.all([isFull ? detail.journal : endsOf(client, detail), auditOf(client, detail.id)]);
+        : await Promise.all([
+            isFull ? detail.journal : endsOf(client, detail),
+            auditOf(client, detail.id, out),
+          ]);
       out.result(detail, () => {
         show(detail, audit, out);
         if (detail.blockedBy !== undefined) showBlockers(detail.blockedBy, out);
@@ -102,13 +105,15 @@ async function endsOf(
 }
 
 /** What operators did to it, the oldest first. */
-async function auditOf({ admin }: Client, id: string): Promise<readonly AuditEntry[]> {
+async function auditOf({ admin }: Client, id: string, out: Output): Promise<readonly AuditEntry[]> {
   try {
     return (await admin.audit({ contains: id, limit: DEEDS_SHOWN })).items.toReversed();
   } catch (error) {
     // Older servers keep no record.
     if (error instanceof HoldfastClientError && error.code === "not-found") return [];
-    throw error;
+    if (!(error instanceof HoldfastClientError) || error.code !== "document-unreadable") throw error;
+    out.warnings([`Operators' actions are not shown. ${error.message}`]);
+    return [];
   }
 }
 

@@ -66,15 +66,24 @@ export class BulkActions {
   readonly #jobs = new Map<string, Job>();
   /** Of the moves that are under way. */
   readonly #verdicts = new Map<Job, Verdicts>();
+  /** Jobs with a document that cannot be read, by id. They do not run, and none of their documents is changed or removed. */
+  readonly #unreadable = new Map<string, HoldfastError>();
 
   /** Goes on with what an earlier process has not finished. */
   constructor(deps: BulkDeps) {
     this.#deps = deps;
     this.#engine = deps.engine;
-    for (const job of readJobs(this.#engine.tables)) {
+    const { jobs, unreadable } = readJobs(this.#engine.tables);
+    for (const [id, error] of unreadable) this.#setAside(id, error);
+    for (const job of jobs) {
       this.#jobs.set(job.progress.id, job);
       if (!job.progress.finished) void this.#run(job);
     }
+  }
+
+  #setAside(id: string, error: HoldfastError): void {
+    this.#unreadable.set(id, error);
+    this.#deps.onDefect(error);
   }
 
   list(): readonly BulkProgress[] {
@@ -88,6 +97,8 @@ export class BulkActions {
   /** By its id, or by a beginning that no other has. */
   #job(id: string): Job {
     const [job, other] = [...this.#jobs.values()].filter(({ progress }) => progress.id.startsWith(id));
+    const [, error] = [...this.#unreadable].find(([each]) => each.startsWith(id)) ?? [];
+    if (job === undefined && error !== undefined) throw error;
     if (job === undefined || other !== undefined) throw new HoldfastError("bulk-action-not-found", { id });
     return job;
   }
@@ -186,11 +197,12 @@ export class BulkActions {
       if (error instanceof HoldfastError && ENDINGS.has(error.code)) return;
       progress.stopped = error instanceof HoldfastError ? error.message : "the server failed";
       if (!(error instanceof HoldfastError)) this.#deps.onDefect(error);
+      else if (error.code === "document-unreadable") this.#setAside(progress.id, error);
     }
     this.#verdicts.delete(job);
     progress.finished = true;
     progress.finishedAt = iso(this.#engine.now());
-    if (order.dryRun) return;
+    if (order.dryRun || this.#unreadable.has(progress.id)) return;
     this.#deps.onAction(bulkAction(progress, order.filter, order.operator));
     const { done, failedCount, stopped } = progress;
     const refused = failedCount === 0 ? "" : `, ${failedCount} refused`;
@@ -366,7 +378,7 @@ export class BulkActions {
     const forgotten: DocumentChange[] = [];
     for (const [id, { progress, order }] of this.#jobs) {
       if (this.#jobs.size < REMEMBERED_MAX) break;
-      if (!progress.finished) continue;
+      if (!progress.finished || this.#unreadable.has(id)) continue;
       this.#jobs.delete(id);
       if (!order.dryRun) forgotten.push(forgottenJob(id));
     }

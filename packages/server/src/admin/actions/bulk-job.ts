@@ -9,7 +9,10 @@
 
 import type { DocumentChange, Tables } from "@holdfast/engine";
 import {
+  ACTION_NAMES,
   formatDuration,
+  HoldfastError,
+  ROLES,
   tagTexts,
   type AuditEntry,
   type BulkProgress,
@@ -17,6 +20,8 @@ import {
 } from "@holdfast/protocol";
 
 import { iso } from "../../base/shown-time.ts";
+import { shape, StoredDocument, type Shape } from "../../base/stored-document.ts";
+import { AUDIT_ENTRY_SHAPE } from "../../engine/audit-entry.ts";
 import { documentText, documentsUnder } from "../../engine/documents.ts";
 import type { ReadFilter } from "../invocations/invocation-search.ts";
 import type { Operator } from "../operators.ts";
@@ -73,9 +78,82 @@ const IDS_EACH = 1_000;
 const ROWS_MAX = 100_000;
 const DIGITS = 6;
 
+const { array, boolean, number, object, opaque, optional, string } = shape;
+const action = shape.oneOf(...ACTION_NAMES);
+
+const ORDER = object<BulkOrder>({
+  // The other fields of a request, and those of a filter, are named by the admin API and cannot be renamed.
+  request: object<Pick<ActionRequest, "action">>({ action }) as Shape<ActionRequest>,
+  filter: opaque(),
+  dryRun: boolean,
+  limit: number,
+  repeat: boolean,
+  includeCancelled: optional(boolean),
+  operator: object<Operator>({
+    name: optional(string),
+    role: shape.oneOf(...ROLES),
+    from: optional(string),
+    reason: optional(string),
+  }),
+});
+
+const PROGRESS = object<Progress>({
+  id: string,
+  action,
+  filter: optional(opaque()),
+  by: optional(opaque()),
+  reason: optional(string),
+  dryRun: boolean,
+  startedAt: string,
+  matched: number,
+  done: number,
+  failedCount: number,
+  failed: array(object({ id: string, code: string, message: string })),
+  leftOutCount: number,
+  leftOut: array(object({ id: string, reason: string })),
+  reasons: optional(array(object({ reason: string, count: number }))),
+  steps: optional(array(opaque())),
+  restarted: optional(array(object({ id: string, newInvocationId: string }))),
+  finished: boolean,
+  finishedAt: optional(string),
+  stopped: optional(string),
+});
+
+const JOB = new StoredDocument({
+  name: "bulk job",
+  shape: object<Job>({
+    order: ORDER,
+    orderedAt: number,
+    audit: AUDIT_ENTRY_SHAPE,
+    progress: PROGRESS,
+    isPlanned: boolean,
+    refusedTops: array(string),
+    hasNewLines: boolean,
+  }),
+});
+
+const PLACE = new StoredDocument({
+  name: "bulk job position",
+  shape: object<Place>({ next: number, done: number, failedCount: number }),
+});
+
+type PlanPart<Item> = StoredDocument<{ readonly items: readonly Item[] }>;
+
+function planPart<Item>(item: Shape<Item>): PlanPart<Item> {
+  return new StoredDocument({
+    name: "bulk job plan",
+    shape: object<{ readonly items: readonly Item[] }>({ items: array(item) }),
+    upgrades: [(items: unknown) => ({ items })],
+  });
+}
+
+const ALONE = planPart(string);
+/** An invocation, and the position in `alone` of the one through which it is reached. */
+const THROUGH = planPart(shape.tuple<readonly [string, number]>(string, number));
+
 export function jobDocument(job: Job): DocumentChange {
   job.hasNewLines = false;
-  return { key: JOBS + job.progress.id, text: JSON.stringify(job) };
+  return { key: JOBS + job.progress.id, text: JOB.write(job) };
 }
 
 export function forgottenJob(id: string): DocumentChange {
@@ -83,22 +161,26 @@ export function forgottenJob(id: string): DocumentChange {
 }
 
 export function placeDocument(id: string, place: Place): DocumentChange {
-  return { key: PLACES + id, text: JSON.stringify(place) };
+  return { key: PLACES + id, text: PLACE.write(place) };
 }
 
 /** In parts, which are made one at a time: there may be a million ids. */
 export function* planDocuments(id: string, { alone, through }: Steps): Generator<DocumentChange> {
-  yield* inParts(`${PLANS}${id}/alone/`, alone);
+  yield* inParts(`${PLANS}${id}/alone/`, ALONE, alone);
   if (through.length === 0) return;
   const places = new Map(alone.map((each, index) => [each, index]));
-  const pairs = through.map((each) => [each.id, places.get(each.top)] as const);
-  yield* inParts(`${PLANS}${id}/through/`, pairs);
+  const pairs = through.map((each) => [each.id, places.get(each.top) ?? -1] as const);
+  yield* inParts(`${PLANS}${id}/through/`, THROUGH, pairs);
 }
 
-function* inParts(prefix: string, items: readonly unknown[]): Generator<DocumentChange> {
+function* inParts<Item>(
+  prefix: string,
+  format: PlanPart<Item>,
+  items: readonly Item[],
+): Generator<DocumentChange> {
   for (const [part, key] of partKeys(prefix, items.length).entries()) {
     const at = part * IDS_EACH;
-    yield { key, text: JSON.stringify(items.slice(at, at + IDS_EACH)) };
+    yield { key, text: format.write({ items: items.slice(at, at + IDS_EACH) }) };
   }
 }
 
@@ -126,24 +208,35 @@ function removal(key: string): DocumentChange {
   return { key, text: undefined };
 }
 
-/** All jobs that are kept, the oldest first. */
-export function readJobs(tables: Tables): readonly Job[] {
-  const jobs = documentsUnder(tables, JOBS, ROWS_MAX).map(({ text }) => JSON.parse(text) as Job);
-  return jobs.toSorted((a, b) => a.orderedAt - b.orderedAt);
+/** All stored jobs, the oldest first, and by id the errors of those that cannot be read. */
+export function readJobs(tables: Tables): {
+  readonly jobs: readonly Job[];
+  readonly unreadable: ReadonlyMap<string, HoldfastError>;
+} {
+  const jobs: Job[] = [];
+  const unreadable = new Map<string, HoldfastError>();
+  for (const { key, text } of documentsUnder(tables, JOBS, ROWS_MAX)) {
+    const job = JOB.tryRead(key, text);
+    if (job instanceof HoldfastError) unreadable.set(key.slice(JOBS.length), job);
+    else jobs.push(job);
+  }
+  return { jobs: jobs.toSorted((a, b) => a.orderedAt - b.orderedAt), unreadable };
 }
 
+/** Throws `document-unreadable`. */
 export function readPlace(tables: Tables, id: string): Place | undefined {
   const text = documentText(tables, PLACES + id);
-  return text === undefined ? undefined : (JSON.parse(text) as Place);
+  return text === undefined ? undefined : PLACE.read(PLACES + id, text);
 }
 
+/** Throws `document-unreadable`. */
 export function readSteps(tables: Tables, id: string): Steps {
-  const alone = documentsUnder(tables, `${PLANS}${id}/alone/`, ROWS_MAX).flatMap(
-    ({ text }) => JSON.parse(text) as string[],
-  );
-  const pairs = documentsUnder(tables, `${PLANS}${id}/through/`, ROWS_MAX).flatMap(
-    ({ text }) => JSON.parse(text) as Array<[id: string, top: number]>,
-  );
+  const itemsOf = <Item>(kind: string, format: PlanPart<Item>): Item[] =>
+    documentsUnder(tables, `${PLANS}${id}/${kind}/`, ROWS_MAX).flatMap(
+      ({ key, text }) => format.read(key, text).items,
+    );
+  const alone = itemsOf("alone", ALONE);
+  const pairs = itemsOf("through", THROUGH);
   return { alone, through: pairs.map(([each, top]) => ({ id: each, top: alone[top] ?? "" })) };
 }
 

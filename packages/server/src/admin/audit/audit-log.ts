@@ -87,7 +87,8 @@ export class AuditLog {
     const isLinked = linkedTo(this.#engine.tables, filter.contains ?? "");
     for (;;) {
       const page = this.#read(from, end);
-      for (const entry of page) {
+      for (const { id, text } of page) {
+        const entry = auditEntryIn(AUDIT_ROWS + id, text);
         if (!isMeant(filter, entry, isLinked)) continue;
         if (items.length === limit) return { items, nextCursor: items.at(-1)?.id ?? "" };
         items.push(entry);
@@ -99,7 +100,7 @@ export class AuditLog {
     }
   }
 
-  /** Removes what is too old, and the oldest of what is too much. */
+  /** Removes what is too old, and the oldest of what is too much. Retention also applies to unreadable entries. */
   async sweep(): Promise<void> {
     const { keptMs, entriesMax } = this.#limits;
     const tooOld = placeOfTime(Math.max(0, this.#engine.now() - keptMs));
@@ -110,7 +111,10 @@ export class AuditLog {
       const removed = page.filter(({ id }, index) => id > tooOld || seen + index >= entriesMax);
       seen += page.length;
       if (removed.length > 0)
-        await this.#engine.propose({ kind: "keep-documents" }, removed.map(auditRemoval));
+        await this.#engine.propose(
+          { kind: "keep-documents" },
+          removed.map(({ id }) => auditRemoval(id)),
+        );
       const last = page.at(-1);
       if (last === undefined || page.length < ROWS_PER_TURN) return sweepLinks(this.#engine);
       from = behind(last.id);
@@ -118,10 +122,10 @@ export class AuditLog {
     }
   }
 
-  #read(from: string, to: string): readonly AuditEntry[] {
+  #read(from: string, to: string): ReadonlyArray<{ readonly id: string; readonly text: string }> {
     const { documents } = this.#engine.tables;
     const rows = documents.scan(AUDIT_ROWS + from, AUDIT_ROWS + to, ROWS_PER_TURN);
-    return rows.map(([key, { text }]) => auditEntryIn(key, text));
+    return rows.map(([key, { text }]) => ({ id: key.slice(AUDIT_ROWS.length), text }));
   }
 }
 
