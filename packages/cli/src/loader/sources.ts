@@ -7,7 +7,7 @@ import { cached, type OnFile, type Projects } from "./projects.ts";
 import type { Format, Resolver } from "./resolver.ts";
 import { typescript } from "./typescript.ts";
 
-/** Files that Node cannot always run by itself. */
+/** Files that Node may not be able to run without a compiler. */
 export function isCompilable(path: string): boolean {
   return /\.([cm]?ts|[jt]sx)$/.test(path);
 }
