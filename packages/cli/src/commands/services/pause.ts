@@ -1,4 +1,4 @@
-import { pauseLine } from "@holdfast/protocol";
+import { pauseLine, shellWord } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
@@ -30,7 +30,7 @@ export const pause: Command = defineCommand({
     if (because.trim() === "")
       throw usageError("A pause needs a reason", { hint: 'For example: --because "gateway is down"' });
     const rule = await connectTo(options, environment).admin.limitRules.pause({ pattern, because, refuse });
-    const named = rule.handler === undefined ? `--scope '${rule.pattern}'` : `'${rule.handler}'`;
+    const named = rule.handler === undefined ? `--scope=${shellWord(rule.pattern)}` : shellWord(rule.handler);
     out.result(rule, () => {
       out.print(pauseLine(rule));
       out.note(`To end the pause: holdfast services resume ${named}`);
